@@ -405,6 +405,17 @@ describe("upkeep", { timeout: 300_000 }, () => {
     cloud.objects.delete(spoilt);
   });
 
+  it("an operator's command waits while S3 refuses more calls in a row than the SDK repeats", async () => {
+    await cluster.etcdctl("m1", "put", "in", "a burst");
+    cloud.stored = () => {
+      cloud.refusals = 12;
+    };
+    const { exitCode, stderr } = await cluster.agent("m1", "backup", "--reason", "asked");
+    cloud.stored = undefined;
+    cloud.refusals = 0;
+    assert.equal(exitCode, 0, stderr);
+  });
+
   it("leaves no file behind, and removes those of an interrupted run", async () => {
     const left = join(cluster.root("m2"), "var/lib/etcd/upkeep/drill/data");
     mkdirSync(left, { recursive: true });

@@ -5,7 +5,7 @@ import { after, before, describe, it } from "node:test";
 import { execa } from "execa";
 import { defaultEtcd } from "../../lab/toolchain/artifacts.ts";
 import { testAuthority } from "./agentSupport.ts";
-import { UpkeepCluster } from "./upkeepCluster.ts";
+import { eventually, UpkeepCluster } from "./upkeepCluster.ts";
 
 /** The agent as it is delivered, `verify`, against three real etcds on loopback with mutual TLS. */
 
@@ -68,6 +68,17 @@ describe("etcd-agent verify, from the delivered bundle", { timeout: 180_000 }, (
     await cluster.serving("m2");
     const again = await agent("m1", "verify", "--timeout-seconds", "30");
     assert.equal(again.exitCode, 0, again.stderr);
+  });
+
+  it("verifies a cluster of another size than at first, although S3 refuses the first calls", async () => {
+    const list = await cluster.etcdctl("m1", "member", "list");
+    const [, id = ""] = /^(\w+), started, m3,/m.exec(list) ?? [];
+    await eventually(() => cluster.etcdctl("m1", "member", "remove", id));
+    const names = ["m1", "m2"];
+    cluster.writeRecord({ roster: cluster.members.slice(0, 2), initial: names, joined: names });
+    cluster.cloud.refusals = 9;
+    const { exitCode, stderr } = await cluster.agent("m1", "verify", "--timeout-seconds", "30");
+    assert.equal(exitCode, 0, stderr);
   });
 
   it("says how it is used when it is not", async () => {

@@ -40,6 +40,8 @@ export class UpkeepCloud {
   readonly metadata = new Map([["instance-life-cycle", "on-demand"]]);
   /** S3 answers 503. */
   storeIsDown = false;
+  /** The same for so many of the next calls. */
+  refusals = 0;
   /** Milliseconds before S3 answers. */
   storeTakes = 0;
   /** How many keys a page of a listing has: so few that what pages are for is tried every time. */
@@ -96,7 +98,8 @@ export class UpkeepCloud {
       response.writeHead(200, { "content-type": "application/x-amz-json-1.0" }).end("{}");
       return;
     }
-    if (this.storeIsDown) {
+    if (this.storeIsDown || this.refusals > 0) {
+      this.refusals -= 1;
       refuse(response, 503, "ServiceUnavailable");
       return;
     }

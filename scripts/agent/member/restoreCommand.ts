@@ -149,7 +149,7 @@ export async function begin(
   }
   if (outcome === "lost") {
     throw new Error(
-      `${chosen.name} was not restored: another member changed the cluster record first. Run \`make restore\` again to see what there is now`,
+      `${chosen.name} may not have been restored: another member changed the cluster record meanwhile. Run \`make restore\` again to see what there is now`,
     );
   }
   return { ...answer, begun: record.generation + 1 };

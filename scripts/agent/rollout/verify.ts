@@ -12,7 +12,7 @@ import { approvedState, thisMachine } from "../adapters/machine/desiredState";
 import { reasonOf } from "../adapters/os/log";
 import { until } from "../adapters/os/retry";
 import type { KeyHash, MemberStatus } from "../cluster/memberList";
-import { rosterOf, type RosterMember } from "../cluster/record";
+import { rosterOf, type RecordView, type RosterMember } from "../cluster/record";
 import { healthProblems, type Observation } from "../decisions/health";
 
 /** Checks from outside that a member is healthy: what a client would see at its address, and whether the members agree. */
@@ -138,12 +138,17 @@ async function step<T>(member: string, failure: string, action: () => Promise<T>
 export async function verifyMember(timeoutSeconds: number): Promise<Verified> {
   const machine = await thisMachine();
   const { config } = await approvedState(machine);
-  const view = await readRecord(machine.bucket);
-  // Health does not depend on the bucket: without the record, the configured members are expected.
-  const roster = rosterOf(config, view);
-  const tls = await agentTls();
-  const target = { member: config.member, roster, tls, access: config.access.enabled };
-  return until(timeoutSeconds, () => verifyOnce(target), {
-    pauseMs: 1000,
-  });
+  let view: RecordView | undefined;
+  const attempt = async (): Promise<Verified> => {
+    // Health does not depend on the bucket: until the record can be read, the configured members are expected.
+    if (view?.kind !== "present") view = await readRecord(machine.bucket);
+    const { member, access } = config;
+    return verifyOnce({
+      member,
+      roster: rosterOf(config, view),
+      tls: await agentTls(),
+      access: access.enabled,
+    });
+  };
+  return until(timeoutSeconds, attempt, { pauseMs: 1000 });
 }

@@ -15,8 +15,8 @@ export async function main(
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
     if (error.code === "EPIPE") whenUnread();
   });
-  // AWS throttles calls for seconds at a time. The SDK's three attempts are over in one; six take about eight.
-  process.env["AWS_MAX_ATTEMPTS"] ??= "6";
+  // AWS throttles calls for seconds at a time. The SDK's three attempts are over in one; eight take about half a minute.
+  process.env["AWS_MAX_ATTEMPTS"] ??= "8";
   try {
     process.exitCode = await script();
   } catch (error) {

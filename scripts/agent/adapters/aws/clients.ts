@@ -1,3 +1,5 @@
+import { Readable } from "node:stream";
+
 import type { CloudWatchClient } from "@aws-sdk/client-cloudwatch";
 import type { EC2Client } from "@aws-sdk/client-ec2";
 import type { S3Client } from "@aws-sdk/client-s3";
@@ -5,6 +7,7 @@ import type { SSMClient } from "@aws-sdk/client-ssm";
 
 import { memoized } from "../os/memoize";
 import { machineCredentials } from "./imds";
+import { insist } from "./insist";
 
 /**
  * AWS clients, each loaded when first used, because the agent must stay small and EC2's client alone takes 80 MiB. Every request has a time
@@ -29,6 +32,16 @@ export const transferMs = 600_000;
 /** For uploads in parts: S3 may take minutes to assemble the parts before it answers. A stalled connection is dropped earlier. */
 const patience = { requestTimeout: transferMs, socketTimeout: 120_000 };
 
+let insists = false;
+
+/**
+ * From now on, every call of this process to S3 waits out a burst of refusals. For an operator's commands: they make dozens of calls, and
+ * unlike the agent's rounds they are not repeated. A restore that fails half-way leaves the cluster stopped.
+ */
+export function insistOnS3(): void {
+  insists = true;
+}
+
 /** The clients of one region. `uploads` is for S3 as well, but waits longer for an answer. */
 export function awsClients(region: string): {
   readonly s3: () => Promise<S3Client>;
@@ -40,7 +53,7 @@ export function awsClients(region: string): {
   const s3 = (changes: Partial<typeof patience>): (() => Promise<S3Client>) =>
     memoized(async () => {
       const { S3Client } = await import("./sdk/s3.ts");
-      return new S3Client({
+      const client = new S3Client({
         region,
         ...limits,
         requestHandler: { ...limits.requestHandler, ...changes },
@@ -48,6 +61,12 @@ export function awsClients(region: string): {
         requestChecksumCalculation: "WHEN_REQUIRED",
         responseChecksumValidation: "WHEN_REQUIRED",
       });
+      client.middlewareStack.add((next) => (call) => {
+        // A stream can be sent only once.
+        const isStream = "Body" in call.input && call.input.Body instanceof Readable;
+        return insists && !isStream ? insist(() => next(call)) : next(call);
+      });
+      return client;
     });
   return {
     s3: s3({}),
@@ -69,12 +88,3 @@ export function awsClients(region: string): {
 
 /** The clients of one region. */
 export type AwsClients = ReturnType<typeof awsClients>;
-
-/** HTTP status of a failed call, if there was an answer. */
-export function httpStatus(error: unknown): number | undefined {
-  if (error instanceof Error && "$metadata" in error) {
-    const { $metadata } = error as { $metadata?: { httpStatusCode?: number } };
-    return $metadata?.httpStatusCode;
-  }
-  return undefined;
-}

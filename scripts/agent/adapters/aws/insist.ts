@@ -1,7 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { httpStatus } from "./clients";
-
 /** Milliseconds for which a request is repeated by default, and between two attempts. */
 const insistMs = 30_000;
 const againMs = 250;
@@ -20,4 +18,13 @@ export async function insist<T>(ask: () => Promise<T>, milliseconds = insistMs):
       await sleep(againMs);
     }
   }
+}
+
+/** HTTP status of a failed call, if there was an answer. */
+export function httpStatus(error: unknown): number | undefined {
+  if (error instanceof Error && "$metadata" in error) {
+    const { $metadata } = error as { $metadata?: { httpStatusCode?: number } };
+    return $metadata?.httpStatusCode;
+  }
+  return undefined;
 }

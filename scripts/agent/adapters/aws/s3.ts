@@ -7,7 +7,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import type { PutObjectCommandInput } from "@aws-sdk/client-s3";
 
-import { httpStatus, transferMs, type AwsClients } from "./clients";
+import { transferMs, type AwsClients } from "./clients";
+import { httpStatus } from "./insist";
 import { WrongContent, type ObjectStore, type PutCondition } from "./objectStore";
 
 /** The largest file for one put, and the size of the parts of a larger one. */
@@ -214,7 +215,7 @@ export class Bucket implements ObjectStore {
         return;
       } catch (error) {
         const isPassing = (httpStatus(error) ?? 500) >= 500 && !abortSignal.aborted;
-        if (!isPassing || wait > 2000) throw error;
+        if (!isPassing || wait > 4000) throw error;
         await sleep(wait);
       }
     }

@@ -31,6 +31,8 @@ it("a generation begins with its put, and not when another member's came first",
   await store.put(storage.record, JSON.stringify(called), { ifNoneMatch: "*" });
   expect(await restore(store)).toEqual({ ...answer, begun: 2 });
   // The record is another version now.
-  await expect(restore(store)).rejects.toThrow("another member changed the cluster record first");
+  await expect(restore(store)).rejects.toThrow(
+    "another member changed the cluster record meanwhile",
+  );
   expect(store.puts).toBe(3);
 });
