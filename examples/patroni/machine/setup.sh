@@ -33,11 +33,15 @@ install_packages() {
   rm -f "$policy"
 }
 
-# Whether nothing was ever written where file systems begin. No signature alone is not enough: it may be one that blkid does not know.
+# Whether the volume has never had a file system. A new encrypted volume may read as random bytes, which now and then match a signature
+# of two or three bytes; those do not count. A file system whose first superblock is damaged still has its copy.
 is_blank() {
-  local status=0
-  blkid --probe "$device" >/dev/null 2>&1 || status=$?
-  [ "$status" -eq 2 ] && cmp --silent --bytes=4194304 "$device" /dev/zero
+  local found status=0
+  found=$(blkid --probe --match-types nohfsplus,jbd,jmicron_raid_member,ext4dev --output value -s TYPE -s PTTYPE "$device") || status=$?
+  [[ $status == [02] && ${found:-PMBR} == PMBR ]] || return 1
+  # Neither program tells a disk that cannot be read from an empty one.
+  head --bytes=129M "$device" >/dev/null || return 1
+  [[ $(dumpe2fs -h -o superblock=32768 -o blocksize=4096 "$device" 2>/dev/null) != *0xEF53* ]]
 }
 
 mount_data() {
@@ -49,7 +53,7 @@ mount_data() {
   [ -b "$device" ] || { say "$VOLUME_ID is not attached to this machine"; exit 1; }
   if ! mountpoint --quiet "$place"; then
     if is_blank; then
-      say "formats $VOLUME_ID, on which nothing was ever written"
+      say "formats $VOLUME_ID, which has never had a file system"
       mkfs.ext4 -q -m 1 "$device"
     fi
     mount -o noatime "$device" "$place"
