@@ -1,71 +1,70 @@
 import assert from "node:assert/strict";
 import { statSync } from "node:fs";
 import { join } from "node:path";
-import { labMachines } from "../../lab/cli/fault/members.ts";
-import { defaultEtcd, ensureEtcd, etcdPrograms } from "../../lab/toolchain/artifacts.ts";
-import { run, shellBlocks, source, type Outcome } from "../lab/support.ts";
+import { control, labMachines } from "../../lab/cli/fault/members.ts";
+import { shellBlocks, source, waitFor } from "../lab/support.ts";
 import { example } from "./harness/example.ts";
+import { withApiServer } from "./kubernetes/apiServer.ts";
 
-/** Process 1 of a machine that is no member and bears the clients' security group: the bastion, which alone has a public address. */
-async function clientMachine(): Promise<number> {
-  const machines = await labMachines();
-  const bastion = machines.find(({ publicAddress }) => publicAddress !== undefined);
-  assert.ok(bastion?.leaderPid !== undefined, JSON.stringify(machines));
-  return bastion.leaderPid;
-}
+const configMaps = "/api/v1/namespaces/kube-system/configmaps";
 
-/** What kube-apiserver would do with its flags and files, done by etcdctl with these and nothing else. */
-example("kubernetes", async (stack) => {
+/** A real kube-apiserver with the README's flags and files, while the machine of etcd's leader dies. */
+example("kubernetes", async (stack, context) => {
   const [block = ""] = shellBlocks(source("examples/kubernetes/README.md"));
-  const { stdout } = await stack.shell(block);
-  const flags = Object.fromEntries(
-    (JSON.parse(stdout) as string[]).map((flag): [string, string] => {
-      const [name = "", value = ""] = flag.split(/=(.*)/s);
-      return [name, value];
-    }),
-  );
-  const file = (flag: string): string => {
-    const path = flags[flag] ?? "";
-    assert.match(path, /^\/etc\/kubernetes\/pki\//, flag);
-    return join(stack.folder, "pki", path.slice("/etc/kubernetes/pki/".length));
-  };
-  const files = {
-    "--cacert": file("--etcd-cafile"),
-    "--cert": file("--etcd-certfile"),
-    "--key": file("--etcd-keyfile"),
-  };
-  for (const path of Object.values(files)) assert.equal(statSync(path).mode & 0o777, 0o600, path);
+  const printed = JSON.parse((await stack.shell(block)).stdout) as string[];
+  const flags = printed.map((flag) => flag.replace("=/etc/kubernetes/", "="));
+  assert.equal(statSync(join(stack.folder, "pki/apiserver-etcd-client.key")).mode & 0o777, 0o600);
+  const machines = await labMachines();
+  // The bastion has the clients' security group.
+  const client = machines.find(({ publicAddress }) => publicAddress !== undefined)?.leaderPid;
+  assert.ok(client !== undefined);
 
-  const programs = etcdPrograms(await ensureEtcd(defaultEtcd, () => undefined), defaultEtcd);
-  const pid = await clientMachine();
-  const etcdctl = async (servers: string, ...args: string[]): Promise<Outcome> =>
-    run(
-      "nsenter",
-      [
-        ...["-t", String(pid), "-n", "--", join(programs, "etcdctl"), "--endpoints", servers],
-        ...Object.entries(files).flat(),
-        ...args,
-      ],
-      { timeoutSeconds: 30 },
+  await withApiServer(client, stack.folder, flags, async (ask) => {
+    const writes: { name: string; ok: boolean; at: number }[] = [];
+    // It spreads its requests over all members, so one success does not show that it has dropped the dead one.
+    const untilSteady = async (): Promise<void> => {
+      const from = writes.length;
+      await waitFor("twenty writes in a row", 120, async () => {
+        const name = `write-${writes.length}`;
+        const ok = await ask(configMaps, { metadata: { name } }).then(
+          () => true,
+          () => false,
+        );
+        writes.push({ name, ok, at: performance.now() });
+        return (
+          (writes.length >= from + 20 && writes.slice(-20).every((each) => each.ok)) || undefined
+        );
+      });
+    };
+    const statuses = JSON.parse(
+      await stack.etcdctl("endpoint", "status", "--cluster", "--write-out=json"),
+    ) as {
+      Endpoint: string;
+      Status: { leader: number; header: { member_id: number } };
+    }[];
+    const endpoint = statuses.find(
+      ({ Status }) => Status.leader === Status.header.member_id,
+    )?.Endpoint;
+    const leader = machines.find(({ address = "" }) => endpoint === `https://${address}:2379`);
+    assert.ok(leader);
+    await untilSteady();
+    await control("POST", `machines/${leader.id}/kill`);
+    const diedAt = performance.now();
+    await untilSteady();
+
+    const secondsTo = (at = diedAt): string => ((at - diedAt) / 1000).toFixed(1);
+    const since = writes.filter(({ at }) => at > diedAt);
+    const [first, last] = [since.find(({ ok }) => ok), since.findLast(({ ok }) => !ok)];
+    context.diagnostic(
+      `first write after ${secondsTo(first?.at)} s, last failure after ${secondsTo(last?.at)} s`,
     );
-  const does = async (servers: string, ...args: string[]): Promise<string> => {
-    const outcome = await etcdctl(servers, ...args);
-    assert.equal(outcome.code, 0, `${servers} ${args.join(" ")}: ${outcome.stderr}`);
-    return outcome.stdout.trim();
-  };
-
-  const all = flags["--etcd-servers"] ?? "";
-  const servers = all.split(",");
-  assert.equal(servers.length, 3);
-  const key = (name: string): string => `${flags["--etcd-prefix"] ?? ""}/${name}`;
-  await does(all, "put", key("configmaps/default/one"), "1");
-  for (const server of servers) {
-    const value = ["get", key("configmaps/default/one"), "--print-value-only"];
-    assert.equal(await does(server, ...value), "1", server);
-    // What the API server's own health check reads.
-    assert.equal(await does(server, "get", key("health")), "", server);
-  }
-  // API servers agree by this key, which is not below the prefix, on who compacts.
-  await does(all, "put", "compact_rev_key", "2");
-  assert.match(await does(all, "compaction", "2"), /compacted revision 2/);
+    const { value } = await waitFor("etcd's keys", 120, () =>
+      stack.etcdctl("get", "--prefix", "--keys-only", "/"),
+    );
+    const stored = new Set(value.split("\n").map((key) => key.split("/").at(-1)));
+    assert.deepEqual(
+      writes.filter(({ name, ok }) => ok && !stored.has(name)),
+      [],
+    );
+  });
 });
