@@ -46,11 +46,11 @@ mount -t overlay overlay -o "lowerdir=$LOWER,upperdir=$FOLDER/disk/upper,workdir
 while :; do
   (
     join "$MACHINE_GROUPS" "$BASHPID"
-    # A machine sets the kernel's network parameters of its own.
+    # A machine sets its own network parameters and routing rules, as root does on EC2.
     export SYSTEMD_NSPAWN_API_VFS_WRITABLE=network
     exec systemd-nspawn --quiet --directory="$FOLDER/root" --boot --register=no --keep-unit \
       --network-namespace-path="/run/netns/$NAMESPACE" --machine="$NAME" --hostname="$HOST" \
-      --resolv-conf=off --timezone=off --link-journal=no --console=pipe
+      --capability=CAP_NET_ADMIN --resolv-conf=off --timezone=off --link-journal=no --console=pipe
   )
   code=$?
   # 133 is how the container asks to be started again.

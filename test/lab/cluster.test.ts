@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { CloudWatch } from "@aws-sdk/client-cloudwatch";
 import { EC2 } from "@aws-sdk/client-ec2";
+import { ElasticLoadBalancingV2 } from "@aws-sdk/client-elastic-load-balancing-v2";
 import { adminCredentials, frontEndpoint, labState } from "../../lab/paths.ts";
 import { builtEtcd, ensureEtcd } from "../../lab/toolchain/artifacts.ts";
 import { etcdPid } from "../../lab/cli/fault/actions.ts";
@@ -343,6 +344,32 @@ test("put and get work through the load balancer, for machines in the clients' s
   } finally {
     for (const name of ["ca.crt", "client.crt", "client.key"]) rmSync(join(folder, name));
   }
+});
+
+test("a member that is about to stop fails the balancer's check, and still serves its clients", async () => {
+  const { address, lab } = memberNamed(members, "m1");
+  const untilTarget = (wanted: string) =>
+    waitFor(`the balancer to find m1 ${wanted}`, 60, async () => {
+      const balancing = new ElasticLoadBalancingV2({
+        region: "eu-central-1",
+        endpoint: frontEndpoint,
+        credentials: adminCredentials,
+      });
+      const { TargetGroups: [group] = [] } = await balancing.describeTargetGroups({});
+      const { TargetHealthDescriptions = [] } = await balancing.describeTargetHealth({
+        TargetGroupArn: group?.TargetGroupArn,
+      });
+      const target = TargetHealthDescriptions.find(({ Target }) => Target?.Id === address);
+      assert.equal(target?.TargetHealth?.State, wanted);
+      return true;
+    });
+  await untilTarget("healthy");
+  const started = await inside(lab.pid, ["systemctl", "start", "etcd-leaving.service"]);
+  assert.equal(started.code, 0, started.stderr);
+  await untilTarget("unhealthy");
+  assert.equal((await etcdctl("endpoint", "health", "--cluster")).code, 0);
+  await inside(lab.pid, ["systemctl", "stop", "etcd-leaving.service"]);
+  await untilTarget("healthy");
 });
 
 test("a client without a certificate, or with one of another authority, is refused on 2379 and 2380", async () => {
