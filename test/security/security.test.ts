@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { isDeepStrictEqual } from "node:util";
 import { destroyVolumes } from "../../lab/cli/fault/actions.ts";
 import { labMachines, machineOf, type Member } from "../../lab/cli/fault/members.ts";
 import { accountId, runFolder } from "../../lab/paths.ts";
@@ -235,8 +236,9 @@ test("every recorded call is one that its role allows, and of a known kind; the 
   assert.deepEqual(result.held, [], "the front refused what the policies allow");
   assert.equal(result.refused.length, tried, result.refused.join("\n"));
   const known = recordedKinds.read(join(golden, "calls.json"));
-  const texts = new Set(known.map((kind) => JSON.stringify(kind)));
-  const unknown = result.kinds.filter((kind) => !texts.has(JSON.stringify(kind)));
+  const unknown = result.kinds.filter(
+    (kind) => !known.some((each) => isDeepStrictEqual(each, kind)),
+  );
   if (update) recordedKinds.write(join(golden, "calls.json"), [...known, ...unknown]);
   else assert.deepEqual(unknown, [], "kinds that golden/calls.json does not have");
   assert.deepEqual(result.overreaching, []);
