@@ -17,7 +17,7 @@ export interface Question {
 /** The questions by name. The names stay: the lab reads them in reports. */
 export const questions = {
   defaultVpc: {
-    asks: "Has the account a default VPC?",
+    asks: "Does the account have a default VPC?",
     lab: "no",
     kinder: ["yes"],
   },
@@ -32,7 +32,7 @@ export const questions = {
     then: "name the service-linked role in a key of your own (`kmsKeyArn`)",
   },
   refreshed: {
-    asks: "Which resources does AWS report otherwise than they were asked for?",
+    asks: "Which resources does AWS report differently from how they were requested?",
     lab: "none",
     then: "harmless if the next `pulumi up` settles it; a change at every preview is to be reported",
   },
@@ -42,7 +42,7 @@ export const questions = {
     kinder: ["zeros"],
   },
   scheduler: {
-    asks: "Has a data volume an I/O scheduler, without which `ionice` does nothing?",
+    asks: "Does a data volume have an I/O scheduler, without which `ionice` does nothing?",
     lab: "no",
     kinder: ["yes"],
   },
@@ -57,12 +57,12 @@ export const questions = {
     then: "hand in a topic of your own (`monitoring.topicArn`)",
   },
   silentCommand: {
-    asks: "On the newest Nitro types: does a command by SSH come to its end that says nothing for 350 s?",
+    asks: "On the newest Nitro types: does an SSH command finish after 350 s without output?",
     lab: "yes",
     then: "take an earlier type (`instanceType`, `bastionInstanceType`)",
   },
   imageEnds: {
-    asks: "Has Debian's newest image a date from which it is deprecated?",
+    asks: "Does Debian's newest image have a deprecation date?",
     lab: "no",
     then: "a cluster's `amiId` has to be renewed before the image is deregistered",
   },
@@ -81,7 +81,7 @@ export const questions = {
   },
   volumeDetached: { asks: "From asking for a volume to be detached until it is", lab: [0, 10] },
   volumeGone: {
-    asks: "From the deletion of a volume until `DescribeVolumes` knows it no more",
+    asks: "From the deletion of a volume until `DescribeVolumes` no longer lists it",
     lab: [0, 5],
   },
   machineEnded: { asks: "From the termination of a machine until it is terminated", lab: [0, 15] },
@@ -94,7 +94,7 @@ export const questions = {
     asks: "From the termination of a machine until its group tries to launch another one",
     lab: [0, 15],
   },
-  launchesFailed: { asks: "Launches that failed before one succeeded, in number", lab: [0, 6] },
+  launchesFailed: { asks: "Number of launches that failed before one succeeded", lab: [0, 6] },
   launchRetried: { asks: "Between two launches of which the first failed", lab: [0, 31] },
   launched: { asks: "From the beginning of a launch until the machine runs", lab: [0, 10] },
   memberBack: {

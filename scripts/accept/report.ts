@@ -127,7 +127,7 @@ export function markdownOf(result: Result): string {
     "",
     ...(left.length === 0
       ? [
-          "Nothing, but for the cluster's key: AWS deletes it some days later, and takes nothing for it until then.",
+          "Nothing except the cluster's key: AWS deletes it some days later, and does not charge for it meanwhile.",
         ]
       : left.map((each) => `- ${each}`)),
     "",

@@ -29,7 +29,7 @@ export const steps = {
   },
   refresh: {
     does: "`pulumi refresh`, and another `pulumi up`",
-    proves: "nothing has to be changed of what AWS reports",
+    proves: "what AWS reports matches the program",
     minutes: 2,
   },
   doubts: {
@@ -44,7 +44,7 @@ export const steps = {
   },
   volume: {
     does: "terminate a follower's machine and delete its volume",
-    proves: "the member makes itself another volume and gets its data from the others",
+    proves: "the member creates another volume and gets its data from the others",
     minutes: 10,
   },
   leader: {
@@ -54,7 +54,7 @@ export const steps = {
   },
   restore: {
     does: "take a backup, write more, and bring the cluster back to the backup",
-    proves: "a backup is worth something, and what came after it is gone",
+    proves: "the backup's keys are back, and later ones are gone",
     minutes: 15,
   },
   grow: {

@@ -22,11 +22,14 @@ const kills = Number(process.env["ACCEPT_KILLS"] || 5);
 const killsWithin = 300;
 
 let environment: Record<string, string>;
+/** What the account has before any run: moto gives it a VPC. */
+let atFirst: Awaited<ReturnType<typeof everythingInAccount>>;
 
 before(async () => {
   const outcome = await make("lab", {}, 1800);
   assert.equal(outcome.code, 0, outcome.stdout + outcome.stderr);
   environment = await labEnvironment();
+  atFirst = await everythingInAccount();
 });
 
 after(async () => {
@@ -61,9 +64,8 @@ function begin(...args: readonly string[]) {
 }
 
 async function nothingIsLeft(): Promise<void> {
-  for (const [kind, names] of Object.entries(await everythingInAccount())) {
-    assert.deepEqual(names, [], kind);
-  }
+  await setWeather(undefined);
+  assert.deepEqual(await everythingInAccount(), atFirst);
   assert.deepEqual(
     readdirSync(repository).filter((file) => runOf(file) !== undefined),
     [],
@@ -73,6 +75,7 @@ async function nothingIsLeft(): Promise<void> {
 async function weather(): Promise<number> {
   const seed = randomInt(1e9);
   await setWeather(seed);
+  process.stdout.write(`AWS's weather: ${seed}\n`);
   return seed;
 }
 
@@ -82,6 +85,7 @@ for (let number = 1; number <= runs; number += 1) {
     const said = await begin("--yes").ended;
     assert.match(said, /^passed: acceptance\.md has the report/m, `weather ${seed}`);
     const report = readFileSync(join(repository, "acceptance.md"), "utf8");
+    process.stdout.write(report);
     assert.match(report, /^\*\*Passed\*\* on .* an emulated AWS/m);
     await nothingIsLeft();
   });

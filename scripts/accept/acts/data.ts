@@ -62,7 +62,11 @@ export async function restoreBackup({ stack }: Context): Promise<void> {
   const confirm = ["--confirm", stack.cluster];
   const members = ["--members", away.join()];
   await stack.operator("fence", ...members, ...confirm, "--timeout-seconds", "1800");
-  await stack.operator("restore", ...confirm, "--fenced", away.join(), "--copy", key);
-  await stack.operator("fence", ...members, "--release");
+  try {
+    await stack.operator("restore", ...confirm, "--fenced", away.join(), "--copy", key);
+  } finally {
+    // Also after a failure, so that the remaining steps have a cluster.
+    await stack.operator("fence", ...members, "--release");
+  }
   await verify(stack);
 }

@@ -34,7 +34,7 @@ async function volumeBy({ ec2 }: Context, ...Filters: Filter[]) {
   return (await ec2.describeVolumes({ Filters })).Volumes?.[0];
 }
 
-/** Asks all of it. Answers what the volume reads as. */
+/** Asks all of it. Returns what the volume reads as. */
 export async function tryVolume(context: Context): Promise<string> {
   const { ec2, stack, signal, answer } = context;
   const members = await membersOf(stack);
@@ -82,6 +82,6 @@ export async function tryVolume(context: Context): Promise<string> {
 
 /** Whether members' data volumes have an I/O scheduler. */
 export async function schedulerOf({ stack }: Context): Promise<string> {
-  const look = 'cat "/sys/dev/block/$(findmnt -no MAJ:MIN /var/lib/etcd)/queue/scheduler"';
+  const look = 'cat "/sys/dev/block/$(findmnt -rno MAJ:MIN /var/lib/etcd)/queue/scheduler"';
   return (await stack.on("m1", "sh", "-c", look)).includes("[none]") ? "no" : "yes";
 }

@@ -38,7 +38,9 @@ async function defaultVpc({ ec2 }: Context): Promise<string> {
 /** It was taken, or there would be no cluster. In an account with a default VPC that says nothing. */
 async function groupOfOne(context: Context): Promise<string> {
   if ((await defaultVpc(context)) === "no") return "yes";
-  throw new Error("yes, but the account has a default VPC, where nobody doubted it");
+  throw new Error(
+    "yes, but the account has a default VPC, and the question is about accounts without one",
+  );
 }
 
 async function imageEnds({ ec2 }: Context): Promise<string> {

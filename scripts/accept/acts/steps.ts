@@ -8,7 +8,7 @@ import type { Applied } from "./stack.ts";
 
 /** What each step of steps.ts does. All but the last two, which are the clean-up. */
 
-/** Carries a step out; answers what was harder than in the lab, if something was. */
+/** Carries a step out; returns what was harder than in the lab, if something was. */
 type Act = (context: Context) => Promise<string | undefined>;
 
 const plain =

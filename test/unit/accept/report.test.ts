@@ -51,7 +51,7 @@ describe("the report", () => {
     const refresh = { seconds: 1, but: "otherwise than asked for: aws:s3:Bucket x" };
     const result = { ...passed, outcomes: { ...passed.outcomes, refresh } };
     expect(markdownOf(result)).toContain(
-      "AWS reports, but otherwise than asked for: aws:s3:Bucket x | harder |",
+      "matches the program, but otherwise than asked for: aws:s3:Bucket x | harder |",
     );
     expect(hasPassed(result)).toBe(true);
   });
