@@ -1,16 +1,16 @@
 import * as aws from "@pulumi/aws";
 import * as command from "@pulumi/command";
-import { Config, runtime } from "@pulumi/pulumi";
+import { Config, type ResourceTransform } from "@pulumi/pulumi";
 import * as tls from "@pulumi/tls";
 import { EtcdCluster } from "etcd-cluster";
 
-/** A company's rule: whatever can bear tags says whose it is. */
-runtime.registerResourceTransform(({ props, opts }) => {
+/** A company's rule: every resource with tags names its owner. */
+const withOwner: ResourceTransform = ({ props, opts }) => {
   const { tags } = props as { tags?: object };
   return tags === undefined || Array.isArray(tags)
     ? undefined
     : { props: { ...props, tags: { ...tags, owner: "the-shop" } }, opts };
-});
+};
 
 const region = new Config("aws").require("region");
 const cluster = new EtcdCluster(
@@ -23,6 +23,8 @@ const cluster = new EtcdCluster(
       new command.Provider("company"),
       new tls.Provider("company"),
     ],
+    // Not registered for the whole stack: the language host that the lab compiles does not pass that on.
+    transforms: [withOwner],
     // The older form of a transform.
     transformations: [
       ({ type, props, opts }) =>
