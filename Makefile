@@ -12,7 +12,7 @@ node_modules/.package-lock.json: package-lock.json
 	@npm ci --no-audit --no-fund --loglevel=error >&2
 	@touch $@
 
-.PHONY: help up lab down env status verify etcdctl ssh logs alarms backup import export replace fault recover adopt delete-kept fence restore history accept test test-quick test-crash test-faults test-campaign test-rolls test-settings test-runbooks test-security test-cost test-journal test-accept test-examples test-projects test-clients test-model test-etcd clean preflight
+.PHONY: help up lab down env status verify etcdctl ssh logs alarms backup import export replace fault recover adopt delete-kept fence restore history accept test test-quick test-crash test-faults test-campaign test-rolls test-settings test-runbooks test-security test-cost test-journal test-elections test-accept test-examples test-projects test-clients test-model test-etcd clean preflight
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {gsub(/\$$\$$/, "$$", $$2); printf "  make %-12s %s\n", $$1, $$2}' Makefile
@@ -95,7 +95,7 @@ test-quick: ## the part of it that needs no lab
 test-crash: ## `pulumi up` killed at fifteen points, and what is left afterwards
 	@bash scripts/build/test.sh crash
 
-test-faults: ## every fault under a writer that checks all it was promised; FAULT=<name> runs one
+test-faults: ## every fault under a writer that checks all it was promised; FAULT=<name> runs one, LABS=4 four at a time
 	@bash scripts/build/test.sh faults
 
 test-campaign: ## random faults and changes on one cluster, under the same writer and etcd's own judge, for MINUTES=90; SEED=<number> repeats one, or goes on
@@ -118,6 +118,9 @@ test-cost: ## what the agent takes of a machine, and of etcd's throughput; COST=
 
 test-journal: ## how much is lost with all disks, how long recovery takes, and what the log's upload takes; JOURNAL=<name>[,<name>] runs some
 	@bash scripts/build/test.sh journal
+
+test-elections: ## the write gap after 200 kills of the leader, and needless elections with shorter timeouts
+	@bash scripts/build/test.sh elections
 
 test-accept: ## `make accept` in the lab, in bad weather, whole and killed; ACCEPT_RUNS and ACCEPT_KILLS say how often
 	@bash scripts/build/test.sh accept

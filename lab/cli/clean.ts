@@ -3,6 +3,7 @@ import { existsSync, rmSync } from "node:fs";
 import { cache } from "../paths.ts";
 import type { Log } from "../toolchain/progress.ts";
 import { daemonPid } from "./daemon.ts";
+import { existingSideLabs } from "./sideLabs.ts";
 
 /** `make clean`: removes everything that can be built again, and says how much that was. */
 export function clean(log: Log): void {
@@ -10,6 +11,11 @@ export function clean(log: Log): void {
   if (pid !== undefined) {
     throw new Error(
       `the lab is running (process ${pid}) and its machines use the image in the cache. Run \`make down\` first`,
+    );
+  }
+  if (existingSideLabs().length > 0) {
+    throw new Error(
+      "the labs of a test with LABS= use the image in the cache. Run `make down` first",
     );
   }
   if (!existsSync(cache)) {

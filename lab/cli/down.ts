@@ -10,6 +10,7 @@ import { daemonPid, stopDaemon } from "./daemon.ts";
 import { ensureEnvironment } from "./environment.ts";
 import { endLeftoverPulumi } from "./leftovers.ts";
 import { takeLock } from "./lock.ts";
+import { removeSideLabs } from "./sideLabs.ts";
 import { ownProject, stateFile } from "./stackConfig.ts";
 import { Stages } from "./stages.ts";
 
@@ -43,6 +44,7 @@ export async function down(log: Log): Promise<void> {
       // Again, for processes that others have started meanwhile.
       await endLeftoverPulumi();
       await clean();
+      await removeSideLabs();
       rmSync(labState, { recursive: true, force: true, maxRetries: 5, retryDelay: 100 });
     });
     log(stages.table());

@@ -65,6 +65,8 @@ export function installWrapper(bin: string, engine: string): void {
     `#!/bin/sh
 # Written by the lab. Node keeps what it compiles: the program, its packages and the lab's providers start in half the time.
 export NODE_COMPILE_CACHE=${quoted(compileCache)}
+# The engine writes its whole state after every step, and would spend much of its time collecting garbage.
+export GOGC="\${GOGC:-400}"
 # The stack's tracked file stays untouched: what the lab adds is merged into another one.
 if [ "\${1:-}" != config ]; then
   PULUMI_OPTION_CONFIG_FILE=$(${quoted(join(engine, "node"))} --disable-warning=ExperimentalWarning ${quoted(merge)} "$@") || exit

@@ -69,7 +69,15 @@ export async function fault(
   const members = select(whom, all, await leaderOf(all));
   const region = environment["AWS_REGION"] ?? "";
   const given = wish.seconds === undefined ? undefined : seconds;
-  const end = await kind.act({ members, all, region, how: wish.how, seconds: given, log });
+  const end = await kind.act({
+    members,
+    all,
+    region,
+    environment,
+    how: wish.how,
+    seconds: given,
+    log,
+  });
   log(`expect: ${expect}`);
   log("watch:  make status WATCH=1; make verify; make logs MEMBER=…");
   if (end === undefined) return;

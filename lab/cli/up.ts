@@ -107,18 +107,23 @@ async function staged(
   }
 }
 
+/** Builds what is missing of toolchain and machine image. Returns the environment for a stack. */
+export async function ensureToolchain(stack: string, log: Log): Promise<Record<string, string>> {
+  // The image waits for the network, the toolchain for the processor: together they take little more than the longer one.
+  const [environment] = await Promise.all([
+    ensureEnvironment(stack, log),
+    ensureMoto(log),
+    progress.during("machine image", () => ensureImage({ log })),
+    ensureAgent(),
+  ]);
+  return environment;
+}
+
 /** The lab itself, without anything in it. */
 async function startLab(stack: string, stages: Stages, log: Log): Promise<Record<string, string>> {
-  const environment = await stages.run("toolchain and machine image", async () => {
-    // The image waits for the network, the toolchain for the processor: together they take little more than the longer one.
-    const [ready] = await Promise.all([
-      ensureEnvironment(stack, log),
-      ensureMoto(log),
-      progress.during("machine image", () => ensureImage({ log })),
-      ensureAgent(),
-    ]);
-    return ready;
-  });
+  const environment = await stages.run("toolchain and machine image", () =>
+    ensureToolchain(stack, log),
+  );
   await stages.run("the lab", () => ensureDaemon(environment, regionOf(stack)));
   return environment;
 }

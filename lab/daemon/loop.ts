@@ -28,10 +28,10 @@ const periodMs = 2000;
 const busyPeriodMs = 250;
 
 /** Calls come in bursts; this long after the last one, the world is computed again. */
-const debounceMs = 50;
+const debounceMs = 150;
 
 /** Longest wait of a burst. */
-const maxDebounceMs = 500;
+const maxDebounceMs = 1500;
 
 const nothing: Observed = { machines: {}, targets: {}, disks: {} };
 

@@ -44,6 +44,9 @@ const newborn: Readonly<Record<string, { tag: string; code: string }>> = {
   CreateVolume: { tag: "volumeId", code: "InvalidVolume.NotFound" },
 };
 
+/** In the user agent of the calls that cause a fault. The weather spares them, because a disk does not fail later for being throttled. */
+export const faultAgent = "lab-fault";
+
 /** A value from 0 to 1 that is the same for the same words. */
 export function chance(...words: readonly (number | string)[]): number {
   return createHash("sha256").update(words.join(" ")).digest().readUInt32BE() / 2 ** 32;
@@ -74,7 +77,8 @@ export class Weather {
   /** Carries a call out as the weather allows. */
   async through(call: Call, act: () => Promise<Answer>): Promise<Answer> {
     const { seed } = this;
-    if (seed === undefined) return act();
+    const isFault = String(call.request.headers["user-agent"]).includes(faultAgent);
+    if (seed === undefined || isFault) return act();
     const now = this.now();
     this.calls += 1;
     const draw = (what: string): number => chance(seed, what, this.calls);

@@ -86,7 +86,7 @@ export function limitMemory(name: string, mebibytes: number): boolean {
 }
 
 /**
- * Leaves a process of a group no memory but what it has: the kernel ends it when it asks for more. Answers how to lift that again, for
+ * Leaves a process of a group no memory but what it has: the kernel ends it when it asks for more. Returns how to lift that again, for
  * whatever is started in its place.
  */
 export function starve(name: string, pid: number): () => void {

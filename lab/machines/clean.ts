@@ -21,7 +21,7 @@ export function joinLab(pid: number = process.pid): void {
 
 /**
  * Ends everything of the lab on this host and gives all of it back, whatever state it is in. Works from the
- * marks on the things themselves, not from records, so that it also cleans what a crash left. Answers how many
+ * marks on the things themselves, not from records, so that it also cleans what a crash left. Returns how many
  * things it found. `spare` names groups that stay (the daemon's, when it is the daemon that cleans).
  */
 export async function clean(

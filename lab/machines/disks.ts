@@ -124,7 +124,7 @@ export class Disks {
     if (sectors * 512 < bytes) await execa("losetup", ["--set-capacity", loop.device]);
   }
 
-  /** Makes a volume visible in a running machine. Answers false while a former holder has not let go of it. */
+  /** Makes a volume visible in a running machine. Returns false while a former holder has not let go of it. */
   async attach(disk: Disk, device: string, root: string): Promise<boolean> {
     const file = this.file(disk.id);
     let loop = loops().find((each) => each.file === file);

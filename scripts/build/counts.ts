@@ -106,6 +106,11 @@ export function countOf(
     // No report, or half of one: it counts as no test at all.
   }
   const { passed, failed } = count;
-  if (passed + failed === 0 || (!succeeded && failed === 0)) return { ...count, failed: 1 };
+  const isLeftToOthers = count.skipped.some((text) => text.includes(inAnotherLab));
+  if ((passed + failed === 0 && !isLeftToOthers) || (!succeeded && failed === 0))
+    return { ...count, failed: 1 };
   return count;
 }
+
+/** Why a case is skipped that another lab of the same run has taken. */
+export const inAnotherLab = "in another lab";

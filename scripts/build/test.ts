@@ -3,8 +3,10 @@ import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
+import { compileCache } from "../../lab/paths.ts";
 import { chosen } from "../../test/lab/chosen.ts";
-import { countOf, jestCount, tapCount, type Count } from "./counts.ts";
+import { countOf, inAnotherLab, jestCount, tapCount, type Count } from "./counts.ts";
+import { prepareSideLabs, sideLabs } from "./labs.ts";
 
 const repository = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
 
@@ -15,9 +17,10 @@ interface Step {
   readonly env?: Readonly<Record<string, string>>;
   /**
    * What it takes, when that leaves room for others. Those that take the host's one lab run in turn, from the beginning. Meanwhile run those
-   * that take processors only, and only what the lab leaves of them. Every other step has the host to itself.
+   * that take processors only, and only what the lab leaves of them. Those with a lab of their own run all at once. Every other step has the
+   * host to itself.
    */
-  readonly takes?: "lab" | "processors";
+  readonly takes?: "lab" | "processors" | "own lab";
   /** Reads the counts from the report file; a step without a report counts as one test. */
   readonly count?: (report: string) => Count;
 }
@@ -115,6 +118,17 @@ function labSteps(folder: string): Step[] {
   return testFiles(folder).map((file) => nodeTest(file, [file]));
 }
 
+/** A file's tests, in as many labs at once as LABS says. */
+async function inLabs(file: string): Promise<Step[]> {
+  const labs = sideLabs(process.env, mkdtempSync(join(scratch, "claims-")));
+  if (labs.length === 0) return [nodeTest(file, [file])];
+  await prepareSideLabs();
+  return labs.map(({ wrapper, env }, index) => {
+    const step = nodeTest(`${file}, lab ${index + 1}`, [file]);
+    return { ...step, command: [...wrapper, ...step.command], env, takes: "own lab" };
+  });
+}
+
 /**
  * What is measured of the journal, each in a process of its own; JOURNAL names some. `moments` is the test of `make test`, with more moments,
  * and with upgrades.
@@ -171,9 +185,9 @@ async function stepsOf(selection: string | undefined): Promise<Step[]> {
     case "crash":
       return labSteps("test/crash");
     case "faults":
-      return labSteps("test/faults");
+      return inLabs("test/faults/faults.test.ts");
     case "campaign":
-      return labSteps("test/campaign");
+      return inLabs("test/campaign/campaign.test.ts");
     case "rolls":
       return labSteps("test/rolls");
     case "settings":
@@ -186,6 +200,8 @@ async function stepsOf(selection: string | undefined): Promise<Step[]> {
       return labSteps("test/cost");
     case "journal":
       return journalSteps();
+    case "elections":
+      return labSteps("test/elections");
     case "accept":
       return labSteps("test/accept");
     case "examples":
@@ -205,7 +221,7 @@ async function stepsOf(selection: string | undefined): Promise<Step[]> {
       ];
     default:
       throw new Error(
-        `there are no "${selection}" tests; there are quick, crash, faults, campaign, rolls, settings, runbooks, security, cost, journal, accept, examples, projects, clients, model and etcd`,
+        `there are no "${selection}" tests; there are quick, crash, faults, campaign, rolls, settings, runbooks, security, cost, journal, elections, accept, examples, projects, clients, model and etcd`,
       );
   }
 }
@@ -215,7 +231,8 @@ const common = {
   preferLocal: true,
   stdin: "ignore",
   reject: false,
-  env: { NODE_NO_WARNINGS: "1" },
+  // The tests start the same programs hundreds of times.
+  env: { NODE_NO_WARNINGS: "1", NODE_COMPILE_CACHE: compileCache },
 } as const;
 
 function say({ name }: Step, { passed, failed }: Count, started: number): void {
@@ -255,7 +272,8 @@ const skipped: string[] = [];
 function note(step: Step, count: Count): void {
   passed += count.passed;
   failed += count.failed;
-  skipped.push(...count.skipped.map((text) => `${step.name}: ${text}`));
+  const notRun = count.skipped.filter((text) => !text.includes(inAnotherLab));
+  skipped.push(...notRun.map((text) => `${step.name}: ${text}`));
   if (count.failed > 0) {
     const texts = count.failures.length > 0 ? count.failures : ["(see above)"];
     failures.push(...texts.map((text) => `${step.name}: ${text}`));
@@ -277,7 +295,12 @@ try {
   await Promise.all(
     steps.filter(({ count }) => count === undefined).map((step) => take(step, "at its end")),
   );
-  const others = steps.filter(({ count, takes }) => count !== undefined && takes !== "lab");
+  await Promise.all(
+    steps.filter(({ takes }) => takes === "own lab").map((step) => take(step, "at once")),
+  );
+  const others = steps.filter(
+    ({ count, takes }) => count !== undefined && takes !== "lab" && takes !== "own lab",
+  );
   for (const step of others) {
     if (step.takes === undefined) await lab;
     await take(step, "at once");

@@ -25,7 +25,7 @@ import {
 
 /**
  * Random faults, one to three at a time, and changes by `pulumi up`, on one cluster, for MINUTES. SEED repeats a campaign, and goes on where
- * it ended: the tallies are in coverage/campaign.json.
+ * it ended: the tallies are in coverage/campaign/.
  */
 const minutes = Number(process.env["MINUTES"] ?? "") || 90;
 const seed = Number(process.env["SEED"] ?? "") || randomInt(1, 1e9);

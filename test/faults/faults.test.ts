@@ -15,6 +15,7 @@ import { resizeLines } from "./lines/resize.ts";
 import { rollCallLines } from "./lines/rollCall.ts";
 import { storageLines } from "./lines/storage.ts";
 import { survivorLines } from "./lines/survivors.ts";
+import { timeLines } from "./lines/time.ts";
 import { uploadLines } from "./lines/uploads.ts";
 import { volumeLines } from "./lines/volumes.ts";
 
@@ -29,6 +30,7 @@ partitionLines();
 announcementLines();
 storageLines();
 kindLines();
+timeLines();
 volumeLines();
 hostileMember();
 acknowledgementGate();

@@ -1,31 +1,33 @@
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { globSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
 import { repository } from "./support.ts";
 
-/** The latest figures of each case, beyond one run; not tracked. */
+/** The latest figures of each case, beyond one run; not tracked. Each has a file, because several labs may write at once. */
 export class Kept<Result> {
-  readonly #file: string;
+  readonly #folder: string;
   readonly #nameOf: (result: Result) => string;
 
-  /** @param name of the file in coverage/ */
+  /** @param name of the folder in coverage/ */
   constructor(name: string, nameOf: (result: Result) => string) {
-    this.#file = join(repository, "coverage", `${name}.json`);
+    this.#folder = join(repository, "coverage", name);
     this.#nameOf = nameOf;
   }
 
   /** All, by case; none when there are none. */
   read(): Record<string, Result> {
-    try {
-      return JSON.parse(readFileSync(this.#file, "utf8")) as Record<string, Result>;
-    } catch {
-      return {};
-    }
+    return Object.fromEntries(
+      globSync("*.json", { cwd: this.#folder }).map((file) => [
+        basename(file, ".json"),
+        JSON.parse(readFileSync(join(this.#folder, file), "utf8")) as Result,
+      ]),
+    );
   }
 
   /** Keeps those of one case; the others' stay. */
   keep(result: Result): void {
-    const all = { ...this.read(), [this.#nameOf(result)]: result };
-    mkdirSync(dirname(this.#file), { recursive: true });
-    writeFileSync(this.#file, `${JSON.stringify(all, undefined, 2)}\n`);
+    const file = join(this.#folder, `${this.#nameOf(result)}.json`);
+    mkdirSync(this.#folder, { recursive: true });
+    writeFileSync(`${file}.new`, `${JSON.stringify(result, undefined, 2)}\n`);
+    renameSync(`${file}.new`, file);
   }
 }

@@ -1,4 +1,7 @@
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
 import { after, test, type TestContext } from "node:test";
+import { inAnotherLab } from "../../scripts/build/counts.ts";
 import { chosen } from "./chosen.ts";
 import type { Kept } from "./kept.ts";
 
@@ -71,7 +74,19 @@ export class Suite<Lab, Result> {
     );
     for (const { name, work } of this.#cases) {
       if (!names.includes(name)) continue;
-      for (const run of runs) test(run === 0 ? name : `${name}, run ${run + 1}`, work);
+      for (const run of runs) {
+        const title = run === 0 ? name : `${name}, run ${run + 1}`;
+        test(title, async (context) => {
+          if (claim(title)) await work(context);
+          else context.skip(inAnotherLab);
+        });
+      }
     }
   }
+}
+
+/** Whether this lab is the first to ask for a case. */
+function claim(title: string): boolean {
+  const claims = process.env["ETCD_LAB_CLAIMS"];
+  return claims === undefined || mkdirSync(join(claims, title), { recursive: true }) !== undefined;
 }

@@ -3,7 +3,7 @@ import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { UpkeepCluster } from "./upkeepCluster.ts";
 
-/** The disk's budget with three real etcds whose quota is used up under load. */
+/** Compaction and defragmentation with three real etcds whose quota is used up under load. */
 
 const quotaBytes = 2 ** 26;
 const cluster = new UpkeepCluster("127.80.0", 3, quotaBytes);

@@ -56,6 +56,18 @@ test("alarms cannot be listed by a state that was not evaluated yet", async () =
   });
 });
 
+test("data from a clock that is more than two hours ahead is refused", async () => {
+  const ahead = (minutes: number) =>
+    cloudWatch.putMetricData({
+      Namespace,
+      MetricData: [
+        { MetricName: "early", Value: 1, Timestamp: new Date(Date.now() + minutes * 60_000) },
+      ],
+    });
+  await ahead(110);
+  await assert.rejects(ahead(130), { message: /two hours in the future/ });
+});
+
 test("an alarm's state follows from the published metrics; missing data is breaching", async () => {
   for (const member of ["m1", "m2", "m3"]) {
     await cloudWatch.putMetricAlarm({

@@ -108,7 +108,7 @@ function partOf(answer: unknown, wanted: unknown): unknown {
   );
 }
 
-/** Makes one call, again until the answer is the one awaited, as the provider does. Answers what is wrong in the end. */
+/** Makes one call, again until the answer is the one awaited, as the provider does. Returns what is wrong in the end. */
 async function problemOf([call, input, expected]: Row): Promise<string[]> {
   const [service = "", operation = ""] = call.split(" ");
   const sdk = sdks.get(service);

@@ -39,7 +39,7 @@ let lab: TestLab;
 let provider: ProviderClient;
 const said: string[] = [];
 
-/** A versioned bucket that encrypts with a key of its own; answers the key's ARN. */
+/** A versioned bucket that encrypts with a key of its own; returns the key's ARN. */
 async function makeBucket(bucket: string, place: Values): Promise<string> {
   const key = await provider.create(type.key, { description: bucket, ...place });
   await provider.create(type.bucket, { bucket, ...place });

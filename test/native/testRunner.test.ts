@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { countOf, jestCount, tapCount, type Count } from "../../scripts/build/counts.ts";
+import { sideLabs } from "../../scripts/build/labs.ts";
 
 const oneOfTwo = `TAP version 13
 # Subtest: a member
@@ -121,4 +122,28 @@ describe("failed tests in the summary", () => {
       "/p/c.test.ts\n  cannot find ./d",
     ]);
   });
+});
+
+test("labs side by side have a name and a seed each, and share the load of one", () => {
+  const labs = sideLabs({ LABS: "2", SEED: "7" }, "claims");
+  assert.deepEqual(
+    labs.map(({ env }) => [env["ETCD_LAB_NAME"]?.at(-1), env["SEED"], env["LOAD"]]),
+    [
+      ["1", "7", "50"],
+      ["2", "8", "50"],
+    ],
+  );
+  assert.deepEqual(sideLabs({ LABS: "1" }, "claims"), []);
+  assert.throws(() => sideLabs({ LABS: "many" }, "claims"), /LABS=many: expected a number/);
+});
+
+test("a lab whose cases were all taken by others has not failed", () => {
+  const skipping = (why: string) => (): Count => ({
+    passed: 0,
+    failed: 0,
+    failures: [],
+    skipped: [why],
+  });
+  assert.equal(countOf(true, skipping("zone: in another lab"), "").failed, 0);
+  assert.equal(countOf(true, skipping("zone: not here"), "").failed, 1);
 });

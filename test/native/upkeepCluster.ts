@@ -284,7 +284,7 @@ export class UpkeepCluster {
     return JSON.parse(stdout) as Upkeep;
   }
 
-  /** What the agent does every minute by itself; answers whether upkeep has something to do. */
+  /** What the agent does every minute by itself; returns whether upkeep has something to do. */
   async look(name: string): Promise<boolean> {
     const { exitCode, stdout, stderr } = await this.agent(name, "look");
     if (exitCode !== 0) throw new Error(`look ended with ${exitCode ?? "?"}: ${stderr}`);

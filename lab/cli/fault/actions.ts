@@ -7,12 +7,18 @@ import { failedHardware } from "../../front/rules/volumes.ts";
 import { processesOf, starve } from "../../host/cgroups.ts";
 import { adminCredentials, addresses, frontEndpoint } from "../../paths.ts";
 import { control, labMachines, machineOf, type Member } from "./members.ts";
+import { faultAgent } from "../../front/weather.ts";
 
 /** What faults do. Each is in effect when its promise resolves, unless it says otherwise. */
 
 /** A client of the lab's EC2 as its administrator. */
 export function ec2(region: string): EC2 {
-  return new EC2({ region, endpoint: frontEndpoint, credentials: adminCredentials });
+  return new EC2({
+    region,
+    endpoint: frontEndpoint,
+    credentials: adminCredentials,
+    customUserAgent: faultAgent,
+  });
 }
 
 /** The process of a member's etcd, as the host numbers it. A restore drill runs another one beside it, in a service of its own. */
@@ -34,7 +40,7 @@ function mustRun(member: Member): number {
   return pid;
 }
 
-/** kill -9 of these members' etcd, all in the same moment. Answers the processes that died. */
+/** kill -9 of these members' etcd, all in the same moment. Returns the processes that died. */
 export async function killEtcd(members: readonly Member[]): Promise<number[]> {
   const pids = members.map(mustRun);
   for (const pid of pids) process.kill(pid, "SIGKILL");
@@ -78,14 +84,14 @@ export function stopEtcd(members: readonly Member[]): () => void {
   };
 }
 
-/** Ends the members' machines as if their hosts had died, all at once. Answers the ids of the machines. */
+/** Ends the members' machines as if their hosts had died, all at once. Returns the ids of the machines. */
 export async function killMachines(members: readonly Member[]): Promise<string[]> {
   const ids = members.map((member) => machineOf(member).instanceId);
   await Promise.all(ids.map((id) => control("POST", `machines/${id}/kill`)));
   return ids;
 }
 
-/** Ends the members' machines by EC2's API, as a person does: they shut down in order. Answers their ids. */
+/** Ends the members' machines by EC2's API, as a person does: they shut down in order. Returns their ids. */
 export async function terminateMachines(
   members: readonly Member[],
   region: string,
@@ -112,14 +118,14 @@ function diskOf(member: Member): { instanceId: string; volumeId: string } {
   return { instanceId, volumeId };
 }
 
-/** EC2 takes the members' data volumes out of their living machines. Answers the ids of the volumes. */
+/** EC2 takes the members' data volumes out of their living machines. Returns the ids of the volumes. */
 export async function tearVolumes(members: readonly Member[], region: string): Promise<string[]> {
   const ids = members.map((member) => diskOf(member).volumeId);
   await Promise.all(ids.map((VolumeId) => ec2(region).detachVolume({ VolumeId, Force: true })));
   return ids;
 }
 
-/** The hardware of the members' data volumes fails. Answers the ids of the volumes. */
+/** The hardware of the members' data volumes fails. Returns the ids of the volumes. */
 export async function failVolumes(members: readonly Member[], region: string): Promise<string[]> {
   const ids = members.map((member) => diskOf(member).volumeId);
   await ec2(region).createTags({ Resources: ids, Tags: [failedHardware] });
@@ -161,7 +167,7 @@ export async function deleteVolume(client: EC2, volumeId: string): Promise<void>
       if (error instanceof Error && error.name === "InvalidVolume.NotFound") return;
       last = error;
     }
-    await sleep(100);
+    await sleep(300);
   }
   throw new Error(`the volume ${volumeId} could not be deleted within 30 s`, { cause: last });
 }

@@ -39,7 +39,7 @@ export async function changeByHand(
     }
     case ByHand.Add: {
       const said = await etcdctl("member", "add", "nobody", "--peer-urls=https://192.0.2.1:2380");
-      const id = /^Member ([0-9a-f]+) added/.exec(said)?.[1] ?? "";
+      const id = /^Member +([0-9a-f]+) added/.exec(said)?.[1] ?? "";
       return {
         said: said.split("\n")[0] ?? "",
         undo: async () => {

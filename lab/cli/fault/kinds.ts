@@ -19,6 +19,8 @@ import {
   terminateMachines,
 } from "./actions.ts";
 import { ByHand, changeByHand } from "./byHand.ts";
+import { expireCertificates } from "./certificates.ts";
+import { advanceClocks } from "./clock.ts";
 import { Damage, damage, plantValue } from "./damage.ts";
 import { cutPower, failWrites, fillDisks, Full, stallVolumes } from "./disks.ts";
 import { delayPeers } from "./late.ts";
@@ -34,6 +36,8 @@ export interface FaultCall {
   readonly members: readonly Member[];
   readonly all: readonly Member[];
   readonly region: string;
+  /** For `pulumi`, on the cluster's stack. */
+  readonly environment: Record<string, string>;
   readonly how: string | undefined;
   /** SECONDS=, if it was given. */
   readonly seconds: number | undefined;
@@ -319,6 +323,28 @@ export const kinds: Readonly<Record<string, Kind>> = {
       await cutService("s3", members, "s3");
       log(`${names(members)} cannot reach S3`);
       return () => cutService("s3", [], "s3");
+    },
+  },
+  clock: {
+    summary: "the clock of the member's agent is a day ahead for SECONDS, and then jumps back",
+    // It needs the member's machine, so no other fault may hit that member.
+    ways: one("away", "etcd is not affected; backups and metrics continue"),
+    act: async ({ members, log }) => {
+      const end = await advanceClocks(members);
+      log(`the clock of ${names(members)} is a day ahead`);
+      return end;
+    },
+  },
+  certificate: {
+    summary: "the member has expired certificates for SECONDS, and its etcd restarts",
+    ways: one(
+      "away",
+      "the majority serves; the member says why it waits, and continues with valid certificates",
+    ),
+    act: async ({ members, environment, log }) => {
+      const end = await expireCertificates(members, environment);
+      log(`the certificates of ${names(members)} have expired`);
+      return end;
     },
   },
   weather: {

@@ -23,12 +23,15 @@ what moto itself would do wrong, most of them about an instance's end, which in 
 from __future__ import annotations
 
 import ctypes
+import functools
 import os
 import signal
 import sys
 from tempfile import SpooledTemporaryFile
 from typing import Any
 
+import moto.backends
+import moto.core.responses
 import moto.elbv2.models
 import xmltodict
 from flask import request
@@ -216,6 +219,14 @@ Instance.private_ip_address = _first_interface_property("private_ip_address")
 Instance.public_ip = _first_interface_property("public_ip")
 Instance.public_ip_address = _first_interface_property("public_ip")
 Instance.private_dns_name = property(_private_dns_name_if_any)
+
+# moto works these out again for every request, which takes a quarter of its time.
+_modules = tuple(moto.backends.list_of_moto_modules())
+moto.backends.list_of_moto_modules = lambda: _modules
+moto.core.responses.method_names_from_class = functools.cache(
+    moto.core.responses.method_names_from_class
+)
+
 
 def _die_with_the_daemon() -> None:
     """Ends this process when the one that started it is killed: its records would be useless."""

@@ -118,6 +118,17 @@ export function alarmStateRules(now: () => number = () => Date.now() / 1000): Ru
   };
   return {
     "monitoring:PutMetricData": {
+      ...refusing(({ params }) => {
+        for (const [index, datum] of params.items("MetricData").entries()) {
+          const ahead = Number(datum.text("Timestamp") ?? now()) - now();
+          if (ahead > 2 * 3600 || ahead < -14 * 86_400) {
+            throw new AwsError(
+              "InvalidParameterValue",
+              `MetricData.member.${index + 1}.Timestamp must be within the past two weeks, and no more than two hours in the future.`,
+            );
+          }
+        }
+      }),
       after: (answer, { params, region }) => {
         if (answer.status === 200) {
           of(region).add(
@@ -127,7 +138,7 @@ export function alarmStateRules(now: () => number = () => Date.now() / 1000): Ru
                 Name: dimension.text("Name"),
                 Value: dimension.text("Value"),
               })),
-              Timestamp: new Date(Number(datum.text("Timestamp")) * 1000),
+              Timestamp: new Date(Number(datum.text("Timestamp") ?? now()) * 1000),
               Value: Number(datum.text("Value")),
             })),
           );

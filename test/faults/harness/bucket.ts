@@ -1,6 +1,6 @@
 import { S3 } from "@aws-sdk/client-s3";
 import { z } from "zod";
-import { adminCredentials, frontEndpoint, motoPort } from "../../../lab/paths.ts";
+import { adminCredentials, motoPort } from "../../../lab/paths.ts";
 
 /** The parts of the cluster record that the tests read. */
 const recordSchema = z.looseObject({
@@ -30,15 +30,13 @@ const backupPattern =
 /** The bucket as its owner sees it, with changes that only an accident of the owner could cause. */
 export class BucketView {
   readonly #name: string;
+  /** Past the front, because a fault must work whatever the bucket's policy and the weather allow. */
   readonly #s3: S3;
-  /** Past the front, because a fault must work whatever the bucket's policy allows. */
-  readonly #forced: S3;
 
   constructor(region: string, name: string) {
     this.#name = name;
     const options = { region, credentials: adminCredentials, forcePathStyle: true };
-    this.#s3 = new S3({ ...options, endpoint: frontEndpoint });
-    this.#forced = new S3({ ...options, endpoint: `http://127.0.0.1:${motoPort}` });
+    this.#s3 = new S3({ ...options, endpoint: `http://127.0.0.1:${motoPort}` });
   }
 
   /** The record as it is now. */
@@ -82,24 +80,24 @@ export class BucketView {
   /** Deletes the record, which no policy allows, and returns how to restore it. */
   async deleteRecord(): Promise<() => Promise<void>> {
     const target = { Bucket: this.#name, Key: recordKey };
-    await this.#forced.deleteObject(target);
+    await this.#s3.deleteObject(target);
     return async () => {
-      const { DeleteMarkers = [] } = await this.#forced.listObjectVersions({
+      const { DeleteMarkers = [] } = await this.#s3.listObjectVersions({
         Bucket: this.#name,
         Prefix: recordKey,
       });
       const marker = DeleteMarkers.find(({ IsLatest }) => IsLatest === true);
-      await this.#forced.deleteObject({ ...target, VersionId: marker?.VersionId });
+      await this.#s3.deleteObject({ ...target, VersionId: marker?.VersionId });
     };
   }
 
   /** Replaces an object's content, which no policy allows: one byte in its middle changes. */
   async corrupt(key: string): Promise<void> {
     const target = { Bucket: this.#name, Key: key };
-    const object = await this.#forced.getObject(target);
+    const object = await this.#s3.getObject(target);
     const bytes = Buffer.from((await object.Body?.transformToByteArray()) ?? []);
     const middle = Math.floor(bytes.length / 2);
     bytes[middle] = (bytes[middle] ?? 0) ^ 0xff;
-    await this.#forced.putObject({ ...target, Body: bytes, Metadata: object.Metadata });
+    await this.#s3.putObject({ ...target, Body: bytes, Metadata: object.Metadata });
   }
 }

@@ -30,7 +30,8 @@ export interface TestStack {
 
 /** The stack of the fault tests: the cheap one, with every timeout as short as possible. */
 export const faultsStack: TestStack = {
-  name: "faults",
+  // Labs side by side each need a file of their own.
+  name: `faults${process.env["ETCD_LAB_NAME"] ?? ""}`,
   settings: {
     "etcd-cluster:clusterName": "etcd-faults",
     "etcd-cluster:backendQuotaGiB": 0.25,

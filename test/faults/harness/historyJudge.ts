@@ -8,6 +8,7 @@ import { text } from "node:stream/consumers";
 import { execa } from "execa";
 import { ensureJudge } from "../../../lab/toolchain/artifacts.ts";
 import type { ClientTls } from "../writer/endpoint.ts";
+import { requests } from "../writer/load.ts";
 
 /** The result of etcd's own validators: `ok`, `violation`, or `incomplete` if something could not be checked. */
 export interface HistoryVerdict {
@@ -54,7 +55,7 @@ export class HistoryJudge {
       return join(folder, name);
     };
     const [first = program, ...others] = [
-      ...[...wrapper, program, "-out", folder, "-duration", "30m", "-rate", "100"],
+      ...[...wrapper, program, "-out", folder, "-duration", "30m", "-rate", String(requests(100))],
       ...["-endpoints", addresses.map((address) => `https://${address}:2379`).join(",")],
       ...["-cacert", file("ca.crt", tls.ca), "-cert", file("client.crt", tls.certificate)],
       ...["-key", file("client.key", tls.key)],

@@ -23,7 +23,8 @@ export async function makeFault(
   if (found === undefined) throw new Error(`there is no fault ${kind}`);
   const all = await cluster.members();
   const members = select(member, all, await leaderOf(all));
-  const end = await found.act({ members, all, region: cluster.region, how, seconds, log });
+  const { region, environment } = cluster;
+  const end = await found.act({ members, all, region, environment, how, seconds, log });
   if (end === undefined) return;
   await sleep(seconds * 1000);
   await end();

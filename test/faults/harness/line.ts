@@ -11,6 +11,7 @@ import type { HistoryJudge } from "./historyJudge.ts";
 import { journals } from "./machine.ts";
 import { assertWhole } from "./whole.ts";
 import { keptFaults, resultTable, type Result } from "./results.ts";
+import { requests } from "../writer/load.ts";
 
 /** What a fault did, as reported by its line. */
 export interface Made {
@@ -111,6 +112,8 @@ export async function underWriter(
   try {
     return await runLine(definition, { cluster: lab, writer, context }, history, measured);
   } catch (error) {
+    // The runner shows errors only at its end, which may be hours away.
+    context.diagnostic(String(error));
     context.diagnostic(lastWords(writer));
     context.diagnostic(await lab.statusText().catch(() => ""));
     context.diagnostic(await journals(lab).catch(() => ""));
@@ -165,7 +168,7 @@ async function runLine(
     const lines = writer.journal.read();
     const look = lines.findLast((each) => each.kind === "health");
     const writes = lines.filter((each) => each.kind === "ack").length;
-    return Promise.resolve(look?.healthy === true && writes >= 1000 ? look : undefined);
+    return Promise.resolve(look?.healthy === true && writes >= requests(1000) ? look : undefined);
   });
   const { generation } = await cluster.bucketView().record();
   const made = await definition.act(stage);
@@ -224,6 +227,6 @@ async function resumed(writer: WriterProcess, backAt: number): Promise<void> {
     const after = writer.journal
       .read()
       .filter((each) => each.kind === "ack" && each.sentAt > backAt).length;
-    return Promise.resolve(after >= 200 ? true : undefined);
+    return Promise.resolve(after >= requests(200) ? true : undefined);
   });
 }

@@ -6,6 +6,9 @@ import { machineOf, type Member } from "../../../lab/cli/fault/members.ts";
 import { inside, waitFor, type Outcome } from "../../lab/support.ts";
 import type { Cluster } from "./cluster.ts";
 
+/** Time limit for a dead machine's successor to boot: in bad weather its zone may have no capacity for minutes. */
+export const launchSeconds = 300;
+
 /** The last published state of a machine's agent. */
 export interface Announced {
   readonly state: string;
@@ -114,7 +117,7 @@ export function hasDied(root: string): boolean {
   return pointsLeft(root).length === 0;
 }
 
-/** etcdctl on a member's machine, through that member alone; answers what it printed. */
+/** etcdctl on a member's machine, through that member alone; returns what it printed. */
 export async function etcdctl(member: Member, ...argv: readonly string[]): Promise<string> {
   return execute(member, ["etcdctl", ...argv]);
 }

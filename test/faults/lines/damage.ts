@@ -3,7 +3,7 @@ import { killMachines } from "../../../lab/cli/fault/actions.ts";
 import { Damage, damage } from "../../../lab/cli/fault/damage.ts";
 import { machineOf } from "../../../lab/cli/fault/members.ts";
 import { line, type Stage } from "../harness/line.ts";
-import { memberNow, on, untilAnnounced } from "../harness/machine.ts";
+import { memberNow, on, untilAnnounced, launchSeconds } from "../harness/machine.ts";
 import { now } from "../writer/clock.ts";
 
 const data = "/var/lib/etcd/data";
@@ -75,7 +75,7 @@ function twoDamaged(): void {
   });
 }
 
-/** Changes a field of the marker of a member that is down; answers what it was. */
+/** Changes a field of the marker of a member that is down; returns what it was. */
 async function editMarker(
   stage: Stage,
   name: string,
@@ -120,7 +120,7 @@ function wrongDisk(field: "clusterUid" | "member" | "volumeId"): void {
         cluster,
         hurt.name,
         "refused",
-        120,
+        launchSeconds,
         ({ state }) => state === "refused",
       );
       note("member", hurt.name);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { cutPeers, destroyVolumes, drop } from "../../../lab/cli/fault/actions.ts";
 import { line, type Made, type Stage } from "../harness/line.ts";
-import { backUp, on, untilAnnounced } from "../harness/machine.ts";
+import { backUp, on, untilAnnounced, launchSeconds } from "../harness/machine.ts";
 import { now } from "../writer/clock.ts";
 import type { Verdict } from "../writer/judge.ts";
 import { acknowledgedSince, destroyAllBut, recoverySeconds } from "./recovery.ts";
@@ -118,7 +118,7 @@ function silentMember(): void {
           cluster,
           name,
           `waiting for ${silent.name}`,
-          quietSeconds,
+          launchSeconds,
           ({ state, reason }) => state === "waiting" && reason?.includes(silent.name) === true,
         );
         note(`${name} says`, `${said.wait ?? ""}: ${said.reason ?? ""}`);

@@ -5,10 +5,11 @@ import { control, labMachines } from "../../../lab/cli/fault/members.ts";
 import { must, run, waitFor } from "../../lab/support.ts";
 import type { Cluster } from "../harness/cluster.ts";
 import { aroundEach, Deaths } from "../harness/deaths.ts";
-import { dieAt, hasDied } from "../harness/machine.ts";
+import { dieAt, hasDied, launchSeconds } from "../harness/machine.ts";
 import { faults } from "../harness/line.ts";
 import { now } from "../writer/clock.ts";
 import { judge, redundant } from "../writer/judge.ts";
+import { requests } from "../writer/load.ts";
 
 /** What a member does when a cluster is first formed (scripts/agent), in this order. */
 const effects = [
@@ -38,7 +39,7 @@ export function formationLines(): void {
     await refuseS3([]);
     return { "late by, s": lateSeconds };
   });
-  formation("formation-s3", `S3 refuses everybody for ${refusedSeconds} s`, async () => {
+  formation("formation-s3", `S3 refuses all machines for ${refusedSeconds} s`, async () => {
     await firstAddressIn("a");
     await refuseS3("all");
     await sleep(refusedSeconds * 1000);
@@ -120,7 +121,7 @@ async function letGoTogether(): Promise<Record<string, string | number>> {
 
 /** The address of the first machine of a member in a zone, as soon as there is one. */
 async function firstAddressIn(letter: string): Promise<string> {
-  const { value } = await waitFor(`a machine in zone ${letter}`, 120, async () => {
+  const { value } = await waitFor(`a machine in zone ${letter}`, launchSeconds, async () => {
     const machines = await labMachines();
     const { world } = (await control("GET", "world")) as {
       world: {
@@ -157,7 +158,7 @@ function formation(
     const old = await faults.lab();
     await must("pulumi", ["destroy", "--yes", "--skip-preview"], {
       env: old.environment,
-      timeoutSeconds: 180,
+      timeoutSeconds: 600,
     });
     const at = now();
     const up = run("pulumi", ["up", "--yes", "--skip-preview"], {
@@ -187,7 +188,7 @@ async function oneCluster(
       const lines = writer.journal.read();
       const writes = lines.filter((each) => each.kind === "ack").length;
       const healthy = redundant(lines, started, false) !== undefined;
-      return Promise.resolve(healthy && writes > 500 ? true : undefined);
+      return Promise.resolve(healthy && writes > requests(500) ? true : undefined);
     });
     await writer.stop();
     const content = await writer.read();

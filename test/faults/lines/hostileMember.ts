@@ -37,14 +37,23 @@ export function hostileMember(): void {
       const log = (said: string): void => {
         note("said", said);
       };
-      const { region } = cluster;
-      const call = { members: [taken], all, region, how: undefined, seconds: undefined, log };
+      const { region, environment } = cluster;
+      const call = {
+        members: [taken],
+        all,
+        region,
+        environment,
+        how: undefined,
+        seconds: undefined,
+        log,
+      };
       const end = await hostile.act(call);
       try {
         const backedUp = waitFor("two backups by others", 300, async () => {
           const backups = await cluster.bucketView().backups();
           const theirs = backups.filter(
-            ({ key, at: takenAt }) => !key.startsWith(`backups/${taken.name}/`) && takenAt > began,
+            ({ key, at: takenAt }) =>
+              !key.startsWith(`backups/${taken.name}/`) && takenAt > began && takenAt <= Date.now(),
           );
           return theirs.length >= 2 ? true : undefined;
         });

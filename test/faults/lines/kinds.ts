@@ -29,6 +29,16 @@ const lines: readonly KindLine[] = [
     { kind: "full", how: "root", member: "leader", seconds: 60 },
   ],
   [
+    "out-of-memory",
+    "memory runs out, and the kernel kills the leader's etcd",
+    { kind: "memory", member: "leader", seconds: 1 },
+  ],
+  [
+    "machines-two",
+    "the machines of both followers are replaced at once",
+    { kind: "machine", member: "followers", seconds: 1 },
+  ],
+  [
     "power-all",
     "the power of all machines fails at once: what was not synced is on no disk",
     { kind: "power", member: "all", seconds: 1 },
@@ -48,7 +58,7 @@ const lines: readonly KindLine[] = [
   }),
   [
     "hand-add",
-    "a person adds a member that nobody has, and takes it out again after 60 s",
+    "a person adds a member that does not exist, and takes it out again after 60 s",
     { kind: "hand", how: "add", member: "follower", seconds: 60 },
   ],
   [
@@ -63,7 +73,12 @@ export function kindLines(): void {
   for (const [name, what, fault] of lines) {
     const { expect: then, silent } = wayOf(kinds[fault.kind]?.ways ?? {}, fault.how);
     line({
-      ...{ name, what, then, served: silent !== true && fault.member !== "all" },
+      ...{
+        name,
+        what,
+        then,
+        served: silent !== true && !["all", "followers"].includes(fault.member),
+      },
       withinSeconds: 240,
       act: async ({ cluster, note }) => {
         const at = now();

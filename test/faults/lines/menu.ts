@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { kinds } from "../../../lab/cli/fault/kinds.ts";
 import { make, waitFor } from "../../lab/support.ts";
 import { faults } from "../harness/line.ts";
+import { faultsStack } from "../harness/cluster.ts";
 
 /** Variables of a `make fault`, and what it must say of what it did. */
 const tries: readonly (readonly [Record<string, string>, RegExp])[] = [
@@ -20,7 +21,7 @@ export function menu(): void {
   faults.step("menu", async () => {
     const lab = await faults.lab();
     const fault = (variables: Record<string, string>) =>
-      make("fault", { STACK: "faults", ...variables }, 60);
+      make("fault", { STACK: faultsStack.name, ...variables }, 60);
     const list = await fault({});
     assert.equal(list.code, 0, list.stderr);
     for (const kind of Object.keys(kinds))

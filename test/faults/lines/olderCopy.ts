@@ -13,6 +13,7 @@ import { line, type Stage } from "../harness/line.ts";
 import { etcdctl, memberNow, on } from "../harness/machine.ts";
 import { now } from "../writer/clock.ts";
 import { setAside } from "./damage.ts";
+import { requests } from "../writer/load.ts";
 
 const reportSchema = z.looseObject({
   reached: z.looseObject({ id: z.string(), index: z.number() }).optional(),
@@ -69,7 +70,7 @@ export function olderCopy(): void {
       await copyVolume(hurt, file);
       const copied = await committed(hurt);
       await waitFor("the bucket to know of more", 180, async () =>
-        (await reached(stage, hurt.name)) > copied + 1000 ? true : undefined,
+        (await reached(stage, hurt.name)) > copied + requests(1000) ? true : undefined,
       );
       note("entries that the copy lacks", (await committed(hurt)) - copied);
       const successor = (await listed(leader, other.name))?.id;

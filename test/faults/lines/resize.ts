@@ -135,7 +135,7 @@ async function desired({ cluster }: Stage): Promise<string[]> {
   });
 }
 
-/** Runs a resize to its end, killed at one point after the other; answers the points at which it died. */
+/** Runs a resize to its end, killed at one point after the other; returns the points at which it died. */
 async function resizeAgainAndAgain(
   runner: Member,
   members: readonly string[],

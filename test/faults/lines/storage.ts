@@ -5,7 +5,7 @@ import { labMachines } from "../../../lab/cli/fault/members.ts";
 import { fill } from "../../../lab/cli/fault/nospace.ts";
 import { waitFor } from "../../lab/support.ts";
 import { line, type Line } from "../harness/line.ts";
-import { announced, memberNow, untilAnnounced } from "../harness/machine.ts";
+import { announced, memberNow, untilAnnounced, launchSeconds } from "../harness/machine.ts";
 import { now } from "../writer/clock.ts";
 
 /** How long S3 stays away. The whole figure of the promise is 600; two minutes show the same. */
@@ -45,10 +45,12 @@ function s3Line(name: string, what: string, how: "cut" | "refuse"): Line {
     withinSeconds: 60,
     act: async ({ cluster, writer, note }) => {
       const members = await cluster.members();
-      const before = (await cluster.bucketView().backups()).at(-1);
       const at = now();
       await (how === "cut" ? cutS3("s3", members) : refuseS3("all"));
-      await sleep(s3Seconds * 1000);
+      // An upload that S3 had already received may still be stored.
+      await sleep(5000);
+      const before = (await cluster.bucketView().backups()).at(-1);
+      await sleep((s3Seconds - 5) * 1000);
       const during = (await cluster.bucketView().backups()).at(-1);
       assert.equal(during?.key, before?.key, "a backup got through: S3 was not away");
       await (how === "cut" ? cutS3("s3", []) : refuseS3([]));
@@ -95,7 +97,7 @@ function recordDeleted(): void {
         await killMachines(members);
         const old = new Set(members.map(({ machine }) => machine?.instanceId));
         for (const { name } of members) {
-          await waitFor(`${name} to have another machine`, 60, async () => {
+          await waitFor(`${name} to have another machine`, launchSeconds, async () => {
             const { machine } = await memberNow(cluster, name);
             return machine !== undefined && !old.has(machine.instanceId) ? true : undefined;
           });
@@ -103,7 +105,7 @@ function recordDeleted(): void {
             cluster,
             name,
             "waiting for the record",
-            60,
+            launchSeconds,
             ({ wait }) => wait === "record",
           );
           note(`${name} says`, said.reason ?? "");

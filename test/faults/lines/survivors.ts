@@ -16,6 +16,7 @@ import {
   startAgent,
   stopAgent,
   untilAnnounced,
+  launchSeconds,
 } from "../harness/machine.ts";
 import { now } from "../writer/clock.ts";
 import { destroyAllBut, recoverySeconds } from "./recovery.ts";
@@ -52,7 +53,7 @@ async function withoutLoop(stage: Stage, name: string, before: number): Promise<
   assert.ok(restarts <= fewRestarts, `${restarts} restarts: etcd ends again and again`);
 }
 
-/** What the survivor swore to hold in the roll call that ended in this generation. */
+/** What the survivor attested in the roll call that ended in this generation. */
 const holdingSchema = z.looseObject({
   id: z.string(),
   index: z.number(),
@@ -98,7 +99,7 @@ function learner(): void {
       assert.ok(lost);
       const old = machineOf(lost).instanceId;
       await destroyVolumes([lost], cluster.region);
-      const { value: root } = await waitFor("another machine", 60, async () => {
+      const { value: root } = await waitFor("another machine", launchSeconds, async () => {
         const { machine } = await memberNow(cluster, lost.name);
         return machine === undefined || machine.instanceId === old ? undefined : machine.root;
       });

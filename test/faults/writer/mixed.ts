@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { now } from "./clock.ts";
 import { Endpoint, reasonOf, type ClientTls, type PutAnswer } from "./endpoint.ts";
 import type { ClientKind, Journal } from "./lines.ts";
+import { pause } from "./load.ts";
 
 /** Longest that one attempt may take, milliseconds; an election takes one to two seconds. */
 const attemptMs = 2000;
@@ -15,7 +16,7 @@ const firstRestMs = 50;
 const mostRestMs = 1000;
 
 /** Least time from one request of a client to the next, milliseconds. */
-const paceMs = 30;
+const paceMs = pause(30);
 
 /** How many of its own acknowledged keys a client remembers and reads again. */
 const remembered = 200;

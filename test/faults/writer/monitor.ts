@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { now } from "./clock.ts";
 import { Endpoint, reasonOf, type ClientTls } from "./endpoint.ts";
 import type { Health, Journal } from "./lines.ts";
+import { pause } from "./load.ts";
 
 /** A member that must be there. */
 export interface Expected {
@@ -38,7 +39,7 @@ export class Monitor {
   async run(): Promise<void> {
     while (!this.#stopped) {
       this.#journal.add(await this.#look());
-      await sleep(200);
+      await sleep(pause(200));
     }
     for (const endpoint of this.#endpoints.values()) endpoint.close();
   }

@@ -9,6 +9,7 @@ import { machineNamespace } from "../../../lab/machines/machines.ts";
 import type { ClientTls } from "./endpoint.ts";
 import type { Order, ReadBack } from "./main.ts";
 import { Tail } from "./tail.ts";
+import { loadPercent } from "./load.ts";
 
 const program = fileURLToPath(new URL("main.ts", import.meta.url));
 
@@ -54,7 +55,11 @@ export class WriterProcess {
       {
         stdio: ["pipe", "pipe", "inherit"],
         // DEP0123: gRPC dials members by address, which TLS may.
-        env: { PATH: process.env["PATH"], NODE_OPTIONS: "--disable-warning=DEP0123" },
+        env: {
+          LOAD: String(loadPercent),
+          PATH: process.env["PATH"],
+          NODE_OPTIONS: "--disable-warning=DEP0123",
+        },
       },
     );
     this.#child.stdin.on("error", () => {

@@ -3,12 +3,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { now } from "./clock.ts";
 import { Endpoint, reasonOf, type ClientTls } from "./endpoint.ts";
 import type { Journal } from "./lines.ts";
+import { pause } from "./load.ts";
 
 /** Longest that a put may take. An election takes one to two seconds; a stream that waits one out shows its end. */
 const putMs = 1500;
 
 /** Least time from one put of a stream to the next: as fast as two processors can serve three members and the lab beside. */
-const paceMs = 20;
+const paceMs = pause(20);
 
 /**
  * Sequential streams of puts. Every key is written once: a put whose outcome is unknown is never repeated, so that what is found at

@@ -10,6 +10,7 @@ import type { WriterProcess } from "../../faults/writer/process.ts";
 import { waitFor } from "../../lab/support.ts";
 import { tooFewUp } from "./figures.ts";
 import type { RollStack } from "./stack.ts";
+import { requests } from "../../faults/writer/load.ts";
 
 /** What a change under load works with. */
 export interface Stage {
@@ -41,11 +42,14 @@ export async function underLoad(
     const members = cluster.declared.length;
     await waitFor("a healthy cluster under load", 120, () =>
       Promise.resolve(
-        wellLook(load, members) !== undefined && served(load, 0) >= 500 ? true : undefined,
+        wellLook(load, members) !== undefined && served(load, 0) >= requests(500)
+          ? true
+          : undefined,
       ),
     );
     await work({ stack, load, context, note });
   } catch (error) {
+    context.diagnostic(String(error));
     context.diagnostic(lastLooks(load));
     context.diagnostic(await cluster.statusText().catch(() => ""));
     context.diagnostic(await journals(cluster).catch(() => ""));
@@ -66,7 +70,9 @@ export interface Ending {
 export async function endLoad({ load }: Stage, members: number, since: number): Promise<Ending> {
   await waitFor(`${members} healthy members that serve`, 120, () =>
     Promise.resolve(
-      wellLook(load, members, since) !== undefined && served(load, since) >= 300 ? true : undefined,
+      wellLook(load, members, since) !== undefined && served(load, since) >= requests(300)
+        ? true
+        : undefined,
     ),
   );
   await load.stop();

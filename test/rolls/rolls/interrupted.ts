@@ -8,7 +8,7 @@ import { versionChange, versionSettings } from "./versions.ts";
 
 const [old, wanted] = ["3.6.14", "3.6.17"] as const;
 
-/** Ends a member's machine, and waits until the next one is in its place and the member is well. Answers what runs there. */
+/** Ends a member's machine, and waits until the next one is in its place and the member is well. Returns what runs there. */
 async function replaced(stage: Stage, name: string): Promise<string> {
   const { cluster } = stage.stack;
   const [gone] = await killMachines([await memberNow(cluster, name)]);

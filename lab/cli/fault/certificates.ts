@@ -1,0 +1,72 @@
+import "reflect-metadata";
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import * as x509 from "@peculiar/x509";
+import { execa } from "execa";
+import { signingKey } from "../../providers/tls/keys.ts";
+import { killEtcd } from "./actions.ts";
+import { machineOf, type Member } from "./members.ts";
+
+/** Certificates that have expired. The lab cannot wait for a year, so their authority signs them again with an end that has passed. */
+
+/**
+ * Lets members' certificates expire, and ends their etcd, because connections that are open are not checked again. Returns how to put the
+ * valid ones back.
+ */
+export async function expireCertificates(
+  members: readonly Member[],
+  environment: Record<string, string>,
+): Promise<() => Promise<void>> {
+  const keys = await privateKeys(environment);
+  const files: { path: string; valid: string; ended: string }[] = [];
+  for (const member of members) {
+    const { root } = machineOf(member);
+    if (root === undefined) throw new Error(`${member.name}: its machine does not run`);
+    for (const name of ["server", "peer", "agent"]) {
+      const path = join(root, `etc/etcd/pki/${name}.crt`);
+      const valid = readFileSync(path, "utf8");
+      files.push({ path, valid, ended: await expired(valid, keys) });
+    }
+  }
+  for (const { path, ended } of files) writeFileSync(path, ended);
+  await killEtcd(members);
+  return () => {
+    for (const { path, valid, ended } of files) {
+      // Unless the machine is gone, or they were renewed meanwhile.
+      if (existsSync(path) && readFileSync(path, "utf8") === ended) writeFileSync(path, valid);
+    }
+    return Promise.resolve();
+  };
+}
+
+/** The keys in the stack's state, those of the authorities among them. */
+async function privateKeys(env: Record<string, string>): Promise<string[]> {
+  const words = ["stack", "export", "--show-secrets"];
+  // execa's own error would quote the output.
+  const { stdout, stderr, failed } = await execa("pulumi", words, { env, reject: false });
+  if (failed) throw new Error(`cannot read the stack's state: ${stderr}`);
+  const keys = stdout.match(/-----BEGIN EC PRIVATE KEY-----.*?-----END EC PRIVATE KEY-----/g) ?? [];
+  return [...new Set(keys.map((key) => key.replaceAll(/\\+n/g, "\n")))];
+}
+
+/** A certificate and its authority's, the first of which ended a second after it began. */
+async function expired(chain: string, keys: readonly string[]): Promise<string> {
+  const [first = "", authority = ""] = chain.split(/(?=-----BEGIN CERTIFICATE)/);
+  const issuer = new X509Certificate(authority);
+  const key = keys.find((each) => issuer.checkPrivateKey(createPrivateKey(each)));
+  const { pair, signing } = await signingKey(key ?? "", `the key of ${issuer.subject}`);
+  const leaf = new x509.X509Certificate(first);
+  const ended = await x509.X509CertificateGenerator.create({
+    serialNumber: leaf.serialNumber,
+    subject: leaf.subjectName,
+    issuer: leaf.issuerName,
+    notBefore: leaf.notBefore,
+    notAfter: new Date(leaf.notBefore.getTime() + 1000),
+    publicKey: leaf.publicKey,
+    extensions: leaf.extensions,
+    signingKey: pair.privateKey,
+    signingAlgorithm: signing,
+  });
+  return `${ended.toString("pem")}\n${authority}`;
+}
