@@ -75,7 +75,7 @@ export function parseJournalKey(key: string): JournalObject | undefined {
     return undefined;
   }
   try {
-    // Whatever could be written in two ways (the 31st of February, a number beyond what is exact) is nobody's key.
+    // Whatever could be written in two ways (the 31st of February, a number beyond what is exact) is not a valid key.
     return journalKey(object) === key ? { key, ...object } : undefined;
   } catch {
     return undefined;

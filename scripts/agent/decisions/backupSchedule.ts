@@ -26,7 +26,7 @@ export interface BackupSituation {
 const roundSlackMs = 30_000;
 
 /** More than machines' clocks differ. A backup dated further in the future than this does not delay the next one. */
-const clockSlackMs = 5 * 60_000;
+export const clockSlackMs = 5 * 60_000;
 
 /** How often a follower takes its own backup, in case the leader's cannot be trusted. */
 const followerMinutes = 24 * 60;

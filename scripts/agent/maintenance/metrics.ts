@@ -5,6 +5,7 @@ import type { AwsClients } from "../adapters/aws/clients";
 import { ratesBetween, type EtcdCounters } from "../adapters/etcd/metrics";
 import type { AgentState } from "../adapters/machine/agentState";
 import { quotaOf } from "../adapters/machine/etcdEnvironment";
+import { clockSlackMs } from "../decisions/backupSchedule";
 import { drillOk, type DrillResult } from "../decisions/drill";
 import type { UpkeepView } from "./observe";
 
@@ -99,7 +100,7 @@ function unknownOf(facts: MetricFacts): number {
  * The data of one call. `waiting` comes a second time with its name as the dimension Wait, and `clusterMetrics` without the dimension
  * Member.
  */
-export function metricData(facts: MetricFacts, at: Date): MetricDatum[] {
+export function metricData(facts: MetricFacts): MetricDatum[] {
   const dimensions = [
     { Name: "Cluster", Value: facts.cluster },
     { Name: "Member", Value: facts.member },
@@ -115,7 +116,6 @@ export function metricData(facts: MetricFacts, at: Date): MetricDatum[] {
           {
             MetricName: name,
             Dimensions: dimensions,
-            Timestamp: at,
             Unit: unit,
             Value: Number(value),
           },
@@ -172,14 +172,14 @@ export function metricData(facts: MetricFacts, at: Date): MetricDatum[] {
   ];
 }
 
-/** Sends them, in one call. */
+/** Sends them, in one call. They carry no time, so CloudWatch takes its own: it refuses all data from a clock that is two hours ahead. */
 export async function publish(clients: AwsClients, facts: MetricFacts): Promise<void> {
   const { PutMetricDataCommand } = await import("../adapters/aws/sdk/cloudWatch.ts");
   const cloudWatch = await clients.cloudWatch();
   await cloudWatch.send(
     new PutMetricDataCommand({
       Namespace: metricNamespace,
-      MetricData: metricData(facts, new Date()),
+      MetricData: metricData(facts),
     }),
   );
 }
@@ -215,12 +215,15 @@ export function metricFacts(
   const raised = (kind: string): boolean | undefined => alarms?.some((each) => each.kind === kind);
   const since = (time: number | undefined): number | undefined =>
     time === undefined ? undefined : Math.max(0, Math.round((now - time) / 1000));
+  // A time in the future is from a clock that has been set back since. It must not keep an alarm quiet until then.
+  const lastDone = (at = 0): number =>
+    at > now + clockSlackMs ? earlier.since : Math.max(at, earlier.since);
   const rates = view.counters && ratesBetween(earlier.counters, view.counters);
   const isLeader = status !== undefined && status.leader === status.id;
   // While the bucket cannot be reached, the last known backup keeps ageing.
   const newestAt =
     newest?.takenAt ?? (view.bucketProblem === undefined ? earlier.since : earlier.newestAt);
-  const ownAt = Math.max(earlier.ownAt ?? 0, earlier.since);
+  const ownAt = lastDone(earlier.ownAt);
   const { drilled } = drills ?? {};
   return {
     cluster: machine.cluster,
@@ -240,9 +243,9 @@ export function metricFacts(
       config.backup.journalSeconds === undefined
         ? undefined
         : isLeader
-          ? since(Math.max(view.journaledAt ?? 0, earlier.since))
+          ? since(lastDone(view.journaledAt))
           : 0,
-    drillAgeSeconds: drills && since(Math.max(drilled?.provenAt ?? 0, earlier.since)),
+    drillAgeSeconds: drills && since(lastDone(drilled?.provenAt)),
     drillOk: drills && (drilled === undefined || drillOk(drilled)),
     certificateDaysLeft: view.certificateDaysLeft,
     rosterSeen: members.filter((each) => each.status !== undefined).length,

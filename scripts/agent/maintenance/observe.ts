@@ -1,4 +1,3 @@
-import { X509Certificate } from "node:crypto";
 import { stat } from "node:fs/promises";
 
 import type { MemberConfig } from "../../../components/contract/memberConfig";
@@ -13,8 +12,7 @@ import { readCounters, type EtcdCounters } from "../adapters/etcd/metrics";
 import { announced, type AgentState } from "../adapters/machine/agentState";
 import type { Machine } from "../adapters/machine/desiredState";
 import { readGoodRecord } from "../adapters/machine/goodRecord";
-import { certificatesIn } from "../adapters/machine/tlsFiles";
-import { readIfThere } from "../adapters/os/files";
+import { certificatesEnd } from "../adapters/machine/tlsFiles";
 import { reasonOf } from "../adapters/os/log";
 import { paths } from "../adapters/os/paths";
 import { readMarker } from "../adapters/volume/filesystem";
@@ -171,17 +169,8 @@ const dayMs = 86_400_000;
 
 /** Days until the first of the installed certificates ends, the authorities' included. */
 async function certificateDaysLeft(now: number): Promise<number | undefined> {
-  const { clientCa, peerCa, serverCertificate, peerCertificate, agentCertificate } = paths.pkiFiles;
-  const files = [clientCa, peerCa, serverCertificate, peerCertificate, agentCertificate];
-  try {
-    const texts = await Promise.all(files.map(readIfThere));
-    const ends = texts
-      .flatMap((text) => certificatesIn(text ?? ""))
-      .map((pem) => Date.parse(new X509Certificate(pem).validTo));
-    return ends.length === 0 ? undefined : Math.floor((Math.min(...ends) - now) / dayMs);
-  } catch {
-    return undefined;
-  }
+  const end = await certificatesEnd();
+  return end === undefined ? undefined : Math.floor((end - now) / dayMs);
 }
 
 /** Generation of the data here, if a quorum confirms it. Only then may this member upload data. */

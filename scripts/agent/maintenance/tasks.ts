@@ -145,7 +145,7 @@ class Run {
     this.#state = {
       ...this.#state,
       ...(newest === undefined ? {} : { newest: { key: newest.key, takenAt: newest.takenAt } }),
-      ...{ since: leadsNow === leads ? since : now, leads: leadsNow },
+      ...{ since: leadsNow === leads ? Math.min(since, now) : now, leads: leadsNow },
     };
     return view;
   }

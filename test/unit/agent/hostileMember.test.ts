@@ -105,6 +105,11 @@ describe("with keys under backups/m2/", () => {
     const earlier = { since: 0, counters: undefined, newestAt: undefined, ownAt: noon };
     const { backupAgeSeconds } = metricFacts(view as unknown as UpkeepView, earlier, undefined);
     expect(backupAgeSeconds).toBe(3600);
+    // Nor does a backup that m1 took while its own clock was a day ahead.
+    const setBack = { ...earlier, since: noon, ownAt: now + 86_400_000 };
+    expect(metricFacts(view as unknown as UpkeepView, setBack, undefined).backupAgeSeconds).toBe(
+      3600,
+    );
   });
 
   it("m2 is named by an alarm, whatever it reports about itself", async () => {
@@ -117,7 +122,7 @@ describe("with keys under backups/m2/", () => {
       distrusted,
     );
     expect([...distrusted]).toEqual(["m2"]);
-    const said = metricData({ ...knownFacts, distrusted: { m2: true, m3: false } }, new Date(now));
+    const said = metricData({ ...knownFacts, distrusted: { m2: true, m3: false } });
     const about = said.filter(({ MetricName }) => MetricName === "distrusted");
     expect(about.map(({ Value, Dimensions }) => [Dimensions?.at(1)?.Value, Value])).toEqual([
       ["m2", 1],

@@ -79,7 +79,7 @@ function agentsOf(args: EtcdClusterArgs, rules: Counted): AgentWork {
   };
   // Every member is named by the others, under one metric.
   const distrusted = followers === 0 ? {} : { m2: false };
-  const told = metricData({ ...knownFacts, distrusted }, new Date(0));
+  const told = metricData({ ...knownFacts, distrusted });
   const ofMembers = told.filter(({ Dimensions }) =>
     Dimensions?.some(({ Name }) => Name === "Member"),
   );

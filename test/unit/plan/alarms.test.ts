@@ -57,7 +57,8 @@ function published(change: Change, minutes: number, size = 3, from = -before): R
       const changes = minute < 0 ? {} : change(minute, member);
       if (changes !== "silent") {
         const facts = { ...wellAt(minute + before, member, size), ...changes };
-        recorded.add(metricData(facts, new Date((minute * 60 + 2 + 2 * at) * 1000)));
+        const Timestamp = new Date((minute * 60 + 2 + 2 * at) * 1000);
+        recorded.add(metricData(facts).map((datum) => ({ ...datum, Timestamp })));
       }
     });
   }

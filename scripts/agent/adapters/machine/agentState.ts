@@ -2,6 +2,7 @@ import { readIfThere, writeDurably } from "../os/files";
 import { say } from "../os/log";
 import { paths } from "../os/paths";
 import { Refusal } from "../os/retry";
+import { certificatesEnd } from "./tlsFiles";
 
 /** What the agent is doing, as `status` shows it. */
 export interface AgentState {
@@ -16,7 +17,8 @@ export interface AgentState {
 let last = "";
 
 /** Publishes the state, and logs it when it has changed. */
-export async function announce(state: AgentState): Promise<void> {
+export async function announce(said: AgentState): Promise<void> {
+  const state = said.state === "waiting" ? await withExpiry(said) : said;
   const text = JSON.stringify(state);
   if (text === last) {
     return;
@@ -24,6 +26,16 @@ export async function announce(state: AgentState): Promise<void> {
   last = text;
   say(inWords(state));
   await writeDurably(paths.state, `${text}\n`, { mode: 0o644 });
+}
+
+/** To the agent, an expired certificate looks like a broken network, so a wait names it. */
+async function withExpiry(state: AgentState): Promise<AgentState> {
+  const end = await certificatesEnd();
+  if (end === undefined || end > Date.now()) {
+    return state;
+  }
+  const expiry = `its certificate expired on ${new Date(end).toISOString()}, and \`pulumi up\` renews it`;
+  return { ...state, reason: state.reason === undefined ? expiry : `${expiry}; ${state.reason}` };
 }
 
 function inWords({ state, wait, reason }: AgentState): string {

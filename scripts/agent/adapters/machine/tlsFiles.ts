@@ -6,7 +6,7 @@ import type { pkiFiles } from "../../../../components/contract/machinePaths";
 import type { MemberConfig } from "../../../../components/contract/memberConfig";
 import type { AwsClients } from "../aws/clients";
 import { secret } from "../aws/parameterStore";
-import { isErrno, syncFolder, writeNew } from "../os/files";
+import { isErrno, readIfThere, syncFolder, writeNew } from "../os/files";
 import { paths } from "../os/paths";
 import { etcdUser } from "../os/systemd";
 import { revocationList } from "./revocationList";
@@ -77,6 +77,20 @@ export function notValidBefore(
     .map((pem) => Date.parse(new X509Certificate(pem).validFrom));
   const last = Math.max(...starts);
   return last > now ? new Date(last).toISOString() : undefined;
+}
+
+/** When the first of the installed certificates ends, in milliseconds since 1970; undefined if they cannot be read. */
+export async function certificatesEnd(): Promise<number | undefined> {
+  const { clientCa, peerCa, serverCertificate, peerCertificate, agentCertificate } = paths.pkiFiles;
+  const files = [clientCa, peerCa, serverCertificate, peerCertificate, agentCertificate];
+  try {
+    const ends = (await Promise.all(files.map(readIfThere)))
+      .flatMap((text) => certificatesIn(text ?? ""))
+      .map((pem) => Date.parse(new X509Certificate(pem).validTo));
+    return ends.length === 0 ? undefined : Math.min(...ends);
+  } catch {
+    return undefined;
+  }
 }
 
 /** Serial numbers of certificates, hexadecimal. */

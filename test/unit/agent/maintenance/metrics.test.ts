@@ -101,13 +101,11 @@ describe("etcd's own counts", () => {
 
 /** `name {dimensions} = value`, the metrics' own dimensions without the cluster. */
 function said(changes: Partial<MetricFacts> = {}): string[] {
-  return metricData({ ...facts, ...changes }, new Date(0)).map(
-    ({ MetricName, Dimensions, Value }) => {
-      const [cluster, ...rest] = Dimensions ?? [];
-      expect(cluster).toEqual({ Name: "Cluster", Value: "etcd" });
-      return `${MetricName ?? ""} {${rest.map(({ Value: of }) => of).join()}} = ${Value ?? ""}`;
-    },
-  );
+  return metricData({ ...facts, ...changes }).map(({ MetricName, Dimensions, Value }) => {
+    const [cluster, ...rest] = Dimensions ?? [];
+    expect(cluster).toEqual({ Name: "Cluster", Value: "etcd" });
+    return `${MetricName ?? ""} {${rest.map(({ Value: of }) => of).join()}} = ${Value ?? ""}`;
+  });
 }
 
 describe("metrics for CloudWatch", () => {
