@@ -8,7 +8,7 @@ config:
   etcd-cluster:egress: nat
   etcd-cluster:volumeSizeGiB: 10
   etcd-cluster:deletionProtection: false
-  # Alarms and a dashboard are on; nobody is subscribed. `enabled: false` saves what they cost.
+  # Alarms and a dashboard are on; they have no subscriber yet. `enabled: false` saves what they cost.
   etcd-cluster:monitoring: { enabled: true }
   etcd-cluster:adminCidrs:
     # Who may reach the bastion. On AWS, put the address of the machine that runs `pulumi up` here instead.

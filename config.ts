@@ -115,7 +115,7 @@ export function readConfig(
   };
 }
 
-/** `existingNetwork.subnets[0]` is `etcd-cluster:existingNetwork.subnets[0]` to whoever edits the stack's file. */
+/** `existingNetwork.subnets[0]` is `etcd-cluster:existingNetwork.subnets[0]` in the stack's file. */
 function configPath(path: string): string {
   return path === "region" ? "aws:region" : `${namespace}:${path}`;
 }

@@ -41,7 +41,7 @@ export const bastionLogin = cluster.bastionLogin ?? null;
 export const memberHostKeys = cluster.memberHostKeys;
 /** The operators' SSH key; secret. */
 export const sshPrivateKey = cluster.sshPrivateKey;
-/** Whoever bears this security group may reach etcd. */
+/** Machines in this security group may reach etcd. */
 export const clientSecurityGroup = cluster.clientSecurityGroup;
 /** Version of etcd. */
 export const etcdVersion = cluster.etcdVersion;

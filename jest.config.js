@@ -23,7 +23,7 @@ module.exports = {
     {
       roots: ["<rootDir>/test/model"],
       testEnvironment: "node",
-      // The agent says once a minute that it works, by a timer that nobody would wait for here.
+      // The agent says once a minute that it works, by a timer that the model does not wait for.
       fakeTimers: { enableGlobally: true, doNotFake: ["performance"] },
       transform: { "^.+\\.ts$": ["@swc/jest", stepwise] },
       // What the agent's own functions touch is simulated; they themselves are the delivered ones.
