@@ -61,7 +61,7 @@ test("calls that AWS throttles are repeated for seconds, not for one", async () 
     attempts = await new AutoScaling({ region: "eu-central-1" }).config.maxAttempts();
     return 0;
   });
-  assert.equal(attempts, 6);
+  assert.equal(attempts, 8);
 });
 
 test("a member without a machine: what AWS says, and how a suspended group is resumed", () => {
