@@ -1,12 +1,11 @@
 import "reflect-metadata";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import * as x509 from "@peculiar/x509";
 import { execa } from "execa";
 import { signingKey } from "../../providers/tls/keys.ts";
 import { killEtcd } from "./actions.ts";
-import { machineOf, type Member } from "./members.ts";
+import { folderIn, type Member } from "./members.ts";
 
 /** Certificates that have expired. The lab cannot wait for a year, so their authority signs them again with an end that has passed. */
 
@@ -21,10 +20,8 @@ export async function expireCertificates(
   const keys = await privateKeys(environment);
   const files: { path: string; valid: string; ended: string }[] = [];
   for (const member of members) {
-    const { root } = machineOf(member);
-    if (root === undefined) throw new Error(`${member.name}: its machine does not run`);
     for (const name of ["server", "peer", "agent"]) {
-      const path = join(root, `etc/etcd/pki/${name}.crt`);
+      const path = folderIn(member, `etc/etcd/pki/${name}.crt`);
       const valid = readFileSync(path, "utf8");
       files.push({ path, valid, ended: await expired(valid, keys) });
     }

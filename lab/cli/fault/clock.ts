@@ -1,7 +1,6 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { inside } from "./inside.ts";
-import { machineOf, type Member } from "./members.ts";
+import { folderIn, type Member } from "./members.ts";
 
 /**
  * A clock that is a day ahead. Machines share the host's clock, so only the agent's processes get another one. etcd counts elections and
@@ -27,12 +26,10 @@ globalThis.Date = new Proxy(Date, {
 export async function advanceClocks(members: readonly Member[]): Promise<() => Promise<void>> {
   const flags: string[] = [];
   for (const member of members) {
-    const { root } = machineOf(member);
-    if (root === undefined) throw new Error(`${member.name}: its machine does not run`);
-    writeFileSync(join(root, preload), shiftedDate);
-    writeFileSync(join(root, flag), "");
-    flags.push(join(root, flag));
-    if (readFileSync(join(root, launcher), "utf8").includes(preload)) continue;
+    writeFileSync(folderIn(member, preload), shiftedDate);
+    writeFileSync(folderIn(member, flag), "");
+    flags.push(folderIn(member, flag));
+    if (readFileSync(folderIn(member, launcher), "utf8").includes(preload)) continue;
     await inside(member, ["sed", "-i", `s|/bin/node |&--require ${preload} |`, launcher]);
     await inside(member, ["systemctl", "restart", "agent-boot.service"]);
   }

@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { expireCertificates } from "../../../lab/cli/fault/certificates.ts";
 import { advanceClocks } from "../../../lab/cli/fault/clock.ts";
-import { machineOf, type Member } from "../../../lab/cli/fault/members.ts";
+import { folderIn, type Member } from "../../../lab/cli/fault/members.ts";
 import { make, must, waitFor } from "../../lab/support.ts";
 import { faultsStack, writeConfig } from "../harness/cluster.ts";
 import { line } from "../harness/line.ts";
@@ -74,7 +73,7 @@ const dayMs = 86_400_000;
 
 /** Waits until a member has taken a backup in the hour after a time, by its own clock, and nothing else of its upkeep fails. */
 async function untilUpkeep(member: Member, from: number): Promise<void> {
-  const file = join(machineOf(member).root ?? "", "run/etcd-cluster/upkeep.json");
+  const file = folderIn(member, "run/etcd-cluster/upkeep.json");
   await waitFor(`a backup and metrics of ${member.name}`, 300, () => {
     const { own, problems } = JSON.parse(readFileSync(file, "utf8")) as {
       own?: { at: number };
