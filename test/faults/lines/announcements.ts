@@ -6,7 +6,6 @@ import { waitFor } from "../../lab/support.ts";
 import type { Cluster } from "../harness/cluster.ts";
 import { line, type Outcome } from "../harness/line.ts";
 import { now } from "../writer/clock.ts";
-import { launchSeconds } from "../harness/machine.ts";
 
 /** Seconds from the announcement to the end of a spot machine; on AWS 120. */
 const spotSeconds = 60;
@@ -38,7 +37,7 @@ export function announcementLines(): void {
     what: "a person terminates the leader's machine in EC2",
     then: "it shuts down in order, and etcd hands leadership over before it stops; the group launches another machine",
     served: true,
-    withinSeconds: launchSeconds,
+    withinSeconds: 120,
     act: async ({ cluster }) => {
       const { leader } = await cluster.roles();
       const at = now();
@@ -52,7 +51,7 @@ export function announcementLines(): void {
     what: `AWS takes the leader's spot machine back, and says so ${spotSeconds} s before`,
     then: "leadership moves at once; the member serves on, and stops in order shortly before the end; the group launches another machine",
     served: true,
-    withinSeconds: launchSeconds,
+    withinSeconds: 120,
     act: async ({ cluster, note }) => {
       const { leader } = await cluster.roles();
       const { instanceId } = machineOf(leader);
@@ -71,7 +70,7 @@ export function announcementLines(): void {
     what: "AWS announces that the host of the leader's machine is retired in an hour",
     then: "the machine is replaced in its turn, within minutes, while all other members are well",
     served: true,
-    withinSeconds: launchSeconds,
+    withinSeconds: 120,
     act: async ({ cluster, note }) => {
       const { leader } = await cluster.roles();
       const { instanceId } = machineOf(leader);

@@ -6,7 +6,6 @@ import { bareBootSeconds, bootSteps, launchedAt, wallClock } from "../harness/bo
 import type { Cluster } from "../harness/cluster.ts";
 import { line } from "../harness/line.ts";
 import { now } from "../writer/clock.ts";
-import { launchSeconds } from "../harness/machine.ts";
 
 /** What a replacement may need beyond the boot of a machine that does nothing. */
 const allowanceSeconds = 15;
@@ -24,7 +23,7 @@ export function machineLines(): void {
     name: "machine-all",
     what: "every machine dies at once; the volumes stay",
     then: "three replacements take over addresses and volumes and go on with the same ids",
-    withinSeconds: launchSeconds,
+    withinSeconds: 180,
     act: async ({ cluster }) => {
       const members = await cluster.members();
       const at = now();
@@ -40,7 +39,7 @@ export function machineLines(): void {
     what: "a machine dies and its volume comes back without etcd's data",
     then: "the member is taken out of the list, added as a learner with a new id, and promoted",
     served: true,
-    withinSeconds: launchSeconds,
+    withinSeconds: 180,
     act: async ({ cluster, note }) => {
       const { followers } = await cluster.roles();
       const [lost] = followers;
@@ -76,7 +75,7 @@ function replacementLine(name: string): void {
     what: `the machine of ${name} dies`,
     then: "its group launches another, which takes over address, volume and certificates: the same member, the same id",
     served: true,
-    withinSeconds: launchSeconds,
+    withinSeconds: 120,
     act: async ({ cluster, note }) => {
       const doomed = await memberOf(cluster, name);
       note("bare boot, s", (await bareBootSeconds(cluster.region, doomed)).toFixed(1));
