@@ -1,6 +1,6 @@
-/** CRC-32C (Castagnoli), because Node's zlib has only the other polynomial. Four bytes at a time: a log is read while etcd waits to start. */
+/** CRC-32C (Castagnoli), because Node's zlib has only the other polynomial. Eight bytes at a time: a log is read while etcd waits to start. */
 
-const tables = new Int32Array(4 * 256);
+const tables = new Int32Array(8 * 256);
 for (let byte = 0; byte < 256; byte += 1) {
   let value = byte;
   for (let bit = 0; bit < 8; bit += 1) {
@@ -8,7 +8,7 @@ for (let byte = 0; byte < 256; byte += 1) {
   }
   tables[byte] = value;
 }
-// The effect of a byte that is followed by one, two or three others.
+// The effect of a byte that is followed by one to seven others.
 for (let place = 256; place < tables.length; place += 1) {
   const before = entry(place - 256);
   tables[place] = (before >>> 8) ^ entry(before & 0xff);
@@ -22,13 +22,16 @@ function entry(place: number): number {
 export function crc32c(before: number, bytes: Buffer): number {
   let crc = ~before;
   let at = 0;
-  for (; at + 4 <= bytes.length; at += 4) {
-    const four = crc ^ bytes.readInt32LE(at);
+  for (const last = bytes.length - 8; at <= last; at += 8) {
     crc =
-      entry(768 + (four & 0xff)) ^
-      entry(512 + ((four >>> 8) & 0xff)) ^
-      entry(256 + ((four >>> 16) & 0xff)) ^
-      entry(four >>> 24);
+      entry(1792 + ((crc & 0xff) ^ (bytes[at] ?? 0))) ^
+      entry(1536 + (((crc >>> 8) & 0xff) ^ (bytes[at + 1] ?? 0))) ^
+      entry(1280 + (((crc >>> 16) & 0xff) ^ (bytes[at + 2] ?? 0))) ^
+      entry(1024 + ((crc >>> 24) ^ (bytes[at + 3] ?? 0))) ^
+      entry(768 + (bytes[at + 4] ?? 0)) ^
+      entry(512 + (bytes[at + 5] ?? 0)) ^
+      entry(256 + (bytes[at + 6] ?? 0)) ^
+      entry(bytes[at + 7] ?? 0);
   }
   for (; at < bytes.length; at += 1) {
     crc = (crc >>> 8) ^ entry((crc ^ (bytes[at] ?? 0)) & 0xff);

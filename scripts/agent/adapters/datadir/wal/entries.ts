@@ -1,8 +1,8 @@
 import { WrongContent } from "../../aws/objectStore";
 import { reasonOf } from "../../os/log";
 import { LogFollower } from "./follow";
-import { frameBytes } from "./frame";
-import { parseEntry, recordTypes, type Entry } from "./protobuf";
+import { Frames } from "./frame";
+import { parseEntry, recordTypes, type Entry, type RawRecord } from "./protobuf";
 import { frameOf } from "./reader";
 import { checkRecord } from "./records";
 import { LogState } from "./summary";
@@ -72,22 +72,17 @@ export class LeaderLog {
    * piece starts after the gap.
    */
   async piece(commit: bigint): Promise<Piece | undefined> {
-    const frames: Buffer[] = [];
-    let bytes = 0;
-    let crc = 0;
+    const frames = new Frames(0);
     let first: PlacedEntry | undefined;
     for (;;) {
-      const entry = this.#waiting ?? (await this.#entry());
+      const entry = this.#waiting ?? this.#valid(this.#follower.loaded()) ?? (await this.#entry());
       this.#waiting = entry;
       if (entry === undefined || entry.index > commit) break;
       if (first !== undefined) {
         const goesOn = entry.index === this.#next && entry.term === first.term;
-        if (!goesOn || bytes >= pieceBytes) break;
+        if (!goesOn || frames.length >= pieceBytes) break;
       }
-      const frame = frameBytes(recordTypes.entry, entry.message, crc);
-      crc = frame.crc;
-      frames.push(frame.bytes);
-      bytes += frame.bytes.length;
+      frames.add(recordTypes.entry, entry.message);
       first ??= entry;
       this.#next = entry.index + 1n;
       this.#waiting = undefined;
@@ -96,7 +91,7 @@ export class LeaderLog {
       ? undefined
       : {
           ...{ term: first.term, first: first.index, last: this.#next - 1n },
-          bytes: Buffer.concat(frames),
+          bytes: frames.all.bytes,
         };
   }
 
@@ -110,11 +105,17 @@ export class LeaderLog {
     for (;;) {
       const record = await this.#follower.next();
       if (record === undefined) return undefined;
-      if (record.type !== recordTypes.entry) continue;
-      const entry = parseEntry(record.data);
-      const stays = entry.term === this.#term || this.#state.termAt(entry.index) === entry.term;
-      if (stays && entry.index >= this.#next) return { ...entry, message: record.data };
+      const entry = this.#valid(record);
+      if (entry !== undefined) return entry;
     }
+  }
+
+  /** A record's entry, unless it was replaced or is not needed. */
+  #valid(record: RawRecord | undefined): PlacedEntry | undefined {
+    if (record?.type !== recordTypes.entry) return undefined;
+    const { type, term, index, data } = parseEntry(record.data);
+    const stays = term === this.#term || this.#state.termAt(index) === term;
+    return stays && index >= this.#next ? { type, term, index, data, message: record.data } : undefined;
   }
 }
 
@@ -123,7 +124,7 @@ export function* entriesOf({ term, first, last, bytes }: Piece): Generator<Place
   let crc = 0;
   let offset = 0;
   for (let index = first; index <= last; index += 1n) {
-    const frame = bytes.length - offset < 8 ? "none" : frameOf(bytes.readBigUInt64LE(offset));
+    const frame = bytes.length - offset < 8 ? "none" : frameOf(bytes, offset);
     const length = typeof frame === "string" ? Infinity : frame.length;
     if (length > bytes.length - offset - 8) throw new WrongContent(`entry ${index} is missing`);
     const body = bytes.subarray(offset + 8, offset + 8 + length);

@@ -2,7 +2,7 @@ import { open, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 
 import type { RawRecord } from "./protobuf";
-import { frameOf } from "./reader";
+import { frameOf, type FrameSize } from "./reader";
 import { checkRecord, largestRecord, segmentNames } from "./records";
 
 /** Bytes in one read. */
@@ -48,7 +48,7 @@ export class LogFollower {
   /** The next record; undefined when none is complete yet. */
   async next(): Promise<RawRecord | undefined> {
     for (;;) {
-      const record = await this.#read();
+      const record = this.loaded() ?? (await this.#read());
       if (record !== undefined) return record;
       // If there is another segment, this one is complete, but it may have grown since it was read.
       const following = await this.#following();
@@ -64,37 +64,42 @@ export class LogFollower {
     await this.#file.close();
   }
 
-  async #read(): Promise<RawRecord | undefined> {
-    const head = this.#loaded(8) ?? (await this.#load(8));
-    const frame = head === undefined ? "none" : frameOf(head.readBigUInt64LE());
-    if (typeof frame === "string" || frame.length > largestRecord) return undefined;
-    const size = 8 + frame.length + frame.padding;
-    const bytes = this.#loaded(size) ?? (await this.#load(size));
-    if (bytes === undefined) return undefined;
+  /** The next record if it is in memory already; saves a promise per record. */
+  loaded(): RawRecord | undefined {
+    const frame = this.#frame();
+    if (frame === undefined) return undefined;
+    const from = this.#offset - this.#start + 8;
+    if (from + frame.length + frame.padding > this.#chunk.length) return undefined;
     const place = { first: this.#isFirst, start: this.#offset === 0 };
     // An invalid record at the end is one that etcd is still writing, and is read again later.
-    const record = checkRecord(bytes.subarray(8, 8 + frame.length), this.#crc, place);
+    const record = checkRecord(this.#chunk.subarray(from, from + frame.length), this.#crc, place);
     if (typeof record === "string") return undefined;
     this.#crc = record.crc;
-    this.#offset += size;
+    this.#offset += 8 + frame.length + frame.padding;
     return record;
   }
 
-  /** The next bytes, if they are in memory. */
-  #loaded(length: number): Buffer | undefined {
+  /** The size of the next record, if its length word is in memory and valid. */
+  #frame(): FrameSize | undefined {
     const from = this.#offset - this.#start;
-    return from + length <= this.#chunk.length
-      ? this.#chunk.subarray(from, from + length)
-      : undefined;
+    const frame = from + 8 > this.#chunk.length ? "none" : frameOf(this.#chunk, from);
+    return typeof frame === "string" || frame.length > largestRecord ? undefined : frame;
   }
 
-  /** The next bytes from the file; undefined if it is shorter. Never reuses a buffer, because records are views of it. */
-  async #load(length: number): Promise<Buffer | undefined> {
-    const chunk = Buffer.alloc(Math.max(length, chunkSize));
+  async #read(): Promise<RawRecord | undefined> {
+    await this.#load(8);
+    const frame = this.#frame();
+    if (frame !== undefined) await this.#load(8 + frame.length + frame.padding);
+    return this.loaded();
+  }
+
+  /** Reads the next bytes from the file, unless they are in memory. Never reuses a buffer, because records are views of it. */
+  async #load(length: number): Promise<void> {
+    if (this.#offset - this.#start + length <= this.#chunk.length) return;
+    const chunk = Buffer.allocUnsafe(Math.max(length, chunkSize));
     const { bytesRead } = await this.#file.read(chunk, 0, chunk.length, this.#offset);
     this.#chunk = chunk.subarray(0, bytesRead);
     this.#start = this.#offset;
-    return this.#loaded(length);
   }
 
   async #following(): Promise<string | undefined> {

@@ -1,5 +1,5 @@
 import { crc32c } from "./crc32c";
-import { recordBytes, recordTypes } from "./protobuf";
+import { recordTypes } from "./protobuf";
 
 /** Writes records in the format of a log's segments. */
 
@@ -9,14 +9,66 @@ export interface Frame {
   readonly crc: number;
 }
 
-/** Frames a record, given the rolling checksum before it. A checksum record passes the checksum on. */
+/** Bytes that a frame adds to its data at most: the length word, three tags with their numbers, and padding. */
+const mostAround = 8 + 3 * 6 + 7;
+
+/** Consecutive records in one buffer. The leader's agent frames every entry of its log, so this allocates nothing for each. */
+export class Frames {
+  #buffer = Buffer.alloc(0);
+  #length = 0;
+  #crc: number;
+
+  /** @param crc the rolling checksum before the first record */
+  constructor(crc: number) {
+    this.#crc = crc;
+  }
+
+  /** Bytes so far. */
+  get length(): number {
+    return this.#length;
+  }
+
+  /** All records so far. */
+  get all(): Frame {
+    return { bytes: this.#buffer.subarray(0, this.#length), crc: this.#crc };
+  }
+
+  /** Adds a `walpb.Record`. A checksum record has no data, and passes the checksum on. */
+  add(type: number, data: Buffer): void {
+    const start = this.#length;
+    const needed = start + data.length + mostAround;
+    if (needed > this.#buffer.length) {
+      this.#buffer = Buffer.concat([this.#buffer], Math.max(needed, 2 * start));
+    }
+    const hasData = type !== recordTypes.crc;
+    if (hasData) this.#crc = crc32c(this.#crc, data);
+    this.#length += 8;
+    this.#field(0x08, type);
+    this.#field(0x10, this.#crc);
+    if (hasData) {
+      this.#field(0x1a, data.length);
+      this.#buffer.set(data, this.#length);
+      this.#length += data.length;
+    }
+    const length = this.#length - start - 8;
+    const padding = (8 - (length % 8)) % 8;
+    this.#buffer.writeUInt32LE(length, start);
+    if (padding > 0) this.#buffer[start + 7] = 0x80 | padding;
+    this.#length += padding;
+  }
+
+  /** Writes a tag, and a varint of 32 bits at most. */
+  #field(tag: number, value: number): void {
+    this.#buffer[this.#length++] = tag;
+    let rest = value;
+    for (; rest >= 0x80; rest >>>= 7) this.#buffer[this.#length++] = (rest & 0x7f) | 0x80;
+    this.#buffer[this.#length++] = rest;
+  }
+}
+
+/** Frames one record, given the rolling checksum before it. */
 export function frameBytes(type: number, data: Buffer, crcBefore: number): Frame {
-  const crc = type === recordTypes.crc ? crcBefore : crc32c(crcBefore, data);
-  const record = recordBytes({ type, crc, data });
-  const padding = (8 - (record.length % 8)) % 8;
-  const head = Buffer.alloc(8);
-  head.writeBigUInt64LE(
-    BigInt(record.length) | (padding === 0 ? 0n : BigInt(0x80 | padding) << 56n),
-  );
-  return { bytes: Buffer.concat([head, record, Buffer.alloc(padding)]), crc };
+  const frames = new Frames(crcBefore);
+  frames.add(type, data);
+  return frames.all;
 }

@@ -20,7 +20,7 @@ export class Reader {
     if (this.#at >= this.#bytes.length) {
       return undefined;
     }
-    const tag = Number(this.uint64());
+    const tag = this.#size();
     if (tag < 8 || tag > 0xffffffff) {
       throw new MalformedMessage("a field without a number");
     }
@@ -51,7 +51,7 @@ export class Reader {
   }
 
   bytes(): Buffer {
-    const length = Number(this.uint64());
+    const length = this.#size();
     const end = this.#at + length;
     if (end > this.#bytes.length) {
       throw new MalformedMessage("a field is longer than its message");
@@ -91,6 +91,14 @@ export class Reader {
       default:
         throw new MalformedMessage(`a field of wire type ${wire}`);
     }
+  }
+
+  /** A tag or a length. Most have one byte, and need no bigint. */
+  #size(): number {
+    const byte = this.#byte();
+    if (byte < 0x80) return byte;
+    this.#at -= 1;
+    return Number(this.uint64());
   }
 
   #byte(): number {
@@ -363,12 +371,4 @@ export function hardStateBytes(state: HardState): Buffer {
 /** Writes an `etcdserverpb.Metadata`. */
 export function metadataBytes(metadata: Metadata): Buffer {
   return numberFields(metadata.memberId, metadata.clusterId);
-}
-
-/** Writes a `walpb.Record`. A checksum record has no data. */
-export function recordBytes(record: RawRecord): Buffer {
-  const head = numberFields(BigInt(record.type), BigInt(record.crc));
-  return record.type === recordTypes.crc
-    ? head
-    : Buffer.concat([head, Buffer.from([0x1a]), uint64(BigInt(record.data.length)), record.data]);
 }

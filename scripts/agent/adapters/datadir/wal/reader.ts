@@ -11,14 +11,16 @@ export interface FrameSize {
 }
 
 /** Reads a length word: the lower 56 bits are the record's length, and the upper byte says whether there is padding. None in unused space. */
-export function frameOf(word: bigint): FrameSize | "none" | "malformed" {
-  if (word === 0n) {
+export function frameOf(bytes: Buffer, offset = 0): FrameSize | "none" | "malformed" {
+  const low = bytes.readUInt32LE(offset);
+  const high = bytes.readUInt32LE(offset + 4);
+  if (low === 0 && high === 0) {
     return "none";
   }
-  const length = Number(word & 0xff_ffff_ffff_ffffn);
-  const padding = (8 - (length % 8)) % 8;
+  const length = (high & 0xff_ffff) * 2 ** 32 + low;
+  const padding = (8 - (low % 8)) % 8;
   const upper = padding === 0 ? 0 : 0x80 | padding;
-  return length > 0 && Number(word >> 56n) === upper ? { length, padding } : "malformed";
+  return length > 0 && high >>> 24 === upper ? { length, padding } : "malformed";
 }
 
 /** Reads a file forwards through one buffer. */

@@ -100,7 +100,7 @@ async function walkSegment(
     });
     for (;;) {
       const head = window.loaded(offset, 8) ?? (await window.bytes(offset, 8));
-      const frame = head.length < 8 ? undefined : frameOf(head.readBigUInt64LE());
+      const frame = head.length < 8 ? undefined : frameOf(head);
       if (frame === undefined || frame === "none") {
         return stop(await endOfSegment(window, offset, 8, last, undefined));
       }

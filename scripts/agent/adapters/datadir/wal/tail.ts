@@ -98,7 +98,7 @@ async function holdsRecord(window: Window, from: number, to: number): Promise<bo
     if (head[8] !== 0x08 || head[10] !== 0x10) {
       continue;
     }
-    const frame = frameOf(head.readBigUInt64LE());
+    const frame = frameOf(head);
     if (typeof frame === "string" || 8 + frame.length + frame.padding > window.size - at) {
       continue;
     }
