@@ -21,9 +21,7 @@ export function damageLines(): void {
 export async function setAside({ cluster }: Stage, name: string): Promise<string[]> {
   const member = await memberNow(cluster, name);
   const { stdout } = await on(member, ["sh", "-c", "ls -1 /var/lib/etcd"]);
-  return stdout
-    .split("\n")
-    .filter((each) => each !== "" && each !== "data" && each !== "lost+found");
+  return stdout.split("\n").filter((each) => each.startsWith("set-aside-"));
 }
 
 function oneDamaged(how: Damage): void {

@@ -4,6 +4,7 @@ import { cutPeers, destroyVolumes, drop } from "../../../lab/cli/fault/actions.t
 import { waitFor } from "../../lab/support.ts";
 import { line, type Stage } from "../harness/line.ts";
 import { now } from "../writer/clock.ts";
+import { paceMs } from "../writer/streams.ts";
 import { acknowledgedSince, ownRevision, recoverySeconds, type Lines } from "./recovery.ts";
 
 /**
@@ -34,7 +35,7 @@ export function acknowledgementGate(): void {
       );
       await drop("gate", [{ from: [keeper.address], to: [leader.address] }]);
       // Long enough for a put and its fsync, shorter than the leader's patience with a silent quorum.
-      await sleep(250);
+      await sleep(Math.max(250, paceMs + 50));
       const open = now();
       await drop("gate", [{ from: [leader.address], to: [keeper.address] }]);
       await waitForAcknowledgement(writer, open);

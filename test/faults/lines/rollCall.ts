@@ -83,7 +83,7 @@ export function rollCallLines(): void {
 function survivorsDiskIsLost(): void {
   line({
     name: "rollcall-disk-lost",
-    then: "the roll is called anew, and the next generation begins with the newest backup",
+    then: "the roll is called anew, and the next generation begins with the newest backup and the log behind it",
     what: "two machines and volumes are destroyed, and in the roll call the survivor's too, just before it uploads its log",
     withinSeconds: 2 * recoverySeconds,
     clusters: 2,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { z } from "zod";
-import { destroyVolumes } from "../../../lab/cli/fault/actions.ts";
+import { cutS3, destroyVolumes } from "../../../lab/cli/fault/actions.ts";
 import { listed } from "../../../lab/cli/fault/byHand.ts";
 import { machineOf, type Member } from "../../../lab/cli/fault/members.ts";
 import { waitFor } from "../../lab/support.ts";
@@ -146,14 +146,15 @@ function removed(): void {
       // It would give up its data and come back as a learner while there still is a quorum.
       await stopAgent(survivor);
       restarts = await etcdRestarts(survivor);
+      const doomed = all.filter((each) => each !== survivor);
+      // They go on writing after the removal: their log in the bucket would be newer than the survivor's.
+      await cutS3("s3", doomed);
       const floor = await writer.ownRevision(survivor.address);
       await etcdctl(leader, "member", "remove", id);
       const at = now();
-      await destroyVolumes(
-        all.filter((each) => each !== survivor),
-        cluster.region,
-      );
+      await destroyVolumes(doomed, cluster.region);
       const inEffectAt = now();
+      await cutS3("s3", []);
       const newest = (await cluster.bucketView().backups()).at(-1)?.revision ?? 0n;
       note("revision of the survivor before its removal", String(floor));
       const looping = (await etcdRestarts(survivor)) - restarts;

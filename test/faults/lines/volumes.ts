@@ -121,7 +121,7 @@ function majority(survivorRole: "leader" | "follower"): void {
 function laggingSurvivor(): void {
   line({
     name: "majority-survivor-lagging",
-    then: "the roll is called; the next generation begins with the backup, which is newer",
+    then: "the roll is called; the next generation begins with the backup and the log behind it, which are newer",
     what: "two machines and their volumes are destroyed; the survivor was cut off and lags behind the newest backup",
     withinSeconds: recoverySeconds,
     clusters: 2,

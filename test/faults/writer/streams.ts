@@ -9,7 +9,7 @@ import { pause } from "./load.ts";
 const putMs = 1500;
 
 /** Least time from one put of a stream to the next: as fast as two processors can serve three members and the lab beside. */
-const paceMs = pause(20);
+export const paceMs = pause(20);
 
 /**
  * Sequential streams of puts. Every key is written once: a put whose outcome is unknown is never repeated, so that what is found at

@@ -15,7 +15,7 @@ export interface Roll {
   /** What ROLL= names. */
   readonly name: string;
   readonly what: string;
-  /** What the stack must be like before; it is brought there without being measured. A function is told what it is like. */
+  /** What the stack must be like before; it is brought there without being measured. A function names the next step from where it is. */
   readonly given?: Settings | ((now: Settings) => Settings);
   /** The user of access control whose requests the load is; the operator unless it is said. */
   readonly user?: string;
@@ -68,11 +68,13 @@ export function roll(definition: Roll): void {
 
 type RollNotes = Record<string, string | number>;
 
-async function bringTo(stack: RollStack, given: Roll["given"]): Promise<void> {
+/** Brings the stack to what a roll begins with, in as many steps as that takes. */
+export async function bringTo(stack: RollStack, given: Roll["given"]): Promise<void> {
   const wanted = typeof given === "function" ? given(stack.settings) : (given ?? {});
   if (stack.has(wanted)) return;
   stack.set(wanted);
   await stack.apply();
+  await bringTo(stack, given);
 }
 
 async function runRoll(definition: Roll, stage: Stage, notes: RollNotes): Promise<void> {

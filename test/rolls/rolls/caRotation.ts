@@ -1,14 +1,23 @@
 import assert from "node:assert/strict";
-import { roll, rolls, untilAllWell } from "../harness/roll.ts";
+import { bringTo, roll, rolls, untilAllWell } from "../harness/roll.ts";
+import type { Settings } from "../harness/stack.ts";
 import { certificateRoll, ofLeaves, shownBy } from "./certificates.ts";
 import { membersChange } from "./flags.ts";
 
 const setting = "etcd-cluster:certificateAuthorities";
 
-/** The authorities that follow: one alone is joined by the next, and of two the other one signs. */
-function next(value: unknown): string {
-  const [signer = "", other] = (typeof value === "string" ? value : "1").split("+");
-  return other === undefined ? `${signer}+${Number(signer) + 1}` : `${other}+${signer}`;
+/** The authorities that these rolls go through; a new cluster has the first. */
+const way = ["1", "1+2", "2+1", "2", "2+3", "3+2"] as const;
+
+/** One step from the present authorities to the nearest of some later ones. */
+function towards(...goals: readonly (typeof way)[number][]): (now: Settings) => Settings {
+  return (now) => {
+    if (goals.some((goal) => goal === now[setting])) return {};
+    const at = way.findIndex((each) => each === (now[setting] ?? "1"));
+    const isAhead = goals.some((goal) => way.indexOf(goal) > at);
+    assert.ok(isAhead, `the cluster is past ${goals.join(" and ")}`);
+    return { [setting]: way[at + 1] };
+  };
 }
 
 /** An authority is exchanged for another in three steps; each step's clients have what the one before told them. */
@@ -31,6 +40,7 @@ export function caRolls(): void {
     certificateRoll({
       name: "ca-reissue",
       what: "the second authority signs: all members have other keys and certificates",
+      given: towards("1+2"),
       change: { [setting]: "2+1" },
       preview: [
         ofLeaves("create", "certRequest:CertRequest", "@2"),
@@ -52,6 +62,7 @@ export function caRolls(): void {
     certificateRoll({
       name: "ca-drop",
       what: "the first authority is dropped: what it has signed is turned away",
+      given: towards("2+1"),
       change: { [setting]: "2" },
       preview: [
         ofLeaves("delete", "privateKey:PrivateKey", ""),
@@ -62,13 +73,28 @@ export function caRolls(): void {
       expected: { certificates: "same", keys: "same" },
     }),
   );
+  rolls.step("ca-refused", async () => {
+    const stack = await rolls.lab();
+    await bringTo(stack, towards("2"));
+    const now = stack.settings[setting];
+    for (const [wrong, said] of [
+      ["2+1", /never trusted again/],
+      ["3", /2\+3 comes next/],
+      ["3+2", /2\+3 comes next/],
+    ] as const) {
+      stack.set({ [setting]: wrong });
+      assert.match(await stack.refusedPreview(), said);
+    }
+    stack.set({ [setting]: now });
+    assert.deepEqual(await stack.left(), []);
+  });
   const anySuffix = String.raw`(@\d+)?`;
   roll(
     certificateRoll({
       name: "ca-killed",
       what: "`pulumi up` is killed when one member shows the next authority and the others the one before; the next `up` finishes",
-      given: (now) => ({ [setting]: next(now[setting]) }),
-      change: ({ stack }) => ({ [setting]: next(stack.settings[setting]) }),
+      given: towards("1+2", "2+3"),
+      change: ({ stack }) => towards("2+1", "3+2")(stack.settings),
       preview: [
         ...["certRequest:CertRequest", "locallySignedCert:LocallySignedCert"].flatMap((type) => [
           ofLeaves("create", type, anySuffix),
@@ -92,18 +118,4 @@ export function caRolls(): void {
       expected: { certificates: "new", keys: "new" },
     }),
   );
-  rolls.step("ca-refused", async () => {
-    const stack = await rolls.lab();
-    const now = stack.settings[setting];
-    for (const [wrong, said] of [
-      ["2+1", /never trusted again/],
-      ["3", /2\+3 comes next/],
-      ["3+2", /2\+3 comes next/],
-    ] as const) {
-      stack.set({ [setting]: wrong });
-      assert.match(await stack.refusedPreview(), said);
-    }
-    stack.set({ [setting]: now });
-    assert.deepEqual(await stack.left(), []);
-  });
 }

@@ -48,6 +48,11 @@ export function machineRolls(): void {
       "etcd-cluster:volumeThroughputMiBps": 150,
     }),
     ...volumesChange,
+    preview: [
+      ...volumesChange.preview,
+      // A member may create no larger volume than its own.
+      { op: "update", resource: /^aws:iam\/rolePolicy:RolePolicy etcd-m\d$/, count: 3 },
+    ],
     check: async ({ stack, note }) => {
       for (const member of await stack.cluster.members()) {
         const { stdout } = await on(member, ["df", "--output=size", "-B1G", "/var/lib/etcd"]);

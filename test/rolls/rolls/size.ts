@@ -33,8 +33,9 @@ function shrinking(to: number, leavers: RegExp): Meant[] {
   return [...aroundMembers(to), { op: "delete", resource: leavers }];
 }
 
-/** Of one member alone there is no quorum that could be at risk: it is there or not. */
-const quorumAlarm = /^aws:cloudwatch\/metricAlarm:MetricAlarm etcd-monitoring-quorum-at-risk$/;
+/** A single member has no quorum that could be at risk, and no other member that could distrust it. */
+const ofSeveral =
+  /^aws:cloudwatch\/metricAlarm:MetricAlarm etcd-monitoring-(quorum-at-risk|m1-member-distrusted)$/;
 
 const fourAndFive = / \S*\bm[45]\b/;
 const twoAndThree = / \S*\bm[23]\b/;
@@ -201,16 +202,16 @@ const rolls: readonly Roll[] = [
     what: "three members become one",
     given: { [sizeKey]: 3 },
     change: { [sizeKey]: 1 },
-    preview: [...shrinking(1, twoAndThree), { op: "delete", resource: quorumAlarm, count: 1 }],
+    preview: [...shrinking(1, twoAndThree), { op: "delete", resource: ofSeveral, count: 2 }],
     members: 1,
     check: oneAtATime,
   },
   {
     name: "grow-from-one",
     what: "one member becomes three",
-    given: { [sizeKey]: 1 },
+    given: (settings) => ({ [sizeKey]: settings[sizeKey] === 5 ? 3 : 1 }),
     change: { [sizeKey]: 3 },
-    preview: [...growing(1, twoAndThree), { op: "create", resource: quorumAlarm, count: 1 }],
+    preview: [...growing(1, twoAndThree), { op: "create", resource: ofSeveral, count: 2 }],
     members: 3,
     check: oneAtATime,
   },

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 
-import type { BuildableEtcd } from "../../../lab/toolchain/artifacts.ts";
+import { defaultEtcd, type BuildableEtcd } from "../../../lab/toolchain/artifacts.ts";
 import { on } from "../../faults/harness/machine.ts";
-import { roll, rolls, type Roll } from "../harness/roll.ts";
+import { bringTo, roll, rolls, type Roll } from "../harness/roll.ts";
 import type { Settings } from "../harness/stack.ts";
 import { membersChange } from "./flags.ts";
 
@@ -31,8 +31,17 @@ export function versionChange(
   };
 }
 
-function versionRoll(name: string, what: string, version: BuildableEtcd): void {
-  roll({ ...versionChange(version), name, what });
+/** One step to a version; between the oldest minor and the newest lies the default's. */
+function towards(version: BuildableEtcd): (now: Settings) => Settings {
+  return (now) => {
+    const present = now["etcd-cluster:etcdVersion"] ?? defaultEtcd;
+    if (present === version) return {};
+    return versionSettings(present === defaultEtcd ? version : defaultEtcd);
+  };
+}
+
+function versionRoll(name: string, what: string, from: BuildableEtcd, to: BuildableEtcd): void {
+  roll({ ...versionChange(to), name, what, given: towards(from) });
 }
 
 /** A patch, from the one before; then down to the oldest minor, up to the newest and back, each one step from where the one before has left the cluster. */
@@ -43,9 +52,10 @@ export function versionRolls(): void {
     what: "a newer patch of the same minor",
     given: versionSettings("3.6.14"),
   });
-  versionRoll("down-3.5", "back to the minor before: etcd is told first", "3.5.36");
+  versionRoll("down-3.5", "back to the minor before: etcd is told first", "3.6.17", "3.5.36");
   rolls.step("skip", async () => {
     const stack = await rolls.lab();
+    await bringTo(stack, towards("3.5.36"));
     const before = stack.settings;
     stack.set(versionSettings("3.7.3"));
     const message = await stack.refusedPreview();
@@ -55,7 +65,7 @@ export function versionRolls(): void {
       /etcd can change by one minor version at a time, and this is an upgrade from 3\.5\.36/,
     );
   });
-  versionRoll("up-3.6", "from 3.5 to 3.6", "3.6.17");
-  versionRoll("up-3.7", "from 3.6 to 3.7", "3.7.3");
-  versionRoll("down-3.6", "back from 3.7 to 3.6: etcd is told first", "3.6.17");
+  versionRoll("up-3.6", "from 3.5 to 3.6", "3.5.36", "3.6.17");
+  versionRoll("up-3.7", "from 3.6 to 3.7", "3.6.17", "3.7.3");
+  versionRoll("down-3.6", "back from 3.7 to 3.6: etcd is told first", "3.7.3", "3.6.17");
 }
