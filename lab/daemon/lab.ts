@@ -67,9 +67,14 @@ export class Lab {
       targetHealth: (arn) => this.loop.observed.targets[arn],
       log: options.log,
     });
-    const { engine, credentials, records } = this.assembly;
+    const { engine, credentials, records, weather } = this.assembly;
     const { reality, region, log } = options;
-    this.loop = new Loop({ records, engine, credentials, reality, region, log });
+    const seed = process.env["WEATHER"] ?? "";
+    if (/^\d+$/.test(seed)) {
+      weather.set(Number(seed));
+      log(`AWS's weather: WEATHER=${seed}`);
+    }
+    this.loop = new Loop({ records, engine, credentials, weather, reality, region, log });
   }
 
   /** Starts moto, the front and the loop; resolves when the API answers. */

@@ -3,6 +3,7 @@ import type { Call } from "../front/call.ts";
 import type { GroupEngine } from "../front/autoscaling/engine.ts";
 import type { CredentialStore } from "../front/credentials.ts";
 import type { Records } from "../front/records.ts";
+import type { Weather } from "../front/weather.ts";
 import type { Observed, World } from "../world.ts";
 import { finishTermination } from "./finish.ts";
 import type { Reality } from "./reality.ts";
@@ -16,6 +17,7 @@ export interface LoopParts {
   readonly records: Records;
   readonly engine: GroupEngine;
   readonly credentials: CredentialStore;
+  readonly weather: Weather;
   readonly reality: Reality;
   readonly region: string;
   readonly log: (line: string) => void;
@@ -201,12 +203,13 @@ export class Loop {
 
   /** Writes into the records what happened to machines without a call. */
   private async feedBack(world: World): Promise<void> {
-    const { records, region, log, credentials } = this.parts;
+    const { records, region, log, credentials, weather } = this.parts;
     const ec2 = records.ec2(region);
     const gone = world.machines.filter(
       (machine) =>
         machine.desired === "terminated" &&
-        (this.seen.machines[machine.id]?.state ?? "exited") === "exited",
+        (this.seen.machines[machine.id]?.state ?? "exited") === "exited" &&
+        !weather.lingers(machine.id),
     );
     if (gone.length > 0) {
       await finishTermination(

@@ -12,8 +12,8 @@ export interface TemporaryCredentials {
   readonly expiration: Date;
 }
 
-/** Lifetime of a machine's credentials; AWS gives about six hours and renews them well before the end. */
-const lifetimeMs = 6 * 60 * 60 * 1000;
+/** Lifetime of a machine's credentials. AWS gives about six hours; here they expire within a test. */
+const lifetimeMs = 12 * 60 * 1000;
 
 /** The store's record of one access key. */
 interface Known {

@@ -4,8 +4,8 @@ import { AwsError } from "./errors.ts";
 import type { Measured } from "./measured.ts";
 
 /**
- * Imitates the AWS API on a bad day: it throttles calls, returns errors for calls that have succeeded, and gives machines outdated answers
- * for a moment. Off unless a seed is set.
+ * Imitates the AWS API on a bad day: it throttles calls, returns errors for calls that have succeeded, gives machines outdated answers
+ * for a moment, and is slow to let go of machines and volumes. Off unless a seed is set.
  */
 
 /** Length of a stretch of weather: in it a service is either fine, or refuses many calls. SDKs try for a second or two. */
@@ -20,8 +20,20 @@ const lostAnswers = 0.2;
 /** How long machines may get outdated answers, unless it was measured. EC2's documentation speaks of seconds up to minutes. */
 const usualLagMs = 2500;
 
-/** Length of a stretch in which a zone either has capacity or has none, and the share of those without. */
-const capacity = { stretchMs: 30_000, without: 0.25 };
+/** Lengths of the stretches in which a zone either has capacity or has none, and the share of those without. */
+const shortages = [
+  { stretchMs: 30_000, without: 0.25 },
+  { stretchMs: 120_000, without: 0.02 },
+];
+
+/** How long a machine that is off keeps its interface and volume at most, and a detached volume stays in use. */
+const longestLingerMs = 12_000;
+
+/**
+ * How long after versioning was enabled S3 may not find a new object, by caller, and the share of such objects. AWS says 15 minutes for all;
+ * docs/lab.md says why it is less for Pulumi.
+ */
+const freshBucket = { role: 15 * 60_000, admin: 30_000, objects: 0.3 };
 
 /** How each service says that there were too many calls. */
 const throttled: Readonly<Record<Service, readonly [code: string, status: number]>> = {
@@ -60,6 +72,10 @@ export class Weather {
   private readonly lagMs: number;
   private readonly born = new Map<string, { at: number; code: string }>();
   private readonly told = new Map<string, { at: number; answer: Answer }>();
+  /** When versioning was enabled, by bucket. */
+  private readonly versioned = new Map<string, number>();
+  /** Until when an object is not found, or a machine or volume is still in use. */
+  private readonly until = new Map<string, number>();
 
   /** @param now milliseconds; the clock unless a test has its own */
   constructor(now: () => number = Date.now, { lagMs = usualLagMs }: Measured = {}) {
@@ -72,14 +88,17 @@ export class Weather {
     this.seed = seed;
     this.born.clear();
     this.told.clear();
+    this.until.clear();
   }
 
   /** Carries a call out as the weather allows. */
   async through(call: Call, act: () => Promise<Answer>): Promise<Answer> {
     const { seed } = this;
     const isFault = String(call.request.headers["user-agent"]).includes(faultAgent);
-    if (seed === undefined || isFault) return act();
     const now = this.now();
+    const bucket = call.params.text("Bucket") ?? "";
+    if (call.operation === "PutBucketVersioning") this.versioned.set(bucket, now);
+    if (seed === undefined || isFault) return act();
     this.calls += 1;
     const draw = (what: string): number => chance(seed, what, this.calls);
     if (call.caller.kind === "service") {
@@ -90,11 +109,27 @@ export class Weather {
     if (isBad && draw("refused") < bad.calls) throw refusal(call.service, draw("kind"));
     const isMachine = call.caller.kind === "role";
     if (isMachine) this.checkIds(now, call);
+    this.checkPending(now, call);
     const question = isMachine ? questionOf(call) : undefined;
     const before = question === undefined ? undefined : this.told.get(question);
     if (before !== undefined && now - before.at < this.lagMs && draw("stale") < 0.5)
       return before.answer;
+    // A search by tags does not find what was made a moment ago.
+    if (before !== undefined && this.born.size > 0 && question?.includes("=tag%3A") === true)
+      return before.answer;
     const answer = await act();
+    const isFresh = now - (this.versioned.get(bucket) ?? -Infinity) < freshBucket[call.caller.kind];
+    if (
+      answer.status < 400 &&
+      call.operation === "PutObject" &&
+      isFresh &&
+      draw("hidden") < freshBucket.objects
+    ) {
+      this.until.set(objectOf(call), this.now() + this.lagMs);
+    }
+    if (call.operation === "DetachVolume") {
+      this.until.set(call.params.text("VolumeId") ?? "", now + longestLingerMs * draw("detach"));
+    }
     if (question !== undefined) this.told.set(question, { at: now, answer });
     this.remember(now, call, answer);
     if (isBad && call.operation === "PutObject" && draw("lost") < lostAnswers) {
@@ -109,12 +144,38 @@ export class Weather {
     return seed === undefined ? 50 : 1000 + 9000 * chance(seed, "copy", object);
   }
 
+  /** Whether a machine that is off is still shutting down for EC2. The time counts from the first question. */
+  lingers(instanceId: string): boolean {
+    const { seed } = this;
+    if (seed === undefined) return false;
+    const until =
+      this.until.get(instanceId) ??
+      this.now() + longestLingerMs * chance(seed, "linger", instanceId);
+    this.until.set(instanceId, until);
+    return this.now() < until;
+  }
+
+  /** Refuses calls about an object that is not found yet, and about a volume that is still being detached. */
+  private checkPending(now: number, call: Call): void {
+    const isPending = (what: string): boolean => now < (this.until.get(what) ?? 0);
+    if (/^(Get|Head)Object$/.test(call.operation) && isPending(objectOf(call))) {
+      throw new AwsError("NoSuchKey", "The specified key does not exist.", 404);
+    }
+    const volumeId = call.params.text("VolumeId") ?? "";
+    if (/^(Attach|Delete)Volume$/.test(call.operation) && isPending(volumeId)) {
+      throw new AwsError("VolumeInUse", `${volumeId} is still attached to an instance`);
+    }
+  }
+
   /** The zone of a launch may be out of machines. */
   private checkCapacity(seed: number, now: number, { operation, params }: Call): void {
     if (operation !== "RunInstances") return;
-    const stretch = Math.floor(now / capacity.stretchMs);
     const subject = params.text("LaunchTemplate.LaunchTemplateId") ?? "";
-    if (chance(seed, "capacity", subject, stretch) >= capacity.without) return;
+    const isShort = shortages.some(
+      ({ stretchMs: length, without }) =>
+        chance(seed, "capacity", subject, Math.floor(now / length)) < without,
+    );
+    if (!isShort) return;
     throw new AwsError(
       "InsufficientInstanceCapacity",
       "We currently do not have sufficient capacity in the Availability Zone you requested. Our system will be working on provisioning additional capacity.",
@@ -143,6 +204,10 @@ export class Weather {
 function questionOf({ caller, service, operation, request }: Call): string | undefined {
   const isListing = /^Describe/.test(operation) && (service === "ec2" || service === "autoscaling");
   return isListing ? JSON.stringify([caller, request.body.toString("latin1")]) : undefined;
+}
+
+function objectOf({ params }: Call): string {
+  return `${params.text("Bucket") ?? ""}/${params.text("Key") ?? ""}`;
 }
 
 function internal(service: Service): AwsError {

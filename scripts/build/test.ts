@@ -189,7 +189,7 @@ async function stepsOf(selection: string | undefined): Promise<Step[]> {
     case "campaign":
       return inLabs("test/campaign/campaign.test.ts");
     case "rolls":
-      return labSteps("test/rolls");
+      return inLabs("test/rolls/rolls.test.ts");
     case "settings":
       return labSteps("test/settings");
     case "runbooks":

@@ -180,3 +180,66 @@ test("an acceptance report of a lab changes nothing", () => {
   const report = { format: 1, isAws: false, answers: {} };
   assert.throws(() => measuredIn(JSON.stringify(report)), /isAws/);
 });
+
+test("S3 does not find some new objects for a moment, but only after versioning was enabled", async () => {
+  const { weather, tick } = clock();
+  weather.set(7);
+  const about = (operation: string, key = ""): Call =>
+    callOf(operation, {
+      service: "s3",
+      params: new Params(
+        new Map([
+          ["Bucket", "b"],
+          ["Key", key],
+        ]),
+      ),
+    });
+  const missed = async (): Promise<number> => {
+    let count = 0;
+    for (let key = 0; key < 50; key += 1) {
+      await outcomes(weather, about("PutObject", String(key)), 1, tick);
+      const met = await outcomes(weather, about("GetObject", String(key)), 40, tick);
+      assert.ok(!met.slice(25).includes("NoSuchKey"));
+      if (met.includes("NoSuchKey")) count += 1;
+    }
+    return count;
+  };
+  assert.equal(await missed(), 0);
+  await outcomes(weather, about("PutBucketVersioning"), 1, tick);
+  assert.ok((await missed()) > 5);
+  for (let passed = 0; passed < 9000; passed += 1) tick();
+  assert.equal(await missed(), 0);
+});
+
+test("a detached volume and a machine that is off stay in use for some seconds", async () => {
+  const { weather, tick } = clock();
+  assert.equal(weather.lingers("i-1"), false);
+  weather.set(7);
+  assert.equal(weather.lingers("i-1"), true);
+  const params = new Params(new Map([["VolumeId", "vol-1"]]));
+  await outcomes(weather, callOf("DetachVolume", { params }), 10, tick);
+  const met = await outcomes(weather, callOf("AttachVolume", { params }), 150, tick);
+  assert.ok(met.includes("VolumeInUse"));
+  assert.ok(!met.slice(120).includes("VolumeInUse"));
+  assert.equal(weather.lingers("i-1"), false);
+});
+
+test("a search by tags finds a new volume only after a moment", async () => {
+  const { weather, tick } = clock();
+  weather.set(7);
+  const search = callOf("DescribeVolumes", {}, "Filter.1.Name=tag%3Amember");
+  const answered = async (call: Call, text: string): Promise<string> => {
+    for (;;) {
+      const answer = await weather
+        .through(call, () => Promise.resolve(answerOf(text)))
+        .catch(() => undefined);
+      if (answer !== undefined) return answer.body.toString();
+    }
+  };
+  await answered(search, "none");
+  for (let passed = 0; passed < 30; passed += 1) tick();
+  await answered(callOf("CreateVolume"), "<volumeId>vol-1</volumeId>");
+  assert.equal(await answered(search, "vol-1"), "none");
+  for (let passed = 0; passed < 30; passed += 1) tick();
+  assert.equal(await answered(search, "vol-1"), "vol-1");
+});

@@ -77,7 +77,7 @@ function clientsIn(region: string, defaultTags: Aws["defaultTags"], made: Map<st
       secretAccessKey: process.env["AWS_SECRET_ACCESS_KEY"] ?? adminCredentials.secretAccessKey,
     },
     // The real provider retries 25 times unless this is set; here that would mean minutes of waiting for a lab that has ended.
-    maxAttempts: Number(process.env["AWS_MAX_ATTEMPTS"] ?? 3),
+    maxAttempts: Number(process.env["AWS_MAX_ATTEMPTS"] ?? (process.env["WEATHER"] ? 25 : 3)),
   };
   const aws: Aws = {
     region,

@@ -115,7 +115,9 @@ export class LeaderLog {
     if (record?.type !== recordTypes.entry) return undefined;
     const { type, term, index, data } = parseEntry(record.data);
     const stays = term === this.#term || this.#state.termAt(index) === term;
-    return stays && index >= this.#next ? { type, term, index, data, message: record.data } : undefined;
+    return stays && index >= this.#next
+      ? { type, term, index, data, message: record.data }
+      : undefined;
   }
 }
 

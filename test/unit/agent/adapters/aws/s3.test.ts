@@ -57,3 +57,28 @@ describe("a file that S3 refuses at first", () => {
     await expect(uploadedWith(400)).rejects.toThrow("400");
   });
 });
+
+describe("an object that S3 does not find at first, as after versioning was enabled", () => {
+  const bucketWith = (listed: string): Bucket => {
+    let asked = 0;
+    const send = ({ input }: { readonly input: object }) => {
+      if ("Prefix" in input) return Promise.resolve({ Contents: [{ Key: listed }] });
+      asked += 1;
+      const absent = { name: "NoSuchKey", $metadata: { httpStatusCode: 404 } };
+      const Body = { transformToString: () => Promise.resolve("{}") };
+      return asked === 1
+        ? Promise.reject(Object.assign(new Error("404"), absent))
+        : Promise.resolve({ Body, ETag: "e", ContentLength: 2 });
+    };
+    return new Bucket({ s3: () => Promise.resolve({ send }) } as unknown as AwsClients, "bucket");
+  };
+
+  it("is asked for again if it is listed", async () => {
+    expect(await bucketWith("a").get("a")).toEqual({ text: "{}", etag: "e" });
+    expect(await bucketWith("a").head("a")).toEqual({ bytes: 2, metadata: {} });
+  });
+
+  it("is absent otherwise", async () => {
+    expect(await bucketWith("ab").get("a")).toBeUndefined();
+  });
+});
