@@ -4,6 +4,7 @@ import * as aws from "./aws";
 import type { Artifact } from "./plan/artifacts";
 import { storage } from "./contract/storage";
 import { lockedBucket } from "./lockedBucket";
+import { after } from "./order";
 import { bucketPolicy } from "./plan/iamDocuments";
 import { lifecycleRules } from "./plan/lifecycle";
 import type { FurtherTags, GivenTags } from "./tags";
@@ -41,16 +42,33 @@ export class BackupBucket extends pulumi.ComponentResource {
   readonly bucketArn: pulumi.Output<string>;
   /** The uploaded artifacts; a machine cannot boot before they are there. */
   readonly artifacts: aws.s3.BucketObjectv2[];
+  /** Done when the bucket keeps versions; no machine may write before. */
+  readonly versioning: pulumi.Resource;
+  /**
+   * Enables versioning once the artifacts and these objects are stored; must be called once. For 15 minutes afterwards S3 may not find new
+   * objects, and the provider fails if it cannot read one that it has just stored.
+   */
+  readonly versionAfter: (objects: readonly pulumi.Resource[]) => void;
 
   constructor(name: string, args: BackupBucketArgs, opts?: pulumi.ComponentResourceOptions) {
     super("etcd-cluster:index:BackupBucket", name, {}, opts);
-    const { bucketName, bucketArn } = lockedBucket(
+    const [beforeVersioning, resolve] = pulumi.deferredOutput<pulumi.Resource[]>();
+    this.versionAfter = (objects) => {
+      resolve(after([...this.artifacts, ...objects]));
+    };
+    const { bucketName, bucketArn, versioning } = lockedBucket(
       name,
-      { ...args, policy: bucketPolicy, lifecycleRules: lifecycleRules(args.keepDays) },
+      {
+        ...args,
+        beforeVersioning,
+        policy: bucketPolicy,
+        lifecycleRules: lifecycleRules(args.keepDays),
+      },
       this,
     );
     this.bucketName = bucketName;
     this.bucketArn = bucketArn;
+    this.versioning = versioning;
     this.artifacts = Object.entries(args.artifacts).map(
       ([what, artifact]) =>
         new aws.s3.BucketObjectv2(

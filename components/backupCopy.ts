@@ -104,7 +104,7 @@ export class BackupCopy extends pulumi.ComponentResource {
           },
         })),
       },
-      { parent: this, dependsOn: [permissions] },
+      { parent: this, dependsOn: [permissions, original.versioning, copy.versioning] },
     );
     this.bucketName = copy.bucketName;
     this.registerOutputs({ bucketName: this.bucketName });

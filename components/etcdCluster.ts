@@ -307,13 +307,14 @@ export class EtcdCluster extends pulumi.ComponentResource {
           bucketName: bucket.bucketName,
           artifacts,
           bootScript: machineScript("boot.sh"),
-          bootNeeds: [...machines.bootNeeds, ...bucket.artifacts],
+          bootNeeds: [...machines.bootNeeds, ...bucket.artifacts, bucket.versioning],
         },
         network,
         ssh: { gate, bastionId: bastion?.instanceId, privateKey: operator.privateKeyOpenssh },
       },
       inside,
     );
+    bucket.versionAfter(nodes.documents);
     for (const { member, address } of nodes.identities) {
       balancer.attach(member, address, nodes.inService);
     }

@@ -69,6 +69,8 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
   readonly homes: pulumi.Output<MemberSummary[]>;
   /** The same, once their machines' groups exist. */
   readonly members: pulumi.Output<MemberSummary[]>;
+  /** The members' objects in the bucket. */
+  readonly documents: readonly pulumi.Resource[];
   /** Resolves when the cluster has the configured members, each in its desired state. */
   readonly inService: readonly pulumi.Resource[];
   /** Done when every member has been verified. */
@@ -113,6 +115,7 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
         { parent: this },
       ),
     }));
+    this.documents = machines.flatMap(({ machine }) => machine.documents);
     const attempt = allowed.apply(({ attempt: number }) => number);
     const configs = machines.map(({ machine }) => machine.configSha256);
     const reach = this.reach(args, [attempt, ...configs]);

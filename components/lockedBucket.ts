@@ -19,6 +19,8 @@ export interface LockedBucketArgs {
   lifecycleRules: aws.s3.BucketLifecycleConfigurationArgs["rules"];
   /** Keeps the bucket and what is in it when the stack is destroyed. */
   deletionProtection: boolean;
+  /** What versioning waits for. */
+  beforeVersioning?: pulumi.Output<pulumi.Resource[]>;
   tags: GivenTags;
 }
 
@@ -28,6 +30,8 @@ export interface LockedBucket {
   readonly bucketName: pulumi.Output<string>;
   /** ARN of the bucket. */
   readonly bucketArn: pulumi.Output<string>;
+  /** Done when the bucket keeps versions. */
+  readonly versioning: pulumi.Resource;
 }
 
 /** Creates a versioned and encrypted bucket that allows neither public access nor what its policy denies. */
@@ -69,7 +73,7 @@ export function lockedBucket(
   const versioning = new aws.s3.BucketVersioning(
     `${name}-versioning`,
     { ...bucket, versioningConfiguration: { status: "Enabled" } },
-    options,
+    { ...options, dependsOn: args.beforeVersioning ?? [] },
   );
   const encryption = new aws.s3.BucketServerSideEncryptionConfiguration(
     `${name}-encryption`,
@@ -98,9 +102,10 @@ export function lockedBucket(
     { ...bucket, rules: args.lifecycleRules },
     { ...options, dependsOn: [versioning] },
   );
-  const guards = [access, ownership, versioning, encryption, policy];
+  const guards = [access, ownership, encryption, policy];
   return {
     bucketName: pulumi.all(guards.map(({ id }) => id)).apply(() => made.bucket),
     bucketArn: made.arn,
+    versioning,
   };
 }

@@ -52,6 +52,8 @@ export class MemberMachine extends pulumi.ComponentResource {
   readonly groupName: pulumi.Output<string>;
   /** Hash of the desired state. */
   readonly configSha256: pulumi.Output<string>;
+  /** The desired state and its pointers in the bucket. */
+  readonly documents: readonly pulumi.Resource[];
 
   constructor(name: string, args: MemberMachineArgs, opts?: pulumi.ComponentResourceOptions) {
     super("etcd-cluster:index:MemberMachine", name, {}, opts);
@@ -67,7 +69,7 @@ export class MemberMachine extends pulumi.ComponentResource {
     );
     const rendered = desiredState(args, template, userData).apply(renderMemberConfig);
     this.configSha256 = rendered.sha256;
-    const documents = [
+    this.documents = [
       new aws.s3.BucketObjectv2(
         `${name}-config`,
         {
@@ -132,7 +134,7 @@ export class MemberMachine extends pulumi.ComponentResource {
         parent: this,
         // Two groups would compete for one interface.
         deleteBeforeReplace: true,
-        dependsOn: [...documents, ...identity.bootNeeds, ...args.bootNeeds],
+        dependsOn: [...this.documents, ...identity.bootNeeds, ...args.bootNeeds],
       },
     );
     this.groupName = group.name;

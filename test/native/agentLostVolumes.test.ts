@@ -168,7 +168,7 @@ describe("when all volumes are lost", { timeout: 180_000 }, () => {
     await boot(1);
     const [, { key } = { key: "" }] = snapshots;
     s3.hidden.add(key);
-    await assert.rejects(machine.round(), { name: "NoSuchKey" });
+    await assert.rejects(machine.round(), /S3 lists .* but does not find it yet/);
     assert.deepEqual([...machine.memory.unreadable], []);
     s3.hidden.clear();
     assert.equal((await machine.round()).kind, "propose");

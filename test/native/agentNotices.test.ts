@@ -94,7 +94,7 @@ describe("the end of a machine", { timeout: 240_000 }, () => {
     takenBackIn(15);
     await eventually(() => {
       assert.match(readFileSync(leave, "utf8"), /reclaims this spot instance/);
-      const done = ["systemctl start etcd-leaving.service", "systemctl stop etcd.service"];
+      const done = ["systemctl restart etcd-leaving.service", "systemctl stop etcd.service"];
       assert.deepEqual(
         agent?.calls().filter((call) => done.includes(call)),
         done,

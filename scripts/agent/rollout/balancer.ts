@@ -14,7 +14,8 @@ export async function leaveBalancer({ roster }: Pick<ClusterRecord, "roster">): 
   if (roster.length === 1) {
     return;
   }
-  const { code, stderr } = await run("systemctl", ["start", unit]);
+  // The unit may be left from an interrupted attempt, and about to end by itself.
+  const { code, stderr } = await run("systemctl", ["restart", unit]);
   if (code !== 0) {
     say(`the balancer goes on sending clients here until etcd has stopped: ${stderr.trim()}`);
     return;

@@ -8,7 +8,7 @@ import type { Health } from "../writer/lines.ts";
 import type { WriterProcess } from "../writer/process.ts";
 import { Cluster } from "./cluster.ts";
 import type { HistoryJudge } from "./historyJudge.ts";
-import { journals } from "./machine.ts";
+import { journals, lacksCapacity, launchSeconds } from "./machine.ts";
 import { assertWhole } from "./whole.ts";
 import { keptFaults, resultTable, type Result } from "./results.ts";
 import { requests } from "../writer/load.ts";
@@ -43,7 +43,7 @@ export interface Line {
   readonly then: string;
   /** Causes the fault. */
   readonly act: (stage: Stage) => Promise<Made>;
-  /** Time limit until full redundancy. */
+  /** Time limit until full redundancy, without the time in which AWS has no machine to give. */
   readonly withinSeconds: number;
   /** How many clusters may have acknowledged: 2 where the fault leads to a next generation. */
   readonly clusters?: 1 | 2;
@@ -173,8 +173,8 @@ async function runLine(
   const { generation } = await cluster.bucketView().record();
   const made = await definition.act(stage);
   const inEffectAt = made.inEffectAt ?? now();
-  const { value: back } = await waitFor("full redundancy", definition.withinSeconds, () =>
-    Promise.resolve(redundant(writer.journal.read(), inEffectAt, made.broken ?? false)),
+  const back = await withinCapacity(definition.withinSeconds, stage, () =>
+    redundant(writer.journal.read(), inEffectAt, made.broken ?? false),
   );
   await resumed(writer, back.at);
   await writer.stop();
@@ -229,4 +229,24 @@ async function resumed(writer: WriterProcess, backAt: number): Promise<void> {
       .filter((each) => each.kind === "ack" && each.sentAt > backAt).length;
     return Promise.resolve(after >= requests(200) ? true : undefined);
   });
+}
+
+/** Waits for full redundancy. The clock stops while AWS refuses a launch for lack of capacity, which no program can shorten. */
+async function withinCapacity(
+  seconds: number,
+  { note }: Stage,
+  look: () => Health | undefined,
+): Promise<Health> {
+  const began = now();
+  let last = began;
+  let withheld = 0;
+  const { value } = await waitFor("full redundancy", seconds + launchSeconds, () => {
+    if (lacksCapacity()) withheld += now() - last;
+    last = now();
+    const isLate = last - began - withheld > seconds * 1000;
+    return Promise.resolve(look() ?? (isLate ? ("late" as const) : undefined));
+  });
+  if (withheld > 0) note("without capacity, s", Math.round(withheld / 1000));
+  assert.ok(value !== "late", `no full redundancy within ${seconds} s`);
+  return value;
 }

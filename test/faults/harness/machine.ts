@@ -5,9 +5,19 @@ import { inside as execute } from "../../../lab/cli/fault/inside.ts";
 import { machineOf, type Member } from "../../../lab/cli/fault/members.ts";
 import { inside, waitFor, type Outcome } from "../../lab/support.ts";
 import type { Cluster } from "./cluster.ts";
+import type { Group } from "../../../lab/front/autoscaling/model.ts";
+import { runFolder } from "../../../lab/paths.ts";
 
 /** Time limit for a dead machine's successor to boot: in bad weather its zone may have no capacity for minutes. */
 export const launchSeconds = 300;
+
+/** Whether a group's last launch has failed because its zone has no capacity. */
+export function lacksCapacity(): boolean {
+  const groups = JSON.parse(readFileSync(join(runFolder, "autoscaling.json"), "utf8")) as Group[];
+  return groups.some(({ activities }) =>
+    activities[0]?.statusMessage?.includes("sufficient capacity"),
+  );
+}
 
 /** The last published state of a machine's agent. */
 export interface Announced {

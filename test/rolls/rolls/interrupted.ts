@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { killMachines } from "../../../lab/cli/fault/actions.ts";
-import { memberNow } from "../../faults/harness/machine.ts";
+import { launchSeconds, memberNow } from "../../faults/harness/machine.ts";
 import { waitFor } from "../../lab/support.ts";
 import { roll, untilAllWell, type Stage } from "../harness/roll.ts";
 import { installed, running } from "./trace.ts";
@@ -12,7 +12,7 @@ const [old, wanted] = ["3.6.14", "3.6.17"] as const;
 async function replaced(stage: Stage, name: string): Promise<string> {
   const { cluster } = stage.stack;
   const [gone] = await killMachines([await memberNow(cluster, name)]);
-  const { value } = await waitFor(`the next machine of ${name}`, 180, async () => {
+  const { value } = await waitFor(`the next machine of ${name}`, launchSeconds, async () => {
     const member = await memberNow(cluster, name);
     return member.machine === undefined || member.machine.instanceId === gone
       ? undefined

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { killMachines, stopEtcd } from "../../../lab/cli/fault/actions.ts";
 import type { SeenRecord } from "../../faults/harness/bucket.ts";
-import { memberNow } from "../../faults/harness/machine.ts";
+import { launchSeconds, memberNow } from "../../faults/harness/machine.ts";
 import { now } from "../../faults/writer/clock.ts";
 import type { Voters } from "../../faults/writer/lines.ts";
 import { waitFor } from "../../lab/support.ts";
@@ -119,7 +119,7 @@ async function replacedAfterwards(stage: Stage): Promise<void> {
   const before = await members(stage);
   const doomed = await memberNow(cluster, "m3");
   const [old] = await killMachines([doomed]);
-  await waitFor("another machine that is well", 180, async () => {
+  await waitFor("another machine that is well", launchSeconds, async () => {
     const { machine } = await memberNow(cluster, "m3");
     if (machine === undefined || machine.instanceId === old) return undefined;
     await cluster.verify();

@@ -195,6 +195,7 @@ describe("a member", () => {
       "etcd-backup-artifact-agent",
       "etcd-backup-artifact-etcd",
       "etcd-backup-artifact-node",
+      "etcd-backup-versioning",
       "etcd-network-private-a-nat",
       "etcd-firewall-members-to-https",
     ]) {

@@ -241,7 +241,11 @@ describe("bucket", () => {
       })),
     ]);
     for (const object of recording.all("aws:s3/bucketObjectv2:BucketObjectv2")) {
-      for (const guard of ["policy", "encryption", "versioning", "ownership", "no-public-access"]) {
+      // S3 may not find what is stored just after versioning was enabled.
+      expect(recording.resources.indexOf(object)).toBeLessThan(
+        recording.resources.findIndex(({ name }) => name === "etcd-backup-versioning"),
+      );
+      for (const guard of ["policy", "encryption", "ownership", "no-public-access"]) {
         expect(object.dependencies).toContain(`etcd-backup-${guard}`);
       }
     }

@@ -61,11 +61,26 @@ export class Bucket implements ObjectStore {
     return { Bucket: this.#name, Key: this.#folder + key };
   }
 
+  /** Reads an object. For minutes after versioning was enabled, S3 may not find new objects although it lists them; those are not absent. */
+  async #found<T>(key: string, read: () => Promise<T>): Promise<T> {
+    for (let wait = 250; ; wait *= 2) {
+      try {
+        return await read();
+      } catch (error) {
+        if (httpStatus(error) !== 404 || !(await this.keys(key, undefined, "first")).includes(key))
+          throw error;
+        if (wait > 2000)
+          throw new Error(`S3 lists ${key} but does not find it yet`, { cause: error });
+        await sleep(wait);
+      }
+    }
+  }
+
   async get(key: string): Promise<{ text: string; etag: string } | undefined> {
     const { GetObjectCommand } = await import("./sdk/s3.ts");
     const s3 = await this.#clients.s3();
     try {
-      const object = await s3.send(new GetObjectCommand(this.#named(key)));
+      const object = await this.#found(key, () => s3.send(new GetObjectCommand(this.#named(key))));
       if (object.Body === undefined || object.ETag === undefined) {
         throw new Error(`the bucket returned ${key} without content`);
       }
@@ -242,15 +257,12 @@ export class Bucket implements ObjectStore {
     const { GetObjectCommand } = await import("./sdk/s3.ts");
     const s3 = await this.#clients.s3();
     const request = new GetObjectCommand(this.#named(key));
-    const object = await s3.send(request).catch(async (error: unknown) => {
+    const object = await this.#found(key, () => s3.send(request)).catch((error: unknown) => {
       // Stored with a key that only its writer knows (SSE-C), as a compromised member may do.
       if (error instanceof Error && error.name === "InvalidRequest") {
         throw new WrongContent(`${key} cannot be read: ${error.message}`);
       }
-      // For minutes after versioning was enabled, S3 may not find new objects, but its listing does.
-      throw isAbsent(error) && !(await this.keys(key)).includes(key)
-        ? new WrongContent(`${key} does not exist`)
-        : error;
+      throw isAbsent(error) ? new WrongContent(`${key} does not exist`) : error;
     });
     const hash = createHash("sha256");
     const body = bodyOf(object, key);
@@ -274,7 +286,7 @@ export class Bucket implements ObjectStore {
   async hashOf(key: string): Promise<string> {
     const { GetObjectCommand } = await import("./sdk/s3.ts");
     const s3 = await this.#clients.s3();
-    const object = await s3.send(new GetObjectCommand(this.#named(key)));
+    const object = await this.#found(key, () => s3.send(new GetObjectCommand(this.#named(key))));
     const hash = createHash("sha256");
     await pipeline(bodyOf(object, key), hash, { signal: AbortSignal.timeout(transferMs) });
     return hash.digest("hex");
@@ -286,7 +298,7 @@ export class Bucket implements ObjectStore {
   ): Promise<{ readonly bytes: number; readonly metadata: Readonly<Record<string, string>> }> {
     const { HeadObjectCommand } = await import("./sdk/s3.ts");
     const s3 = await this.#clients.s3();
-    const head = await s3.send(new HeadObjectCommand(this.#named(key)));
+    const head = await this.#found(key, () => s3.send(new HeadObjectCommand(this.#named(key))));
     return { bytes: head.ContentLength ?? 0, metadata: head.Metadata ?? {} };
   }
 
