@@ -31,6 +31,12 @@ const sizes = (process.env["GIB"] ?? "0.1,1,4").split(",").map(Number);
 const memoryMiB = 2048;
 const valueBytes = 8000;
 
+/**
+ * Objects of 4 MiB between two compactions. A cluster cannot write more than its quota without one. `COMPACT_MIB=Infinity` leaves them out,
+ * and the database outgrows the memory.
+ */
+const compactEvery = Number(process.env["COMPACT_MIB"] ?? 512) / 4;
+
 /** Makes a group whose processes have so much memory together; returns its folder. */
 function groupWithMemory(group: string): string {
   createGroup(group);
@@ -77,7 +83,7 @@ for (const gibibytes of sizes) {
     const record = called({ initial: ["m1"], joined: ["m1"], roster });
     s3.objects.set("control/cluster.json", Buffer.from(JSON.stringify(record)));
     const puts = Math.ceil((gibibytes * 2 ** 30) / valueBytes);
-    for (const { key, bytes } of longLog(backup, puts, valueBytes)) {
+    for (const { key, bytes } of longLog(backup, puts, valueBytes, compactEvery)) {
       const file = join(s3.folder, String(s3.files.size));
       writeFileSync(file, bytes);
       s3.files.set(key, file);

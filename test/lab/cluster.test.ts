@@ -42,6 +42,8 @@ const pki = "/etc/etcd/pki";
 
 /** What the lab's control interface tells of a running machine. */
 interface LabMachine {
+  readonly id: string;
+  readonly address?: string;
   readonly leaderPid: number;
   readonly rootFolder: string;
   readonly interfaceIds: readonly string[];
@@ -72,6 +74,20 @@ async function paste(blocks: readonly string[], timeoutSeconds: number): Promise
 /** etcdctl through the bastion, as `make etcdctl` offers it. */
 function etcdctl(...args: string[]) {
   return run("make", ["-s", "etcdctl", `ARGS=${args.join(" ")}`], { timeoutSeconds: 60 });
+}
+
+/** `make status`, once the agents run on other machines than these. It takes seconds of processor time, which the boots need. */
+async function statusAfter(dead: readonly MemberStatus[]): Promise<MemberStatus[]> {
+  const machines = (await control("GET", "machines")) as LabMachine[];
+  for (const { address, instanceId } of dead) {
+    const next = machines.find((each) => each.address === address && each.id !== instanceId);
+    assert.ok(next, `no new machine at ${address}`);
+    assert.match(
+      readFileSync(`/proc/${next.leaderPid}/root/run/etcd-cluster/state.json`, "utf8"),
+      /"running"/,
+    );
+  }
+  return status();
 }
 
 before(async () => {
@@ -554,7 +570,7 @@ test("a machine that dies is replaced without Pulumi, and comes back with its da
     "m2 to be healthy on another machine",
     180,
     async () => {
-      const now = memberNamed(await status(), "m2");
+      const now = memberNamed(await statusAfter([before_]), "m2");
       return now.instanceId !== before_.instanceId && now.health === "healthy" ? now : undefined;
     },
   );
@@ -586,7 +602,7 @@ test("a member whose data is gone comes back as a learner and gets its vote, wit
   ]);
   await control("POST", `machines/${lost.instanceId}/kill`);
   const { value: back, seconds } = await waitFor("m3 to vote again", 180, async () => {
-    const now = memberNamed(await status(), "m3");
+    const now = memberNamed(await statusAfter([lost]), "m3");
     return now.instanceId !== lost.instanceId && now.health === "healthy" && now.role !== "learner"
       ? now
       : undefined;
@@ -609,7 +625,7 @@ test("all machines lost at once: the cluster comes back by itself, with its data
     "all members to be healthy on other machines",
     240,
     async () => {
-      const now = await status();
+      const now = await statusAfter(old);
       return now.every(
         ({ name, instanceId, health }) =>
           health === "healthy" && instanceId !== memberNamed(old, name).instanceId,

@@ -185,26 +185,44 @@ function putEntry(term: number, index: number, value: Buffer): Buffer {
   return Buffer.concat([agent.numberFields(0n, BigInt(term), BigInt(index)), field(4, request)]);
 }
 
-/** A log after a backup, as m1 would have uploaded it: so many puts, in objects of 4 MiB. */
+/** An entry that removes what is older than a revision. */
+function compactionEntry(term: number, index: number, revision: number): Buffer {
+  const request = Buffer.concat([
+    agent.numberFields(BigInt(index)),
+    field(7, agent.numberFields(BigInt(revision))),
+  ]);
+  return Buffer.concat([agent.numberFields(0n, BigInt(term), BigInt(index)), field(4, request)]);
+}
+
+/** A log after a backup, as m1 would have uploaded it: so many puts, in objects of 4 MiB, of which every `compactEvery`th ends with a compaction. */
 export function* longLog(
-  { rank: { generation, term, index: before } }: Backup,
+  { rank: { generation, term, index: before }, revision }: Backup,
   puts: number,
   valueBytes: number,
+  compactEvery = Infinity,
 ): Generator<JournalObject & { readonly bytes: Buffer }> {
   const value = Buffer.alloc(valueBytes, "value");
   const perPiece = Math.ceil((4 * 2 ** 20) / valueBytes);
+  let last = before;
   for (let done = 0; done < puts; done += perPiece) {
-    const first = before + 1 + done;
+    const first = last + 1;
     const count = Math.min(perPiece, puts - done);
+    const entries = Array.from({ length: count }, (_, place) =>
+      putEntry(term, first + place, value),
+    );
+    if ((done / perPiece + 1) % compactEvery === 0) {
+      entries.push(compactionEntry(term, first + count, revision + done));
+    }
+    last += entries.length;
     let crc = 0;
-    const frames = Array.from({ length: count }, (_, place) => {
-      const frame = agent.frameBytes(2, putEntry(term, first + place, value), crc);
+    const frames = entries.map((entry) => {
+      const frame = agent.frameBytes(2, entry, crc);
       crc = frame.crc;
       return frame.bytes;
     });
     const bytes = Buffer.concat(frames);
     const object = {
-      ...{ member: "m1", first, rank: { generation, term, index: first + count - 1 } },
+      ...{ member: "m1", first, rank: { generation, term, index: last } },
       ...{ committedAt: 0, sha256: createHash("sha256").update(bytes).digest("hex") },
     };
     yield { ...object, key: agent.journalKey(object), bytes };

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { ec2 } from "../../../lab/cli/fault/actions.ts";
 import { machineOf } from "../../../lab/cli/fault/members.ts";
-import { on } from "../../faults/harness/machine.ts";
+import { allowGrowth, assertGrown } from "../harness/growth.ts";
 import type { Meant } from "../harness/preview.ts";
 import { roll, type Roll } from "../harness/roll.ts";
 import { membersChange } from "./flags.ts";
@@ -39,10 +38,10 @@ export function machineRolls(): void {
     preview: machinesChange(3),
   });
   fasterVolumes();
-  if (!growsInUse()) return;
   roll({
     name: "volume",
     what: "larger volumes with more throughput, in use",
+    prepare: ({ stack }) => allowGrowth(stack.cluster),
     change: ({ stack }) => ({
       "etcd-cluster:volumeSizeGiB": Number(stack.settings["etcd-cluster:volumeSizeGiB"] ?? 10) + 2,
       "etcd-cluster:volumeThroughputMiBps": 150,
@@ -54,12 +53,10 @@ export function machineRolls(): void {
       { op: "update", resource: /^aws:iam\/rolePolicy:RolePolicy etcd-m\d$/, count: 3 },
     ],
     check: async ({ stack, note }) => {
-      for (const member of await stack.cluster.members()) {
-        const { stdout } = await on(member, ["df", "--output=size", "-B1G", "/var/lib/etcd"]);
-        const gib = Number(stdout.trim().split("\n").at(-1));
-        note(`${member.name} GiB`, gib);
-        assert.ok(gib >= 11, stdout);
-      }
+      note(
+        "grown",
+        await assertGrown(stack.cluster, Number(stack.settings["etcd-cluster:volumeSizeGiB"])),
+      );
     },
   });
 }
@@ -92,10 +89,4 @@ function fasterVolumes(): void {
       }
     },
   });
-}
-
-/** Whether this host's root may grow a file system that is mounted (CAP_SYS_RESOURCE); some containers may not. */
-export function growsInUse(): boolean {
-  const mask = /^CapBnd:\s+([0-9a-f]+)$/m.exec(readFileSync("/proc/self/status", "utf8"))?.[1];
-  return ((BigInt(`0x${mask ?? "0"}`) >> 24n) & 1n) === 1n;
 }
