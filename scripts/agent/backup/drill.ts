@@ -94,7 +94,7 @@ async function tryBackup(
     await fetchBackup(machine.bucket, backup, file, paths.etcdFolder);
     return tried(file, backup.sha256, async () => {
       await rm(dataDirectory, { recursive: true, force: true });
-      await restored(backup, file, dataDirectory);
+      await restoreForDrill(backup, file, dataDirectory);
       const answer = await askRestored(folder, dataDirectory, paths.etcdFolder, backup.revision);
       const { against, problem } = compareRestored(answer, [
         ["live", backup.rank.generation === generation ? await liveAt(etcd, backup) : undefined],
@@ -108,7 +108,12 @@ async function tryBackup(
   });
 }
 
-async function restored(backup: Backup, file: string, dataDirectory: string): Promise<void> {
+/** Makes the data directory of a drill's etcd from a snapshot, and checks its revision. */
+export async function restoreForDrill(
+  backup: Pick<Backup, "key" | "revision">,
+  file: string,
+  dataDirectory: string,
+): Promise<void> {
   await restoreSnapshot({
     ...{ file, dataDirectory, etcdFolder: paths.etcdFolder, bump: 0, token: drillMember },
     member: drillMember,
@@ -124,9 +129,9 @@ async function restored(backup: Backup, file: string, dataDirectory: string): Pr
 }
 
 /** The live cluster's keys at a revision; undefined when its history does not reach back that far. */
-async function liveAt(
+export async function liveAt(
   etcd: EtcdEndpoint,
-  { key, revision }: Backup,
+  { key, revision }: Pick<Backup, "key" | "revision">,
 ): Promise<KeysAtRevision | undefined> {
   const at = BigInt(revision);
   const now = await etcd.linearizableRead();

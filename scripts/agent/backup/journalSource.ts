@@ -33,7 +33,7 @@ export interface Assembled {
 export interface LogPart {
   /** Index of the last entry to take; without it, the whole log. */
   readonly upTo?: number;
-  /** How much of it is applied at once; for tests. */
+  /** How much of it is applied at once. */
   readonly portionBytes?: number;
   /** Gets every entry before it is added, and returns what is added in its place. */
   readonly each?: (entry: PlacedEntry, object: JournalObject) => PlacedEntry;

@@ -7,6 +7,14 @@ import type { KeysAtRevision } from "../cluster/memberList";
 
 const milliseconds = z.int().min(0);
 
+const logResultSchema = z.discriminatedUnion("kind", [
+  z.strictObject({ kind: z.literal("restored"), revision: z.int(), isCompared: z.boolean() }),
+  z.strictObject({ kind: z.enum(["bad", "untried"]), reason: z.string().max(1000) }),
+]);
+
+/** What became of the log after the backup. `untried` says nothing about the log. */
+export type LogResult = z.infer<typeof logResultSchema>;
+
 /** Schema of a drill's result. */
 export const drillResultSchema = z.strictObject({
   /** When it ended, in milliseconds since 1970, and how long it took. */
@@ -19,7 +27,9 @@ export const drillResultSchema = z.strictObject({
   proven: z.string().max(200).optional(),
   /** What the restored data was compared with: the live cluster, the hash recorded when the backup was taken, or only its revision. */
   against: z.enum(["live", "recorded", "revision"]).optional(),
-  /** When a backup last passed a drill. */
+  /** Absent if there is no log after the backup, or the backup failed. */
+  log: logResultSchema.optional(),
+  /** When a backup last passed a drill, with its log. */
   provenAt: milliseconds.optional(),
   corrupt: z
     .array(z.strictObject({ key: z.string().max(200), reason: z.string().max(500) }))
@@ -29,9 +39,25 @@ export const drillResultSchema = z.strictObject({
 /** The result of a drill. */
 export type DrillResult = z.infer<typeof drillResultSchema>;
 
-/** Whether the newest backup itself passed. */
-export function drillOk({ newest, proven }: DrillResult): boolean {
-  return newest === proven;
+/** Whether the newest backup itself passed, and no fault was found in the log after it. */
+export function drillOk({ newest, proven, log }: DrillResult): boolean {
+  return newest === proven && log?.kind !== "bad";
+}
+
+/**
+ * Adds the log's result to the backup's. The backup stays proven, because only what is before it expires. But the drill counts as passed
+ * only with its log, so one that can never be tried raises the alarm about old drills.
+ */
+export function withLog(
+  backup: DrillResult,
+  log: LogResult | undefined,
+  last: DrillResult | undefined,
+): DrillResult {
+  if (log === undefined) return backup;
+  if (log.kind === "restored") return { ...backup, log };
+  const staysBad =
+    log.kind === "untried" && last?.log?.kind === "bad" && last.proven === backup.proven;
+  return { ...backup, log: staysBad ? last.log : log, provenAt: last?.provenAt };
 }
 
 /**
@@ -91,6 +117,27 @@ export function drillDue(situation: DrillSituation): boolean {
   if (age < 0 || age >= everyHours * hourMs) {
     return true;
   }
-  // After a failed drill, test the next backup soon.
-  return !drillOk(last) && newest.key !== last.newest && age >= Math.min(1, everyHours) * hourMs;
+  // After a failed drill, test the next backup soon; so too a log that could not be tried.
+  const isOpen = last.log?.kind === "untried" || (!drillOk(last) && newest.key !== last.newest);
+  return isOpen && age >= Math.min(1, everyHours) * hourMs;
+}
+
+/** A result as `status` shows it. */
+export function drillInWords(result: DrillResult): { at: number; ok: boolean; said: string } {
+  const { at, proven, against, seconds, corrupt, log } = result;
+  const good =
+    proven === undefined
+      ? "no backup could be restored"
+      : `${proven} was restored and is good, compared by ${against ?? "revision"} (${seconds} s)`;
+  const bad = corrupt.map(({ key, reason }) => `; ${key} is not good: ${reason}`).join("");
+  return { at, ok: drillOk(result), said: `${good}${bad}${logInWords(log)}`.slice(0, 2000) };
+}
+
+function logInWords(log: LogResult | undefined): string {
+  if (log === undefined) return "";
+  if (log.kind === "restored") {
+    const how = log.isCompared ? "compared by live" : "but could not be compared";
+    return `; the log after it was restored up to revision ${log.revision}, ${how}`;
+  }
+  return `; the log after it ${log.kind === "bad" ? "is not good" : "could not be tried"}: ${log.reason}`;
 }

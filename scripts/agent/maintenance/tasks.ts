@@ -23,7 +23,14 @@ import { parseBackupKey, type Backup } from "../cluster/backupKey";
 import { mayBeCorrupt } from "../decisions/alarms";
 import { backupDue } from "../decisions/backupSchedule";
 import { budgetAction, type BudgetAction, type BudgetMember } from "../decisions/defragment";
-import { drillDue, drillOk, leaderDrillHours, type DrillResult } from "../decisions/drill";
+import {
+  drillDue,
+  drillInWords,
+  drillOk,
+  leaderDrillHours,
+  withLog,
+  type DrillResult,
+} from "../decisions/drill";
 import { keepAccess } from "./accessControl";
 import { keepBudget } from "./defragment";
 import { readUpkeepState, writeUpkeepState, type UpkeepState } from "./lastRun";
@@ -357,14 +364,30 @@ class Run {
       return;
     }
     const last = this.#state.drilled;
-    const drilled = await throughEndpoint(
-      config.address,
-      drillAskMs,
-      (etcd) => holdDrill({ machine: this.#machine, config, etcd, generation, last }),
-      tls,
-    );
+    const hold = async (etcd: EtcdEndpoint): Promise<DrillResult> => {
+      const drill = { machine: this.#machine, config, etcd, generation, last };
+      const result = await holdDrill(drill);
+      const backup = drillOk(result) ? parseBackupKey(result.newest) : undefined;
+      if (config.backup.journalSeconds === undefined || backup?.rank.generation !== generation) {
+        return result;
+      }
+      // If memory runs out, this process is killed first, and must not start over every minute.
+      this.#keepDrill(
+        withLog(result, { kind: "untried", reason: "the drill has not ended" }, last),
+      );
+      await writeUpkeepState(this.#state);
+      // Loaded only when needed, to keep the agent small.
+      const { drillLog } = await import("./logDrill.ts");
+      const roster = view.members.map(({ name }) => name);
+      return withLog(result, await drillLog(drill, backup, roster), last);
+    };
+    const drilled = await throughEndpoint(config.address, drillAskMs, hold, tls);
+    this.#keepDrill(drilled);
+    this.#did(`drill: ${drillInWords(drilled).said}`);
+  }
+
+  #keepDrill(drilled: DrillResult): void {
     const drill = { ...drillInWords(drilled), by: this.#machine.member };
-    this.#did(`drill: ${drill.said}`);
     this.#state = { ...this.#state, drill, drilled };
   }
 
@@ -392,14 +415,4 @@ function budgetMembers({ members }: UpkeepView): BudgetMember[] {
           },
         ],
   );
-}
-
-function drillInWords(result: DrillResult): Omit<NonNullable<UpkeepState["drill"]>, "by"> {
-  const { at, proven, against, seconds, corrupt } = result;
-  const good =
-    proven === undefined
-      ? "no backup could be restored"
-      : `${proven} was restored and is good, compared by ${against ?? "revision"} (${seconds} s)`;
-  const bad = corrupt.map(({ key, reason }) => `; ${key} is not good: ${reason}`).join("");
-  return { at, ok: drillOk(result), said: `${good}${bad}`.slice(0, 2000) };
 }

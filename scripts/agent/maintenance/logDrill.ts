@@ -1,0 +1,87 @@
+import { join } from "node:path";
+
+import { askRestored } from "../adapters/etcd/restoredEtcd";
+import { quotaOf } from "../adapters/machine/etcdEnvironment";
+import { reasonOf, say } from "../adapters/os/log";
+import { paths } from "../adapters/os/paths";
+import { mustHaveRoom, withWorkFolder } from "../adapters/volume/scratch";
+import { liveAt, restoreForDrill, type Drill } from "../backup/drill";
+import { journalBehind, leadersOf } from "../backup/journalStore";
+import type { Backup } from "../cluster/backupKey";
+import { unbrokenLog, writtenByLeaders } from "../cluster/journal";
+import { compareRestored, type LogResult } from "../decisions/drill";
+import { recoverFromJournal } from "../recovery/fromJournal";
+
+/** The second half of a restore drill: the log after the backup, restored as if all volumes were lost. */
+
+/** Half of what a recovery applies at once, because the live etcd needs the memory too. */
+const portionBytes = 64 * 2 ** 20;
+
+/**
+ * Restores a good backup with the log after it, and compares the data with the live member's. Undefined if there is no such log. Never
+ * throws: a busy bucket, a full disk or a killed etcd say nothing about the log, and must not undo the backup's proof.
+ */
+export async function drillLog(
+  drill: Drill,
+  backup: Backup,
+  roster: readonly string[],
+): Promise<LogResult | undefined> {
+  try {
+    return await withWorkFolder("drill", (folder) => tryLog(drill, backup, roster, folder));
+  } catch (error) {
+    return { kind: "untried", reason: reasonOf(error).slice(0, 1000) };
+  }
+}
+
+const bad = (reason: string): LogResult => ({ kind: "bad", reason: reason.slice(0, 1000) });
+
+async function tryLog(
+  drill: Drill,
+  backup: Backup,
+  roster: readonly string[],
+  folder: string,
+): Promise<LogResult | undefined> {
+  const { machine, config, etcd, generation } = drill;
+  const { bucket } = machine;
+  const objects = await journalBehind(bucket, backup.rank);
+  const journal = writtenByLeaders(objects, await leadersOf(bucket, generation, roster));
+  const { end, gap } = unbrokenLog(backup.rank, journal);
+  if (gap !== undefined) {
+    return bad(`entries ${gap.first} to ${gap.last} are missing before ${gap.before}`);
+  }
+  if (end.index === backup.rank.index) return undefined;
+  // The database may have grown since the backup.
+  const dbBytes = Math.max(
+    (await bucket.head(backup.key)).bytes,
+    (await etcd.status()).dbSizeBytes,
+  );
+  await mustHaveRoom({ dbBytes, quotaBytes: quotaOf(config), copies: 3 });
+  const workshop = { folder, etcdFolder: paths.etcdFolder, log: say };
+  const source = { ...backup, journal };
+  const { problems, recovered } = await recoverFromJournal(bucket, source, end, workshop, {
+    portionBytes,
+  });
+  return problems.length > 0 || recovered === undefined
+    ? bad(problems.join("; "))
+    : compareWithLive(drill, recovered.file, Number(recovered.revision), folder);
+}
+
+/** Compactions are in the log, so the hashes can be compared unless the live member has compacted during the drill. */
+async function compareWithLive(
+  { etcd }: Drill,
+  file: string,
+  revision: number,
+  folder: string,
+): Promise<LogResult> {
+  const now = await etcd.linearizableRead();
+  if (now < revision)
+    return bad(`it leads to revision ${revision}, and the cluster is at ${now} only`);
+  const copy = { key: "the log", revision };
+  const live = await liveAt(etcd, copy);
+  const dataDirectory = join(folder, "data");
+  await restoreForDrill(copy, file, dataDirectory);
+  const answer = await askRestored(folder, dataDirectory, paths.etcdFolder, revision);
+  const { against, problem } = compareRestored(answer, [["live", live]]);
+  if (problem !== undefined) return bad(`${problem} at revision ${revision}`);
+  return { kind: "restored", revision, isCompared: against === "live" };
+}

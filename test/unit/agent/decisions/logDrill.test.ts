@@ -1,0 +1,48 @@
+import {
+  drillDue,
+  drillOk,
+  withLog,
+  type DrillResult,
+} from "../../../../scripts/agent/decisions/drill";
+import { backup, minute, noon } from "../backups";
+
+describe("a drill of the log after a good backup", () => {
+  const newest = backup();
+  const good: DrillResult = {
+    ...{ at: noon, seconds: 1, generation: 1, provenAt: noon, corrupt: [] },
+    ...{ newest: newest.key, proven: newest.key, against: "live" },
+  };
+  const earlier = { ...good, provenAt: 1 };
+  const bad = { kind: "bad", reason: "torn" } as const;
+  const untried = { kind: "untried", reason: "SlowDown" } as const;
+  const isDue = (last: DrillResult, minutes: number): boolean =>
+    drillDue({
+      isOurs: true,
+      generation: 1,
+      newest,
+      last,
+      everyHours: 24,
+      now: noon + minutes * minute,
+    });
+
+  it("passes when there is no log", () => {
+    expect(withLog(good, undefined, earlier)).toEqual(good);
+  });
+
+  it("fails on a bad log, and the backup stays proven", () => {
+    const result = withLog(good, bad, earlier);
+    expect(drillOk(result)).toBe(false);
+    expect(result).toMatchObject({ proven: newest.key, against: "live", corrupt: [] });
+  });
+
+  it("neither fails nor passes when it could not run, and is repeated after an hour", () => {
+    const result = withLog(good, untried, earlier);
+    expect([drillOk(result), result.provenAt]).toEqual([true, 1]);
+    expect([isDue(result, 59), isDue(result, 60), isDue(good, 60)]).toEqual([false, true, false]);
+  });
+
+  it("does not forget that the same log was bad when it could not run", () => {
+    expect(drillOk(withLog(good, untried, { ...earlier, log: bad }))).toBe(false);
+    expect(drillOk(withLog(good, untried, { ...earlier, proven: "older", log: bad }))).toBe(true);
+  });
+});
