@@ -47,7 +47,8 @@ export class Firewall extends pulumi.ComponentResource {
           description: securityGroups[part],
           tags: { ...args.tags, Name: `${args.clusterName}-${part}` },
         },
-        { parent: this },
+        // AWS cannot change a description. Replacing the group would delete its rules first, and cut a running cluster off.
+        { parent: this, ignoreChanges: ["description"] },
       ).id;
     this.groupIds = {
       members: group("members"),

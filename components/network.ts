@@ -328,7 +328,8 @@ export class Network extends pulumi.ComponentResource {
         description: "AWS endpoints inside the VPC",
         tags: this.tags(args, "endpoints"),
       },
-      { parent: this },
+      // Another description would replace the group, as in firewall.ts.
+      { parent: this, ignoreChanges: ["description"] },
     );
     const rule = new aws.vpc.SecurityGroupIngressRule(
       `${this.base}-endpoints-https`,

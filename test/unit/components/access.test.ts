@@ -119,3 +119,9 @@ test("every role is where the account wants it, and within its boundary", async 
     /iamPath is "platform"[^]*permissionsBoundary is "boundary"/,
   );
 });
+
+test("a reworded description replaces no security group", async () => {
+  const { resources } = await recordCluster({ egress: "vpcEndpoints" });
+  const groups = resources.filter(({ type }) => type === "aws:ec2/securityGroup:SecurityGroup");
+  expect(groups.map(({ ignoreChanges }) => ignoreChanges)).toEqual(Array(5).fill(["description"]));
+});
