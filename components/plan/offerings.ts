@@ -58,14 +58,15 @@ export function offeringProblems(
 ): Problem[] {
   return wanted.flatMap(({ path, type, zones }): Problem[] => {
     const there = offered?.[type] ?? [];
-    const without = [...new Set(zones)].filter((zone) => !there.includes(zone)).sort();
+    const needed = [...new Set(zones)].sort();
+    const without = needed.filter((zone) => !there.includes(zone));
     return offered === undefined || without.length === 0
       ? []
       : [
           {
             ...{ path, value: type },
             rule: `${without.join(" and ")} ${without.length === 1 ? "does" : "do"} not have it; in this account ${there.length === 0 ? "no zone of the region does" : `${[...there].sort().join(", ")} ${there.length === 1 ? "does" : "do"}`}`,
-            remedy: "choose another type, or, while there is no cluster yet, other zones",
+            remedy: `choose a type that is offered in ${needed.join(", ")}; other zones help only before there is a cluster: once any member has started, all keep their zones`,
           },
         ];
   });

@@ -21,7 +21,8 @@ test("a zone without the type is named, with those that have it; missing answers
     {
       ...{ path: "instanceType", value: "t3.small" },
       rule: "e does not have it; in this account a, b, c do",
-      remedy: "choose another type, or, while there is no cluster yet, other zones",
+      remedy:
+        "choose a type that is offered in a, c, e; other zones help only before there is a cluster: once any member has started, all keep their zones",
     },
   ]);
 });
