@@ -18,6 +18,7 @@ import { outputsFromState } from "./lib/stateOutputs.ts";
 const usage = `adopt-volumes.ts [--apply]
 A member that lost its data volume creates another one, which Pulumi does not know of. This reads from every member which volume it uses, puts
 that volume into the state in place of the lost one, and refreshes it, so that the next \`pulumi up\` keeps it and does not create a third.
+For a member that does not answer it asks EC2: the member must have only one volume, and a machine must have it attached.
 Without --apply it only prints what it would do.`;
 
 const statusSchema = z.object({ volumeId: z.string().regex(/^vol-[0-9a-f]{8,17}$/) });
@@ -151,10 +152,24 @@ async function volumesOf({ members }: Stack): Promise<Volume[]> {
  * change or delete it.
  */
 function isOwn({ member, used }: Adoption, volumes: readonly Volume[]): boolean {
-  return volumes.some(
-    ({ VolumeId, Tags = [] }) =>
-      VolumeId === used && Tags.some(({ Key, Value }) => Key === memberTag && Value === member),
+  return taggedFor(member, volumes).some(({ VolumeId }) => VolumeId === used);
+}
+
+function taggedFor(member: string, volumes: readonly Volume[]): Volume[] {
+  return volumes.filter(({ Tags = [] }) =>
+    Tags.some(({ Key, Value }) => Key === memberTag && Value === member),
   );
+}
+
+/**
+ * The volume that a member uses, if EC2 leaves no doubt: its only one, and attached. SSH may be closed to this machine, and `adminCidrs`
+ * cannot change before the volume is adopted.
+ */
+function onlyVolume(member: string, volumes: readonly Volume[]): string | undefined {
+  const [first, ...others] = taggedFor(member, volumes).filter(
+    ({ State }) => State !== "deleting" && State !== "deleted" && State !== "error",
+  );
+  return first?.State === "in-use" && others.length === 0 ? first.VolumeId : undefined;
 }
 
 async function adopt(): Promise<number> {
@@ -172,9 +187,12 @@ async function adopt(): Promise<number> {
     const stack = stackOf(cluster);
     useRegionOf(stack.members[0]?.zone ?? "");
     const used = await usedVolumes(stack);
-    const found = adoptions(cluster, used);
-    const volumes = found.length === 0 ? [] : await volumesOf(stack);
-    for (const change of found) {
+    const volumes = await volumesOf(stack);
+    for (const { name } of stack.members) {
+      const volumeId = used.get(name) ?? onlyVolume(name, volumes);
+      if (volumeId !== undefined) used.set(name, volumeId);
+    }
+    for (const change of adoptions(cluster, used)) {
       const { member, lost, used: now } = change;
       if (!isOwn(change, volumes)) {
         process.stderr.write(

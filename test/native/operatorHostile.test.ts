@@ -200,6 +200,24 @@ test("adopt-volumes: only a volume that AWS confirms as this member's gets into 
   }
 });
 
+test("adopt-volumes: without an answer, a member's only volume is adopted if a machine has it", async (t) => {
+  const { DescribeVolumes } = answers;
+  t.after(() => Object.assign(answers, { DescribeVolumes }));
+  for (const member of ["m1", "m2"]) rmSync(file(`${member}.stdout`), { force: true });
+  const adoptedOf = async (...states: string[]) => {
+    const items = states.map(
+      (status, index) => `<item><volumeId>vol-0000000${index}</volumeId><status>${status}</status>
+        <tagSet><item>${tag("etcd-cluster:member", "m1")}</item></tagSet></item>`,
+    );
+    answers.DescribeVolumes = `<R><volumeSet>${items.join("")}</volumeSet></R>`;
+    const { stdout } = await operator("adopt-volumes", "--apply");
+    return stdout;
+  };
+  assert.match(await adoptedOf("deleting", "in-use"), /^m1 uses vol-00000001;.*\nadopted/);
+  assert.match(await adoptedOf("available"), /nothing to adopt/);
+  assert.match(await adoptedOf("in-use", "available"), /nothing to adopt/);
+});
+
 test("logs are printed without control characters; etcdctl's output is unchanged in a pipe, and without them on a terminal", async () => {
   const line = `ü\t${paint}\n`;
   const shown = `ü\t${painted}`;
