@@ -13,6 +13,7 @@ import { MemberMachine, type MachineFoundation } from "./memberMachine";
 import type { Network } from "./network";
 import { after } from "./order";
 import { physicalNames } from "./plan/names";
+import { keepVolumes } from "./replacements";
 
 /** How Pulumi's remote commands reach the members. */
 export interface SshWay {
@@ -96,10 +97,17 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
       );
     });
     const names = physicalNames(options.clusterName, options.region);
-    this.homes = pulumi.all(
+    // Every desired state waits for this check, and so do the places that the next run finds.
+    const present = pulumi
+      .all([pulumi.unsecret(allowed), pulumi.all(this.identities.map(place))])
+      .apply(([before, members]) => {
+        keepVolumes(before, members);
+        return members;
+      });
+    const homes = pulumi.all(
       this.identities.map((identity) => summary(identity, names.group(identity.member))),
     );
-    const present = pulumi.all(this.identities.map(place));
+    this.homes = pulumi.all([homes, present]).apply(([checked]) => checked);
     const first = this.firstMembers(present);
     const machines = this.identities.map((identity) => ({
       identity,

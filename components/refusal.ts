@@ -4,10 +4,13 @@ import { describeProblems, type Problem } from "./contract/problems";
 
 /** Ends the program with all problems as its message, if there are any. For problems that are found only while the program runs. */
 export function refuse(problems: readonly Problem[]): void {
-  if (problems.length === 0) {
-    return;
+  if (problems.length > 0) {
+    stop(describeProblems(problems));
   }
-  const message = describeProblems(problems);
+}
+
+/** Ends the program with a message. */
+export function stop(message: string): never {
   const error = new pulumi.RunError(message);
   // Everything that waits fails with this same error, and Pulumi would put the name of each waiting property before its message.
   Object.defineProperty(error, "message", { get: () => message, set: () => undefined });

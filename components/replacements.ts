@@ -2,7 +2,8 @@ import * as pulumi from "@pulumi/pulumi";
 
 import type { Problem } from "./contract/problems";
 import { idOf } from "./memory";
-import { refuse } from "./refusal";
+import { refuse, stop } from "./refusal";
+import type { Allowed } from "./transition";
 
 /** Refuses to replace resources that hold a running cluster's data or identity. */
 
@@ -86,7 +87,7 @@ async function refuseReplacements(
   holders: readonly Holder[],
   living: readonly string[],
 ): Promise<void> {
-  // This works in a preview only. During an update, a replaced resource has an id again.
+  // This works in a preview only. During an update, a replaced resource has an id again: see `keepVolumes`.
   if (living.length === 0 || !pulumi.runtime.isDryRun()) {
     return;
   }
@@ -98,6 +99,25 @@ async function refuseReplacements(
       living.length,
     ),
   );
+}
+
+/**
+ * Stops a run without a preview that has created other volumes for too many members. The engine deletes the old ones only at the end of a
+ * run that succeeds, so the data stays.
+ */
+export function keepVolumes(
+  { living, volumes }: Pick<Allowed, "living" | "volumes">,
+  members: readonly { readonly name: string; readonly volumeId: string }[],
+): void {
+  const names = members
+    .filter(({ name, volumeId }) => name in volumes && volumes[name] !== volumeId)
+    .map(({ name }) => name);
+  if (names.length > 0 && names.length >= Math.min(living.length, 2)) {
+    stop(
+      `A run has begun to replace the volumes of ${names.join(" and ")}, which hold the data of a running cluster. The members still use the old ones.\n` +
+        '    Remedy: undo what caused it, run `make recover ARGS="--apply --take-back"`, then `pulumi up`.',
+    );
+  }
 }
 
 /** What is wrong with replacing these in a cluster of `size` members. */

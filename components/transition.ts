@@ -53,6 +53,8 @@ export interface Allowed {
   defaultTags: Readonly<Record<string, string>>;
   /** Names of the members at the end of the last complete run. */
   living: string[];
+  /** Ids of their volumes at that time by name, without the members that have lost theirs. */
+  volumes: Readonly<Record<string, string>>;
   /** Members from before this run, including those that an earlier run did not complete. */
   were: MemberSummary[];
   /** Number of this run. */
@@ -98,6 +100,8 @@ interface Found extends Home {
   readonly shape: z.output<typeof recordedShape>;
   /** Names of the members at its end. */
   readonly finished: string[];
+  /** Ids of their volumes at that time by name. */
+  readonly volumes: Readonly<Record<string, string>>;
   /** Number of the last run that started; 0 before the first. */
   readonly run: number;
   /** Number of the run that the next one continues. */
@@ -185,7 +189,7 @@ export class Transition {
         };
         const accountId = await this.aws.accountId();
         if (accountId === undefined) {
-          return { ...allowed, places: placesFor(found, settings), accountId: "" };
+          return { ...allowed, places: placesFor(found, settings), accountId: "", volumes: {} };
         }
         const home = await this.withoutUnborn(found, settings, accountId);
         const places = placesFor(home, settings);
@@ -196,18 +200,23 @@ export class Transition {
           ...(await this.notOffered(launches(found.shape, found.finished, shape, places))),
         ]);
         // Not earlier, because with a wrong name or region nothing would be found.
+        const lost =
+          found.members.length > 0
+            ? await this.lostVolumes(settings.clusterName, home.members)
+            : [];
         refuse(
           found.members.length > 0
-            ? volumeProblems(
-                await this.lostVolumes(settings.clusterName, home.members),
-                home.members.length,
-                accountId,
-              )
+            ? volumeProblems(lost, home.members.length, accountId)
             : await this.earlierCluster(settings, accountId, found),
         );
         const warning = etcdVersionWarning(found.shape, etcdVersion);
         if (warning !== undefined) await pulumi.log.warn(warning);
-        return { ...allowed, were: [...home.members], places, accountId };
+        const volumes = Object.fromEntries(
+          Object.entries(found.volumes).filter(([name]) =>
+            lost.every(({ member }) => member !== name),
+          ),
+        );
+        return { ...allowed, were: [...home.members], places, accountId, volumes };
       }),
     );
   }
@@ -286,6 +295,7 @@ export class Transition {
     return {
       shape,
       finished: [...new Set(finished.map(({ name }) => name))],
+      volumes: Object.fromEntries(finished.map(({ name, volumeId }) => [name, volumeId])),
       run,
       attempt: isFinished ? attempt : run + 1,
       members: [...members.values()],

@@ -12,13 +12,16 @@ import { traces, type Trace } from "../rolls/rolls/trace.ts";
 import { rounds, type Round } from "./examples.ts";
 import { endClient, startClient } from "./harness/client.ts";
 import { allSettings, changed, together, type Together } from "./harness/plan.ts";
+import { replacementsRefused } from "./harness/replace.ts";
 import { settingTable, type SettingResult } from "./harness/results.ts";
 
 /**
  * Every setting is given another value in a running cluster, under a load that is promised to notice nothing. What must happen then is what
- * components/plan/changes.ts says, from which the reference pages are made. SETTING names some.
+ * components/plan/changes.ts says, from which the reference pages are made. SETTING names some; `replace` is the case of
+ * Pulumi's own options that replace resources.
  */
-const settings = (chosen(allSettings, process.env["SETTING"] ?? "") as Setting[]).filter(
+const cases = chosen([...allSettings, "replace"], process.env["SETTING"] ?? "");
+const settings = (cases.filter((each) => each !== "replace") as Setting[]).filter(
   (setting) => setting !== "volumeSizeGiB" || growsInUse(),
 );
 
@@ -39,6 +42,10 @@ after(async () => {
 
 for (const setting of settings.filter((each) => changes[each].kind === "fixed")) {
   test(`${setting} is fixed`, () => refused(setting));
+}
+if (cases.includes("replace")) {
+  test("replace: no option of Pulumi replaces two members' volumes", () =>
+    replacementsRefused(stack));
 }
 for (const round of rounds) {
   const { settings: meant } = together(round, settings);

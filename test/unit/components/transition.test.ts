@@ -60,7 +60,10 @@ const formed: Answers = {
   "aws:s3/getObjects:getObjects": () => ({ keys: ["control/cluster.json"] }),
 };
 
-/** What a run says, and what it did at AWS. `planned`: the resources that are not there yet, and have no id in a preview. */
+/**
+ * What a run says, and what it did at AWS. `planned`: the resources that are not there yet. They have no id in a preview, and a new one in
+ * an update.
+ */
 async function run(
   args: Partial<EtcdClusterArgs>,
   remembered: Readonly<Record<string, Record<string, unknown>>>,
@@ -85,7 +88,11 @@ async function run(
           installed.add(isIt ? etcd.version : `${etcd.version}, from another archive`);
         }
         if (name === "etcd-m1-wait") attempt = (inputs["triggers"] as unknown[]).at(-1);
-        return { ...make(name, inputs), ...(planned.test(`${type} ${name}`) && { id: "" }) };
+        if (planned.test(`${type} ${name}`)) {
+          return { ...make(name, inputs), ...(pulumi.runtime.isDryRun() && { id: "" }) };
+        }
+        const owner = type.endsWith(":Volume") && members.find((each) => each.groupName === name);
+        return { ...make(name, inputs), ...(owner && { id: owner.volumeId }) };
       },
     ]),
   );
@@ -149,6 +156,27 @@ test("in a running cluster, a preview accepts a new copy of the bucket, but no n
   expect(await preview(/:Bucket etcd-backup$/)).toMatch(/the plan is \["etcd-backup"\]/);
   expect(await preview(/:Key etcd-key$/)).toMatch(/the plan is \["etcd-key"\]/);
   dryRun.mockRestore();
+});
+
+describe("a run without a preview", () => {
+  const two = /:Volume etcd-m[23]$/;
+
+  test("that replaces two volumes fails before any member hears of it", async () => {
+    const { refusal, made } = await run({}, runs.last, formed, two);
+    expect(refusal).toMatch(/volumes of m2 and m3[^]*--take-back/);
+    expect(made.filter((each) => /-config$|:Group |:Command /.test(each))).toEqual([]);
+  });
+
+  test("may replace one volume, and those that are lost", async () => {
+    expect((await run({}, runs.last, volumes(all.slice(0, 2), {}), two)).refusal).toBe("");
+  });
+
+  test("may return to the volumes of the last complete run", async () => {
+    const others = members.map((each) => ({ ...each, volumeId: `${each.volumeId}f` }));
+    const remembered = { ...runs.last, "etcd-cluster:index:Places": { members: others } };
+    const ec2 = volumes([...all, ...others.map(({ volumeId }) => volumeId)], {});
+    expect((await run({}, remembered, ec2)).refusal).toBe("");
+  });
 });
 
 describe("etcd's version", () => {
@@ -242,6 +270,22 @@ test("a type that a member's zone does not have is refused before anything is be
     /\(1 problem\)[^]*instanceType is "m7i.large": eu-central-1c does not have it; .*eu-central-1a, eu-central-1b do\./,
   );
   expect(made).toEqual([]);
+});
+
+test("a cluster that formed without one member is told to change the type, not the zone", async () => {
+  const zones = ["a", "b", "d"].map((letter) => `eu-central-1${letter}`);
+  const ec2 = {
+    ...formed,
+    "aws:ec2/getInstanceTypeOfferings:getInstanceTypeOfferings": () => ({
+      instanceTypes: ["t3.micro", ...zones.map(() => "m7i.large"), ...all.map(() => "m6i.large")],
+      locations: ["eu-central-1a", ...zones, ...members.map(({ zone }) => zone)],
+    }),
+  };
+  const failed = { "etcd-cluster:index:Places": { members } };
+  expect((await run({ zones }, failed, ec2)).refusal).toMatch(
+    /choose a type that is offered in eu-central-1a, eu-central-1b, eu-central-1c; .*once any member has started/,
+  );
+  expect((await run({ zones, instanceType: "m6i.large" }, failed, ec2)).refusal).toBe("");
 });
 
 test("with a file that is not what it should be, nothing is begun", async () => {
