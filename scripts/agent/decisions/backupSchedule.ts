@@ -1,7 +1,30 @@
+import { z } from "zod";
+
 import type { Backup } from "../cluster/backupKey";
 import type { MemberStatus } from "../cluster/memberList";
 
 /** Decides when a backup is due. */
+
+/** Schema of how much log has followed a backup. It comes from etcd's own count, which costs no request to the bucket. */
+export const logGrowthSchema = z.strictObject({
+  /** Key of the backup. */
+  after: z.string(),
+  /** When etcd started, and the bytes of log that it had written since then at the last reading. */
+  startedAt: z.number(),
+  written: z.number(),
+  /** Bytes since the backup was first seen here. */
+  bytes: z.number(),
+});
+
+/** How much log has followed a backup. */
+export type LogGrowth = z.infer<typeof logGrowthSchema>;
+
+/** Adds a reading. */
+export function grownLog(last: LogGrowth | undefined, now: Omit<LogGrowth, "bytes">): LogGrowth {
+  if (last?.after !== now.after) return { ...now, bytes: 0 };
+  const counted = last.startedAt === now.startedAt ? last.written : 0;
+  return { ...now, bytes: last.bytes + now.written - counted };
+}
 
 /** The facts that decide whether a backup is due. */
 export interface BackupSituation {
@@ -17,6 +40,8 @@ export interface BackupSituation {
   readonly own: { readonly at: number; readonly generation: number } | undefined;
   /** When this member became leader or follower. */
   readonly since: number;
+  /** Sizes of the log since the newest backup and of the database; absent without a journal. */
+  readonly log?: { readonly bytes: number; readonly dbBytes: number } | undefined;
   readonly everyMinutes: number;
   /** Milliseconds since 1970. */
   readonly now: number;
@@ -31,16 +56,32 @@ export const clockSlackMs = 5 * 60_000;
 /** How often a follower takes its own backup, in case the leader's cannot be trusted. */
 const followerMinutes = 24 * 60;
 
+/** A restore applies so much log in one portion, so a backup would save it little. */
+const shortLogBytes = 128 * 2 ** 20;
+
+/** The least time between two backups for a long log, which bounds what they cost. */
+const longLogPauseMs = 15 * 60_000;
+
+function isLogLong({ log, own, now }: BackupSituation): boolean {
+  const hasPaused = own === undefined || now - own.at >= longLogPauseMs;
+  return hasPaused && log !== undefined && log.bytes >= Math.max(log.dbBytes, shortLogBytes);
+}
+
 /**
  * Why a backup is due now; undefined when none is. A compromised member can upload a backup with a false name, so another member's backup
  * delays the leader's own by one interval at most.
  */
-export function backupDue(situation: BackupSituation): "formed" | "scheduled" | undefined {
+export function backupDue(
+  situation: BackupSituation,
+): "formed" | "scheduled" | "grown" | undefined {
   const { status, generation, corrupt, newest, own, since, everyMinutes, now } = situation;
   if (status?.leader === undefined || status.isLearner || generation === undefined || corrupt) {
     return undefined;
   }
   const leads = status.leader === status.id;
+  if (leads && isLogLong(situation)) {
+    return "grown";
+  }
   const turnMs = (leads ? everyMinutes : followerMinutes) * 60_000 - roundSlackMs;
   const isRecent = (at: number): boolean => now - at < turnMs && now - at >= -clockSlackMs;
   if (own?.generation === generation && isRecent(own.at)) {

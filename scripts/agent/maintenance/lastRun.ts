@@ -3,6 +3,7 @@ import { z } from "zod";
 import { readIfThere, writeDurably } from "../adapters/os/files";
 import { etcdCountersSchema } from "../adapters/etcd/metrics";
 import { paths } from "../adapters/os/paths";
+import { logGrowthSchema } from "../decisions/backupSchedule";
 import { drillResultSchema } from "../decisions/drill";
 import { thinningSchema } from "../decisions/thinning";
 
@@ -33,6 +34,8 @@ const schema = z.object({
   journalMarkedUpTo: z.string().optional(),
   /** The newest backup of all. */
   newest: z.object({ key: z.string(), takenAt: time }).optional(),
+  /** The log since then. */
+  logGrowth: logGrowthSchema.optional(),
   /** The last backup that was taken here because it was due. */
   own: z.object({ at: time, generation: z.number() }).optional(),
   /** The last drill here: in words, and its result. */

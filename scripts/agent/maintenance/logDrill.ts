@@ -5,11 +5,17 @@ import { quotaOf } from "../adapters/machine/etcdEnvironment";
 import { reasonOf, say } from "../adapters/os/log";
 import { paths } from "../adapters/os/paths";
 import { mustHaveRoom, withWorkFolder } from "../adapters/volume/scratch";
-import { liveAt, restoreForDrill, type Drill } from "../backup/drill";
+import { holdDrill, liveAt, restoreForDrill, type Drill } from "../backup/drill";
 import { journalBehind, leadersOf } from "../backup/journalStore";
-import type { Backup } from "../cluster/backupKey";
+import { parseBackupKey, type Backup } from "../cluster/backupKey";
 import { unbrokenLog, writtenByLeaders } from "../cluster/journal";
-import { compareRestored, type LogResult } from "../decisions/drill";
+import {
+  compareRestored,
+  drillOk,
+  withLog,
+  type DrillResult,
+  type LogResult,
+} from "../decisions/drill";
 import { recoverFromJournal } from "../recovery/fromJournal";
 
 /** The second half of a restore drill: the log after the backup, restored as if all volumes were lost. */
@@ -18,23 +24,35 @@ import { recoverFromJournal } from "../recovery/fromJournal";
 const portionBytes = 64 * 2 ** 20;
 
 /**
- * Restores a good backup with the log after it, and compares the data with the live member's. Undefined if there is no such log. Never
- * throws: a busy bucket, a full disk or a killed etcd say nothing about the log, and must not undo the backup's proof.
+ * Drills the newest backup and, if it is good, the log after it. A busy bucket, a full disk or a killed etcd say nothing about the log, and
+ * do not undo the backup's proof.
+ *
+ * @param keep stores the result so far: if memory runs out this process is killed first, and must not start over every minute
  */
-export async function drillLog(
+export async function drillWithLog(
   drill: Drill,
-  backup: Backup,
   roster: readonly string[],
-): Promise<LogResult | undefined> {
-  try {
-    return await withWorkFolder("drill", (folder) => tryLog(drill, backup, roster, folder));
-  } catch (error) {
-    return { kind: "untried", reason: reasonOf(error).slice(0, 1000) };
+  keep: (result: DrillResult) => Promise<void>,
+): Promise<DrillResult> {
+  const { config, generation, last } = drill;
+  const result = await holdDrill(drill);
+  const backup = drillOk(result) ? parseBackupKey(result.newest) : undefined;
+  if (config.backup.journalSeconds === undefined || backup?.rank.generation !== generation) {
+    return result;
   }
+  await keep(withLog(result, { kind: "untried", reason: "the drill has not ended" }, last));
+  const log = await withWorkFolder("drill", (folder) =>
+    tryLog(drill, backup, roster, folder),
+  ).catch((error: unknown): LogResult => ({
+    kind: "untried",
+    reason: reasonOf(error).slice(0, 1000),
+  }));
+  return withLog(result, log, last);
 }
 
 const bad = (reason: string): LogResult => ({ kind: "bad", reason: reason.slice(0, 1000) });
 
+/** Undefined if there is no log after the backup. */
 async function tryLog(
   drill: Drill,
   backup: Backup,
@@ -66,7 +84,7 @@ async function tryLog(
     : compareWithLive(drill, recovered.file, Number(recovered.revision), folder);
 }
 
-/** Compactions are in the log, so the hashes can be compared unless the live member has compacted during the drill. */
+/** Compactions are in the log, so the hashes can be compared unless the live member has compacted during the drill, or up to this revision. */
 async function compareWithLive(
   { etcd }: Drill,
   file: string,

@@ -21,6 +21,7 @@ import type { Backup } from "../cluster/backupKey";
 import type { Alarm, MemberStatus } from "../cluster/memberList";
 import type { ClusterRecord, RosterMember } from "../cluster/record";
 import type { Marker } from "../cluster/volumeMarker";
+import type { BudgetMember } from "../decisions/defragment";
 
 /** Gathers what upkeep decides on. */
 
@@ -176,4 +177,20 @@ async function certificateDaysLeft(now: number): Promise<number | undefined> {
 /** Generation of the data here, if a quorum confirms it. Only then may this member upload data. */
 export function confirmedGeneration({ own, marker }: UpkeepView): number | undefined {
   return own.healthy ? marker?.generation : undefined;
+}
+
+/** The members that answer, with the sizes of their databases. */
+export function budgetMembers({ members }: UpkeepView): BudgetMember[] {
+  return members.flatMap(({ name, status, healthy }) =>
+    status === undefined
+      ? []
+      : [
+          {
+            ...{ name, healthy, id: status.id, isLearner: status.isLearner },
+            isLeader: status.leader === status.id,
+            dbBytes: status.dbSizeBytes,
+            inUseBytes: status.dbInUseBytes,
+          },
+        ],
+  );
 }

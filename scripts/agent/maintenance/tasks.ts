@@ -15,27 +15,19 @@ import { withLock } from "../adapters/os/lock";
 import { reasonOf, say } from "../adapters/os/log";
 import { paths } from "../adapters/os/paths";
 import { dropWork } from "../adapters/volume/scratch";
-import { holdDrill } from "../backup/drill";
 import { markJournal } from "../backup/journalStore";
 import { markExpendable } from "../backup/store";
 import { takeBackup } from "../backup/take";
 import { parseBackupKey, type Backup } from "../cluster/backupKey";
 import { mayBeCorrupt } from "../decisions/alarms";
-import { backupDue } from "../decisions/backupSchedule";
-import { budgetAction, type BudgetAction, type BudgetMember } from "../decisions/defragment";
-import {
-  drillDue,
-  drillInWords,
-  drillOk,
-  leaderDrillHours,
-  withLog,
-  type DrillResult,
-} from "../decisions/drill";
+import { backupDue, grownLog } from "../decisions/backupSchedule";
+import { budgetAction, type BudgetAction } from "../decisions/defragment";
+import { drillDue, drillInWords, leaderDrillHours, type DrillResult } from "../decisions/drill";
 import { keepAccess } from "./accessControl";
 import { keepBudget } from "./defragment";
 import { readUpkeepState, writeUpkeepState, type UpkeepState } from "./lastRun";
 import { metricFacts, publish } from "./metrics";
-import { confirmedGeneration, lookAround, type UpkeepView } from "./observe";
+import { budgetMembers, confirmedGeneration, lookAround, type UpkeepView } from "./observe";
 
 /** The tasks of upkeep, and the check whether one is due. */
 
@@ -143,7 +135,7 @@ class Run {
       await tlsIfThere(),
       this.#state.newestSeen,
     );
-    const { newest, now, own } = view;
+    const { newest, now, own, counters } = view;
     this.#newest = newest;
     const { since = now, leads } = this.#state;
     const { status } = own;
@@ -154,6 +146,11 @@ class Run {
       ...(newest === undefined ? {} : { newest: { key: newest.key, takenAt: newest.takenAt } }),
       ...{ since: leadsNow === leads ? Math.min(since, now) : now, leads: leadsNow },
     };
+    if (newest !== undefined && counters?.logBytes !== undefined) {
+      const { startedAt, logBytes: written } = counters;
+      const reading = { after: newest.key, startedAt, written };
+      this.#state.logGrowth = grownLog(this.#state.logGrowth, reading);
+    }
     return view;
   }
 
@@ -197,11 +194,13 @@ class Run {
   #backupReason(view: UpkeepView): string | undefined {
     const { config, newest, now, alarms } = view;
     const { status } = view.own;
-    const { own, since = now } = this.#state;
+    const { own, since = now, logGrowth } = this.#state;
+    const log = logGrowth && status && { bytes: logGrowth.bytes, dbBytes: status.dbSizeBytes };
     return view.bucketProblem === undefined
       ? backupDue({
           ...{ status, newest, own, since, now, everyMinutes: config.backup.everyMinutes },
           generation: confirmedGeneration(view),
+          log: config.backup.journalSeconds === undefined ? undefined : log,
           corrupt: mayBeCorrupt(alarms ?? [], status?.id),
         })
       : undefined;
@@ -221,7 +220,9 @@ class Run {
     this.#state.newestSeen[backup.member] = backup.key;
     const { key, takenAt, rank } = backup;
     const own = { at: takenAt, generation: rank.generation };
-    this.#state = { ...this.#state, own, newest: { key, takenAt } };
+    // Also if another member's falsely named backup stays the newest.
+    const logGrowth = this.#state.logGrowth && { ...this.#state.logGrowth, after: key, bytes: 0 };
+    this.#state = { ...this.#state, own, logGrowth, newest: { key, takenAt } };
   }
 
   /** Lets this member's backups expire between those that stay, as far as it has proven a newer one. */
@@ -364,31 +365,19 @@ class Run {
       return;
     }
     const last = this.#state.drilled;
-    const hold = async (etcd: EtcdEndpoint): Promise<DrillResult> => {
-      const drill = { machine: this.#machine, config, etcd, generation, last };
-      const result = await holdDrill(drill);
-      const backup = drillOk(result) ? parseBackupKey(result.newest) : undefined;
-      if (config.backup.journalSeconds === undefined || backup?.rank.generation !== generation) {
-        return result;
-      }
-      // If memory runs out, this process is killed first, and must not start over every minute.
-      this.#keepDrill(
-        withLog(result, { kind: "untried", reason: "the drill has not ended" }, last),
-      );
+    const keep = async (drilled: DrillResult): Promise<void> => {
+      const drill = { ...drillInWords(drilled), by: this.#machine.member };
+      this.#state = { ...this.#state, drill, drilled };
       await writeUpkeepState(this.#state);
-      // Loaded only when needed, to keep the agent small.
-      const { drillLog } = await import("./logDrill.ts");
-      const roster = view.members.map(({ name }) => name);
-      return withLog(result, await drillLog(drill, backup, roster), last);
     };
+    // Loaded only when needed, to keep the agent small.
+    const { drillWithLog } = await import("./logDrill.ts");
+    const roster = view.members.map(({ name }) => name);
+    const hold = (etcd: EtcdEndpoint): Promise<DrillResult> =>
+      drillWithLog({ machine: this.#machine, config, etcd, generation, last }, roster, keep);
     const drilled = await throughEndpoint(config.address, drillAskMs, hold, tls);
-    this.#keepDrill(drilled);
+    await keep(drilled);
     this.#did(`drill: ${drillInWords(drilled).said}`);
-  }
-
-  #keepDrill(drilled: DrillResult): void {
-    const drill = { ...drillInWords(drilled), by: this.#machine.member };
-    this.#state = { ...this.#state, drill, drilled };
   }
 
   #did(what: string): void {
@@ -400,19 +389,4 @@ class Run {
 /** Before its first start a machine has no keys, but it still reports that it is waiting. */
 async function tlsIfThere(): Promise<ClientTls | undefined> {
   return agentTls().catch(() => undefined);
-}
-
-function budgetMembers({ members }: UpkeepView): BudgetMember[] {
-  return members.flatMap(({ name, status, healthy }) =>
-    status === undefined
-      ? []
-      : [
-          {
-            ...{ name, healthy, id: status.id, isLearner: status.isLearner },
-            isLeader: status.leader === status.id,
-            dbBytes: status.dbSizeBytes,
-            inUseBytes: status.dbInUseBytes,
-          },
-        ],
-  );
 }

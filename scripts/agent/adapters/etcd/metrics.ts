@@ -25,6 +25,8 @@ export const etcdCountersSchema = z.strictObject({
   fsync: histogramSchema,
   commit: histogramSchema,
   leaderChanges: z.number().min(0),
+  /** Bytes written to the write-ahead log. */
+  logBytes: z.number().min(0).optional(),
 });
 
 /** etcd's counts at one moment. */
@@ -65,11 +67,13 @@ export function parseCounters(text: string): EtcdCounters {
     }
     return buckets;
   };
+  const written = "etcd_disk_wal_write_bytes_total";
   return etcdCountersSchema.parse({
     startedAt: single("process_start_time_seconds"),
     fsync: histogram("etcd_disk_wal_fsync_duration_seconds"),
     commit: histogram("etcd_disk_backend_commit_duration_seconds"),
     leaderChanges: single("etcd_server_leader_changes_seen_total"),
+    ...(text.includes(`\n${written} `) ? { logBytes: single(written) } : {}),
   });
 }
 

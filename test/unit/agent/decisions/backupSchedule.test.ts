@@ -1,5 +1,6 @@
 import {
   backupDue,
+  grownLog,
   type BackupSituation,
 } from "../../../../scripts/agent/decisions/backupSchedule";
 import { backup, minute, noon } from "../backups";
@@ -67,5 +68,35 @@ describe("a backup is due", () => {
     ["not from a member that is named corrupt", { corrupt: true, newest: undefined }, undefined],
   ])("%s", (_, changes, expected) => {
     expect(backupDue({ ...leader, ...changes })).toBe(expected);
+  });
+
+  const log = { bytes: 2 ** 30, dbBytes: 2 ** 30 };
+  it.each<[string, Partial<BackupSituation>, "grown" | undefined]>([
+    ["when the log is as large as the database", {}, "grown"],
+    ["not for a smaller log", { log: { ...log, bytes: 2 ** 30 - 1 } }, undefined],
+    [
+      "not for a short log after a tiny database",
+      { log: { bytes: 2 ** 27 - 1, dbBytes: 1 } },
+      undefined,
+    ],
+    ["not for the log within 15 minutes of the last", { now: noon + 14 * minute }, undefined],
+    ["not for a follower's log", { status: follower }, undefined],
+    ["not for a corrupt member's log", { corrupt: true }, undefined],
+  ])("%s", (_, changes, expected) => {
+    const own = { at: noon, generation: 1 };
+    expect(backupDue({ ...leader, everyMinutes: 120, own, log, ...changes })).toBe(expected);
+  });
+});
+
+describe("the log since the newest backup", () => {
+  const last = { after: "a", startedAt: 1, written: 100, bytes: 40 };
+  it.each([
+    ["grows by what etcd wrote", last, {}, 70],
+    ["goes on over a restart of etcd", last, { startedAt: 2 }, 170],
+    ["begins again with another backup", last, { after: "b" }, 0],
+    ["begins with the first reading", undefined, {}, 0],
+  ])("%s", (_, before, changes, bytes) => {
+    const now = { after: "a", startedAt: 1, written: 130, ...changes };
+    expect(grownLog(before, now)).toEqual({ ...now, bytes });
   });
 });
