@@ -101,7 +101,7 @@ test-faults: ## every fault under a writer that checks all it was promised; FAUL
 test-campaign: ## random faults and changes on one cluster, under the same writer and etcd's own judge, for MINUTES=90; SEED=<number> repeats one, or goes on
 	@bash scripts/build/test.sh campaign
 
-test-rolls: ## every change of a running cluster under load; ROLL=<name>[,<name>] runs some
+test-rolls: ## every change of a running cluster under load; ROLL=<name>[,<name>] runs some, LABS=2 two at a time
 	@bash scripts/build/test.sh rolls
 
 test-settings: ## every setting given another value in a running cluster, against what the reference says; SETTING=<name>[,<name>] runs some

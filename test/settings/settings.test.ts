@@ -7,7 +7,7 @@ import { stateLines } from "../lab/support.ts";
 import { figuresOf } from "../rolls/harness/figures.ts";
 import { assertUnnoticed, endLoad, underLoad } from "../rolls/harness/load.ts";
 import { RollStack, type Settings } from "../rolls/harness/stack.ts";
-import { growsInUse } from "../rolls/rolls/machines.ts";
+import { allowGrowth, assertGrown } from "../rolls/harness/growth.ts";
 import { traces, type Trace } from "../rolls/rolls/trace.ts";
 import { rounds, type Round } from "./examples.ts";
 import { endClient, startClient } from "./harness/client.ts";
@@ -21,9 +21,7 @@ import { settingTable, type SettingResult } from "./harness/results.ts";
  * Pulumi's own options that replace resources.
  */
 const cases = chosen([...allSettings, "replace"], process.env["SETTING"] ?? "");
-const settings = (cases.filter((each) => each !== "replace") as Setting[]).filter(
-  (setting) => setting !== "volumeSizeGiB" || growsInUse(),
-);
+const settings = cases.filter((each) => each !== "replace") as Setting[];
 
 const results: SettingResult[] = [];
 let stack: RollStack;
@@ -109,6 +107,8 @@ async function carriedOut(round: Round, context: TestContext): Promise<void> {
   const changing = together(round, settings);
   const wanted = await withValues(changing);
   if (stack.has(wanted)) return;
+  const grows = changing.settings.includes("volumeSizeGiB");
+  if (grows) await allowGrowth(stack.cluster);
   const note = (): void => undefined;
   const who = clientId === undefined ? {} : { machineId: clientId };
   await underLoad(
@@ -137,6 +137,10 @@ async function carriedOut(round: Round, context: TestContext): Promise<void> {
       }
       assertUnnoticed(ending, from, 1);
       assert.match(what, expected(changing.settings));
+      if (grows) {
+        const size = Number(wanted["etcd-cluster:volumeSizeGiB"]);
+        context.diagnostic(`grown: ${await assertGrown(stack.cluster, size)}`);
+      }
       assert.deepEqual(await stack.left(), [], "a preview afterwards");
     },
   );

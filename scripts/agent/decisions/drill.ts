@@ -54,7 +54,10 @@ export function withLog(
   last: DrillResult | undefined,
 ): DrillResult {
   if (log === undefined) return backup;
-  if (log.kind === "restored") return { ...backup, log };
+  if (log.kind === "restored") {
+    // The cluster has often compacted since the backup. Then only the log shows that it leads to the live data, which thinning waits for.
+    return { ...backup, log, ...(log.isCompared ? { against: "live" } : {}) };
+  }
   const staysBad =
     log.kind === "untried" && last?.log?.kind === "bad" && last.proven === backup.proven;
   return { ...backup, log: staysBad ? last.log : log, provenAt: last?.provenAt };

@@ -29,6 +29,16 @@ describe("a drill of the log after a good backup", () => {
     expect(withLog(good, undefined, earlier)).toEqual(good);
   });
 
+  it("proves a backup from before the last compaction only if its log leads to the live data", () => {
+    const against = (isCompared: boolean) =>
+      withLog(
+        { ...good, against: "recorded" },
+        { kind: "restored", revision: 9, isCompared },
+        earlier,
+      ).against;
+    expect([against(true), against(false)]).toEqual(["live", "recorded"]);
+  });
+
   it("fails on a bad log, and the backup stays proven", () => {
     const result = withLog(good, bad, earlier);
     expect(drillOk(result)).toBe(false);
