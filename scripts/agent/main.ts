@@ -92,7 +92,7 @@ const upkeepSeconds = 3500;
 const lookSeconds = 60;
 
 async function command(name: string | undefined, args: readonly string[]): Promise<unknown> {
-  if (["restore", "moment", "history", "import", "backup", "resize"].includes(name ?? "")) {
+  if (["restore", "moment", "history", "import", "backup", "resize", "replace"].includes(name ?? "")) {
     (await import("./adapters/aws/clients.ts")).insistOnS3();
   }
   switch (name) {

@@ -2,7 +2,7 @@ import { rm } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { isSpotMachine, notices } from "../adapters/aws/imds";
-import { mustReadRecord, readRecord } from "../adapters/aws/recordStore";
+import { mustReadRecord } from "../adapters/aws/recordStore";
 import { approvedState, type Machine } from "../adapters/machine/desiredState";
 import { writeDurably } from "../adapters/os/files";
 import { reasonOf, say } from "../adapters/os/log";
@@ -97,9 +97,10 @@ class Listener {
     if (performance.now() - this.#askedAt < againMs) {
       return;
     }
+    // A read that fails is no attempt: the next look tries again.
+    const { record } = await mustReadRecord(this.#machine.bucket);
     this.#askedAt = performance.now();
-    const view = await readRecord(this.#machine.bucket);
-    if (view.kind !== "present" || view.record.roster.length === 1) {
+    if (record.roster.length === 1) {
       // Replacing the only member now would make the cluster unavailable now, not at the announced time.
       return;
     }
