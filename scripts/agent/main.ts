@@ -91,8 +91,14 @@ const upkeepSeconds = 3500;
 /** Seconds for what the agent does every minute. */
 const lookSeconds = 60;
 
+/** The commands that nothing repeats, and that therefore wait for a busy S3. */
+const insisting = [
+  ...["repair", "converge", "bootstrap", "replace", "resize"],
+  ...["restore", "moment", "history", "import", "backup"],
+];
+
 async function command(name: string | undefined, args: readonly string[]): Promise<unknown> {
-  if (["restore", "moment", "history", "import", "backup", "resize", "replace"].includes(name ?? "")) {
+  if (insisting.includes(name ?? "")) {
     (await import("./adapters/aws/clients.ts")).insistOnS3();
   }
   switch (name) {

@@ -1,6 +1,6 @@
 import type { MemberConfig } from "../../../components/contract/memberConfig";
 import { instanceId, launchedWith } from "../adapters/aws/imds";
-import { readRecord } from "../adapters/aws/recordStore";
+import { mustReadRecord } from "../adapters/aws/recordStore";
 import { announce } from "../adapters/machine/agentState";
 import type { Machine } from "../adapters/machine/desiredState";
 import { step } from "../adapters/os/failpoint";
@@ -80,6 +80,9 @@ export async function leaving(): Promise<string | undefined> {
   return (await readIfThere(paths.leave))?.trim();
 }
 
+/** Seconds to wait for a busy S3; a spot instance has few to spare. */
+const recordSeconds = 5;
+
 /** Hands leadership over, stops etcd, detaches the volume and terminates the machine. Every step can be repeated. */
 export async function leave(
   machine: Machine,
@@ -92,8 +95,12 @@ export async function leave(
     reason: `terminating this machine, so that its group launches a replacement: ${because}`,
   });
   if ((await etcdState()) === "active") {
-    const view = await readRecord(machine.bucket);
-    if (view.kind === "present") {
+    const view = await until(recordSeconds, () => mustReadRecord(machine.bucket)).catch(
+      (error: unknown) => {
+        say(`stopping etcd without handing over: ${reasonOf(error)}`);
+      },
+    );
+    if (view !== undefined) {
       await leaveBalancer(view.record);
       await handOver(config, view.record);
     }
