@@ -43,6 +43,9 @@ export const faultsStack: TestStack = {
   keep: process.env["FAULT_KEEP"] === "1",
 };
 
+/** For a run of Pulumi that is not killed: it writes its state once instead of after every step, which takes most of the engine's time. */
+export const uninterrupted = { PULUMI_SKIP_CHECKPOINTS: "true" };
+
 /** Where the config of a tests' stack is. */
 export function configFile({ name }: TestStack): string {
   return join(repository, `Pulumi.${name}.yaml`);
@@ -125,7 +128,7 @@ export class Cluster {
   static async up(stack: TestStack = faultsStack): Promise<Cluster> {
     writeConfig(stack);
     if (!stack.keep) await make("down", { STACK: stack.name }, 120);
-    const outcome = await make("up", { STACK: stack.name }, 1800);
+    const outcome = await make("up", { STACK: stack.name, ...uninterrupted }, 1800);
     assert.equal(outcome.code, 0, `${outcome.stdout}\n${outcome.stderr}`);
     const environment = await labEnvironment(stack.name);
     const cluster = new Cluster(stack, environment, await readDeployed(environment));

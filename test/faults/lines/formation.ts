@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { refuseS3 } from "../../../lab/cli/fault/actions.ts";
 import { control, labMachines } from "../../../lab/cli/fault/members.ts";
 import { must, run, waitFor } from "../../lab/support.ts";
-import type { Cluster } from "../harness/cluster.ts";
+import { uninterrupted, type Cluster } from "../harness/cluster.ts";
 import { aroundEach, Deaths } from "../harness/deaths.ts";
 import { dieAt, hasDied, launchSeconds } from "../harness/machine.ts";
 import { faults } from "../harness/line.ts";
@@ -157,12 +157,12 @@ function formation(
   faults.step(name, async (context) => {
     const old = await faults.lab();
     await must("pulumi", ["destroy", "--yes", "--skip-preview"], {
-      env: old.environment,
+      env: { ...old.environment, ...uninterrupted },
       timeoutSeconds: 600,
     });
     const at = now();
     const up = run("pulumi", ["up", "--yes", "--skip-preview"], {
-      env: old.environment,
+      env: { ...old.environment, ...uninterrupted },
       timeoutSeconds: 600,
     });
     const [outcome, notes] = await Promise.all([up, disturb(up)]);

@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
-import { Cluster, configFile, writeConfig, type TestStack } from "../../faults/harness/cluster.ts";
+import {
+  Cluster,
+  configFile,
+  uninterrupted,
+  writeConfig,
+  type TestStack,
+} from "../../faults/harness/cluster.ts";
 import { must, repository, run } from "../../lab/support.ts";
 import { changesOf, type Change } from "./preview.ts";
 import { PulumiUp, type UpEnding } from "./pulumiUp.ts";
@@ -105,13 +111,13 @@ export class RollStack {
   }
 
   /** Starts `pulumi up`. */
-  start(): PulumiUp {
-    return new PulumiUp(this.#program, this.cluster.environment);
+  start(variables: Readonly<Record<string, string>> = {}): PulumiUp {
+    return new PulumiUp(this.#program, { ...this.cluster.environment, ...variables });
   }
 
   /** `pulumi up`, which must succeed. */
   async apply(): Promise<UpEnding> {
-    const ending = await this.start().end();
+    const ending = await this.start(uninterrupted).end();
     assert.equal(ending.code, 0, ending.output);
     await this.cluster.reload();
     return ending;
