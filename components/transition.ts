@@ -212,8 +212,11 @@ export class Transition {
         const warning = etcdVersionWarning(found.shape, etcdVersion);
         if (warning !== undefined) await pulumi.log.warn(warning);
         const volumes = Object.fromEntries(
-          Object.entries(found.volumes).filter(([name]) =>
-            lost.every(({ member }) => member !== name),
+          Object.entries(found.volumes).filter(
+            ([name, id]) =>
+              // An incomplete run may have replaced a lost one already.
+              home.members.some(({ volumeId }) => volumeId === id) &&
+              lost.every(({ member }) => member !== name),
           ),
         );
         return { ...allowed, were: [...home.members], places, accountId, volumes };

@@ -105,7 +105,7 @@ async function quickSteps(): Promise<Step[]> {
       ...nodeTest(
         "native tests",
         native.filter((file) => !compiling.includes(file)),
-        ["--test-concurrency=4"],
+        ["--test-concurrency=5"],
       ),
       // The one client that has nothing to install.
       env: { CLIENT: "curl" },

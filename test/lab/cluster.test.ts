@@ -25,6 +25,7 @@ import {
   source,
   stateLines,
   status,
+  uninterrupted,
   waitFor,
   type MemberStatus,
 } from "./support.ts";
@@ -91,6 +92,7 @@ async function statusAfter(dead: readonly MemberStatus[]): Promise<MemberStatus[
 }
 
 before(async () => {
+  Object.assign(process.env, uninterrupted);
   await make("down");
 });
 

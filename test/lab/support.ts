@@ -71,6 +71,9 @@ export async function make(
   return run("make", ["-s", target, ...assignments], { timeoutSeconds });
 }
 
+/** For a run of Pulumi that is not killed: it writes its state once instead of after every step, which takes most of the engine's time. */
+export const uninterrupted = { PULUMI_SKIP_CHECKPOINTS: "true" };
+
 /** The exports of `make env`, as the shell that evaluates them would see them. */
 export async function labEnvironment(stack = "dev"): Promise<Record<string, string>> {
   const { stdout } = await must(

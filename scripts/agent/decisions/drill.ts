@@ -8,7 +8,12 @@ import type { KeysAtRevision } from "../cluster/memberList";
 const milliseconds = z.int().min(0);
 
 const logResultSchema = z.discriminatedUnion("kind", [
-  z.strictObject({ kind: z.literal("restored"), revision: z.int(), isCompared: z.boolean() }),
+  z.strictObject({
+    kind: z.literal("restored"),
+    revision: z.int(),
+    isCompared: z.boolean(),
+    provesBackup: z.boolean().optional(),
+  }),
   z.strictObject({ kind: z.enum(["bad", "untried"]), reason: z.string().max(1000) }),
 ]);
 
@@ -56,7 +61,7 @@ export function withLog(
   if (log === undefined) return backup;
   if (log.kind === "restored") {
     // The cluster has often compacted since the backup. Then only the log shows that it leads to the live data, which thinning waits for.
-    return { ...backup, log, ...(log.isCompared ? { against: "live" } : {}) };
+    return { ...backup, log, ...(log.provesBackup === true ? { against: "live" } : {}) };
   }
   const staysBad =
     log.kind === "untried" && last?.log?.kind === "bad" && last.proven === backup.proven;

@@ -23,6 +23,9 @@ import { recoverFromJournal } from "../recovery/fromJournal";
 /** Half of what a recovery applies at once, because the live etcd needs the memory too. */
 const portionBytes = 64 * 2 ** 20;
 
+/** Backups and defragmentation on this machine wait for a drill. */
+const longestMinutes = 15;
+
 /**
  * Drills the newest backup and, if it is good, the log after it. A busy bucket, a full disk or a killed etcd say nothing about the log, and
  * do not undo the backup's proof.
@@ -61,9 +64,15 @@ async function tryLog(
 ): Promise<LogResult | undefined> {
   const { machine, config, etcd, generation } = drill;
   const { bucket } = machine;
-  const objects = await journalBehind(bucket, backup.rank);
-  const journal = writtenByLeaders(objects, await leadersOf(bucket, generation, roster));
-  const { end, gap } = unbrokenLog(backup.rank, journal);
+  const list = async () => {
+    const objects = await journalBehind(bucket, backup.rank);
+    const leaders = await leadersOf(bucket, generation, roster);
+    const written = writtenByLeaders(objects, leaders);
+    return { ...unbrokenLog(backup.rank, written), journal: written, leaders };
+  };
+  const first = await list();
+  // A change of leader between two members' listings looks like a gap.
+  const { end, gap, journal, leaders } = first.gap === undefined ? first : await list();
   if (gap !== undefined) {
     return bad(`entries ${gap.first} to ${gap.last} are missing before ${gap.before}`);
   }
@@ -76,12 +85,22 @@ async function tryLog(
   await mustHaveRoom({ dbBytes, quotaBytes: quotaOf(config), copies: 3 });
   const workshop = { folder, etcdFolder: paths.etcdFolder, log: say };
   const source = { ...backup, journal };
+  const deadline = performance.now() + longestMinutes * 60_000;
   const { problems, recovered } = await recoverFromJournal(bucket, source, end, workshop, {
     portionBytes,
+    each: (entry) => {
+      if (performance.now() > deadline)
+        throw new Error(`it takes more than ${longestMinutes} minutes to apply`);
+      return entry;
+    },
   });
-  return problems.length > 0 || recovered === undefined
-    ? bad(problems.join("; "))
-    : compareWithLive(drill, recovered.file, Number(recovered.revision), folder);
+  if (problems.length > 0 || recovered === undefined) return bad(problems.join("; "));
+  const result = await compareWithLive(drill, recovered.file, Number(recovered.revision), folder);
+  // A compromised follower could forge values that the log overwrites later.
+  const isTrusted = [machine.member, leaders.get(backup.rank.term)].includes(backup.member);
+  return result.kind === "restored"
+    ? { ...result, provesBackup: result.isCompared && isTrusted }
+    : result;
 }
 
 /** Compactions are in the log, so the hashes can be compared unless the live member has compacted during the drill, or up to this revision. */

@@ -14,7 +14,7 @@ import {
 } from "../../../lab/cli/fault/members.ts";
 import { inventory } from "../../../lab/machines/inventory.ts";
 import { machineNamespace } from "../../../lab/machines/machines.ts";
-import { labEnvironment, make, must, repository } from "../../lab/support.ts";
+import { labEnvironment, make, must, repository, uninterrupted } from "../../lab/support.ts";
 import { BucketView } from "./bucket.ts";
 import { HistoryJudge } from "./historyJudge.ts";
 import type { ClientTls } from "../writer/endpoint.ts";
@@ -42,9 +42,6 @@ export const faultsStack: TestStack = {
   },
   keep: process.env["FAULT_KEEP"] === "1",
 };
-
-/** For a run of Pulumi that is not killed: it writes its state once instead of after every step, which takes most of the engine's time. */
-export const uninterrupted = { PULUMI_SKIP_CHECKPOINTS: "true" };
 
 /** Where the config of a tests' stack is. */
 export function configFile({ name }: TestStack): string {

@@ -1,13 +1,7 @@
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
-import {
-  Cluster,
-  configFile,
-  uninterrupted,
-  writeConfig,
-  type TestStack,
-} from "../../faults/harness/cluster.ts";
-import { must, repository, run } from "../../lab/support.ts";
+import { Cluster, configFile, writeConfig, type TestStack } from "../../faults/harness/cluster.ts";
+import { must, repository, run, uninterrupted } from "../../lab/support.ts";
 import { changesOf, type Change } from "./preview.ts";
 import { PulumiUp, type UpEnding } from "./pulumiUp.ts";
 

@@ -177,6 +177,16 @@ describe("a run without a preview", () => {
     const ec2 = volumes([...all, ...others.map(({ volumeId }) => volumeId)], {});
     expect((await run({}, remembered, ec2)).refusal).toBe("");
   });
+
+  test("continues one that has replaced lost volumes and then failed", async () => {
+    const lost = members.map((each) => ({ ...each, volumeId: `${each.volumeId}f` }));
+    const type = "etcd-cluster:index:Transition";
+    const remembered = {
+      [type]: { ...runs.last[type], members: lost },
+      "etcd-cluster:index:Places": { members },
+    };
+    expect((await run({}, remembered)).refusal).toBe("");
+  });
 });
 
 describe("etcd's version", () => {

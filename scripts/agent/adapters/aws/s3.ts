@@ -67,13 +67,21 @@ export class Bucket implements ObjectStore {
       try {
         return await read();
       } catch (error) {
-        if (httpStatus(error) !== 404 || !(await this.keys(key, undefined, "first")).includes(key))
-          throw error;
+        if (httpStatus(error) !== 404 || !(await this.#isListed(key))) throw error;
         if (wait > 2000)
           throw new Error(`S3 lists ${key} but does not find it yet`, { cause: error });
         await sleep(wait);
       }
     }
+  }
+
+  /** One request, however many longer keys begin with this one: they come after it. */
+  async #isListed(key: string): Promise<boolean> {
+    const { ListObjectsV2Command } = await import("./sdk/s3.ts");
+    const s3 = await this.#clients.s3();
+    const { Bucket, Key: Prefix } = this.#named(key);
+    const list = await s3.send(new ListObjectsV2Command({ Bucket, Prefix, MaxKeys: 1 }));
+    return list.Contents?.[0]?.Key === Prefix;
   }
 
   async get(key: string): Promise<{ text: string; etag: string } | undefined> {
@@ -178,7 +186,7 @@ export class Bucket implements ObjectStore {
     } catch (error) {
       const status = httpStatus(error);
       // 404, 409: the upload was completed already, but the answer was lost.
-      const completed = (status === 404 || status === 409) && (await this.keys(key)).includes(key);
+      const completed = (status === 404 || status === 409) && (await this.#isListed(key));
       if (status === 412 || completed) {
         return "refused";
       }

@@ -29,11 +29,11 @@ describe("a drill of the log after a good backup", () => {
     expect(withLog(good, undefined, earlier)).toEqual(good);
   });
 
-  it("proves a backup from before the last compaction only if its log leads to the live data", () => {
-    const against = (isCompared: boolean) =>
+  it("proves a backup from before the last compaction only if its log does", () => {
+    const against = (provesBackup: boolean) =>
       withLog(
         { ...good, against: "recorded" },
-        { kind: "restored", revision: 9, isCompared },
+        { kind: "restored", revision: 9, isCompared: true, provesBackup },
         earlier,
       ).against;
     expect([against(true), against(false)]).toEqual(["live", "recorded"]);

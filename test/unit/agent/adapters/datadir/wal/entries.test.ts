@@ -29,7 +29,7 @@ async function staying(data: string): Promise<Map<bigint, string>> {
   await walkRecords(walOf(data), ({ type, data: message }) => {
     if (type !== recordTypes.entry) return;
     const { index } = parseEntry(message);
-    for (const key of [...entries.keys()].filter((each) => each >= index)) entries.delete(key);
+    for (let later = index; entries.has(later); later += 1n) entries.delete(later);
     entries.set(index, message.toString("hex"));
   });
   return entries;
