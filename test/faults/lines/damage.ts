@@ -114,6 +114,7 @@ function wrongDisk(field: "clusterUid" | "member" | "volumeId"): void {
       const right = await editMarker(stage, hurt.name, field, foreign);
       const old = machineOf(hurt).instanceId;
       await killMachines([hurt]);
+      const inEffectAt = now();
       const said = await untilAnnounced(
         cluster,
         hurt.name,
@@ -128,7 +129,7 @@ function wrongDisk(field: "clusterUid" | "member" | "volumeId"): void {
       const untouched = await on(now_, ["ls", `${data}/member/wal`]);
       assert.match(untouched.stdout, /\.wal/);
       await on(now_, ["sh", "-c", 'printf "%s" "$1" > "$2" && sync', "sh", right, marker]);
-      return { at, inEffectAt: now(), broken: true };
+      return { at, inEffectAt, broken: true };
     },
     check: (_, { before, back }) => {
       assert.deepEqual(back.ids, before.ids, "the data was right all along");
