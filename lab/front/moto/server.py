@@ -28,6 +28,7 @@ import os
 import signal
 import sys
 from tempfile import SpooledTemporaryFile
+from types import SimpleNamespace
 from typing import Any
 
 import moto.backends
@@ -226,6 +227,17 @@ moto.backends.list_of_moto_modules = lambda: _modules
 moto.core.responses.method_names_from_class = functools.cache(
     moto.core.responses.method_names_from_class
 )
+
+_list_in_moto = S3Backend.list_objects
+
+
+def _list_by_prefix(self: S3Backend, bucket: FakeBucket, prefix: str | None, *rest: Any, **named: Any) -> Any:
+    """moto looks every object of the bucket up for each listing, and the journal adds one a second."""
+    keys = {name: versions[-1] for name, versions in list(dict.items(bucket.keys)) if name.startswith(prefix or "") and versions}
+    return _list_in_moto(self, SimpleNamespace(keys=keys), prefix, *rest, **named)
+
+
+S3Backend.list_objects = _list_by_prefix
 
 
 def _die_with_the_daemon() -> None:
