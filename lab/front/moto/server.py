@@ -18,6 +18,7 @@ what moto itself would do wrong, most of them about an instance's end, which in 
 * The key that AWS makes for a service when none is named is AWS's, not the customer's.
 * What S3 itself copies to another bucket (X-Lab-Replica) keeps its version, its date and its ETag.
 * A terminated instance gives back the interfaces that outlive it. moto keeps them attached for ever.
+* The interface that EC2 made for an instance ends with it. moto keeps it, and its subnet could never be deleted.
 """
 
 from __future__ import annotations
@@ -57,6 +58,9 @@ def _terminate(self: Instance) -> InstanceState:
         self._state.name = "shutting-down"
         self._state.code = 32
         return previous
+    for nic in self.nics.values():
+        if nic.description == "Primary network interface":
+            nic.delete_on_termination = True
     outliving = [nic for nic in self.nics.values() if not nic.delete_on_termination]
     _finish_in_moto(self)
     for nic in outliving:
