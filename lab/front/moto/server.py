@@ -9,6 +9,7 @@ what moto itself would do wrong, most of them about an instance's end, which in 
 * Bucket policies are evaluated by the front, with their conditions. moto's own evaluation ignores conditions, so that a statement
   that denies what does not come over TLS denies everything.
 * Listing the versions of a bucket does not copy every object's content, which takes seconds and fails when one goes meanwhile.
+* A delete marker can be removed after versioning was suspended. moto fails, and the bucket could never be emptied.
 * A deleted launch template takes its tags along; a search for orphans by tag would find it for ever.
 * A launch template's tags may change. moto tells those it was created with for ever, and so every preview found them changed.
 * A record may be created again after it was deleted. moto takes any record whose name sorts behind it for the same one.
@@ -44,7 +45,7 @@ from moto.kms.models import Alias, KmsBackend
 from moto.route53.exceptions import ResourceRecordAlreadyExists
 from moto.route53.models import FakeZone, Route53Backend
 from moto.route53.responses import Route53
-from moto.s3.models import FakeBucket, FakeKey, S3Backend
+from moto.s3.models import FakeBucket, FakeDeleteMarker, FakeKey, S3Backend
 from moto.server import main
 
 _finish_in_moto = Instance.terminate
@@ -217,6 +218,7 @@ LaunchTemplateBackend.delete_launch_template = _delete_launch_template_and_tags
 LaunchTemplate.tags = property(_template_tags, _ignore_first_tags)
 moto.elbv2.models.make_arn_for_load_balancer = _network_arn
 FakeKey.__deepcopy__ = _listed_copy
+FakeDeleteMarker.dispose = lambda self: None
 FakeBucket.get_permission = _left_to_the_front
 Instance.terminate = _terminate
 Instance.private_ip = _first_interface_property("private_ip_address")

@@ -156,6 +156,11 @@ function formation(
 ): void {
   faults.step(name, async (context) => {
     const old = await faults.lab();
+    // Volumes that members have made in earlier lines would outlive the stack, and a new cluster of this name would be refused.
+    await must("node", ["scripts/operator/adopt-volumes.ts", "--apply"], {
+      env: old.environment,
+      timeoutSeconds: 180,
+    });
     await must("pulumi", ["destroy", "--yes", "--skip-preview"], {
       env: { ...old.environment, ...uninterrupted },
       timeoutSeconds: 600,
