@@ -97,6 +97,7 @@ export class Weather {
     const isFault = String(call.request.headers["user-agent"]).includes(faultAgent);
     const now = this.now();
     const bucket = call.params.text("Bucket") ?? "";
+    if (call.operation === "CreateBucket") this.versioned.delete(bucket);
     if (call.operation === "PutBucketVersioning") this.versioned.set(bucket, now);
     if (seed === undefined || isFault) return act();
     this.calls += 1;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { refuseS3 } from "../../../lab/cli/fault/actions.ts";
 import { control, labMachines } from "../../../lab/cli/fault/members.ts";
-import { must, run, uninterrupted, waitFor } from "../../lab/support.ts";
+import { must, uninterrupted, waitFor } from "../../lab/support.ts";
 import type { Cluster } from "../harness/cluster.ts";
 import { aroundEach, Deaths } from "../harness/deaths.ts";
 import { dieAt, hasDied, launchSeconds } from "../harness/machine.ts";
@@ -166,12 +166,11 @@ function formation(
       timeoutSeconds: 600,
     });
     const at = now();
-    const up = run("pulumi", ["up", "--yes", "--skip-preview"], {
+    const up = must("pulumi", ["up", "--yes", "--skip-preview"], {
       env: { ...old.environment, ...uninterrupted },
       timeoutSeconds: 600,
     });
-    const [outcome, notes] = await Promise.all([up, disturb(up)]);
-    assert.equal(outcome.code, 0, `${outcome.stdout}\n${outcome.stderr}`);
+    const [, notes] = await Promise.all([up, disturb(up)]);
     const seconds = (now() - at) / 1000;
     context.diagnostic(`pulumi up: ${seconds.toFixed(1)} s; ${JSON.stringify(notes)}`);
     await old.reload();
