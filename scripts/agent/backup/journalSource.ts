@@ -6,7 +6,7 @@ import { WrongContent } from "../adapters/aws/objectStore";
 import type { Bucket } from "../adapters/aws/s3";
 import { sealBytes } from "../adapters/datadir/snapshotFile";
 import { entriesOf, largestPiece, type PlacedEntry } from "../adapters/datadir/wal/entries";
-import { setsVersion, withoutRequest } from "../adapters/datadir/wal/request";
+import { isV2Request, setsVersion, withoutRequest } from "../adapters/datadir/wal/request";
 import { restoreSnapshot } from "../adapters/etcd/snapshot";
 import { initialCluster } from "../adapters/machine/etcdEnvironment";
 import type { Backup } from "../cluster/backupKey";
@@ -149,8 +149,9 @@ async function addUntilBroken(
       if (typeof entries === "string") return { object, reason: entries };
       for (const entry of entries ?? []) {
         if (entry.index <= log.index || entry.index > upTo) continue;
-        // After an upgrade that was taken back, the etcd that applies them is older than the version that they set.
-        await log.add(setsVersion(entry) ? withoutRequest(entry) : each(entry, object));
+        // The etcd that applies them may be of another minor than the one that wrote them.
+        const isLeftOut = setsVersion(entry) || isV2Request(entry);
+        await log.add(isLeftOut ? withoutRequest(entry) : each(entry, object));
       }
     }
   }

@@ -36,6 +36,7 @@ import { claimTurn, exclusively, type Waits } from "./exclusive";
 import { handOver } from "./moveLeader";
 import { turnFacts } from "./observe";
 import { askToLeave, leaving, mayTerminate, whyToLeave } from "./replaceMachine";
+import { snapshotPastV2Requests } from "./v2Requests";
 
 /** Takes this machine's member from one desired state to another. */
 
@@ -211,6 +212,7 @@ async function apply(
   if (running && change.version.from !== change.version.to) {
     // The present version may not be able to read what the other one writes.
     await step("converge:backup", () => takeBackup(machine, "planned"));
+    if (change.version.to.startsWith("3.7.")) await snapshotPastV2Requests(config.address);
   }
   if (running && stops(change)) {
     // A machine that is to be replaced does this when it leaves.

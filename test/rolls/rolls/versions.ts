@@ -66,6 +66,11 @@ export function versionRolls(): void {
     );
   });
   versionRoll("up-3.6", "from 3.5 to 3.6", "3.5.36", "3.6.17");
-  versionRoll("up-3.7", "from 3.6 to 3.7", "3.6.17", "3.7.3");
+  versionRoll(
+    "up-3.7",
+    "from 3.6 to 3.7; after up-3.6, with entries of 3.5 in the log",
+    "3.6.17",
+    "3.7.3",
+  );
   versionRoll("down-3.6", "back from 3.7 to 3.6: etcd is told first", "3.7.3", "3.6.17");
 }

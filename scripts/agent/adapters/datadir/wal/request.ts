@@ -19,12 +19,21 @@ const nothing: EntryRequest = { effects: [], compacts: false };
 const versionFields: readonly number[] = [1300, 1302];
 
 /** Whether an entry sets the cluster's version. An etcd of an older minor ends when it applies one. */
-export function setsVersion({ type, data }: Entry): boolean {
+export function setsVersion(entry: Entry): boolean {
+  return hasField(entry, versionFields);
+}
+
+/** Whether an entry is a request to the v2 store, where etcd 3.5 keeps its members' names and its version. 3.7 panics when it applies one. */
+export function isV2Request(entry: Entry): boolean {
+  return hasField(entry, [2]);
+}
+
+function hasField({ type, data }: Entry, fields: readonly number[]): boolean {
   if (type !== entryTypes.normal) return false;
   try {
     const reader = new Reader(data);
     for (let tag = reader.next(); tag !== undefined; tag = reader.next()) {
-      if (versionFields.includes(tag.field)) return true;
+      if (fields.includes(tag.field)) return true;
       reader.skip(tag.wire);
     }
   } catch (error) {

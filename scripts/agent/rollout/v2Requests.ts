@@ -1,0 +1,43 @@
+import { parseEntry, parseSnapshot, recordTypes } from "../adapters/datadir/wal/protobuf";
+import { walkRecords } from "../adapters/datadir/wal/records";
+import { isV2Request } from "../adapters/datadir/wal/request";
+import { throughEndpoint } from "../adapters/etcd/client";
+import { say } from "../adapters/os/log";
+import { paths } from "../adapters/os/paths";
+import { until } from "../adapters/os/retry";
+
+/**
+ * Prepares a log for etcd 3.7. At its start etcd replays the entries after its last snapshot, and 3.7 panics at the v2 requests that 3.5 has
+ * written. A quiet cluster keeps them for months.
+ */
+
+/** Entries after which etcd takes a snapshot, and how many are sent at once. */
+const snapshotCount = 10_000;
+const atOnce = 50;
+
+/** Whether the log in a folder has a v2 request after its last snapshot. */
+async function replaysV2Requests(folder: string): Promise<boolean> {
+  const last = { request: 0n, snapshot: 0n };
+  await walkRecords(folder, ({ type, data }) => {
+    if (type === recordTypes.snapshot) last.snapshot = parseSnapshot(data).index;
+    const entry = type === recordTypes.entry ? parseEntry(data) : undefined;
+    if (entry !== undefined && isV2Request(entry)) last.request = entry.index;
+  });
+  return last.request > last.snapshot;
+}
+
+/** Makes the running etcd take a snapshot if that is needed. It has no call for this, but listing alarms adds an entry and changes nothing. */
+export async function snapshotPastV2Requests(address: string): Promise<void> {
+  if (!(await replaysV2Requests(paths.writeAheadLog))) return;
+  say("making etcd take a snapshot: its log has entries of 3.5, which 3.7 cannot replay");
+  await throughEndpoint(address, 10_000, async (etcd) => {
+    for (let sent = 0; sent <= snapshotCount; sent += atOnce) {
+      await Promise.all(Array.from({ length: atOnce }, () => etcd.alarms()));
+    }
+  });
+  await until(30, async () => {
+    if (await replaysV2Requests(paths.writeAheadLog)) {
+      throw new Error("etcd has taken no snapshot, and 3.7 could not replay its log");
+    }
+  });
+}

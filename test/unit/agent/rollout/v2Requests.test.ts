@@ -1,0 +1,23 @@
+import { parseEntry, recordTypes } from "../../../../scripts/agent/adapters/datadir/wal/protobuf";
+import { logFolder } from "../../../../scripts/agent/adapters/datadir/wal/log";
+import { walkRecords } from "../../../../scripts/agent/adapters/datadir/wal/records";
+import { isV2Request } from "../../../../scripts/agent/adapters/datadir/wal/request";
+import { minors, Scratch } from "../walFixture";
+
+const scratch = new Scratch();
+afterAll(() => {
+  scratch.remove();
+});
+
+test.each(minors)(
+  "only etcd 3.5 writes v2 requests, and only about its members and version: %s",
+  async (minor) => {
+    const found: string[] = [];
+    await walkRecords(logFolder(scratch.fixture(minor, "voter")), ({ type, data }) => {
+      if (type === recordTypes.entry && isV2Request(parseEntry(data)))
+        found.push(data.toString("latin1"));
+    });
+    expect(found.length > 0).toBe(minor === "3.5");
+    expect(found.filter((text) => !/\/0\/(members|version)/.test(text))).toEqual([]);
+  },
+);
