@@ -71,6 +71,8 @@ X11Forwarding no
 MaxStartups 100
 ClientAliveInterval 60
 ClientAliveCountMax 10
+# A member sends something every minute. Without this, a command on one that has died would never end.
+ChannelTimeout direct-tcpip=135s
 CONF
 chmod 0644 "$settings.new"
 mv "$settings.new" "$settings"

@@ -166,9 +166,19 @@ function formation(
       timeoutSeconds: 600,
     });
     const at = now();
-    const up = must("pulumi", ["up", "--yes", "--skip-preview"], {
-      env: { ...old.environment, ...uninterrupted },
-      timeoutSeconds: 600,
+    const build = () =>
+      must("pulumi", ["up", "--yes", "--skip-preview"], {
+        env: { ...old.environment, ...uninterrupted },
+        timeoutSeconds: 600,
+      });
+    const up = build().catch((error: unknown) => {
+      // A command fails with the machine that it runs on. The run must then end by itself, and the next one must succeed.
+      const isCutOff = /etcd-m\d-(repair|converge) \*\*creating failed/.test(String(error));
+      if (disturb !== madeByTheDead || !isCutOff) throw error;
+      context.diagnostic(
+        `a command was cut off, and the run ended after ${Math.round((now() - at) / 1000)} s`,
+      );
+      return build();
     });
     const [, notes] = await Promise.all([up, disturb(up)]);
     const seconds = (now() - at) / 1000;
