@@ -37,11 +37,12 @@ test("the bucket and its key are in the second region, and locked down and kept 
   const placed = copy.filter(({ name }) => name.startsWith("etcd-backup-copy-eu-west-1"));
   const twin = (name: string) => name.replace("-copy-eu-west-1", "");
   const settings = placed.filter(({ type }) => type.startsWith("aws:s3/"));
-  expect(settings.map(({ name }) => twin(name))).toEqual(
+  expect(settings.map(({ name }) => twin(name)).sort()).toEqual(
     without.resources
       .filter(({ name, type }) => name.startsWith("etcd-backup") && type.startsWith("aws:s3/"))
       .filter(({ name }) => !name.includes("artifact"))
-      .map(({ name }) => name),
+      .map(({ name }) => name)
+      .sort(),
   );
   for (const { type, name, inputs, retainOnDelete } of placed) {
     expect([name, inputs["region"], retainOnDelete]).toEqual([name, "eu-west-1", true]);
