@@ -3,7 +3,6 @@ import * as pulumi from "@pulumi/pulumi";
 import type { Problem } from "./contract/problems";
 import { idOf } from "./memory";
 import { refuse, stop } from "./refusal";
-import type { Allowed } from "./transition";
 
 /** Refuses to replace resources that hold a running cluster's data or identity. */
 
@@ -106,7 +105,10 @@ async function refuseReplacements(
  * run that succeeds, so the data stays.
  */
 export function keepVolumes(
-  { living, volumes }: Pick<Allowed, "living" | "volumes">,
+  {
+    living,
+    volumes,
+  }: { readonly living: readonly string[]; readonly volumes: Readonly<Record<string, string>> },
   members: readonly { readonly name: string; readonly volumeId: string }[],
 ): void {
   const names = members
