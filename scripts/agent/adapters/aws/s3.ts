@@ -5,7 +5,7 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import type { PutObjectCommandInput } from "@aws-sdk/client-s3";
+import type { GetObjectCommandOutput, PutObjectCommandInput } from "@aws-sdk/client-s3";
 
 import { transferMs, type AwsClients } from "./clients";
 import { httpStatus } from "./insist";
@@ -84,11 +84,15 @@ export class Bucket implements ObjectStore {
     return list.Contents?.[0]?.Key === Prefix;
   }
 
-  async get(key: string): Promise<{ text: string; etag: string } | undefined> {
+  async #object(key: string): Promise<GetObjectCommandOutput> {
     const { GetObjectCommand } = await import("./sdk/s3.ts");
     const s3 = await this.#clients.s3();
+    return this.#found(key, () => s3.send(new GetObjectCommand(this.#named(key))));
+  }
+
+  async get(key: string): Promise<{ text: string; etag: string } | undefined> {
     try {
-      const object = await this.#found(key, () => s3.send(new GetObjectCommand(this.#named(key))));
+      const object = await this.#object(key);
       if (object.Body === undefined || object.ETag === undefined) {
         throw new Error(`the bucket returned ${key} without content`);
       }
@@ -262,10 +266,7 @@ export class Bucket implements ObjectStore {
 
   /** Downloads an object to a file; removes the file if its hash is wrong. An object above `most` bytes is refused. */
   async download(key: string, sha256: string, file: string, most = databaseBytes): Promise<void> {
-    const { GetObjectCommand } = await import("./sdk/s3.ts");
-    const s3 = await this.#clients.s3();
-    const request = new GetObjectCommand(this.#named(key));
-    const object = await this.#found(key, () => s3.send(request)).catch((error: unknown) => {
+    const object = await this.#object(key).catch((error: unknown) => {
       // Stored with a key that only its writer knows (SSE-C), as a compromised member may do.
       if (error instanceof Error && error.name === "InvalidRequest") {
         throw new WrongContent(`${key} cannot be read: ${error.message}`);
@@ -292,9 +293,7 @@ export class Bucket implements ObjectStore {
 
   /** Hash of an object's content; the content is not kept. */
   async hashOf(key: string): Promise<string> {
-    const { GetObjectCommand } = await import("./sdk/s3.ts");
-    const s3 = await this.#clients.s3();
-    const object = await this.#found(key, () => s3.send(new GetObjectCommand(this.#named(key))));
+    const object = await this.#object(key);
     const hash = createHash("sha256");
     await pipeline(bodyOf(object, key), hash, { signal: AbortSignal.timeout(transferMs) });
     return hash.digest("hex");
