@@ -56,7 +56,10 @@ async function changeSetting(stack: RollStack, how: string | undefined): Promise
   await waitFor(`\`pulumi up\` with ${key} ${value ?? ""}`, 900, async () => {
     const adopted = await make("adopt", { STACK: faultsStack.name, ARGS: "--apply" }, 120);
     assert.equal(adopted.code, 0, adopted.stdout + adopted.stderr);
-    await stack.apply();
+    await stack.apply().catch((error: unknown) => {
+      say(`pulumi up has failed, and is run again: ${String(error).slice(-1000)}`);
+      throw error;
+    });
     return true;
   });
   say(`pulumi up: ${key} is ${value ?? ""}`);
@@ -76,11 +79,20 @@ async function play(
       await sleep(after * 1000);
       if (fault.kind === change.kind) return changeSetting(stack, fault.how);
       const weather = fault.kind === "weather" ? { how: String(seed + number) } : {};
-      await makeFault(cluster, { ...fault, ...weather }, say);
+      // Another fault may be in the way: etcd removes no member without a quorum, and a roll takes machines away.
+      await waitFor(`a chance for ${nameOf(fault)}`, withinSeconds, () =>
+        makeFault(cluster, { ...fault, ...weather }, say).then(
+          () => true,
+          async (error: unknown) => {
+            say(`${nameOf(fault)} is not possible yet: ${String(error).slice(-200)}`);
+            return sleep(5000, undefined);
+          },
+        ),
+      );
       if (!["terminate", "announce"].includes(fault.kind) || fault.how === "rebalance") return;
       // It ends later.
       const old = before.find(({ name }) => name === fault.member)?.machine?.instanceId;
-      await waitFor(`another machine of ${fault.member}`, 180, async () => {
+      await waitFor(`another machine of ${fault.member}`, withinSeconds, async () => {
         const { machine } = await memberNow(cluster, fault.member);
         return machine === undefined || machine.instanceId === old ? undefined : true;
       });
@@ -105,15 +117,17 @@ function inWords({ number, faults }: Round): string {
   return `round ${number}: ${words.join("; ")}`;
 }
 
-function tallyTable({ kinds, broken, ...sums }: Tally): string {
+function tallyTable({ kinds, verdicts, broken, ...sums }: Tally): string {
   const rows = Object.entries(kinds).map(([name, { times, worstGapSeconds }]) => [
     ...[name, String(times), `${worstGapSeconds.toFixed(1)} s`],
   ]);
   const times = Object.values(kinds).reduce((sum, each) => sum + each.times, 0);
+  const judged = Object.entries(verdicts).map(([verdict, count]) => `${count} ${verdict}`);
   const lines = Object.entries(broken).map(([number, why]) => `round ${number}: ${why}`);
   return [
     table(["fault", "times", "worst gap"], rows.sort()),
     `SEED=${sums.seed}: ${sums.rounds} rounds, ${times} faults, ${sums.acknowledged} acknowledged writes, ${sums.lost} lost, ${sums.onlyOnDestroyed} held only by what was destroyed`,
+    `etcd's validators: ${judged.join(", ")}`,
     ...lines,
   ].join("\n");
 }
@@ -129,6 +143,7 @@ test(`campaign SEED=${seed}`, async (context) => {
   for (const round of rounds(seed)) {
     if (round.number <= tally.rounds) continue;
     if (now() > end) break;
+    say(inWords(round));
     let figures: Figures | undefined;
     let problem: string | undefined;
     await context.test(inWords(round), async (each) => {

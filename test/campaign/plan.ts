@@ -130,18 +130,31 @@ export interface Tally {
   /** Acknowledged writes that only destroyed disks held. */
   readonly onlyOnDestroyed: number;
   readonly kinds: Readonly<Record<string, KindTally>>;
+  /** Number of rounds by what etcd's validators said of them. */
+  readonly verdicts: Readonly<Record<string, number>>;
   /** Rounds in which a promise was broken, and how. */
   readonly broken: Readonly<Record<number, string>>;
 }
 
 /** Before the first round. */
 export function noTally(seed: number): Tally {
-  return { seed, rounds: 0, acknowledged: 0, lost: 0, onlyOnDestroyed: 0, kinds: {}, broken: {} };
+  return {
+    seed,
+    rounds: 0,
+    acknowledged: 0,
+    lost: 0,
+    onlyOnDestroyed: 0,
+    kinds: {},
+    verdicts: {},
+    broken: {},
+  };
 }
 
 /** Figures of a round, as far as the tally has them. */
 export type Figures = Pick<Tally, "acknowledged" | "lost" | "onlyOnDestroyed"> & {
   readonly silenceSeconds: number;
+  /** What etcd's validators said; absent where a new generation cuts the history. */
+  readonly judged?: string;
 };
 
 /** Name of a fault in the tally. */
@@ -163,8 +176,10 @@ export function counted(
       return [nameOf(fault), { times: times + 1, worstGapSeconds: gap }];
     }),
   );
+  const verdict = figures?.judged ?? "not judged";
   return {
     ...tally,
+    verdicts: { ...tally.verdicts, [verdict]: (tally.verdicts[verdict] ?? 0) + 1 },
     rounds: number,
     acknowledged: tally.acknowledged + (figures?.acknowledged ?? 0),
     lost: tally.lost + (figures?.lost ?? 0),

@@ -70,7 +70,7 @@ test("the tally adds up, keeps the worst gap of each kind, and names what was br
     ...{ number, next: false, served: true },
     faults: names.map((kind) => ({ ...fault, kind })),
   });
-  const sums = { acknowledged: 10, lost: 0, onlyOnDestroyed: 1 };
+  const sums = { acknowledged: 10, lost: 0, onlyOnDestroyed: 1, judged: "ok" };
   const one = counted(noTally(7), round(1, "stop"), { ...sums, silenceSeconds: 4 });
   const two = counted(one, round(2, "stop", "zone"), { ...sums, silenceSeconds: 3 });
   assert.deepEqual(counted(two, round(3, "zone"), undefined, "stuck"), {
@@ -79,6 +79,7 @@ test("the tally adds up, keeps the worst gap of each kind, and names what was br
       stop: { times: 2, worstGapSeconds: 4 },
       zone: { times: 2, worstGapSeconds: 3 },
     },
+    verdicts: { ok: 2, "not judged": 1 },
     broken: { 3: "stuck" },
   });
 });

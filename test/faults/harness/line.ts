@@ -181,10 +181,11 @@ async function runLine(
   const content = await writer.read();
   const lines = writer.journal.read();
   const verdict = judge(lines, content.stored, made.survived);
-  if (history !== undefined) {
-    const judged = await history.verdict();
+  // An unexpected second cluster fails below; its revisions would fill the judge's memory.
+  const judged = verdict.clusterIds.length === 1 ? await history?.verdict() : undefined;
+  if (judged !== undefined) {
     notes["etcd's validators"] = `${judged.verdict}, ${judged.operations} requests`;
-    assert.notEqual(judged.verdict, "violation", JSON.stringify(judged));
+    if (judged.verdict === "incomplete") context.diagnostic(JSON.stringify(judged));
   }
   const { resumedMs, silenceMs } = resumption(lines, made.at);
   const result: Result = {
@@ -199,6 +200,7 @@ async function runLine(
     resumedSeconds: resumedMs === undefined ? null : resumedMs / 1000,
     silenceSeconds: silenceMs / 1000,
     redundantSeconds: (back.at - made.at) / 1000,
+    ...(judged === undefined ? {} : { judged: judged.verdict }),
     notes,
   };
   measured(result);
@@ -206,6 +208,7 @@ async function runLine(
   context.diagnostic(wayBack(lines, made.at));
   const { clusters = 1, served = false } = definition;
   assertWhole(verdict, clusters);
+  assert.notEqual(judged?.verdict, "violation", JSON.stringify(judged));
   assert.ok(
     !served || result.silenceSeconds <= electionsSeconds,
     `no write was acknowledged for ${result.silenceSeconds} s, although a majority was there`,

@@ -20,6 +20,8 @@ export interface Result {
   readonly silenceSeconds: number;
   /** Seconds from the fault until all members were voters and healthy again. */
   readonly redundantSeconds: number | null;
+  /** What etcd's validators said of the history; absent where a new generation cuts it. */
+  readonly judged?: string;
   /** What else the line measured. */
   readonly notes: Readonly<Record<string, string | number>>;
 }
