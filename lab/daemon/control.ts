@@ -2,6 +2,7 @@ import { z } from "zod";
 import type { Account } from "../front/account.ts";
 import type { Answer, RawRequest } from "../front/call.ts";
 import type { CallLog } from "../front/callLog.ts";
+import type { Regions } from "../front/regions.ts";
 import type { Weather } from "../front/weather.ts";
 import type { Drop } from "../network/drops.ts";
 import { Announcement, type Announcements } from "./announcements.ts";
@@ -31,6 +32,7 @@ export interface ControlParts {
   readonly refusals: Refusals;
   readonly uploads: Uploads;
   readonly weather: Weather;
+  readonly regions: Regions;
   /** Asks the process to end. */
   readonly shutdown: () => void;
 }
@@ -112,6 +114,12 @@ export async function control(
   if (zone !== null) {
     parts.loop.setCut(zone[1] ?? "", zone[2] === "cut");
     return json(200, { zone: zone[1], cut: zone[2] === "cut" });
+  }
+  const region = /^POST \/_lab\/region\/([a-z]+(?:-[a-z]+)+-\d)$/.exec(asked)?.[1];
+  if (region !== undefined) {
+    parts.regions.withMachines = region;
+    parts.loop.nudge();
+    return json(200, { region });
   }
   const refuse = /^POST \/_lab\/s3\/(refuse|serve)$/.exec(asked);
   if (refuse !== null) {

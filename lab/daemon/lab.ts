@@ -52,6 +52,7 @@ export class Lab {
     this.endpoint = `http://127.0.0.1:${options.frontPort}`;
     this.assembly = assemble({
       moto,
+      region: options.region,
       models: modelFolder(options.python),
       endpoint: this.endpoint,
       callFile: join(options.runFolder, "calls.jsonl"),
@@ -67,14 +68,14 @@ export class Lab {
       targetHealth: (arn) => this.loop.observed.targets[arn],
       log: options.log,
     });
-    const { engine, credentials, records, weather } = this.assembly;
-    const { reality, region, log } = options;
+    const { engine, credentials, records, weather, regions } = this.assembly;
+    const { reality, log } = options;
     const seed = process.env["WEATHER"] ?? "";
     if (/^\d+$/.test(seed)) {
       weather.set(Number(seed));
       log(`AWS's weather: WEATHER=${seed}`);
     }
-    this.loop = new Loop({ records, engine, credentials, weather, reality, region, log });
+    this.loop = new Loop({ records, engine, credentials, weather, reality, regions, log });
   }
 
   /** Starts moto, the front and the loop; resolves when the API answers. */
@@ -147,6 +148,7 @@ export class Lab {
         refusals,
         uploads,
         weather: this.assembly.weather,
+        regions: this.assembly.regions,
         shutdown: () => {
           options.ended("asked to");
         },

@@ -3,6 +3,7 @@ import type { Call } from "../front/call.ts";
 import type { GroupEngine } from "../front/autoscaling/engine.ts";
 import type { CredentialStore } from "../front/credentials.ts";
 import type { Records } from "../front/records.ts";
+import type { Regions } from "../front/regions.ts";
 import type { Weather } from "../front/weather.ts";
 import type { Observed, World } from "../world.ts";
 import { finishTermination } from "./finish.ts";
@@ -19,7 +20,7 @@ export interface LoopParts {
   readonly credentials: CredentialStore;
   readonly weather: Weather;
   readonly reality: Reality;
-  readonly region: string;
+  readonly regions: Regions;
   readonly log: (line: string) => void;
 }
 
@@ -41,6 +42,8 @@ const nothing: Observed = { machines: {}, targets: {}, disks: {} };
 export class Loop {
   private readonly parts: LoopParts;
   private readonly cutZones = new Set<string>();
+  /** The volumes of each region that has had machines: they outlast its outage. */
+  private readonly disks = new Map<string, World["disks"]>();
   private tornOut = new Set<string>();
   private stale = { ec2: true, elb: true, route53: true };
   private known: Snapshot | undefined;
@@ -178,14 +181,17 @@ export class Loop {
     const { cutZones, tornOut } = this;
     this.tornOut = new Set();
     this.current = computeWorld(snapshot, { cutZones, tornOut });
-    this.seen = await reality.apply(this.current);
+    this.disks.set(snapshot.region, this.current.disks);
+    this.seen = await reality.apply({ ...this.current, disks: [...this.disks.values()].flat() });
     await this.feedBack(this.current);
     await engine.tick();
   }
 
   private async read(): Promise<Snapshot> {
-    const { records, region } = this.parts;
-    const { stale, known } = this;
+    const { records } = this.parts;
+    const { stale } = this;
+    const region = this.parts.regions.withMachines;
+    const known = this.known?.region === region ? this.known : undefined;
     this.stale = { ec2: false, elb: false, route53: false };
     try {
       this.known = {
@@ -203,8 +209,8 @@ export class Loop {
 
   /** Writes into the records what happened to machines without a call. */
   private async feedBack(world: World): Promise<void> {
-    const { records, region, log, credentials, weather } = this.parts;
-    const ec2 = records.ec2(region);
+    const { records, log, credentials, weather } = this.parts;
+    const ec2 = records.ec2(world.region);
     const gone = world.machines.filter(
       (machine) =>
         machine.desired === "terminated" &&

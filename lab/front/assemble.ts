@@ -13,6 +13,7 @@ import { Policies } from "./iam/policies.ts";
 import type { Moto } from "./moto.ts";
 import { Models } from "./published/model.ts";
 import { Records } from "./records.ts";
+import { Regions } from "./regions.ts";
 import { Replication } from "./replication.ts";
 import { alarmStateRules } from "./rules/alarmStates.ts";
 import { rules } from "./rules/index.ts";
@@ -29,6 +30,7 @@ export interface Assembly {
   readonly calls: CallLog;
   readonly records: Records;
   readonly weather: Weather;
+  readonly regions: Regions;
   /** The account's quotas and offers; changes take effect with the next call. */
   readonly account: Account;
 }
@@ -36,6 +38,8 @@ export interface Assembly {
 /** What the daemon, or a test, gives to a front. */
 export interface AssemblyOptions {
   readonly moto: Moto;
+  /** The lab's own region. */
+  readonly region: string;
   /** botocore's folder `data`. */
   readonly models: string;
   /** Where the front will listen: the group engine calls it like any other client. */
@@ -78,6 +82,7 @@ export function assemble(options: AssemblyOptions): Assembly {
     account,
   );
   const weather = new Weather(Date.now, measured());
+  const regions = new Regions(options.region, records);
   const propagation = new Propagation();
   const replication = new Replication({ records, policies, authorizer, weather, log });
   const front = new Front({
@@ -97,6 +102,7 @@ export function assemble(options: AssemblyOptions): Assembly {
     },
     authorizer,
     weather,
+    regions,
     changed: (call) => {
       propagation.changed(call);
       if (call.service === "iam" || call.service === "kms" || /Bucket/.test(call.operation)) {
@@ -109,5 +115,5 @@ export function assemble(options: AssemblyOptions): Assembly {
     },
     log,
   });
-  return { front, engine, credentials, calls, records, account, weather };
+  return { front, engine, credentials, calls, records, account, weather, regions };
 }

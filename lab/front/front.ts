@@ -11,6 +11,7 @@ import type { AccessRequest } from "./iam/evaluate.ts";
 import type { Moto } from "./moto.ts";
 import { checkRequest } from "./published/check.ts";
 import type { Models } from "./published/model.ts";
+import type { Regions } from "./regions.ts";
 import { checkTags } from "./rules/text.ts";
 import type { Weather } from "./weather.ts";
 import type { Rule, RuleContext, Rules } from "./rule.ts";
@@ -30,6 +31,7 @@ export interface FrontParts {
   readonly authorizer: Authorizer;
   /** Failures of AWS itself, for valid calls. */
   readonly weather: Weather;
+  readonly regions: Regions;
   /** Called after every successful change. */
   readonly changed: (call: Call) => void;
   /** Called after every change that moto has made, also when the weather then loses the answer. */
@@ -56,6 +58,7 @@ export class Front {
     let needs: readonly AccessRequest[] | undefined;
     try {
       const known = (call = identify(request, this.parts.credentials));
+      await this.parts.regions.check(known);
       answer = await this.parts.weather.through(known, () =>
         this.perform(known, (asked) => {
           needs = asked;

@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { S3 } from "@aws-sdk/client-s3";
-import { must, repository, run, type Outcome } from "../lab/support.ts";
+import { control, must, repository, run, waitFor, type Outcome } from "../lab/support.ts";
 import { example } from "./harness/example.ts";
 import { ExampleStack } from "./harness/stack.ts";
 
-const s3 = (): S3 => new S3({ followRegionRedirects: true });
+const [firstRegion, secondRegion] = ["eu-central-1", "eu-west-1"];
+
+const s3 = (): S3 => new S3({ region: secondRegion, followRegionRedirects: true });
 
 /** Keys that the first cluster has when the backup is taken. */
 const count = 12;
@@ -48,18 +49,17 @@ const all = async (stack: ExampleStack): Promise<string> =>
 /** Waits until a bucket's copy in another region has the end of the log. */
 async function copied(bucket: string, copy: string): Promise<void> {
   const last = (await objects(bucket, "journal/m1/recent/")).at(-1) ?? "";
-  const end = Date.now() + 120_000;
-  while (!(await objects(copy, last)).includes(last)) {
-    assert.ok(Date.now() < end, `S3 does not copy ${last}`);
-    await sleep(1000);
-  }
+  await waitFor(`S3 to copy ${last}`, 120, async () => (await objects(copy, last))[0]);
 }
 
-/** The new cluster has every key of the first one, also those after its newest backup. The first one is not changed. */
+/**
+ * docs/operations.md, "When a region is down". The new cluster has every key of the first one, also those after its newest backup. The
+ * first one is unchanged when its region is back.
+ */
 example("restore-into-new-cluster", async (first) => {
   const keys = Array.from({ length: count }, (_, at) => `/orders/${String(at).padStart(2, "0")}`);
   await Promise.all(keys.map((key) => first.etcdctl("put", key, `value of ${key}`)));
-  await first.set("secondRegion", "eu-west-1");
+  await first.set("secondRegion", secondRegion);
   await first.up();
   // S3 copies only what is stored from now on.
   await operator(first, "backup");
@@ -70,18 +70,21 @@ example("restore-into-new-cluster", async (first) => {
   const { backupBucket, backupCopy } = (await first.outputs()) as Record<string, string>;
   const [old = "", copy = ""] = [backupBucket, backupCopy];
   const before = await recordOf(old);
+  await copied(old, copy);
+  await control("POST", `region/${secondRegion}`);
+  await assert.rejects(recordOf(old), { message: `The region ${firstRegion} is down.` });
 
   const second = new ExampleStack(first.folder, {
     ...first.environment,
     PULUMI_STACK: "second",
   });
   await second.pulumi(["stack", "init", "second"]);
+  await second.set("aws:region", secondRegion);
   await second.up();
   try {
     const bucket = (await second.outputs())["backupBucket"] as string;
     const born = await recordOf(bucket);
     assert.notEqual(born.clusterUid, before.clusterUid);
-    await copied(old, copy);
     const wish = ["--from", copy, "--uid", before.clusterUid];
 
     // While it serves, nothing is put.
@@ -95,6 +98,8 @@ example("restore-into-new-cluster", async (first) => {
     assert.deepEqual(await objects(bucket, "backups/imported/"), []);
 
     await operator(second, "fence", "--members", "m2,m3", "--confirm", "orders-new");
+    const dryRun = await operator(second, "import-backup", "--from", copy);
+    assert.ok(dryRun.endsWith(`--uid ${before.clusterUid} --confirm orders-new`), dryRun);
     const put = await operator(second, "import-backup", ...wish, "--confirm", "orders-new");
     const key = put.split("\n").at(-1) ?? "";
     const restore = ["--fenced", "m2,m3", "--copy", key];
@@ -112,6 +117,8 @@ example("restore-into-new-cluster", async (first) => {
     await second.destroy();
     await second.pulumi(["stack", "rm", "--yes", "second"]);
   }
-  assert.equal(await all(first), expected);
+  await control("POST", `region/${firstRegion}`);
+  const { value: kept } = await waitFor("the first cluster", 300, () => all(first));
+  assert.equal(kept, expected);
   assert.deepEqual(await recordOf(old), before);
 });

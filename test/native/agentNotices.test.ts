@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { bundled } from "./agentLibrary.ts";
 import { BootedAgent } from "./bootedAgent.ts";
@@ -13,6 +14,18 @@ type Exclusively = (
   config: { readonly address: string; readonly member: string },
   action: () => Promise<{ readonly kind: string }>,
 ) => Promise<{ readonly kind: string; readonly needs?: string }>;
+
+/** A desired state, as far as these tests change it. */
+interface Desired {
+  sha256: string;
+  config: { artifacts: Record<"node" | "agent" | "etcd", { sha256: string; version?: string }> };
+}
+
+interface Rollout {
+  thisMachine(): Promise<unknown>;
+  desiredState(machine: unknown, sha256: string): Promise<Desired>;
+  converge(machine: unknown, desired: Desired, mode: "converge"): Promise<unknown>;
+}
 
 describe("the end of a machine", { timeout: 240_000 }, () => {
   let agent: BootedAgent | undefined;
@@ -67,6 +80,45 @@ describe("the end of a machine", { timeout: 240_000 }, () => {
       outcome.needs ?? "",
       /^its turn: cannot read from etcd which member is being changed/,
     );
+  });
+
+  it("is called off when another member dies during the backup before an upgrade", async (t) => {
+    const leader = await cluster.leader();
+    const other = leader === "m2" ? "m3" : "m2";
+    const at = (path: string): string => join(cluster.root(leader), path);
+    const approved = readFileSync(at("etc/etcd-cluster/approved"), "utf8");
+    writeFileSync(at("etc/etcd-cluster/applied"), approved);
+    // etcd runs, and nothing can be restarted.
+    const systemctl = '#!/bin/sh\n[ "$1" = show ] && echo ActiveState=active\n';
+    writeFileSync(at("systemctl"), systemctl, { mode: 0o755 });
+    const PATH = `${at("")}:${process.env["PATH"] ?? ""}`;
+    t.mock.property(process, "env", { ...process.env, ...cluster.environment(leader), PATH });
+    const files = ["scripts/agent/rollout/converge", "scripts/agent/adapters/machine/desiredState"];
+    const rollout = bundled(files, at("")) as Rollout;
+    const machine = await rollout.thisMachine();
+    const { config } = await rollout.desiredState(machine, approved.trim());
+    const { node, agent, etcd } = config.artifacts;
+    const stored = (path: string): string => at(`opt/etcd-cluster/store/${path}`);
+    for (const each of [`${node.sha256}/bin`, agent.sha256])
+      mkdirSync(stored(each), { recursive: true });
+    symlinkSync(process.execPath, stored(`${node.sha256}/bin/node`));
+    symlinkSync(at("opt/etcd-cluster/etcd/current"), stored(etcd.sha256));
+    etcd.version = (etcd.version ?? "").replace(/\d+$/, "99");
+
+    let killed: Promise<void> | undefined;
+    cluster.cloud.stored = (key) => {
+      if (key.startsWith("backups/")) killed ??= cluster.kill(other);
+    };
+    t.after(async () => {
+      cluster.cloud.stored = undefined;
+      await cluster.kill(other);
+      cluster.startEtcd(other);
+      await cluster.serving(other);
+    });
+    const outcome = await rollout.converge(machine, { config, sha256: "3".repeat(64) }, "converge");
+    assert.ok(killed, `no backup was taken: ${JSON.stringify(outcome)}`);
+    assert.match(JSON.stringify(outcome), new RegExp(`^{"kind":"wait","needs":"[^"]*${other}`));
+    assert.equal(readFileSync(at("etc/etcd-cluster/approved"), "utf8"), approved);
   });
 
   it("announced to a spot machine: leadership goes at once, etcd stops shortly before", async () => {
