@@ -50,14 +50,15 @@ async function changeSetting(stack: RollStack, how: string | undefined): Promise
   const [key, ...values] =
     how === "machines"
       ? ["etcd-cluster:instanceType", "t3.medium", "t3.small"]
-      : ["etcd-cluster:backendQuotaGiB", 0.3, 0.25];
+      : ["etcd-cluster:backendQuotaGiB", 0.5, 0.25];
   const value = values.find((each) => each !== stack.settings[key]);
   stack.set({ [key]: value });
   await waitFor(`\`pulumi up\` with ${key} ${value ?? ""}`, 900, async () => {
     const adopted = await make("adopt", { STACK: faultsStack.name, ARGS: "--apply" }, 120);
     assert.equal(adopted.code, 0, adopted.stdout + adopted.stderr);
     await stack.apply().catch((error: unknown) => {
-      say(`pulumi up has failed, and is run again: ${String(error).slice(-1000)}`);
+      const why = /Diagnostics:.{0,1500}/s.exec(String(error))?.[0] ?? String(error);
+      say(`pulumi up has failed, and is run again: ${why}`);
       throw error;
     });
     return true;
@@ -168,6 +169,6 @@ test(`campaign SEED=${seed}`, async (context) => {
     tally = counted(tally, round, figures, problem);
     tallies.keep(tally);
     // What the next round would show of a cluster that did not come back is nothing new.
-    if (figures === undefined) break;
+    if (figures === undefined) await stack.cluster.verify();
   }
 });

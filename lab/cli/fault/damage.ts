@@ -140,10 +140,10 @@ function flipInDatabase(file: string, given?: string): string {
 
 /** A file in overlapping pieces, so that every value is complete in one of them. */
 function* pieces(handle: number): Generator<{ bytes: Buffer; start: number }> {
-  const chunk = Buffer.alloc(1 << 20);
-  const overlap = 512;
+  const [most, overlap] = [1 << 20, 512];
   const { size } = fstatSync(handle);
-  for (let start = 0; start < size; start += chunk.length - overlap) {
+  for (let start = 0; start < size; start += most - overlap) {
+    const chunk = Buffer.alloc(most);
     const length = readSync(handle, chunk, 0, chunk.length, start);
     yield { bytes: chunk.subarray(0, length), start };
   }
