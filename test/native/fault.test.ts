@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { secondsOf, usage, wishOf } from "../../lab/cli/fault.ts";
-import { Damage, damageFile } from "../../lab/cli/fault/damage.ts";
+import { Damage, damageFile, holds } from "../../lab/cli/fault/damage.ts";
 import { kinds } from "../../lab/cli/fault/kinds.ts";
 import { select, type Member } from "../../lab/cli/fault/members.ts";
 import { Refusals } from "../../lab/daemon/refusals.ts";
@@ -175,6 +175,8 @@ test("damage: the database changes inside one value only, in every copy of it", 
     writeFileSync(database, `${value}${planted}`);
     damageFile(folder, Damage.DbFlipped, planted);
     assert.equal(readFileSync(database, "utf8"), `${value}written:fault/data:anythinf`);
+    writeFileSync(database, planted.padEnd(3 * 2 ** 20));
+    assert.deepEqual([holds(database, planted), holds(database, value)], [true, false]);
     writeFileSync(database, "nothing of ours");
     assert.throws(() => damageFile(folder, Damage.DbFlipped), /no value of the writer/);
   } finally {

@@ -61,7 +61,8 @@ export async function plantValue(member: Member): Promise<string> {
   return value;
 }
 
-function holds(file: string, value: string): boolean {
+/** Whether a value is anywhere in a file. */
+export function holds(file: string, value: string): boolean {
   const handle = openSync(file, "r");
   try {
     return [...pieces(handle)].some(({ bytes }) => bytes.includes(value));

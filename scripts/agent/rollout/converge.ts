@@ -120,7 +120,7 @@ export async function converge(machine: Machine, desired: Desired, mode: Mode): 
     ...(validFrom === undefined ? {} : { validFrom }),
   };
   const look = async (): Promise<Waits | Go> =>
-    follow(machine, turn(await turnFacts(desired.config, record, change, running)));
+    follow(desired.config, turn(await turnFacts(desired.config, record, change, running)));
   const act = async (): Promise<Outcome> => {
     const applying = apply(machine, desired, { record, change, running, look });
     const outcome = await applying.finally(rejoinBalancer);
@@ -140,7 +140,7 @@ export async function converge(machine: Machine, desired: Desired, mode: Mode): 
 type Go = Extract<Turn, { readonly kind: "apply" }>;
 
 /** Acts on the decision about a member's turn, up to the change itself. */
-async function follow({ member }: Machine, decision: Turn): Promise<Waits | Go> {
+async function follow({ member, address }: MemberConfig, decision: Turn): Promise<Waits | Go> {
   switch (decision.kind) {
     case "wait":
       return decision;
@@ -151,7 +151,7 @@ async function follow({ member }: Machine, decision: Turn): Promise<Waits | Go> 
       if (first === undefined) {
         return decision;
       }
-      await orRefuse("etcd refuses the downgrade", () => prepareVersion(first));
+      await orRefuse("etcd refuses the downgrade", () => prepareVersion(address, first));
       return { kind: "wait", needs: `etcd to finish ${first.kind}` };
     }
   }

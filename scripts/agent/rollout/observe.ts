@@ -33,7 +33,7 @@ export async function turnFacts(
       ]),
     ),
     readMarker(),
-    running && change.version.from !== change.version.to ? versions() : undefined,
+    running && change.version.from !== change.version.to ? versions(config.address) : undefined,
   ]);
   return {
     member: config.member,
@@ -43,9 +43,9 @@ export async function turnFacts(
 }
 
 /** During an election etcd does not report its version; then there is nothing to decide either. */
-async function versions(): Promise<TurnFacts["cluster"]> {
+async function versions(address: string): Promise<TurnFacts["cluster"]> {
   try {
-    return await clusterVersion();
+    return await clusterVersion(address);
   } catch {
     return undefined;
   }

@@ -41,9 +41,9 @@ export function etcdctlAt(address: string): {
   };
 }
 
-/** Runs etcdctl against this machine's etcd. */
-async function etcdctl(args: readonly string[]): Promise<string> {
-  const { program, options } = etcdctlAt("127.0.0.1");
+/** Runs etcdctl against the etcd at an address. */
+async function etcdctl(address: string, args: readonly string[]): Promise<string> {
+  const { program, options } = etcdctlAt(address);
   return must(program, [...options, "--command-timeout=10s", ...args], { timeoutSeconds: 20 });
 }
 
@@ -67,17 +67,20 @@ export function parseClusterVersion(page: string, status: string): ClusterVersio
 }
 
 /**
- * Reads the versions from this machine's etcd. Its metrics would not do: on a member that joined by a snapshot they lack the cluster's
+ * Reads the versions from a member's etcd. Its metrics would not do: on a member that joined by a snapshot they lack the cluster's
  * version until it restarts.
  */
-export async function clusterVersion(): Promise<ClusterVersion> {
-  const page = await versionPage();
-  return parseClusterVersion(page, await etcdctl(["endpoint", "status", "--write-out=json"]));
+export async function clusterVersion(address: string): Promise<ClusterVersion> {
+  const page = await versionPage(address);
+  return parseClusterVersion(
+    page,
+    await etcdctl(address, ["endpoint", "status", "--write-out=json"]),
+  );
 }
 
-async function versionPage(): Promise<string> {
+async function versionPage(host: string): Promise<string> {
   const { ca, certificate: cert, key } = await agentTls();
-  const options = { host: "127.0.0.1", port: ports.client, path: "/version", ca, cert, key };
+  const options = { host, port: ports.client, path: "/version", ca, cert, key };
   const signal = AbortSignal.timeout(5000);
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     get({ ...options, agent: false, signal }, resolve).once("error", reject);
@@ -86,11 +89,11 @@ async function versionPage(): Promise<string> {
 }
 
 /** Enables or cancels a downgrade. etcd validates it, and refuses what it does not support. */
-export async function prepareVersion(first: FirstStep): Promise<void> {
+export async function prepareVersion(address: string, first: FirstStep): Promise<void> {
   if (first.kind === "cancelDowngrade") {
-    await etcdctl(["downgrade", "cancel"]);
+    await etcdctl(address, ["downgrade", "cancel"]);
     return;
   }
-  await etcdctl(["downgrade", "validate", first.to]);
-  await etcdctl(["downgrade", "enable", first.to]);
+  await etcdctl(address, ["downgrade", "validate", first.to]);
+  await etcdctl(address, ["downgrade", "enable", first.to]);
 }
