@@ -18,6 +18,8 @@ import (
 
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -56,7 +58,11 @@ func newRecorder(lg *zap.Logger, endpoints []string, cert, key, cacert string) (
 }
 
 func (r *recorder) plain(endpoints []string) (*clientv3.Client, error) {
+	// By default gRPC waits up to two minutes to connect again, and misses a member's first answers after a fault.
+	soon := grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: 3 * time.Second}
+	soon.Backoff.MaxDelay = time.Second
 	return clientv3.New(clientv3.Config{
+		DialOptions:          []grpc.DialOption{grpc.WithConnectParams(soon)},
 		Endpoints:            endpoints,
 		TLS:                  r.tls,
 		Logger:               zap.NewNop(),
