@@ -408,10 +408,11 @@ await forEachMinor((version, programs) => {
       keep(member, generation);
       for (let n = 0; n < 5; n += 1) await etcd.put(member, "key", `${generation}-${n}`);
       await etcd.etcdctl(member, "user", "add", `user-${generation}:secret`);
-      const { raftAppliedIndex, raftTerm } = await statusOf(etcd, member);
-      await inBucket(generation, raftAppliedIndex);
       const revision = await revisionOf(member);
       const expected = await everything(member, revision);
+      // After a read: etcd answers a write before it counts it as applied.
+      const { raftAppliedIndex, raftTerm } = await statusOf(etcd, member);
+      await inBucket(generation, raftAppliedIndex);
       await etcd.stop(member, "SIGKILL");
       rmSync(member.data, { recursive: true });
       const word = { member: "m5", generation, term: Number(raftTerm), leader: "m5" };
@@ -419,6 +420,7 @@ await forEachMinor((version, programs) => {
       const [birth, ...others] = await agent.withJournal(bucket, [], new Set(), about);
       assert.ok(birth !== undefined && others.length === 0);
       const recovered = await recover(birth);
+      assert.ok(recovered.end.index >= raftAppliedIndex, `ends at ${recovered.end.index}`);
       assert.deepEqual(recovered.problems, []);
       assert.equal(recovered.revision, revision);
       return { ...recovered, expected };

@@ -9,8 +9,9 @@ import {
 } from "../../../lab/cli/fault/actions.ts";
 import { machineOf } from "../../../lab/cli/fault/members.ts";
 import { inside } from "../../lab/support.ts";
+import type { Cluster } from "../harness/cluster.ts";
 import { line } from "../harness/line.ts";
-import { backUp, untilAnnounced } from "../harness/machine.ts";
+import { backUp, launchSeconds, memberNow, untilAnnounced } from "../harness/machine.ts";
 import { now } from "../writer/clock.ts";
 import { destroyAllBut, recoverySeconds } from "./recovery.ts";
 
@@ -21,6 +22,25 @@ export function volumeLines(): void {
   failed();
   for (const role of ["leader", "follower"] as const) majority(role);
   laggingSurvivor();
+}
+
+/** A member that waits for its volume does not know by itself whether the others have a quorum, least of all on a new machine. */
+async function refusesRestore(cluster: Cluster, name: string): Promise<void> {
+  await untilAnnounced(
+    cluster,
+    name,
+    "without its volume",
+    launchSeconds,
+    ({ wait }) => wait === "volume",
+  );
+  const restore = ["etcd-agent", "restore", "--confirm", "etcd-faults"];
+  const { code, stderr } = await inside(
+    machineOf(await memberNow(cluster, name)).pid ?? 0,
+    restore,
+  );
+  assert.notEqual(code, 0);
+  assert.match(stderr, /the cluster has a quorum, and nothing is restored/);
+  assert.doesNotMatch(stderr, /calling the roll/);
 }
 
 function oneVolume(role: "leader" | "follower"): void {
@@ -37,7 +57,9 @@ function oneVolume(role: "leader" | "follower"): void {
       note("member", doomed.name);
       const at = now();
       await destroyVolumes([doomed], cluster.region);
-      return { at, inEffectAt: now(), broken: true };
+      const inEffectAt = now();
+      if (role === "follower") await refusesRestore(cluster, doomed.name);
+      return { at, inEffectAt, broken: true };
     },
     check: ({ note }, { before, back, result }) => {
       const member = String(result.notes["member"]);
@@ -81,14 +103,7 @@ function failed(): void {
       const at = now();
       await failVolumes([follower], cluster.region);
       const inEffectAt = now();
-      await untilAnnounced(cluster, follower.name, "without its volume", 60, ({ wait }) => {
-        return wait === "volume";
-      });
-      // A member that waits for its volume does not know by itself whether the others have a quorum.
-      const restore = ["etcd-agent", "restore", "--confirm", "etcd-faults"];
-      const { code, stderr } = await inside(machineOf(follower).pid ?? 0, restore);
-      assert.notEqual(code, 0);
-      assert.match(stderr, /the cluster has a quorum, and nothing is restored/);
+      await refusesRestore(cluster, follower.name);
       return { at, inEffectAt, broken: true };
     },
     check: (_stage, { before, back, result }) => {
