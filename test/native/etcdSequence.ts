@@ -8,7 +8,7 @@ import type { AlarmKind, Change, RealEtcds, Shown } from "./realEtcds.ts";
 /** One random sequence of changes, starts, kills and alarms, applied to the model's etcds (test/model) and to real ones at the same time. */
 
 /** Seconds for which members have to be connected, to etcd, and around which it cannot be foreseen what it says. */
-const healthy = { notBefore: 4, certainlyAfter: 6.5 };
+const healthy = { notBefore: 4, certainlyAfter: 6 };
 
 const names = ["m1", "m2", "m3", "m4", "m5"] as const;
 
@@ -99,8 +99,8 @@ export class Sequence {
   readonly #real: RealEtcds;
   readonly #minor: string;
   readonly #began = performance.now();
-  /** When processes were started, in seconds from the beginning. */
-  readonly #started = new Map<string, number>();
+  /** When processes were started, and when they were seen to be up, in seconds from the beginning. They have connected in between. */
+  readonly #started = new Map<string, { readonly began: number; up?: number }>();
   /** Every id that there ever was, for the model and for etcd. The first one belongs to no member. */
   readonly #ids = [{ model: "0", real: "0" }];
   #first: readonly string[] = [];
@@ -194,7 +194,7 @@ export class Sequence {
 
   #start(name: string, startAs: "new" | "existing", initial: readonly string[]): void {
     this.said.push(`starts ${name} as ${startAs} among ${initial.join(",")}`);
-    this.#started.set(name, this.#now());
+    this.#started.set(name, { began: this.#now() });
     this.#real.start(name, startAs, initial);
     this.#model.start(name, startAs, initial);
   }
@@ -224,10 +224,10 @@ export class Sequence {
   /** Waits while a connection is of an age that may or may not be enough, or older than this and not certainly old enough. */
   async #rest(from: number): Promise<void> {
     const doubtful = (): boolean =>
-      [...this.#started.values()].some((since) => {
-        const age = this.#now() - since;
-        return age >= from && age < healthy.certainlyAfter;
-      });
+      [...this.#started.values()].some(
+        ({ began, up = began }) =>
+          this.#now() - began >= from && this.#now() - up < healthy.certainlyAfter,
+      );
     while (doubtful()) await sleep(100);
   }
 
@@ -246,6 +246,7 @@ export class Sequence {
       const model = this.#model.seen();
       try {
         for (const name of names) compare(name, model, real);
+        for (const each of this.#started.values()) each.up ??= this.#now();
         return;
       } catch (error) {
         if (performance.now() > end) throw error;
