@@ -33,6 +33,7 @@ it("with and without the upload, in turn", { timeout: 7_200_000 }, async (t) => 
   const program = await ensureBenchmark(() => undefined);
   const cluster = new UpkeepCluster("127.93.3", 1, 2 ** 32, { journalSeconds: 1 });
   cluster.cloud.pageOfKeys = 1000;
+  cluster.cloud.dropsJournal = true;
   await cluster.start();
   const agent = new BootedAgent(cluster, "m1");
   t.after(async () => {
@@ -58,10 +59,6 @@ it("with and without the upload, in turn", { timeout: 7_200_000 }, async (t) => 
       assert.ok(statSync(agent.at("run/etcd-cluster/journal")).mtimeMs > since);
       return Promise.resolve();
     });
-    // The keys say where the log ends; the bytes are not needed here.
-    for (const [key, object] of cluster.cloud.objects) {
-      if (key.startsWith("journal/")) object.body = Buffer.alloc(0);
-    }
   };
 
   await upToDate();
@@ -70,6 +67,14 @@ it("with and without the upload, in turn", { timeout: 7_200_000 }, async (t) => 
   const latencies: Pair[] = [];
   const run = async (withAgent: boolean): Promise<string> => {
     agent.process.kill("SIGCONT");
+    // Every run begins with a database of the same size.
+    const status = await cluster.etcdctl("m1", "endpoint", "status", "--write-out=json");
+    await cluster.etcdctl(
+      "m1",
+      "compact",
+      "--physical",
+      /"revision":(\d+)/.exec(status)?.[1] ?? "",
+    );
     await upToDate();
     if (!withAgent) agent.process.kill("SIGSTOP");
     return writes(total);
@@ -83,7 +88,8 @@ it("with and without the upload, in turn", { timeout: 7_200_000 }, async (t) => 
     });
     rates.push(pairOf(requestsPerSecond));
     latencies.push(pairOf(p99));
-    t.diagnostic(JSON.stringify({ rate: rates.at(-1), p99: latencies.at(-1) }));
+    const figures = JSON.stringify({ rate: rates.at(-1), p99: latencies.at(-1) });
+    process.stdout.write(`   pair ${rates.length} of ${pairs}: ${figures}\n`);
   }
   const rate = throughputOf(rates);
   const latency = throughputOf(latencies);

@@ -46,6 +46,8 @@ export class UpkeepCloud {
   storeTakes = 0;
   /** How many keys a page of a listing has: so few that what pages are for is tried every time. */
   pageOfKeys = 2;
+  /** Keeps only the keys of the journal, and checks nothing: S3's own work must not count in a measurement of the machine. */
+  dropsJournal = false;
   /** Called with the key of each object that was just put, before the answer. */
   stored: ((key: string) => void) | undefined;
   /** Called with the key of each object that is asked for, before the answer. */
@@ -92,6 +94,13 @@ export class UpkeepCloud {
       this.#metadata(url.pathname, response);
       return;
     }
+    const key = decodeURIComponent(url.pathname.split("/").slice(2).join("/"));
+    if (this.dropsJournal && request.method === "PUT" && key.startsWith("journal/")) {
+      await once(request.resume(), "end");
+      this.put(key, "");
+      response.writeHead(200, { etag: '"new"' }).end();
+      return;
+    }
     const body = await bodyOf(request);
     if (request.headers["x-amz-target"]?.toString().endsWith(".PutMetricData") === true) {
       this.calls.push(JSON.parse(body.toString()) as (typeof this.calls)[number]);
@@ -104,7 +113,6 @@ export class UpkeepCloud {
       return;
     }
     if (this.storeTakes > 0) await sleep(this.storeTakes);
-    const key = decodeURIComponent(url.pathname.split("/").slice(2).join("/"));
     if (key === "") {
       this.#list(url.searchParams, response);
       return;

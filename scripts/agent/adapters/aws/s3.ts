@@ -203,18 +203,26 @@ export class Bucket implements ObjectStore {
     const { PutObjectCommand } = await import("./sdk/s3.ts");
     const s3 = await this.#clients.s3();
     try {
-      await this.#tagged((tags) =>
-        s3.send(
-          new PutObjectCommand({
-            ...this.#named(key),
-            Body: bytes,
-            IfNoneMatch: "*",
-            ContentType: "application/octet-stream",
-            ChecksumSHA256: Buffer.from(sha256, "hex").toString("base64"),
-            ...this.#headers(tags),
-          }),
-        ),
-      );
+      await this.#tagged((tags) => {
+        const put = new PutObjectCommand({
+          ...this.#named(key),
+          Body: bytes,
+          IfNoneMatch: "*",
+          ContentType: "application/octet-stream",
+          ChecksumSHA256: Buffer.from(sha256, "hex").toString("base64"),
+          ...this.#headers(tags),
+        });
+        // Without this header the SDK hashes the bytes again, for the signature.
+        put.middlewareStack.add(
+          (next) => (call) => {
+            (call.request as { headers: Record<string, string> }).headers["x-amz-content-sha256"] =
+              sha256;
+            return next(call);
+          },
+          { step: "build" },
+        );
+        return s3.send(put);
+      });
       return "done";
     } catch (error) {
       if (httpStatus(error) === 412) {

@@ -34,6 +34,7 @@ export class LeaderLog {
   readonly #follower: LogFollower;
   readonly #state: LogState;
   readonly #term: bigint;
+  readonly #frames = new Frames(0);
   #next: bigint;
   #waiting: PlacedEntry | undefined;
 
@@ -69,13 +70,14 @@ export class LeaderLog {
 
   /**
    * The next committed entries, up to index `commit`; undefined if there are none. If etcd has deleted the entries that would be next, the
-   * piece starts after the gap.
+   * piece starts after the gap. Its bytes are valid until the next call.
    */
   async piece(commit: bigint): Promise<Piece | undefined> {
-    const frames = new Frames(0);
+    const frames = this.#frames;
+    frames.clear();
     let first: PlacedEntry | undefined;
     for (;;) {
-      const entry = this.#waiting ?? this.#valid(this.#follower.loaded()) ?? (await this.#entry());
+      const entry = this.#waiting ?? this.#loaded() ?? (await this.#entry());
       this.#waiting = entry;
       if (entry === undefined || entry.index > commit) break;
       if (first !== undefined) {
@@ -100,6 +102,15 @@ export class LeaderLog {
     await this.#follower.close();
   }
 
+  /** The next valid entry, if it is in memory already. */
+  #loaded(): PlacedEntry | undefined {
+    for (let record = this.#follower.loaded(); record; record = this.#follower.loaded()) {
+      const entry = this.#valid(record);
+      if (entry !== undefined) return entry;
+    }
+    return undefined;
+  }
+
   /** The next valid entry. */
   async #entry(): Promise<PlacedEntry | undefined> {
     for (;;) {
@@ -111,8 +122,8 @@ export class LeaderLog {
   }
 
   /** A record's entry, unless it was replaced or is not needed. */
-  #valid(record: RawRecord | undefined): PlacedEntry | undefined {
-    if (record?.type !== recordTypes.entry) return undefined;
+  #valid(record: RawRecord): PlacedEntry | undefined {
+    if (record.type !== recordTypes.entry) return undefined;
     const { type, term, index, data } = parseEntry(record.data);
     const stays = term === this.#term || this.#state.termAt(index) === term;
     return stays && index >= this.#next

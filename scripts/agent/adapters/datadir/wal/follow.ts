@@ -16,6 +16,8 @@ export class LogFollower {
   readonly #folder: string;
   #segment: string;
   #file: FileHandle;
+  /** Used for every read: new buffers would make V8 collect all garbage every second. */
+  readonly #buffer = Buffer.allocUnsafe(chunkSize);
   /** What was read from `#start` on. */
   #chunk = Buffer.alloc(0);
   #start = 0;
@@ -45,7 +47,7 @@ export class LogFollower {
     return first === 0n ? 0n : first - 1n;
   }
 
-  /** The next record; undefined when none is complete yet. */
+  /** The next record, whose data is valid until the next call; undefined when none is complete yet. */
   async next(): Promise<RawRecord | undefined> {
     for (;;) {
       const record = this.loaded() ?? (await this.#read());
@@ -93,10 +95,10 @@ export class LogFollower {
     return this.loaded();
   }
 
-  /** Reads the next bytes from the file, unless they are in memory. Never reuses a buffer, because records are views of it. */
+  /** Reads the next bytes from the file, unless they are in memory. */
   async #load(length: number): Promise<void> {
     if (this.#offset - this.#start + length <= this.#chunk.length) return;
-    const chunk = Buffer.allocUnsafe(Math.max(length, chunkSize));
+    const chunk = length > chunkSize ? Buffer.allocUnsafe(length) : this.#buffer;
     const { bytesRead } = await this.#file.read(chunk, 0, chunk.length, this.#offset);
     this.#chunk = chunk.subarray(0, bytesRead);
     this.#start = this.#offset;

@@ -33,6 +33,12 @@ export class Frames {
     return { bytes: this.#buffer.subarray(0, this.#length), crc: this.#crc };
   }
 
+  /** Starts again with a checksum of 0, in the same buffer: what `all` has returned is overwritten. */
+  clear(): void {
+    this.#buffer.fill(0, 0, this.#length);
+    this.#length = this.#crc = 0;
+  }
+
   /** Adds a `walpb.Record`. A checksum record has no data, and passes the checksum on. */
   add(type: number, data: Buffer): void {
     const start = this.#length;

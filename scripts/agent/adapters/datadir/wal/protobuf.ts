@@ -9,22 +9,25 @@ export class MalformedMessage extends Error {}
 /** Walks over the fields of one message. */
 export class Reader {
   readonly #bytes: Buffer;
+  readonly #tag = { field: 0, wire: 0 };
   #at = 0;
 
   constructor(bytes: Buffer) {
     this.#bytes = bytes;
   }
 
-  /** Number and wire type of the next field, or undefined at the end. */
+  /** Number and wire type of the next field, valid until the next call; undefined at the end. */
   next(): { field: number; wire: number } | undefined {
     if (this.#at >= this.#bytes.length) {
       return undefined;
     }
-    const tag = this.#size();
+    const tag = this.number();
     if (tag < 8 || tag > 0xffffffff) {
       throw new MalformedMessage("a field without a number");
     }
-    return { field: tag >>> 3, wire: tag & 7 };
+    this.#tag.field = tag >>> 3;
+    this.#tag.wire = tag & 7;
+    return this.#tag;
   }
 
   uint64(): bigint {
@@ -51,7 +54,7 @@ export class Reader {
   }
 
   bytes(): Buffer {
-    const length = this.#size();
+    const length = this.number();
     const end = this.#at + length;
     if (end > this.#bytes.length) {
       throw new MalformedMessage("a field is longer than its message");
@@ -93,12 +96,15 @@ export class Reader {
     }
   }
 
-  /** A tag or a length. Most have one byte, and need no bigint. */
-  #size(): number {
-    const byte = this.#byte();
-    if (byte < 0x80) return byte;
-    this.#at -= 1;
-    return Number(this.uint64());
+  /** A tag, a length, a type or a checksum: a bigint would take several times as long. */
+  number(): number {
+    let value = 0;
+    for (let scale = 1; scale <= 2 ** 63; scale *= 128) {
+      const byte = this.#byte();
+      value += (byte & 0x7f) * scale;
+      if (byte < 0x80) return value;
+    }
+    throw new MalformedMessage("a number has more than 64 bits");
   }
 
   #byte(): number {
@@ -161,10 +167,10 @@ export function parseRecord(bytes: Buffer): RawRecord {
   for (let tag = reader.next(); tag !== undefined; tag = reader.next()) {
     if (tag.field === 1) {
       expect(tag.wire, 0);
-      type = Number(reader.uint64());
+      type = reader.number();
     } else if (tag.field === 2) {
       expect(tag.wire, 0);
-      crc = Number(reader.uint64() & 0xffffffffn);
+      crc = reader.number() >>> 0;
     } else if (tag.field === 3) {
       expect(tag.wire, 2);
       data = reader.bytes();
@@ -201,10 +207,9 @@ export function parseEntry(bytes: Buffer): Entry {
       reader.skip(tag.wire);
     } else {
       expect(tag.wire, 0);
-      const value = reader.uint64();
-      if (tag.field === 1) type = Number(value);
-      else if (tag.field === 2) term = value;
-      else index = value;
+      if (tag.field === 1) type = reader.number();
+      else if (tag.field === 2) term = reader.uint64();
+      else index = reader.uint64();
     }
   }
   return { type, term, index, data };

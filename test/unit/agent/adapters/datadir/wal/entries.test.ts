@@ -45,7 +45,9 @@ function inPieces(pieces: readonly Piece[]): Map<bigint, string> {
 
 async function all(log: LeaderLog, commit: bigint): Promise<Piece[]> {
   const pieces: Piece[] = [];
-  for (let next = await log.piece(commit); next; next = await log.piece(commit)) pieces.push(next);
+  for (let next = await log.piece(commit); next; next = await log.piece(commit)) {
+    pieces.push({ ...next, bytes: Buffer.from(next.bytes) });
+  }
   return pieces;
 }
 
