@@ -106,6 +106,8 @@ async function command(name: string | undefined, args: readonly string[]): Promi
       options(args, {});
       // Loaded only when something is due: as compiled code it would take 6 MiB.
       setFlagsFromString("--optimize-for-size");
+      // Otherwise V8 may take the journal's records for long-lived, and then collects all garbage every second.
+      setFlagsFromString("--no-allocation-site-pretenuring");
       return (await import("./member/loop.ts")).bootLoop();
     case "repair":
     case "converge":

@@ -1,13 +1,13 @@
-import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { insist } from "../adapters/aws/insist";
 import type { Bucket } from "../adapters/aws/s3";
-import { LeaderLog, type Piece } from "../adapters/datadir/wal/entries";
+import { LeaderLog } from "../adapters/datadir/wal/entries";
 import { unbrokenLog } from "../cluster/journal";
 import { journalKey } from "../cluster/journalKey";
 import type { Rank } from "../cluster/logPosition";
 import type { MemberStatus } from "../cluster/memberList";
+import { Pack, stamped, type Stamped } from "./journalPack";
 import { leadersCopy, leadersOf, type Copy } from "./journalStore";
 import { listBackups } from "./store";
 
@@ -42,9 +42,6 @@ export interface JournalTask {
   readonly signal?: AbortSignal;
 }
 
-/** The same for the lasting copy, of which each object costs two requests: it is put, and later marked for expiry. */
-const lastingSeconds = 60;
-
 /** Milliseconds after which etcd is asked, even between two looks at the log, whether this member still leads. */
 const askMs = 1000;
 
@@ -59,23 +56,6 @@ const blindMs = 10_000;
  * the bucket say where to continue.
  */
 export async function keepJournal(task: JournalTask): Promise<void> {
-  const ending = new AbortController();
-  const signal = AbortSignal.any([ending.signal, ...(task.signal ? [task.signal] : [])]);
-  const recent = { ...task, signal };
-  // What there is to say, the other one says.
-  const lasting = { ...recent, say: () => undefined, seconds: lastingSeconds };
-  const ends = await Promise.allSettled(
-    [keepCopy("recent", recent), keepCopy("lasting", lasting)].map((copy) =>
-      copy.finally(() => {
-        ending.abort();
-      }),
-    ),
-  );
-  for (const end of ends) if (end.status === "rejected") throw end.reason;
-}
-
-/** Uploads one copy, starting where it ends in the bucket. */
-async function keepCopy(copy: Copy, task: JournalTask): Promise<void> {
   const first = await task.status();
   if (first === undefined || first.leader !== first.id) return;
   const term = first.raftTerm;
@@ -83,69 +63,129 @@ async function keepCopy(copy: Copy, task: JournalTask): Promise<void> {
     const now = await task.status();
     return now?.leader === first.id && now.raftTerm === term ? now.raftAppliedIndex : undefined;
   };
-  const isAborted = (): boolean => task.signal?.aborted === true;
-  const known = await endOfJournal(copy, task, { term, index: first.raftAppliedIndex });
-  let next = BigInt(known.end.index) + 1n;
+  const ends = await endsOfJournal(task, { term, index: first.raftAppliedIndex });
+  const ending = new AbortController();
+  const signal = AbortSignal.any([ending.signal, ...(task.signal ? [task.signal] : [])]);
+  const leading = { ...task, signal, term, applied, ends };
+  await both(
+    followLog(leading).finally(() => {
+      ending.abort();
+    }),
+    catchUp(leading).catch((error: unknown) => {
+      ending.abort();
+      throw error;
+    }),
+  );
+}
+
+/** The task of a member that leads. */
+interface Leading extends JournalTask {
+  readonly signal: AbortSignal;
+  readonly term: bigint;
+  /** The last applied entry; undefined once this member no longer leads in the term. */
+  readonly applied: () => Promise<bigint | undefined>;
+  /** Where the copies ended when the upload began, and the backup that they follow. */
+  readonly ends: Record<"start" | Copy, Rank>;
+}
+
+/** Uploads what follows the end of the recent copy, into both copies. */
+async function followLog(task: Leading): Promise<void> {
+  const { term, applied, signal, ends } = task;
+  const lasting = new Pack((piece) => put("lasting", task, piece));
   let log: LeaderLog | undefined;
   let blindSince: number | undefined;
   let counts = false;
   let isTold = false;
+  const next = (): bigint => log?.next ?? BigInt(ends.recent.index) + 1n;
   const opened = performance.now();
   try {
-    while (!isAborted()) {
+    while (!signal.aborted) {
       const began = performance.now();
       const index = await applied();
       // etcd reads the applied index before the term of the last applied entry. If a second answer has the same term, no entry up to that
       // index can be of a later term, and the log's entries are the committed ones.
-      if (index === undefined || (index >= next && (await applied()) === undefined)) return;
+      if (index === undefined || (index >= next() && (await applied()) === undefined)) return;
       const knownAt = Date.now();
-      if (log === undefined) {
-        log = await LeaderLog.open(task.logFolder, term, next);
-        if (log !== undefined && !log.has(known.end)) {
-          task.say(`the log in the bucket up to entry ${known.end.index} is not this cluster's`);
-          next = BigInt(known.start.index) + 1n;
-          await log.close();
-          log = await LeaderLog.open(task.logFolder, term, next);
+      log ??= await openAfter("recent", task);
+      const from = next();
+      const read = index < from ? undefined : await log?.piece(index);
+      if (read !== undefined) {
+        if (read.first > from) {
+          task.say(`entries ${from} to ${read.first - 1n} are in no log: the next backup has them`);
         }
+        const piece = stamped(read, knownAt);
+        await both(put("recent", task, piece), lasting.add(piece));
       }
-      const piece = index < next ? undefined : await log?.piece(index);
-      if (piece !== undefined) {
-        if (piece.first > next) {
-          task.say(
-            `entries ${next} to ${piece.first - 1n} are in no log: the next backup has them`,
-          );
-        }
-        await put(copy, task, piece, knownAt);
-        next = piece.last + 1n;
-      }
-      blindSince = piece === undefined && index >= next ? (blindSince ?? began) : undefined;
+      const isComplete = index < next();
+      blindSince = read === undefined && !isComplete ? (blindSince ?? began) : undefined;
       if (blindSince !== undefined && performance.now() - blindSince > blindMs) {
         throw new Error(
-          `etcd has applied entry ${index}, and its log cannot be read from ${next} on`,
+          `etcd has applied entry ${index}, and its log cannot be read from ${from} on`,
         );
       }
-      const isComplete = index < next;
-      if (isComplete && copy === "recent") {
+      if (isComplete) {
         counts ||= await isNamed(task, term);
         if (counts) await task.reached?.(knownAt);
         else if (!isTold && performance.now() - opened > blindMs) {
           task.say("the log does not count: half of the members have not named this leader");
           isTold = true;
         }
+        await lasting.putIfDueWithin(1000 * (task.seconds - 1));
       }
-      const turn = isComplete ? 1000 * task.seconds : (piece?.bytes.length ?? pace) / pace;
-      for (;;) {
-        const rest = Math.max(0, turn - (performance.now() - began));
-        // The lasting copy ends with the other one.
-        const part = copy === "recent" ? Math.min(rest, askMs) : rest;
-        await sleep(part, undefined, { signal: task.signal }).catch(() => undefined);
-        if (rest === part || isAborted()) break;
-        // An attestation stops etcd and waits a few seconds for the end of this upload.
-        if ((await applied()) === undefined) return;
-      }
+      const turn = isComplete ? 1000 * task.seconds : (read?.bytes.length ?? pace) / pace;
+      if (!(await leadsUntil(began + turn, task))) return;
     }
   } finally {
     await log?.close();
+  }
+}
+
+/** Brings the lasting copy up to where the recent one ended. That is usually a minute of log, which the leader before had not packed yet. */
+async function catchUp(task: Leading): Promise<void> {
+  const upTo = BigInt(task.ends.recent.index);
+  let log: LeaderLog | undefined;
+  try {
+    // Also the second answer with the same term, as in `followLog`.
+    while (!task.signal.aborted && (await task.applied()) !== undefined) {
+      log ??= await openAfter("lasting", task);
+      const piece = await log?.piece(upTo);
+      if (piece !== undefined) await put("lasting", task, stamped(piece, Date.now()));
+      else if (log !== undefined) return;
+      await sleep((piece?.bytes.length ?? 100 * pace) / pace);
+    }
+  } finally {
+    await log?.close();
+  }
+}
+
+/** Opens the log after the end of a copy, or after the backup if that copy is of another log. */
+async function openAfter(
+  copy: Copy,
+  { logFolder, term, ends, say }: Leading,
+): Promise<LeaderLog | undefined> {
+  const after = ({ index }: Rank) => LeaderLog.open(logFolder, term, BigInt(index) + 1n);
+  const log = await after(ends[copy]);
+  if (log === undefined || log.has(ends[copy])) return log;
+  if (copy === "recent")
+    say(`the log in the bucket up to entry ${ends[copy].index} is not this cluster's`);
+  await log.close();
+  return after(ends.start);
+}
+
+/** Waits until a time; returns false as soon as this member no longer leads, because an attestation waits only seconds for this upload's end. */
+async function leadsUntil(end: number, { signal, applied }: Leading): Promise<boolean> {
+  for (;;) {
+    const rest = Math.max(0, end - performance.now());
+    await sleep(Math.min(rest, askMs), undefined, { signal }).catch(() => undefined);
+    if (rest <= askMs || signal.aborted) return true;
+    if ((await applied()) === undefined) return false;
+  }
+}
+
+/** Waits for both, even if one fails: no put may be under way when the upload's lock is released. */
+async function both(one: Promise<void>, other: Promise<void>): Promise<void> {
+  for (const end of await Promise.allSettled([one, other])) {
+    if (end.status === "rejected") throw end.reason;
   }
 }
 
@@ -158,14 +198,13 @@ async function isNamed(
 }
 
 /**
- * The last entry of the unbroken log after the newest backup, and where that log starts. Objects that claim to be newer than this leader's
+ * The last entry of each copy's unbroken log after the newest backup, and where that log starts. Objects that claim to be newer than this leader's
  * log are ignored, and so are those that a restore would ignore: the next ones have their entries.
  */
-async function endOfJournal(
-  copy: Copy,
+async function endsOfJournal(
   { bucket, generation, member, roster }: JournalTask,
   leader: { readonly term: bigint; readonly index: bigint },
-): Promise<{ readonly start: Rank; readonly end: Rank }> {
+): Promise<Record<"start" | Copy, Rank>> {
   const isOurs = ({ rank }: { readonly rank: Rank }): boolean =>
     rank.generation === generation && rank.term <= leader.term && rank.index <= leader.index;
   // That this member leads it need not be told.
@@ -175,17 +214,18 @@ async function endOfJournal(
   const newest = backups[0]?.rank ?? { generation, term: 0, index: 0 };
   const { byLeader, journal } = await leadersCopy(bucket, leaders, backups, newest);
   const start = byLeader?.rank ?? newest;
-  const own = journal.filter(({ isRecent = false }) => isRecent === (copy === "recent"));
-  return { start, end: unbrokenLog(start, own.filter(isOurs)).end };
+  const endOf = (copy: Copy): Rank => {
+    const own = journal.filter(({ isRecent = false }) => isRecent === (copy === "recent"));
+    return unbrokenLog(start, own.filter(isOurs)).end;
+  };
+  return { start, recent: endOf("recent"), lasting: endOf("lasting") };
 }
 
 async function put(
   copy: Copy,
   task: JournalTask,
-  { term, first, last, bytes }: Piece,
-  committedAt: number,
+  { term, first, last, bytes, sha256, committedAt }: Stamped,
 ): Promise<void> {
-  const sha256 = createHash("sha256").update(bytes).digest("hex");
   const key = journalKey({
     member: task.member,
     rank: { generation: task.generation, term: Number(term), index: Number(last) },

@@ -21,7 +21,7 @@ export interface PlacedEntry extends Entry {
 }
 
 /** A piece of this size gets no further entry. */
-const pieceBytes = 4 * 2 ** 20;
+export const pieceBytes = 4 * 2 ** 20;
 
 /** Upper limit of a piece's size: `maxRequestMiB` is 10 at most, and the last entry may go beyond `pieceBytes`. */
 export const largestPiece = pieceBytes + 16 * 2 ** 20;
@@ -61,6 +61,11 @@ export class LeaderLog {
       await scout.close();
     }
     return new LeaderLog(await LogFollower.at(folder, start), state, term, from);
+  }
+
+  /** The entry after the last piece. */
+  get next(): bigint {
+    return this.#next;
   }
 
   /** Whether an entry before the first one belongs to this log; true if that can no longer be found out. */

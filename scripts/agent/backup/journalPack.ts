@@ -1,0 +1,63 @@
+import { createHash } from "node:crypto";
+
+import { entriesOf, pieceBytes, type Piece } from "../adapters/datadir/wal/entries";
+import { Frames } from "../adapters/datadir/wal/frame";
+import { recordTypes } from "../adapters/datadir/wal/protobuf";
+
+/** Packs the journal's pieces into fewer objects for its lasting copy, where each costs two requests: it is put, and later marked for expiry. */
+
+/** A piece, with what else its key says. */
+export interface Stamped extends Piece {
+  readonly sha256: string;
+  /** When its last entry was known to be committed, in milliseconds since 1970. */
+  readonly committedAt: number;
+}
+
+/** Adds the hash and the time to a piece. */
+export function stamped(piece: Piece, committedAt: number): Stamped {
+  return { ...piece, committedAt, sha256: createHash("sha256").update(piece.bytes).digest("hex") };
+}
+
+/** Milliseconds between two packs that are not full. */
+const everyMs = 60_000;
+
+/** A piece of this size is put as it is: etcd is busy, and needs the processor time that packing takes. */
+const largeBytes = 2 ** 20;
+
+/** Entries that are not in the lasting copy yet. If they are dropped, the next leader reads them from its log. */
+export class Pack {
+  readonly #put: (piece: Stamped) => Promise<void>;
+  readonly #frames = new Frames(0);
+  #held: Omit<Stamped, "bytes" | "sha256"> | undefined;
+  #putAt = -Infinity;
+
+  /** @param put stores an object; its bytes are overwritten afterwards */
+  constructor(put: (piece: Stamped) => Promise<void>) {
+    this.#put = put;
+  }
+
+  /** Adds the next piece. An object has consecutive entries of one term, so a gap or another term ends a pack. */
+  async add(piece: Stamped): Promise<void> {
+    const { term, first, last, committedAt } = piece;
+    const isLarge = piece.bytes.length >= largeBytes;
+    if (isLarge || this.#held?.term !== term || this.#held.last + 1n !== first) await this.#flush();
+    if (isLarge) return this.#put(piece);
+    for (const { message } of entriesOf(piece)) this.#frames.add(recordTypes.entry, message);
+    this.#held = { term, first: this.#held?.first ?? first, last, committedAt };
+    if (this.#frames.length >= pieceBytes) await this.#flush();
+  }
+
+  /** Puts what there is, if the last pack is a minute old, or will be within some milliseconds. */
+  async putIfDueWithin(milliseconds: number): Promise<void> {
+    if (performance.now() + milliseconds - this.#putAt >= everyMs) await this.#flush();
+  }
+
+  async #flush(): Promise<void> {
+    const held = this.#held;
+    if (held === undefined) return;
+    this.#putAt = performance.now();
+    await this.#put(stamped({ ...held, bytes: this.#frames.all.bytes }, held.committedAt));
+    this.#held = undefined;
+    this.#frames.clear();
+  }
+}
