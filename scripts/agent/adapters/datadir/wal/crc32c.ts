@@ -18,11 +18,12 @@ function entry(place: number): number {
   return tables[place] ?? 0;
 }
 
-/** Continues from the checksum of what came before. */
-export function crc32c(before: number, bytes: Buffer): number {
+/** Continues from the checksum of what came before, over all bytes or a range of them. */
+export function crc32c(before: number, bytes: Buffer, from = 0, to = bytes.length): number {
   let crc = ~before;
-  let at = 0;
-  for (const last = bytes.length - 8; at <= last; at += 8) {
+  // As integers: V8 may have the bounds as doubles, and would count in those.
+  let at = from | 0;
+  for (const last = (to | 0) - 8; at <= last; at += 8) {
     crc =
       entry(1792 + ((crc & 0xff) ^ (bytes[at] ?? 0))) ^
       entry(1536 + (((crc >>> 8) & 0xff) ^ (bytes[at + 1] ?? 0))) ^
@@ -33,7 +34,7 @@ export function crc32c(before: number, bytes: Buffer): number {
       entry(256 + (bytes[at + 6] ?? 0)) ^
       entry(bytes[at + 7] ?? 0);
   }
-  for (; at < bytes.length; at += 1) {
+  for (; at < to; at += 1) {
     crc = (crc >>> 8) ^ entry((crc ^ (bytes[at] ?? 0)) & 0xff);
   }
   return ~crc >>> 0;

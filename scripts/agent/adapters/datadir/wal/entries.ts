@@ -82,7 +82,7 @@ export class LeaderLog {
     frames.clear();
     let first: PlacedEntry | undefined;
     for (;;) {
-      const entry = this.#waiting ?? this.#loaded() ?? (await this.#entry());
+      const entry = this.#waiting ?? (await this.#entry());
       this.#waiting = entry;
       if (entry === undefined || entry.index > commit) break;
       if (first !== undefined) {
@@ -93,6 +93,7 @@ export class LeaderLog {
       first ??= entry;
       this.#next = entry.index + 1n;
       this.#waiting = undefined;
+      if (entry.term === this.#term) this.#addLoaded(Number(commit));
     }
     return first === undefined
       ? undefined
@@ -107,13 +108,21 @@ export class LeaderLog {
     await this.#follower.close();
   }
 
-  /** The next valid entry, if it is in memory already. */
-  #loaded(): PlacedEntry | undefined {
-    for (let record = this.#follower.loaded(); record; record = this.#follower.loaded()) {
-      const entry = this.#valid(record);
-      if (entry !== undefined) return entry;
-    }
-    return undefined;
+  /** Adds the following entries that are in memory already. They are of the leader's own term, so none of them was replaced. */
+  #addLoaded(commit: number): void {
+    const term = Number(this.#term);
+    let next = Number(this.#next);
+    this.#follower.offer((entry, end) => {
+      if (next > commit || this.#frames.length >= pieceBytes) return false;
+      const from = entry.at;
+      // The type, which may be left out.
+      entry.after(0x08);
+      if (entry.after(0x10) !== term || entry.after(0x18) !== next) return false;
+      this.#frames.add(recordTypes.entry, entry.bytes, from, end);
+      next += 1;
+      return true;
+    });
+    this.#next = BigInt(next);
   }
 
   /** The next valid entry. */

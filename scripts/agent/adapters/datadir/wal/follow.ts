@@ -1,7 +1,8 @@
 import { open, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 
-import type { RawRecord } from "./protobuf";
+import { crc32c } from "./crc32c";
+import { Cursor, recordTypes, type RawRecord } from "./protobuf";
 import { frameOf, type FrameSize } from "./reader";
 import { checkRecord, largestRecord, segmentNames } from "./records";
 
@@ -50,7 +51,7 @@ export class LogFollower {
   /** The next record, whose data is valid until the next call; undefined when none is complete yet. */
   async next(): Promise<RawRecord | undefined> {
     for (;;) {
-      const record = this.loaded() ?? (await this.#read());
+      const record = this.#loaded() ?? (await this.#read());
       if (record !== undefined) return record;
       // If there is another segment, this one is complete, but it may have grown since it was read.
       const following = await this.#following();
@@ -66,8 +67,31 @@ export class LogFollower {
     await this.#file.close();
   }
 
-  /** The next record if it is in memory already; saves a promise per record. */
-  loaded(): RawRecord | undefined {
+  /**
+   * Offers the intact entries that are in memory, and skips hard states. It stops before any other record, and before an entry that is not
+   * taken. A busy leader's entries pass here, so it allocates nothing for them.
+   *
+   * @param take gets a cursor at an entry's first byte, and where the entry ends
+   */
+  offer(take: (entry: Cursor, end: number) => boolean): void {
+    const cursor = new Cursor(this.#chunk);
+    for (let frame = this.#frame(); frame !== undefined; frame = this.#frame()) {
+      cursor.at = this.#offset - this.#start + 8;
+      const end = cursor.at + frame.length;
+      if (end + frame.padding > this.#chunk.length) return;
+      const type = cursor.after(0x08);
+      const crc = cursor.after(0x10);
+      const length = cursor.after(0x1a);
+      if (length !== end - cursor.at || crc !== crc32c(this.#crc, this.#chunk, cursor.at, end))
+        return;
+      if (type === recordTypes.entry ? !take(cursor, end) : type !== recordTypes.state) return;
+      this.#crc = crc;
+      this.#offset += 8 + frame.length + frame.padding;
+    }
+  }
+
+  /** The next record if it is in memory already. */
+  #loaded(): RawRecord | undefined {
     const frame = this.#frame();
     if (frame === undefined) return undefined;
     const from = this.#offset - this.#start + 8;
@@ -92,7 +116,7 @@ export class LogFollower {
     await this.#load(8);
     const frame = this.#frame();
     if (frame !== undefined) await this.#load(8 + frame.length + frame.padding);
-    return this.loaded();
+    return this.#loaded();
   }
 
   /** Reads the next bytes from the file, unless they are in memory. */

@@ -39,22 +39,21 @@ export class Frames {
     this.#length = this.#crc = 0;
   }
 
-  /** Adds a `walpb.Record`. A checksum record has no data, and passes the checksum on. */
-  add(type: number, data: Buffer): void {
+  /** Adds a `walpb.Record` with some data, or a range of it. A checksum record has no data, and passes the checksum on. */
+  add(type: number, data: Buffer, from = 0, to = data.length): void {
     const start = this.#length;
-    const needed = start + data.length + mostAround;
+    const needed = start + to - from + mostAround;
     if (needed > this.#buffer.length) {
       this.#buffer = Buffer.concat([this.#buffer], Math.max(needed, 2 * start));
     }
     const hasData = type !== recordTypes.crc;
-    if (hasData) this.#crc = crc32c(this.#crc, data);
+    if (hasData) this.#crc = crc32c(this.#crc, data, from, to);
     this.#length += 8;
     this.#field(0x08, type);
     this.#field(0x10, this.#crc);
     if (hasData) {
-      this.#field(0x1a, data.length);
-      this.#buffer.set(data, this.#length);
-      this.#length += data.length;
+      this.#field(0x1a, to - from);
+      this.#length += data.copy(this.#buffer, this.#length, from, to);
     }
     const length = this.#length - start - 8;
     const padding = (8 - (length % 8)) % 8;

@@ -124,6 +124,29 @@ export class Reader {
   }
 }
 
+/** Reads fields in the order in which etcd writes them, without allocating. What it cannot read is left to `Reader`. */
+export class Cursor {
+  readonly bytes: Buffer;
+  at = 0;
+
+  constructor(bytes: Buffer) {
+    this.bytes = bytes;
+  }
+
+  /** The number or length after a tag; -1 if another tag is next, or the number has more than 49 bits. */
+  after(tag: number): number {
+    if (this.bytes[this.at] !== tag) return -1;
+    this.at += 1;
+    let value = 0;
+    for (let scale = 1; scale < 2 ** 49; scale *= 128) {
+      const byte = this.bytes[this.at++] ?? 0x80;
+      value += (byte & 0x7f) * scale;
+      if (byte < 0x80) return value;
+    }
+    return -1;
+  }
+}
+
 function expect(wire: number, wanted: number): void {
   if (wire !== wanted) {
     throw new MalformedMessage(`a field of wire type ${wire} where ${wanted} belongs`);
