@@ -18,6 +18,7 @@ import {
   type Base,
   type JournalObject,
 } from "./journalSupport.ts";
+import { eventually } from "./upkeepCluster.ts";
 
 /**
  * The log in the bucket, with real etcds on loopback: all disks are destroyed, and a backup and the log behind it bring back the keys, leases,
@@ -186,6 +187,20 @@ await forEachMinor((version, programs) => {
     await lease(any, "70");
     await etcd.put(any, "last", "1");
     const leader = await etcd.leading(members);
+    // Each new leader has packed what the one before it had only put into the recent copy.
+    const endOf = (objects: JournalObject[]): number =>
+      objects
+        .sort((a, b) => a.first - b.first)
+        .reduce(
+          (end, { first, rank }) => (first > end + 1 ? end : Math.max(end, rank.index)),
+          backup.rank.index,
+        );
+    const { raftTerm } = await statusOf(etcd, leader);
+    const earlier = endOf(journal(1).filter(({ rank }) => rank.term < raftTerm));
+    await eventually(() => {
+      assert.ok(endOf(journal(1).filter(({ key }) => !key.includes("/recent/"))) >= earlier);
+      return Promise.resolve();
+    });
     const revision = await revisionOf(leader);
     const expected = await everything(leader, revision);
     lags.push(await inBucket(1, (await statusOf(etcd, leader)).raftAppliedIndex));

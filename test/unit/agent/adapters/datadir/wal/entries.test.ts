@@ -73,6 +73,21 @@ describe.each(minors)("the committed entries of a log of etcd %s", (minor) => {
     await log.close();
   });
 
+  test("nothing from an entry on whose checksum is wrong", async () => {
+    const data = scratch.fixture(minor, "voter");
+    const { term, index } = await readLog(data);
+    const message = Buffer.from((await staying(data)).get(index) ?? "", "hex");
+    for (const [name, bytes] of Object.entries(segmentsOf(data))) {
+      const at = bytes.indexOf(message);
+      if (at < 0) continue;
+      bytes[at + message.length - 1] = (message.at(-1) ?? 0) ^ 1;
+      writeFileSync(join(walOf(data), name), bytes);
+    }
+    const log = (await LeaderLog.open(walOf(data), term, 1n)) as LeaderLog;
+    expect((await all(log, index)).at(-1)?.last).toBe(index - 1n);
+    await log.close();
+  });
+
   test("the same from a log that grows while it is read, wherever a write stands still", async () => {
     const data = scratch.fixture(minor, "voter");
     const { term, index } = await readLog(data);
