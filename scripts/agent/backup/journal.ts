@@ -30,7 +30,7 @@ export interface JournalTask {
   readonly status: () => Promise<
     Pick<MemberStatus, "id" | "leader" | "raftTerm" | "raftAppliedIndex"> | undefined
   >;
-  /** Seconds between two looks at the log. */
+  /** Seconds within which a committed entry is to be in the bucket. */
   readonly seconds: number;
   readonly say: (line: string) => void;
   /**
@@ -44,6 +44,9 @@ export interface JournalTask {
 
 /** Milliseconds after which etcd is asked, even between two looks at the log, whether this member still leads. */
 const askMs = 1000;
+
+/** A write waits for the next look and then for its upload, so a look is early by what the last one took: so many milliseconds at most. */
+const earliestMs = 100;
 
 /** Bytes a millisecond at most: after an outage the log comes from the disk, and etcd needs that too. */
 const pace = 40_000;
@@ -132,7 +135,8 @@ async function followLog(task: Leading): Promise<void> {
         }
         await lasting.putIfDueWithin(1000 * (task.seconds - 1));
       }
-      const turn = isComplete ? 1000 * task.seconds : (read?.bytes.length ?? pace) / pace;
+      const early = Math.min(performance.now() - began, earliestMs);
+      const turn = isComplete ? 1000 * task.seconds - early : (read?.bytes.length ?? pace) / pace;
       if (!(await leadsUntil(began + turn, task))) return;
     }
   } finally {
