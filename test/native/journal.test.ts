@@ -340,6 +340,38 @@ await forEachMinor((version, programs) => {
     assert.equal(Math.min(...journal(6).map((piece) => piece.first)), left);
   });
 
+  it("the lasting copy catches up although etcd once does not answer", async (t) => {
+    const [only] = await fresh(["m4"]);
+    assert.ok(only !== undefined);
+    await backUp(only, 13);
+    for (const key of ["a", "b"]) await etcd.put(only, key, "1");
+    const status = await statusOf(etcd, only);
+    await etcd.stop(only, "SIGKILL");
+    const lasting = () => journal(13).filter(({ key }) => !key.includes("/recent/"));
+    // The third question is the first of catching up.
+    for (const unanswered of [0, 3]) {
+      for (const { key } of lasting()) s3.objects.delete(key);
+      let asked = 0;
+      const end = new AbortController();
+      const running = agent.keepJournal({
+        ...{ member: "m4", generation: 13, bucket, seconds: 1, roster: ["m4"] },
+        logFolder: join(only.data, "member", "wal"),
+        status: () => Promise.resolve(++asked === unanswered ? undefined : status),
+        say: (line) => said.push(line),
+        signal: AbortSignal.any([end.signal, t.signal]),
+      });
+      await eventually(() => {
+        assert.deepEqual(
+          lasting().map(({ rank }) => BigInt(rank.index)),
+          [status.raftAppliedIndex],
+        );
+        return Promise.resolve();
+      });
+      end.abort();
+      await running;
+    }
+  });
+
   it("a database is at the revision of its compaction if the last key is older, as for etcd", async () => {
     const [only] = await fresh(["m4"]);
     assert.ok(only !== undefined);

@@ -81,7 +81,7 @@ interface Library extends Pick<AgentLibrary, "readDatabase" | "readLog" | "recov
     readonly roster: readonly string[];
     readonly logFolder: string;
     readonly bucket: InstanceType<Library["Bucket"]>;
-    readonly status: () => Promise<Status>;
+    readonly status: () => Promise<Status | undefined>;
     readonly seconds: number;
     readonly say: (line: string) => void;
     readonly reached?: (at: number) => Promise<void>;

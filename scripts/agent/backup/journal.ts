@@ -149,9 +149,10 @@ async function catchUp(task: Leading): Promise<void> {
   const upTo = BigInt(task.ends.recent.index);
   let log: LeaderLog | undefined;
   try {
-    // Also the second answer with the same term, as in `followLog`.
-    while (!task.signal.aborted && (await task.applied()) !== undefined) {
-      log ??= await openAfter("lasting", task);
+    while (!task.signal.aborted) {
+      // After a second answer with the same term, as in `followLog`, which also ends this when the member no longer leads.
+      if (log === undefined && (await task.applied()) !== undefined)
+        log = await openAfter("lasting", task);
       const piece = await log?.piece(upTo);
       if (piece !== undefined) await put("lasting", task, stamped(piece, Date.now()));
       else if (log !== undefined) return;
