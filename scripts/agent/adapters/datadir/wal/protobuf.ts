@@ -9,14 +9,13 @@ export class MalformedMessage extends Error {}
 /** Walks over the fields of one message. */
 export class Reader {
   readonly #bytes: Buffer;
-  readonly #tag = { field: 0, wire: 0 };
   #at = 0;
 
   constructor(bytes: Buffer) {
     this.#bytes = bytes;
   }
 
-  /** Number and wire type of the next field, valid until the next call; undefined at the end. */
+  /** Number and wire type of the next field, or undefined at the end. */
   next(): { field: number; wire: number } | undefined {
     if (this.#at >= this.#bytes.length) {
       return undefined;
@@ -25,9 +24,7 @@ export class Reader {
     if (tag < 8 || tag > 0xffffffff) {
       throw new MalformedMessage("a field without a number");
     }
-    this.#tag.field = tag >>> 3;
-    this.#tag.wire = tag & 7;
-    return this.#tag;
+    return { field: tag >>> 3, wire: tag & 7 };
   }
 
   uint64(): bigint {
