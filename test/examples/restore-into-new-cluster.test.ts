@@ -49,7 +49,9 @@ const all = async (stack: ExampleStack): Promise<string> =>
 /** Waits until a bucket's copy in another region has the end of the log. */
 async function copied(bucket: string, copy: string): Promise<void> {
   const last = (await objects(bucket, "journal/m1/recent/")).at(-1) ?? "";
-  await waitFor(`S3 to copy ${last}`, 120, async () => (await objects(copy, last))[0]);
+  await waitFor(`S3 to copy ${last}`, 120, async () =>
+    (await objects(copy, last)).find((key) => key === last),
+  );
 }
 
 /**

@@ -25,12 +25,16 @@ export function volumeLines(): void {
 }
 
 /** A member that waits for its volume does not know by itself whether the others have a quorum, least of all on a new machine. */
-async function refusesRestore(cluster: Cluster, name: string): Promise<void> {
+async function refusesRestore(
+  cluster: Cluster,
+  name: string,
+  withinSeconds: number,
+): Promise<void> {
   await untilAnnounced(
     cluster,
     name,
     "without its volume",
-    launchSeconds,
+    withinSeconds,
     ({ wait }) => wait === "volume",
   );
   const restore = ["etcd-agent", "restore", "--confirm", "etcd-faults"];
@@ -58,7 +62,7 @@ function oneVolume(role: "leader" | "follower"): void {
       const at = now();
       await destroyVolumes([doomed], cluster.region);
       const inEffectAt = now();
-      if (role === "follower") await refusesRestore(cluster, doomed.name);
+      if (role === "follower") await refusesRestore(cluster, doomed.name, launchSeconds);
       return { at, inEffectAt, broken: true };
     },
     check: ({ note }, { before, back, result }) => {
@@ -103,7 +107,7 @@ function failed(): void {
       const at = now();
       await failVolumes([follower], cluster.region);
       const inEffectAt = now();
-      await refusesRestore(cluster, follower.name);
+      await refusesRestore(cluster, follower.name, 60);
       return { at, inEffectAt, broken: true };
     },
     check: (_stage, { before, back, result }) => {
