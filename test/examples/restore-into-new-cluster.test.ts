@@ -60,7 +60,7 @@ async function copied(bucket: string, copy: string): Promise<void> {
  */
 example("restore-into-new-cluster", async (first) => {
   const keys = Array.from({ length: count }, (_, at) => `/orders/${String(at).padStart(2, "0")}`);
-  await Promise.all(keys.map((key) => first.etcdctl("put", key, `value of ${key}`)));
+  for (const key of keys) await first.etcdctl("put", key, `value of ${key}`);
   await first.set("secondRegion", secondRegion);
   await first.up();
   // S3 copies only what is stored from now on.

@@ -30,6 +30,9 @@ function runbooks(page: string): Runbook[] {
     .filter(({ blocks }) => blocks.length > 0);
 }
 
+/** Makes a block fail when a command after `!` succeeds. `set -e` ignores such lines, but not a subshell around them. */
+const strictly = (block: string): string => block.replaceAll(/^! .*$/gm, "($&\n)");
+
 const scratch = mkdtempSync(join(tmpdir(), "etcd-runbooks-"));
 
 before(async () => {
@@ -91,7 +94,7 @@ for (const [at, runbook] of all.entries()) {
     }
     broken = title;
     const script = join(scratch, `${String(at)}.sh`);
-    writeFileSync(script, ["set -euo pipefail", "set -x", ...blocks].join("\n"));
+    writeFileSync(script, ["set -euo pipefail", "set -x", ...blocks.map(strictly)].join("\n"));
     // The first one brings the lab up, by the page's own words.
     const env = at === 0 ? {} : await labEnvironment("dev");
     const outcome = await run("bash", [script], { env, timeoutSeconds: 1200 });
