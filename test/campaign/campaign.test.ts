@@ -25,9 +25,10 @@ import {
 
 /**
  * Random faults, one to three at a time, and changes by `pulumi up`, on one cluster, for MINUTES. SEED repeats a campaign, and goes on where
- * it ended: the tallies are in coverage/campaign/.
+ * it ended: the tallies are in coverage/campaign/. ROUNDS ends it after that round.
  */
 const minutes = Number(process.env["MINUTES"] ?? "") || 90;
+const lastRound = Number(process.env["ROUNDS"] ?? "") || Infinity;
 const seed = Number(process.env["SEED"] ?? "") || randomInt(1, 1e9);
 
 /** Longest way back from everything that a round can do. */
@@ -143,7 +144,7 @@ test(`campaign SEED=${seed}`, async (context) => {
   const end = now() + minutes * 60_000;
   for (const round of rounds(seed)) {
     if (round.number <= tally.rounds) continue;
-    if (now() > end) break;
+    if (now() > end || round.number > lastRound) break;
     say(inWords(round));
     let figures: Figures | undefined;
     let problem: string | undefined;
