@@ -21,6 +21,8 @@ import { hasPassed, jsonOf, markdownOf } from "./report.ts";
 import { firstSettings, nameOf, sizes, types } from "./settings.ts";
 import { minutesOfAll, stepNames, steps } from "./steps.ts";
 
+/** `make accept`: builds, breaks and destroys a cluster in an AWS account, and writes a report. */
+
 const usage = `accept.ts [--yes] [--admin-cidr 203.0.113.7/32] [--anyway] | --clean [--run accept-0123abcd]
 Proves this project on the AWS account of this shell: builds a cluster of its own, breaks, changes and destroys it, and writes what it has
 seen into acceptance.md and acceptance.json. It asks once; --yes answers. --admin-cidr says from where this machine reaches

@@ -8,7 +8,7 @@ import { minutesOfAll } from "./steps.ts";
 
 const members = Array.from({ length: sizes.last }, () => types.member);
 
-/** What is billed of the run's cluster when it has grown. A test compares it with what the program registers. */
+/** The billed resources of the cluster at its largest. A test compares them with what the program registers. */
 export const counted: Counted = {
   members,
   bastions: [types.bastion],
@@ -30,7 +30,7 @@ export const counted: Counted = {
   thinnedDays: 3,
 };
 
-/** Hours of a run, rounded up: AWS bills a NAT gateway and a balancer by hours that have begun. */
+/** Hours of a run, rounded up: AWS bills a NAT gateway and a balancer for every started hour. */
 export const hours = Math.ceil(minutesOfAll / 60);
 
 /** US dollars of a run: a month's bill of the cluster at its largest, for the hours that it exists. */

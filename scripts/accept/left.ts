@@ -40,7 +40,7 @@ export function remedies(left: readonly Left[], cluster: string, region: string)
     ...others.map((each) => `in AWS's console: ${kindOf(each)} ${each.id}`),
     ...(left.some(({ type }) => kept.includes(type))
       ? [
-          // Not by make, whose target speaks to the lab.
+          // Not through make, whose target uses the lab.
           `node_modules/.bin/node scripts/operator/delete-kept.ts --cluster ${cluster} --region ${region} --apply`,
         ]
       : []),

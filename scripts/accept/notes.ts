@@ -8,7 +8,7 @@ export class Notes {
   readonly #answers: Partial<Record<QuestionName, Answer>> = {};
   readonly unanswered: Partial<Record<QuestionName, string>> = {};
 
-  /** Notes an answer. Of several times the longest counts. */
+  /** Records an answer. If a time is measured more than once, the longest counts. */
   answer(name: QuestionName, answer: Answer): void {
     const before = this.#answers[name];
     this.#answers[name] =

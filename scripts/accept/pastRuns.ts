@@ -18,7 +18,7 @@ export interface PastRun {
 export interface Here {
   readonly account: string;
   readonly host: string;
-  /** When the process began that has this number now; undefined when there is none. */
+  /** Start time of the process that has this pid now; undefined if there is none. */
   readonly startOf: (pid: number) => string | undefined;
 }
 

@@ -1,7 +1,4 @@
-/**
- * The questions that only an account answers, each with the lab's behaviour, so that an answer can be called as the lab, harder or kinder.
- * Pure. Times are in seconds.
- */
+/** The questions that only a real account can answer, each with the lab's behaviour to compare the answer with. Pure. Times are in seconds. */
 
 /** One question. */
 export interface Question {

@@ -59,7 +59,7 @@ function stepRow(name: StepName, outcome: Outcome | undefined): string {
 const shown = (answer: Answer, isTime: boolean): string =>
   typeof answer === "number" && isTime ? duration(answer) : String(answer);
 
-/** Numbers that are no times. */
+/** Answers that are counts, not times. */
 const counts: readonly string[] = ["launchesFailed"];
 
 function questionRow(name: QuestionName, { answers, unanswered }: Result): string {

@@ -35,7 +35,7 @@ export const versions = { first: "3.5.36", next: "3.6.17" } as const;
 const prefix = "accept-";
 
 /**
- * The name of a run's stack and cluster. Its own in the account, so that it is beside others' and never one of them.
+ * The name of a run's stack and cluster. It is random, so that it never collides with another cluster in the account.
  *
  * @param bytes four random ones
  */

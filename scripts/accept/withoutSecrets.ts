@@ -17,7 +17,7 @@ const hidden: readonly (readonly [RegExp, string])[] = [
   [/(?<![\d.])\d{1,3}(\.\d{1,3}){3}(\/\d{1,2})?(?![\d.])/g, "(an address)"],
   [/\bip-\d+-\d+-\d+-\d+\b/g, "(an address)"],
   [/\b([a-z]{1,10})-[0-9a-f]{8,17}\b/g, "$1-…"],
-  // Of people, and of users on their machines; `aws@7.48.0` is a package.
+  // E-mail addresses and user@host; `aws@7.48.0` is a package.
   [/\b[\w.+-]+@[a-z][\w-]*(\.[\w-]+)*\b/gi, "(somebody)"],
   [/\/(home|Users)\/[^/\s]+/g, "~"],
 ];

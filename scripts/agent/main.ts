@@ -91,7 +91,7 @@ const upkeepSeconds = 3500;
 /** Seconds for what the agent does every minute. */
 const lookSeconds = 60;
 
-/** The commands that nothing repeats, and that therefore wait for a busy S3. */
+/** These commands are not retried, so they wait for a busy S3. */
 const insisting = [
   ...["repair", "converge", "bootstrap", "replace", "resize"],
   ...["restore", "moment", "history", "import", "backup"],

@@ -20,10 +20,10 @@ const entry = join(repository, "scripts", "agent", "main.ts");
 const units = join(repository, "scripts", "systemd");
 const output = resolve(process.argv[2] ?? join(repository, "components", "dist", "agent.tar.gz"));
 
-/** Where the pieces of the bundle lie beside agent.js. etcd3 reads its proto files at load from "../proto", seen from there. */
+/** Folder of the bundle's chunks, beside agent.js. etcd3 loads its proto files from "../proto", relative to it. */
 const pieces = "lib";
 
-/** In an ES module CommonJS code, of which etcd3 is made, misses these. */
+/** etcd3 is CommonJS and needs these, which an ES module lacks. */
 const commonJs = [
   'import { createRequire } from "node:module";',
   "const require = createRequire(import.meta.url);",
@@ -38,8 +38,8 @@ function filesOf(folder, prefix) {
 }
 
 /**
- * The agent's code by file name: one piece for each thing that is loaded when it is used. Of libraries their ES modules are taken, where
- * they have them, because only of those is left out what is not used: of EC2's client that is nine tenths.
+ * The agent's code by file name, one chunk per lazy import. Libraries are bundled from their ES modules where possible, because only those can be
+ * tree-shaken. That removes nine tenths of EC2's client.
  */
 async function bundle() {
   const { build } = await import("esbuild");
@@ -66,7 +66,7 @@ async function bundle() {
   );
 }
 
-/** The Node that package-lock.json pins, unless this is it: another one's zlib may compress to other bytes. */
+/** The Node that package-lock.json pins, unless it is the one running: another zlib may compress differently. */
 function pinnedNode() {
   try {
     const folder = dirname(require.resolve("node/package.json"));
@@ -78,7 +78,7 @@ function pinnedNode() {
   }
 }
 
-/** Why there is nothing to build from here; the program says later that the bundle is missing. */
+/** Why the bundle cannot be built here; the program reports later that it is missing. */
 function obstacle() {
   if (!existsSync(entry)) return `there is no ${entry}`;
   try {
@@ -106,7 +106,7 @@ async function main() {
     ...filesOf(join(dirname(require.resolve("etcd3/package.json")), "proto"), "proto"),
     ...filesOf(units, "systemd"),
   });
-  // In one step, and only when something changed: `pulumi up` may be reading it.
+  // Written atomically, and only when something changed: `pulumi up` may be reading it.
   if (existsSync(output) && readFileSync(output).equals(archive)) return;
   mkdirSync(dirname(output), { recursive: true });
   const temporary = `${output}.${process.pid}`;

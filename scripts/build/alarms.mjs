@@ -1,5 +1,5 @@
-// Puts the table of alarms into docs/operations.md, and makes docs/prometheus-rules.yml of it. Usage: node scripts/build/alarms.mjs.
-// A unit test compares.
+// Puts the table of alarms into docs/operations.md, and generates docs/prometheus-rules.yml.
+// Usage: node scripts/build/alarms.mjs. A unit test checks both.
 import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";

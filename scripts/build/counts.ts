@@ -1,10 +1,12 @@
-/** How many tests of a step passed and failed, and what those that failed have to say. */
+/** Counts passed, failed and skipped tests in the runners' reports. */
+
+/** How many tests of a step passed and failed, with the errors. */
 export interface Count {
   readonly passed: number;
   readonly failed: number;
   /** Each failed test's name and the first lines of its error, for the end of the whole run. */
   readonly failures: readonly string[];
-  /** Tests that did not run, with their reasons where they have one: what is green without them proves less. */
+  /** Skipped tests, with their reasons if any: a pass without them proves less. */
   readonly skipped: readonly string[];
 }
 
@@ -69,7 +71,7 @@ export function tapCount(text: string): Count {
   };
 }
 
-/** The failed tests of a TAP report. One that only contains a failed one says so, and is left out. */
+/** The failed tests of a TAP report, without those that failed only because of a subtest. */
 function tapFailures(text: string): string[] {
   const lines = text.split("\n");
   return lines.flatMap((line, at) => {
@@ -87,9 +89,8 @@ function tapFailures(text: string): string[] {
 }
 
 /**
- * What a step counts for, given whether its program succeeded and what it reported. The program's own verdict
- * counts too: a crash after the last test is a failure, and so is a step in which no test ran or that
- * left no report. A step that never reports is one test.
+ * A step's counts, from its report. The exit code matters too: a crash after the last test is a failure, and so is a step in which no test ran or
+ * that left no report. A step that never reports is one test.
  */
 export function countOf(
   succeeded: boolean,
@@ -112,5 +113,5 @@ export function countOf(
   return count;
 }
 
-/** Why a case is skipped that another lab of the same run has taken. */
+/** The skip reason for a case that another lab of the same run has taken. */
 export const inAnotherLab = "in another lab";

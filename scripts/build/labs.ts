@@ -4,7 +4,7 @@ import { sideLab } from "../../lab/cli/sideLabs.ts";
 
 /** One of several labs. */
 export interface SideLab {
-  /** Goes before a command: it gets a network of its own, in which no address or port is another lab's. Nothing can be downloaded there. */
+  /** Command prefix that gives it its own network, so that labs share no address or port. Nothing can be downloaded there. */
   readonly wrapper: readonly [string, ...string[]];
   readonly env: Readonly<Record<string, string>>;
 }

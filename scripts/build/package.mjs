@@ -17,7 +17,7 @@ function node(...args) {
 
 try {
   mkdirSync(dist, { recursive: true });
-  // What was compiled from a source that is gone. The agent stays: a `pulumi up` may be reading it.
+  // Removes old output, whose source may be gone. The agent stays: a `pulumi up` may be reading it.
   for (const name of readdirSync(dist)) {
     if (!name.startsWith("agent.tar.gz")) rmSync(join(dist, name), { recursive: true });
   }

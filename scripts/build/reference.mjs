@@ -68,7 +68,7 @@ function paragraphsOf(node) {
     .join("\n\n");
 }
 
-/** A type as it is written, without what everybody knows. */
+/** A type as written, without `| undefined` and `pulumi.`. */
 function typeOf(node) {
   return node
     .getText()
@@ -116,7 +116,7 @@ const kinds = {
   fixed: "refused",
 };
 
-/** What a change of a setting means to a running cluster; of an object's parts, if they differ, each by its name. */
+/** What changing a setting does to a running cluster; listed per field if an object's fields differ. */
 async function effects() {
   const { changes } = await loaded("components/plan/changes.ts");
   return (name) => {
@@ -130,7 +130,7 @@ async function effects() {
   };
 }
 
-/** What a caller who says the least gets. */
+/** The defaults for a minimal set of arguments. */
 async function defaults() {
   const { resolveOptions } = await loaded("components/plan/options.ts");
   const { defaultEtcdVersion } = await loaded("components/contract/etcdVersions.ts");
@@ -168,7 +168,7 @@ async function defaults() {
   };
 }
 
-/** A table for every interface, those that are named in it after it. */
+/** A table for an interface, followed by those of the interfaces it names. */
 function interfaces(first, seen = new Set(), columns = ["name", "type", "what it is"]) {
   if (seen.has(first)) return [];
   seen.add(first);

@@ -25,7 +25,7 @@ function listed(list, files) {
   });
 }
 
-/** The table with a hash: on top of the others of the same program, or, where it is there already, confirmed. */
+/** Adds a hash to the table, above the others of the same program. An existing one is confirmed. */
 function withSum(table, [file, sum]) {
   const [before, known] = new RegExp(`(?:  // .*\n)?  "${file}":\\s+"(\\w+)",\n`).exec(table) ?? [];
   if (known !== undefined && known !== sum) {

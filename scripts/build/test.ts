@@ -8,6 +8,8 @@ import { chosen } from "../../test/lab/chosen.ts";
 import { countOf, inAnotherLab, jestCount, tapCount, type Count } from "./counts.ts";
 import { prepareSideLabs, sideLabs } from "./labs.ts";
 
+/** Runs the steps of `make test` and the other test targets, and sums up the results. */
+
 const repository = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
 
 /** One thing that `make test` runs: a program, and how to count what it did. */
@@ -16,16 +18,15 @@ interface Step {
   readonly command: readonly [string, ...string[]];
   readonly env?: Readonly<Record<string, string>>;
   /**
-   * What it takes, when that leaves room for others. Those that take the host's one lab run in turn, from the beginning. Meanwhile run those
-   * that take processors only, and only what the lab leaves of them. Those with a lab of their own run all at once. Every other step has the
-   * host to itself.
+   * What the step needs, if it can share the host. `lab` steps start first and run one at a time. `processors` steps run beside them at low priority.
+   * `own lab` steps all run at once. Any other step has the host to itself.
    */
   readonly takes?: "lab" | "processors" | "own lab";
   /** Reads the counts from the report file; a step without a report counts as one test. */
   readonly count?: (report: string) => Count;
 }
 
-/** What depends on etcd's own ways: `make test` runs it with the default version, `make test-etcd` with all minors. */
+/** Tests that depend on etcd's behaviour: `make test` runs them with the default version, `make test-etcd` with all minors. */
 const everyMinor = [
   "agentSurvivor",
   "balancerCheck",
@@ -36,7 +37,7 @@ const everyMinor = [
   "move",
 ].map((name) => `test/native/${name}.test.ts`);
 
-/** What only compiles. */
+/** Tests that only compile. */
 const compiling = ["package", "schema"].map((name) => `test/native/${name}.test.ts`);
 
 const scratch = mkdtempSync(join(tmpdir(), "etcd-cluster-test-"));
@@ -130,8 +131,8 @@ async function inLabs(file: string): Promise<Step[]> {
 }
 
 /**
- * What is measured of the journal, each in a process of its own; JOURNAL names some. `moments` is the test of `make test`, with more moments,
- * and with upgrades.
+ * The journal's measurements, each in a process of its own; JOURNAL names some. `moments` is the test of `make test`, with more moments, and with
+ * upgrades.
  */
 function journalSteps(): Step[] {
   const files = new Map([
@@ -240,7 +241,7 @@ function say({ name }: Step, { passed, failed }: Count, started: number): void {
   process.stdout.write(`== ${name}: ${passed} passed, ${failed} failed (${seconds} s)\n`);
 }
 
-/** Runs a step. What it says is shown while it says it, or, beside others, when it is over. */
+/** Runs a step. Its output is shown live, or at its end if it runs beside others. */
 async function runStep(step: Step, shown: "at once" | "at its end"): Promise<Count> {
   const report = reportOf(step.name);
   const started = performance.now();
@@ -266,7 +267,7 @@ let passed = 0;
 let failed = 0;
 /** Repeats the failures at the very end, because they would be far up in the output of a quarter of an hour. */
 const failures: string[] = [];
-/** What did not run, for the same place. */
+/** Skipped tests, also listed at the end. */
 const skipped: string[] = [];
 
 function note(step: Step, count: Count): void {
@@ -284,7 +285,7 @@ async function take(step: Step, shown: "at once" | "at its end"): Promise<void> 
   note(step, await runStep(step, shown));
 }
 
-/** Steps beside others, one after the other. */
+/** Runs steps one at a time, in the background. */
 async function inTurn(steps: readonly Step[]): Promise<void> {
   for (const step of steps) await take(step, "at its end");
 }

@@ -15,6 +15,8 @@ import { answerOf, Way } from "./lib/ssh.ts";
 import { pulumi, stackSchema, type Stack } from "./lib/stack.ts";
 import { outputsFromState } from "./lib/stateOutputs.ts";
 
+/** Puts volumes that members created themselves into Pulumi's state. */
+
 const usage = `adopt-volumes.ts [--apply]
 A member that lost its data volume creates another one, which Pulumi does not know of. This reads from every member which volume it uses, puts
 that volume into the state in place of the lost one, and refreshes it, so that the next \`pulumi up\` keeps it and does not create a third.

@@ -5,6 +5,8 @@ import { keysOf } from "./lib/find.ts";
 import { clusterTag, taggedThings } from "./lib/inventory.ts";
 import { main, options, UsageError } from "./lib/main.ts";
 
+/** Deletes the volumes, bucket and key that a destroyed cluster left behind. */
+
 const usage = `delete-kept.ts --cluster NAME [--region REGION] [--apply]
 Permanently deletes what deletionProtection kept of a destroyed cluster in this account and region: its members' volumes, its bucket with
 every backup, and its key. Without --apply it only lists them. It refuses while anything else of that cluster exists, or another volume

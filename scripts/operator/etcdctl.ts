@@ -4,6 +4,8 @@ import { main, options, splitOwn } from "./lib/main.ts";
 import { remoteCommand, Way } from "./lib/ssh.ts";
 import { memberNamed, readStack } from "./lib/stack.ts";
 
+/** Runs etcdctl on a member's machine. */
+
 const usage = `etcdctl.ts [--member m1] [--] ETCDCTL-ARGUMENTS
 Runs etcdctl on a member (the first one that can be reached, unless you name one) with that member's agent certificate, against all members
 unless the arguments name endpoints. Input and output are this terminal's, and \`snapshot save FILE\` writes the file here.

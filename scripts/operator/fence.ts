@@ -4,6 +4,8 @@ import { main, options, secondsOf, UsageError } from "./lib/main.ts";
 import { memberNamed, readStack, type Member, type Stack } from "./lib/stack.ts";
 import { untilDone, type Look } from "./lib/waiting.ts";
 
+/** Fences members by terminating their machines, or releases them. */
+
 const usage = `fence.ts --members m2,m3 [--confirm CLUSTER | --release] [--timeout-seconds 600]
 Fences members: sets their auto scaling groups to zero, and waits until each machine is terminated and its volume detached, as
 restore --fenced requires. Volumes and their data stay. Without --confirm and the cluster's name it changes nothing and shows the state

@@ -6,6 +6,8 @@ import { readStack, type Member } from "./lib/stack.ts";
 import { table } from "./lib/table.ts";
 import { askAgent } from "./status.ts";
 
+/** Lists changes of keys from the log in the bucket. */
+
 const usage = `history.ts [--prefix /app] [--since 1h] [--values]
 Lists who changed which key when, oldest first, from the log in the bucket (backup.journalSeconds). A member replays that log beside its
 etcd, which gets no load from it. Times are by the leader's clock, accurate to backup.journalSeconds. Users are known if access control is on.`;

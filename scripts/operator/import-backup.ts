@@ -9,6 +9,8 @@ import { progress } from "./lib/progress.ts";
 import { Way } from "./lib/ssh.ts";
 import { pulumi, readStack } from "./lib/stack.ts";
 
+/** Imports another cluster's data as a backup of this one. */
+
 const usage = `import-backup.ts --from BUCKET [--key backups/m1/….db] [--uid UUID --confirm CLUSTER]
 Makes a backup of this stack's cluster from another cluster's bucket, or from that bucket's copy in another region: from the newest backup and
 the log after it, or from one backup (--key). restore.ts then restores it. This cluster must be new, and enough of its members fenced that it
@@ -98,7 +100,7 @@ export function decide({ uid, other, own, keys, key, members }: ImportFacts): Im
     );
   }
   const generation = `g${String(other.generation).padStart(6, "0")}`;
-  // A member that was taken over may invent later generations.
+  // A compromised member may invent later generations.
   const isOwn = (of: string): boolean => of <= generation;
   const found = keys
     .flatMap((each) => {
@@ -114,7 +116,7 @@ export function decide({ uid, other, own, keys, key, members }: ImportFacts): Im
         : `${key} is not among the ${keys.length} backups in that bucket`,
     );
   }
-  // A generation that has no backup yet goes on from what it began with.
+  // A generation that has no backup yet continues from its source.
   const logFrom = found.of === generation ? found.rank : generation;
   return { key: found.each, ...(key === undefined ? { logFrom } : {}) };
 }
@@ -145,7 +147,7 @@ async function keysIn(
   return keys;
 }
 
-/** The log from a position to the end of its generation, and who led meanwhile. */
+/** The log from a position to the end of its generation, and the leader reports. */
 async function logKeys(client: S3, bucket: string, from: string): Promise<string[]> {
   const [generation = ""] = from.split("-");
   const lists = memberNames.flatMap((member) => [
@@ -237,7 +239,7 @@ async function importBackup(): Promise<number> {
       ? []
       : [
           ...(await logKeys(client, from, wanted.logFrom)),
-          // A generation that has a backup needs no more what it began with, which a copy in another region may lack.
+          // A generation with a backup no longer needs its source, which a copy in another region may lack.
           ...(wanted.logFrom.includes("-") || other.source.key === undefined
             ? []
             : [other.source.key]),

@@ -10,6 +10,8 @@ import { withSnapshot } from "./lib/moving/snapshot.ts";
 import { Way } from "./lib/ssh.ts";
 import { pulumi, readStack } from "./lib/stack.ts";
 
+/** Moves all keys from another etcd into this cluster, or the other way. */
+
 const usage = `move.ts --from URL[,URL] | --from FILE | --to URL[,URL] [--switch] [--revisions-go-back]
 Moves all keys of another etcd into this stack's cluster, or with --to all of this cluster's into another one, while clients keep using the
 old one. The new one has to be empty. It follows the old one until you press Enter, or with --switch until it has caught up; then the old one
@@ -21,7 +23,7 @@ For a backup of another cluster of this project, with its revisions: import-back
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Where the other etcd is, and who asks there, from etcdctl's variables. */
+/** The other etcd's endpoints, with credentials from etcdctl's variables. */
 export function accessOf(urls: string, environment: Environment): Access {
   const endpoints = urls.split(",");
   const schemes = new Set(endpoints.map((url) => /^(https?):\/\/[^\s/@]+$/.exec(url)?.[1]));
@@ -80,7 +82,7 @@ async function ownCluster(): Promise<Access> {
   };
 }
 
-/** Tells on stderr how far it is: ten times a second in a terminal, else every ten seconds. */
+/** Reports progress on stderr: ten times a second in a terminal, else every ten seconds. */
 function reportOn(line: ChangingLine): Report {
   let shown = 0;
   return {

@@ -23,6 +23,8 @@ import { useRegionOf } from "./lib/region.ts";
 import { removers, type Removal } from "./lib/remove.ts";
 import { pulumi } from "./lib/stack.ts";
 
+/** Repairs Pulumi's state after a killed `pulumi up`. */
+
 const usage = `recover-state.ts [--dry-run | --apply] [--take-back]
 Cleans up after a \`pulumi up\` that was killed: releases its lock, finds in AWS what it had started to create, and adopts that into the
 state (or deletes it, if it is only an attachment), so that the next \`pulumi up\` creates nothing twice.

@@ -6,6 +6,8 @@ import { untilDone, type Look } from "./lib/waiting.ts";
 import { askAgent } from "./status.ts";
 import { askToVerify } from "./verify.ts";
 
+/** Replaces a member's machine. */
+
 const usage = `replace.ts --member m2 [--timeout-seconds 900]
 Replaces a member's machine, if all other members are healthy and there is no alarm and no learner. The old machine hands leadership over,
 stops etcd, detaches the volume and terminates itself. Its group launches another one, which is the same member with the same data. Waits
@@ -22,7 +24,7 @@ const leavesSchema = z.object({
   leaves: z.object({ instanceId: z.string().regex(/^i-[0-9a-f]+$/) }),
 });
 
-/** Tells the member's machine to give way to another one; returns its id. */
+/** Asks the member's machine to replace itself; returns its id. */
 async function askToGo(way: Way, { name }: Member): Promise<string> {
   const argv = ["replace", "--timeout-seconds", String(turnSeconds)];
   const answer = answerOf(await way.agent(name, argv, turnSeconds + 30), leavesSchema);

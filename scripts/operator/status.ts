@@ -6,6 +6,8 @@ import { answerOf, sshFailed, Way, type RemoteOutcome } from "./lib/ssh.ts";
 import { readStack, type Member } from "./lib/stack.ts";
 import { ago, bytes, table } from "./lib/table.ts";
 
+/** Shows the status of every member. */
+
 const usage = `status.ts [--json]
 Shows one row per member: its machine, what etcd reports there, and what the agent is waiting for.`;
 

@@ -6,6 +6,8 @@ import { answerOf, explain, sshFailed, Way, type RemoteOutcome } from "./lib/ssh
 import { readStack } from "./lib/stack.ts";
 import { bytes, table } from "./lib/table.ts";
 
+/** Checks that all members are healthy and agree. */
+
 const usage = `verify.ts [--timeout-seconds 20]
 Checks every member at once: member list, one cluster, one leader, no learner, no alarm, a linearizable read and a
 write, raft progress, equal data. Fails if any check fails, and says which and why.`;

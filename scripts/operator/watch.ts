@@ -17,6 +17,8 @@ import {
 } from "./picture.ts";
 import { machineOf, rowOf } from "./status.ts";
 
+/** Shows the cluster's state live. */
+
 const usage = `watch.ts
 Shows members, alarms, backups and what changes, until Ctrl-C. Without a terminal it prints one line for each change, with its time.`;
 

@@ -7,7 +7,7 @@ import { execa } from "execa";
 export interface Ending {
   readonly code: number;
   readonly stdout: string;
-  /** Its output, both streams in their order. */
+  /** Its stdout and stderr, interleaved. */
   readonly all: string;
 }
 

@@ -17,7 +17,7 @@ const patience = 600;
 
 /** The result of a clean-up. */
 export interface Cleaned {
-  /** Why `pulumi destroy` failed to the end. */
+  /** Why the last attempt at `pulumi destroy` failed. */
   readonly failure: string | undefined;
   /** Whether its first run has succeeded. */
   readonly atOnce: boolean;
@@ -26,8 +26,8 @@ export interface Cleaned {
 }
 
 /**
- * Destroys the stack, and searches for what is left. Until there is nothing, or the time is up, it destroys again if that failed, and
- * removes what Pulumi may not know.
+ * Destroys the stack, and searches for what is left. Until nothing is left or the time is up, it retries a failed destroy, and removes what Pulumi
+ * may not know.
  *
  * @param killed whether the last command of Pulumi may have been killed, so that AWS may have resources that are not in its state
  * @throws when it cannot be found out what is left
@@ -61,7 +61,7 @@ export async function cleanUp(context: Context, killed: boolean): Promise<Cleane
     });
     const isGone = left?.length === 0 && !(destroyed instanceof Error);
     if (left !== undefined && (isGone || isLast)) {
-      // Without the names in it, the search was not complete.
+      // Without the names from the state, the search was incomplete.
       if (state instanceof Error) throw state;
       if (isGone) await stack.remove();
       const failure = destroyed instanceof Error ? destroyed.message : undefined;
@@ -94,7 +94,7 @@ async function checkAccount({ region, account, signal, say }: Context): Promise<
   }
 }
 
-/** Ends what a killed run has left running: only its own commands of Pulumi. */
+/** Ends the Pulumi commands that a killed run left running, and no others. */
 async function endEngines(cluster: string): Promise<void> {
   if (process.platform !== "linux") return;
   const engines = (): number[] =>

@@ -26,8 +26,8 @@ export async function until<T>(
 }
 
 /**
- * The same, for queries to AWS. Returns the seconds from the start of `past` to the start of the successful query, because the time of the
- * answer's way is not AWS's.
+ * The same, for queries to AWS. Returns the seconds from the start of `past` to the start of the successful query, because the round trip should not
+ * count.
  */
 export async function secondsUntil(
   past: () => number,

@@ -4,6 +4,8 @@ import { z } from "zod";
 import type { Answer, QuestionName } from "../questions.ts";
 import type { Stack } from "./stack.ts";
 
+/** The context and the functions that all steps of a run share. */
+
 /** What every step of a run works with. */
 export interface Context {
   readonly stack: Stack;

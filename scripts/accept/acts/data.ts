@@ -56,7 +56,7 @@ const backupSchema = z.object({ key: z.string() });
 /** Takes a backup, writes more, and restores the cluster from the backup, as docs/operations.md describes. */
 export async function restoreBackup({ stack }: Context): Promise<void> {
   const { key } = backupSchema.parse(JSON.parse(await stack.operator("backup", "--json")));
-  // Not a witness, because it has to be gone.
+  // Not a witness key, because the restore must remove it.
   await stack.etcdctl("put", `${prefix}after-the-backup`, "");
   const away = (await membersOf(stack)).slice(1).map(({ name }) => name);
   const confirm = ["--confirm", stack.cluster];

@@ -6,10 +6,10 @@ import { deleteVolume } from "./machines.ts";
 
 /** Attaches a new encrypted volume to the bastion, reads it, and takes it away: what does it read as, and how long does each step take? */
 
-/** Longest that AWS may take for one of them, in seconds. */
+/** The longest time that AWS may take for one of them, in seconds. */
 const limit = 600;
 
-/** What the first 4 MiB of a device are; noise has a zero in every 256 bytes. */
+/** Classifies the first 4 MiB of a device; in random data, one byte in 256 is zero. */
 const reader = `
 import sys
 data = open(sys.argv[1], "rb").read(4 << 20)
@@ -34,7 +34,7 @@ async function volumeBy({ ec2 }: Context, ...Filters: Filter[]) {
   return (await ec2.describeVolumes({ Filters })).Volumes?.[0];
 }
 
-/** Asks all of it. Returns what the volume reads as. */
+/** Runs all these steps. Returns what the volume reads as. */
 export async function tryVolume(context: Context): Promise<string> {
   const { ec2, stack, signal, answer } = context;
   const members = await membersOf(stack);
@@ -68,7 +68,7 @@ export async function tryVolume(context: Context): Promise<string> {
     Device: "/dev/sdp",
   });
   const device = `/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_${VolumeId.replace("-", "")}`;
-  // The machine says when the device appeared, by AWS's clock like the other time: each way there takes seconds.
+  // The machine reports when the device appeared, because each SSH call takes seconds. Both times come from AWS's clock.
   const search = `for i in $(seq ${limit * 5}); do [ -e "$0" ] && exec stat -c %.3Z "$0"; sleep 0.2; done; exit 1`;
   const appeared = Number(await stack.on("bastion", "sh", "-c", search, device));
   if (AttachTime !== undefined) answer("volumeAttached", appeared - AttachTime.getTime() / 1000);

@@ -6,7 +6,7 @@ import { until } from "./clock.ts";
 import type { Context } from "./context.ts";
 import { schedulerOf, tryVolume } from "./disk.ts";
 
-/** The questions that nothing else of a run answers. */
+/** The questions that no other step answers. */
 const doubts: readonly (readonly [QuestionName, (context: Context) => Promise<string>])[] = [
   ["defaultVpc", defaultVpc],
   ["groupOfOne", groupOfOne],
@@ -18,7 +18,7 @@ const doubts: readonly (readonly [QuestionName, (context: Context) => Promise<st
   ["silentCommand", () => Promise.reject(new Error(`${types.member} is not such a type`))],
 ];
 
-/** Asks what AWS's documentation leaves open. What cannot be asked is noted with the reason, and stops nothing. */
+/** Tests what AWS's documentation leaves open. A test that cannot run is noted with the reason, and the run continues. */
 export async function tryDoubts(context: Context): Promise<void> {
   for (const [name, ask] of doubts) {
     try {
@@ -35,7 +35,7 @@ async function defaultVpc({ ec2 }: Context): Promise<string> {
   return Vpcs.some(({ IsDefault }) => IsDefault === true) ? "yes" : "no";
 }
 
-/** It was taken, or there would be no cluster. In an account with a default VPC that says nothing. */
+/** AWS accepted the group, or there would be no cluster. In an account with a default VPC that proves nothing. */
 async function groupOfOne(context: Context): Promise<string> {
   if ((await defaultVpc(context)) === "no") return "yes";
   throw new Error(

@@ -17,7 +17,7 @@ export class Interruption {
         say("\ninterrupted: nothing was created");
         process.exit(1);
       }
-      // make passes on what the terminal has sent to both.
+      // The terminal signals both make and this process, and make forwards its signal.
       const isEcho = performance.now() - this.#last < 1000;
       this.#last = performance.now();
       if (isEcho) return;

@@ -19,7 +19,7 @@ export async function imagesOf(ec2: EC2): Promise<Image[]> {
   return Images.sort((a, b) => ((a.CreationDate ?? "") < (b.CreationDate ?? "") ? 1 : -1));
 }
 
-/** The account of these credentials. Read anew each time, because a profile may lead to another account by now. */
+/** The account of these credentials. Read again each time, because a profile may lead to another account by now. */
 export async function callerOf(region: string): Promise<{ account: string; arn: string }> {
   const client = new STS({ region });
   const { Account = "", Arn = "" } = await client.getCallerIdentity({});

@@ -6,13 +6,13 @@ import { membersOf, rolesIn, verify, type Context, type Member } from "./context
 
 /** Terminates machines, and measures what AWS does then. */
 
-/** Longest that AWS may take for something, in seconds. */
+/** The longest time that AWS may take for something, in seconds. */
 const limit = 1800;
 
 /** A machine of this cluster. Its id comes from the machine itself, which might name any instance in the account. */
 async function stateOf({ ec2, stack }: Context, id: string) {
   const Filters = [
-    // A filter: naming an id that is forgotten already is an error.
+    // A filter, because asking for an id that EC2 no longer knows is an error.
     { Name: "instance-id", Values: [id] },
     { Name: `tag:${clusterTag}`, Values: [stack.cluster] },
   ];

@@ -15,7 +15,7 @@ import type { Interruption } from "./interruption.ts";
 import { Stack } from "./stack.ts";
 import { acts, retried } from "./steps.ts";
 
-/** A run's place, and its output. */
+/** Where a run takes place, and its output. */
 export interface Place {
   readonly cluster: string;
   readonly region: string;

@@ -7,6 +7,8 @@ import { changedBy, reasonIn } from "../pulumiSaid.ts";
 import { fileOf, type Settings } from "../settings.ts";
 import { run, type Ending } from "./children.ts";
 
+/** Runs Pulumi and the operator's scripts on a run's stack. */
+
 /** The folder of the program. */
 export const project = join(dirname(fileURLToPath(import.meta.url)), "..", "..", "..");
 
@@ -37,16 +39,16 @@ export class Stack {
     this.#environment = {
       PULUMI_STACK: cluster,
       AWS_REGION: region,
-      // What Pulumi's provider takes by itself; the operator's scripts would take 3.
+      // The default of Pulumi's provider; the SDK's is 3.
       AWS_MAX_ATTEMPTS: "25",
       PULUMI_SKIP_UPDATE_CHECK: "true",
       NODE_NO_WARNINGS: "1",
-      // The Node that runs this runs the program as well, whatever is installed here.
+      // Pulumi runs the program with this same Node, whichever is installed here.
       PATH: `${dirname(process.execPath)}:${process.env["PATH"] ?? ""}`,
     };
   }
 
-  /** What ends the commands from now on. */
+  /** Sets the signal that aborts later commands. */
   endBy(signal: AbortSignal): void {
     this.#signal = signal;
   }
@@ -63,7 +65,7 @@ export class Stack {
     const before = existsSync(this.#file)
       ? (parse(readFileSync(this.#file, "utf8")) as { config?: Settings })
       : {};
-    // Half a file would not say whose it is.
+    // A half-written file would not name its owner.
     const next = join(project, fileOf(`${this.cluster}.new`));
     const text = stringify({ ...before, config: { ...before.config, ...change } });
     writeFileSync(next, text, { mode: 0o600 });

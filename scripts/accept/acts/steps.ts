@@ -18,12 +18,12 @@ const plain =
     return undefined;
   };
 
-/** What is harder about a command of Pulumi that had to be run more than once. */
+/** A note for the report if a Pulumi command had to be retried. */
 export function retried({ atOnce }: Pick<Applied, "atOnce">): string | undefined {
   return atOnce ? undefined : "not at the first attempt";
 }
 
-/** A change of settings, `pulumi up`, and all members are well. */
+/** Changes settings, runs `pulumi up`, and waits until all members are healthy. */
 async function change({ stack }: Context, name: keyof typeof changes): Promise<string | undefined> {
   stack.set(changes[name]);
   const applied = await stack.up();
@@ -54,7 +54,7 @@ export const acts: Readonly<Record<Exclude<StepName, "destroy" | "left">, Act>> 
     const refreshed = await context.stack.refresh();
     const changed = refreshed.changed.join(", ");
     context.answer("refreshed", changed || "none");
-    // Only a preview that is never clean would be a nuisance.
+    // A difference only matters if `up` keeps finding it.
     const hitch = await settle(context);
     return changed ? `otherwise than asked for: ${changed}` : (hitch ?? retried(refreshed));
   },

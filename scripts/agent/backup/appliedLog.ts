@@ -7,15 +7,15 @@ import { logFolder } from "../adapters/datadir/wal/log";
 import { parseEntry, recordTypes } from "../adapters/datadir/wal/protobuf";
 import { walkRecords } from "../adapters/datadir/wal/records";
 
-/** A log of so many bytes is applied before it gets another entry. Each portion costs a start of etcd, which reads the whole database. */
+/** The log is applied whenever it reaches this size. Each portion costs a start of etcd, which reads the whole database. */
 const largestPortion = 128 * 2 ** 20;
 
 /** Applies the whole log of a data directory to its database. */
 export type Apply = (dataDirectory: string, index: bigint) => Promise<void>;
 
 /**
- * A log in a data directory, of any length: what is in it is applied to the database again and again, because etcd loads a whole log into
- * memory. The last portion is left as a log.
+ * A log of any length in a data directory. It is applied to the database in portions, because etcd loads a whole log into memory. The last portion
+ * stays in the log.
  */
 export class AppliedLog {
   readonly #dataDirectory: string;
@@ -30,7 +30,7 @@ export class AppliedLog {
     this.#log = log;
   }
 
-  /** Goes on behind the database in a data directory, or begins with a cluster's first entry if there is none. */
+  /** Continues after the database in a data directory, or starts at a cluster's first entry if there is none. */
   static async behind(
     dataDirectory: string,
     apply: Apply,
@@ -66,7 +66,7 @@ export class AppliedLog {
       if (name !== "db") await rm(join(snapshots, name));
     }
     this.#log = await NewLog.behind(this.#dataDirectory);
-    // As after any end of etcd, the database may be without the last entries.
+    // As always after etcd stops, the database may lack the last entries.
     await walkRecords(applied, async ({ type, data }) => {
       if (type !== recordTypes.entry) return;
       const entry = parseEntry(data);

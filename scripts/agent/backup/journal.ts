@@ -16,7 +16,7 @@ import { listBackups } from "./store";
  * status and reads its files, so a failure here does not affect etcd.
  */
 
-/** What the journal needs to know and to ask. */
+/** What the journal needs. */
 export interface JournalTask {
   readonly member: string;
   /** The generation of the data. */
@@ -34,24 +34,24 @@ export interface JournalTask {
   readonly seconds: number;
   readonly say: (line: string) => void;
   /**
-   * Told again and again that everything which was committed at a time, in milliseconds since 1970, is in the bucket and counts there: more than
-   * half of the members have named this leader.
+   * Called repeatedly with a time, in milliseconds since 1970. Everything committed by then is in the bucket, and a restore would use it, because a
+   * majority has named this leader.
    */
   readonly reached?: (at: number) => Promise<void>;
   /** Ends the upload. */
   readonly signal?: AbortSignal;
 }
 
-/** Milliseconds after which etcd is asked, even between two looks at the log, whether this member still leads. */
+/** Milliseconds between checks that this member still leads, even while the log is not being read. */
 const askMs = 1000;
 
-/** A write waits for the next look and then for its upload, so a look is early by what the last one took: so many milliseconds at most. */
+/** A write waits for the next read of the log and then for its upload. So each read starts early by the last one's duration, up to this limit. */
 const earliestMs = 100;
 
-/** Bytes a millisecond at most: after an outage the log comes from the disk, and etcd needs that too. */
+/** Rate limit in bytes per millisecond: after an outage the log is read from the disk, which etcd needs too. */
 const pace = 40_000;
 
-/** Milliseconds after which an applied entry that cannot be found in the log is an error, and a log that does not count is worth a line. */
+/** Milliseconds before an unreadable applied entry is an error, and before a warning that no majority has named this leader. */
 const blindMs = 10_000;
 
 /**
@@ -144,7 +144,7 @@ async function followLog(task: Leading): Promise<void> {
   }
 }
 
-/** Brings the lasting copy up to where the recent one ended. That is usually a minute of log, which the leader before had not packed yet. */
+/** Brings the lasting copy up to where the recent one ended. That is usually a minute of log, which the previous leader had not packed yet. */
 async function catchUp(task: Leading): Promise<void> {
   const upTo = BigInt(task.ends.recent.index);
   let log: LeaderLog | undefined;
@@ -212,7 +212,7 @@ async function endsOfJournal(
 ): Promise<Record<"start" | Copy, Rank>> {
   const isOurs = ({ rank }: { readonly rank: Rank }): boolean =>
     rank.generation === generation && rank.term <= leader.term && rank.index <= leader.index;
-  // That this member leads it need not be told.
+  // This member knows that it leads, even before the others report it.
   const said = await leadersOf(bucket, generation, roster);
   const leaders = new Map([...said, [Number(leader.term), member]]);
   const backups = (await listBackups(bucket, generation)).filter(isOurs);

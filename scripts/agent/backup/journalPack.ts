@@ -6,7 +6,7 @@ import { recordTypes } from "../adapters/datadir/wal/protobuf";
 
 /** Packs the journal's pieces into fewer objects for its lasting copy, where each costs two requests: it is put, and later marked for expiry. */
 
-/** A piece, with what else its key says. */
+/** A piece, with the other fields of its key. */
 export interface Stamped extends Piece {
   readonly sha256: string;
   /** When its last entry was known to be committed, in milliseconds since 1970. */
@@ -47,7 +47,7 @@ export class Pack {
     if (this.#frames.length >= pieceBytes) await this.#flush();
   }
 
-  /** Puts what there is, if the last pack is a minute old, or will be within some milliseconds. */
+  /** Uploads the pending entries if the last pack is a minute old, or will be within the given time. */
   async putIfDueWithin(milliseconds: number): Promise<void> {
     if (performance.now() + milliseconds - this.#putAt >= everyMs) await this.#flush();
   }

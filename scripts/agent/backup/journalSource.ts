@@ -29,7 +29,7 @@ export interface Assembled {
   readonly unreadable: readonly string[];
 }
 
-/** What to take of the log after the backup. */
+/** Which part of the log after the backup to use. */
 export interface LogPart {
   /** Index of the last entry to take; without it, the whole log. */
   readonly upTo?: number;
@@ -107,7 +107,7 @@ async function addAll(
   part: LogPart,
 ): Promise<Assembled> {
   const { upTo = Infinity } = part;
-  // Found by the whole log, before any of it is left out.
+  // Checked against the whole log, before any of it is left out.
   const isInvented = inventions(known.objects);
   let objects = known.objects.filter((object) => object.first <= upTo && !isInvented(object));
   const problems: string[] = [];

@@ -17,22 +17,22 @@ import { compareRanks, type Rank } from "../cluster/logPosition";
 import type { ClusterRecord } from "../cluster/record";
 import type { BackupFact, Birth } from "../decisions/facts";
 
-/** Reads the journal's names from the bucket. A member that was taken over may write anything under its own prefix. */
+/** Lists the journal's keys in the bucket. A compromised member may write anything under its own prefix. */
 
 type Keys = Pick<Bucket, "keys">;
 
 /** Milliseconds for which a refused listing is repeated: the agent's rounds wait for it. */
 const listMs = 5000;
 
-/** SHA-256 of an object whose name says everything. */
+/** SHA-256 of an empty object. */
 export const emptyHash = createHash("sha256").digest("hex");
 
-/** The two copies of the log: objects of a second, and lasting ones. */
+/** The two copies of the log: one-second objects, and lasting ones. */
 export type Copy = "recent" | "lasting";
 
 /**
- * Lists the log after a position, from all members. Other keys are ignored. Of a member with more keys than can be listed, the first ones
- * count: they are the ones that go on from the position.
+ * Lists the log after a position, from all members. Other keys are ignored. If a member has too many keys to list, the first ones are used, because
+ * they continue from the position.
  */
 export async function journalBehind(
   bucket: Keys,
@@ -55,7 +55,7 @@ export async function journalBehind(
     .filter((object) => object !== undefined);
 }
 
-/** The leaders of a generation, by what the members of the roster have said in the bucket. */
+/** The leaders of a generation, as the roster's members have reported them in the bucket. */
 export async function leadersOf(
   bucket: Keys,
   generation: number,
@@ -76,8 +76,8 @@ export async function leadersOf(
 }
 
 /**
- * The newest backup that the leader of its last entry's term took, if there is one, and what leaders wrote after it, or else after
- * `otherwise`. `backups` begins with the newest.
+ * The newest backup taken by the leader of its term, and the log that leaders wrote after it. Without such a backup, the log starts after
+ * `otherwise`. `backups` is sorted newest first.
  */
 export async function leadersCopy<B extends Pick<BackupFact, "key" | "rank">>(
   bucket: Keys,
@@ -101,9 +101,9 @@ export async function leadersCopy<B extends Pick<BackupFact, "key" | "rank">>(
 }
 
 /**
- * Adds the log after it to the newest readable backup, and to the newest one that a leader took: the log makes what it follows newer than
- * every disk, so another member's backup must not get in before the leader's. Before a generation has a backup, the log follows what the
- * generation began with, which is added to the list. `backups` begins with the newest.
+ * Attaches the log to the newest readable backup, and to the newest one that a leader took. A backup with its log ranks above every disk, so another
+ * member's backup must not displace the leader's. If a generation has no backup yet, the log is attached to its source, which is added to the list.
+ * `backups` is sorted newest first.
  */
 export async function withJournal(
   bucket: Keys,
@@ -128,14 +128,13 @@ export async function withJournal(
   ];
 }
 
-/** Objects that one run marks, at most, and how many at once. */
+/** Maximum number of objects marked per run, and in parallel. */
 const mostMarks = 20_000;
 const marksAtOnce = 8;
 
 /**
- * Marks this member's lasting log for expiry up to a backup that was restored and is good: only what a proven backup covers may expire. How
- * far it came is kept in the bucket, as the name of an empty object, because each mark costs as much as an upload. Returns whether all of it
- * is marked.
+ * Marks this member's lasting log for expiry up to a backup that was restored and is good: only what a proven backup covers may expire. Progress is
+ * kept in the bucket, as the name of an empty object, because each mark costs as much as an upload. Returns whether all of it is marked.
  */
 export async function markJournal(
   bucket: Keys & Pick<Bucket, "create" | "tag">,

@@ -157,8 +157,8 @@ export async function newestRestorable<T>(
 }
 
 /**
- * Tags this member's backups that may expire; the bucket's lifecycle deletes them. `last` is what the last complete run went by: what that
- * one tagged is left out.
+ * Tags this member's backups that may expire; the bucket's lifecycle deletes them. `last` has the inputs of the last complete run, whose backups are
+ * not tagged again.
  */
 export async function markExpendable(
   bucket: Pick<Bucket, "keys" | "tag">,
@@ -185,7 +185,7 @@ const metadataSchema = z.object({
   "etcd-version": z.string().max(32),
   "cluster-uid": z.uuid(),
   reason: z.string().max(64),
-  /** Keys, hash of all keys, and up to where the history was compacted when the hash was made: at the revision of the backup. */
+  /** Key count, hash of all keys, and the hash's compaction revision, all at the backup's revision. */
   keys: count.optional(),
   hash: z
     .string()

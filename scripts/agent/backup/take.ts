@@ -19,13 +19,13 @@ import type { Marker } from "../cluster/volumeMarker";
 
 /** Takes a backup and uploads it. */
 
-/** Why a backup is taken: for people, kept with it. */
+/** Why a backup is taken; stored with it, for operators. */
 export const reasonPattern = /^[a-z][A-Za-z]{0,31}$/;
 
 /** Seconds to wait for another backup of this machine to end. */
 const waitForBackupSeconds = 900;
 
-/** Milliseconds for one question to etcd; a hash of all keys takes its time. */
+/** Milliseconds for one call to etcd; hashing all keys is slow. */
 const askMs = 60_000;
 
 /**
@@ -89,7 +89,7 @@ export async function mayUpload(
   return marker;
 }
 
-/** A snapshot as a backup that a member takes now. */
+/** Describes a snapshot as a backup that a member takes now. */
 export function backupOf(
   member: string,
   { generation }: Pick<Marker, "generation">,
@@ -123,10 +123,7 @@ async function recorded(etcd: EtcdEndpoint, revision: number): Promise<Record<st
   }
 }
 
-/**
- * No attestation is made on this machine until the upload is complete, because the member must never bring forward data that it did not
- * attest.
- */
+/** No attestation is made on this machine until the upload is complete, because the member must never offer data that it did not attest. */
 async function upload(
   machine: Machine,
   etcd: EtcdEndpoint,

@@ -1,3 +1,5 @@
+/** Types for the cluster's version and for downgrades. */
+
 /** Versions as etcd reports them. */
 export interface ClusterVersion {
   /** The cluster's version, which all members support; `3.6.0` while some run 3.6 and some 3.7. */

@@ -23,8 +23,8 @@ export interface Gap {
 }
 
 /**
- * The objects whose writer led, in the term of their entries or later. Only a leader knows what is committed, and only a majority's word
- * makes one: a member that was taken over may write anything under its own name.
+ * The objects whose writer was leader in the term of their entries or later. Only a leader knows what is committed. A majority must have named it,
+ * because a compromised member may write anything under its own name.
  */
 export function writtenByLeaders(
   objects: readonly JournalObject[],
@@ -45,8 +45,8 @@ export function lastTerms(leaders: Leaders): ReadonlyMap<string, number> {
 }
 
 /**
- * Tells what a former leader has invented, to hide a later leader's log: it reaches beyond where that log says that a term began in which
- * the former one did not lead any more. What was really committed never does.
+ * Detects entries that a former leader forged to hide a later leader's log. They reach past the index at which, according to that log, a later term
+ * began. Entries that were really committed never do.
  */
 export function inventions(
   log: readonly JournalObject[],
@@ -61,9 +61,9 @@ export function inventions(
 }
 
 /**
- * Finds the longest unbroken log after a position. Of the objects that continue it, those of the latest leader count, because its log has
- * everything that was committed before; and of those the one that reaches furthest. Objects of other generations are ignored, and so are
- * inventions, and objects with a lower term than the entries before them, because terms never fall in a log.
+ * Finds the longest unbroken log after a position. Of the objects that continue it, those of the latest leader count, because its log has everything
+ * that was committed before; and of those the one that reaches furthest. Objects of other generations are ignored, and so are forged ones, and
+ * objects with a lower term than the entries before them, because terms never fall in a log.
  */
 export function unbrokenLog(after: Rank, all: readonly JournalObject[]): UnbrokenLog {
   const own = all.filter(({ rank }) => rank.generation === after.generation);
@@ -74,7 +74,7 @@ export function unbrokenLog(after: Rank, all: readonly JournalObject[]): Unbroke
   const objects: JournalObject[] = [];
   let end = after;
   let place = 0;
-  /** Of each leader, by the term in which it led last, what reaches furthest. */
+  /** The object that reaches furthest for each leader, keyed by its last term. */
   const furthest = new Map<number, JournalObject>();
   for (;;) {
     for (let next = behind[place]; next && next.first <= end.index + 1; next = behind[place]) {

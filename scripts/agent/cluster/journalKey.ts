@@ -24,9 +24,9 @@ export interface JournalObject {
   readonly committedAt: number;
   /** SHA-256 of the whole object. */
   readonly sha256: string;
-  /** The last term in which the writer led, as more than half of the members say; absent where that was not asked. */
+  /** The last term in which the writer was leader, according to a majority; absent if that was not checked. */
   readonly ledIn?: number;
-  /** One of those that expire by age. */
+  /** Whether it belongs to the recent copy, which expires by age. */
   readonly isRecent?: boolean;
 }
 

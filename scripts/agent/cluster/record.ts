@@ -49,7 +49,7 @@ export const clusterRecordSchema = z.strictObject({
   phase: z.enum(["open", "rollCall"]),
   /** The members that form this generation by static bootstrap; fixed when it begins, and independent of the roster. */
   initial: z.array(name).min(1),
-  /** Who must be accounted for. */
+  /** The members that must be accounted for. */
   roster: z.array(rosterEntry).min(1),
   /** Members that may have started etcd in this generation. */
   joined: z.array(name),
@@ -77,8 +77,8 @@ export type ClusterRecord = z.infer<typeof clusterRecordSchema>;
 export type RecordContent = Omit<ClusterRecord, "nonce">;
 
 /**
- * The result of reading the record. `absent` is certain: no version ever existed. Anything that is not an answer is `unreachable`; with an
- * ETag there is an object, and it is no record.
+ * The result of reading the record. `absent` is certain: no version ever existed. Anything that is not an answer is `unreachable`; with an ETag there
+ * is an object, but it is not a valid record.
  */
 export type RecordView =
   | { readonly kind: "present"; readonly record: ClusterRecord; readonly etag: string }

@@ -1,5 +1,7 @@
 import { z } from "zod";
 
+/** Describes what is on a member's volume, including its marker and intent. */
+
 /**
  * The marker that says which cluster and member the data on a volume belongs to. It is inside etcd's data directory, so that it moves
  * together with the data.

@@ -56,10 +56,10 @@ export const clockSlackMs = 5 * 60_000;
 /** How often a follower takes its own backup, in case the leader's cannot be trusted. */
 const followerMinutes = 24 * 60;
 
-/** A restore applies so much log in one portion, so a backup would save it little. */
+/** A restore applies this much log in one portion, so a backup would save it little. */
 const shortLogBytes = 128 * 2 ** 20;
 
-/** The least time between two backups for a long log, which bounds what they cost. */
+/** Minimum time between two backups triggered by a long log, to limit their cost. */
 const longLogPauseMs = 15 * 60_000;
 
 function isLogLong({ log, own, now }: BackupSituation): boolean {

@@ -17,7 +17,7 @@ const logResultSchema = z.discriminatedUnion("kind", [
   z.strictObject({ kind: z.enum(["bad", "untried"]), reason: z.string().max(1000) }),
 ]);
 
-/** What became of the log after the backup. `untried` says nothing about the log. */
+/** The drill's result for the log after the backup. `untried` says nothing about the log. */
 export type LogResult = z.infer<typeof logResultSchema>;
 
 /** Schema of a drill's result. */
@@ -60,7 +60,7 @@ export function withLog(
 ): DrillResult {
   if (log === undefined) return backup;
   if (log.kind === "restored") {
-    // The cluster has often compacted since the backup. Then only the log shows that it leads to the live data, which thinning waits for.
+    // Often the cluster has compacted since the backup. Then only the log can match it to the live data, which thinning waits for.
     return { ...backup, log, ...(log.provesBackup === true ? { against: "live" } : {}) };
   }
   const staysBad =
@@ -125,7 +125,7 @@ export function drillDue(situation: DrillSituation): boolean {
   if (age < 0 || age >= everyHours * hourMs) {
     return true;
   }
-  // After a failed drill, test the next backup soon; so too a log that could not be tried.
+  // Test the next backup soon after a failed drill, or if the log could not be tested.
   const isOpen = last.log?.kind === "untried" || (!drillOk(last) && newest.key !== last.newest);
   return isOpen && age >= Math.min(1, everyHours) * hourMs;
 }

@@ -6,7 +6,7 @@ import type { ClusterRecord, RecordView } from "../cluster/record";
 
 /** The facts and actions of the agent's decisions. */
 
-/** Everything that a decision may depend on. Gathered anew before each decision, under the machine's lock. */
+/** Everything that a decision may depend on. Gathered again before each decision, under the machine's lock. */
 export interface Facts {
   readonly self: Self;
   readonly disk: Disk;
@@ -105,7 +105,7 @@ export interface Roll {
   readonly stalledSeconds: number;
 }
 
-/** What to do next. After every action the facts are gathered anew. */
+/** What to do next. After every action the facts are gathered again. */
 export type Action =
   /** Nothing to do: etcd runs and has a quorum, or keeps running without the record. */
   | { readonly kind: "idle" }

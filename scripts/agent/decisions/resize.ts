@@ -15,7 +15,7 @@ export interface DesiredMember extends Starting {
 export type View =
   { readonly clusterId: string; readonly ids: readonly string[] } | { readonly failure: string };
 
-/** The facts behind the next step; gathered anew before each one. */
+/** The facts behind the next step; gathered again before each one. */
 export interface ResizeFacts {
   readonly record: ClusterRecord;
   /** Generation of the data under the etcd that answered; its answers are valid for this generation only. */
@@ -31,7 +31,7 @@ export interface ResizeFacts {
   readonly unhealthy: ReadonlyMap<string, string>;
 }
 
-/** The next step. After each one the facts are gathered anew. */
+/** The next step. After each one the facts are gathered again. */
 export type ResizeStep =
   | { readonly kind: "done" }
   /** Put a name into the roster, and all names of the roster into `joined`. */

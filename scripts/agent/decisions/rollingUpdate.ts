@@ -40,7 +40,7 @@ export interface Voice {
   readonly alarms: readonly { readonly memberId: string; readonly kind: string }[];
 }
 
-/** The facts behind the decision; gathered anew before each one. */
+/** The facts behind the decision; gathered again before each one. */
 export interface TurnFacts {
   readonly member: string;
   readonly change: Change;

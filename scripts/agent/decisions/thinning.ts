@@ -28,9 +28,9 @@ export interface Expendable {
 }
 
 /**
- * A member's own backups that may expire, oldest first. All of the last day stay, then the first of each day until `keepDays`, which the
- * bucket counts; what came in between is in the log. Ages are counted back from the newest, so nothing more expires once no new ones come.
- * The newest of each generation stays for good, and so does all that no proven backup followed.
+ * A member's own backups that may expire, oldest first. It keeps all from the last day, then the first of each day until the bucket expires it after
+ * `keepDays`; the log covers the gaps. Ages count back from the newest, so expiry stops when backups stop. The newest of each generation is kept for
+ * good, and so is any backup without a proven one after it.
  */
 export function expendable(
   own: readonly Backup[],

@@ -32,10 +32,7 @@ export interface MetricFacts {
    * age of its own newest backup if that is older, because another member's may not be what its name says.
    */
   readonly backupAgeSeconds: number | undefined;
-  /**
-   * On the leader, the age of the newest second whose writes are all in the bucket; 0 on the others. Absent where the log does not go
-   * there.
-   */
+  /** On the leader, the age of the newest second whose writes are all in the bucket; 0 on the others. Absent if the journal is off. */
   readonly journalAgeSeconds: number | undefined;
   /**
    * Time since a backup last passed a drill on this member; before the first drill, since the member was first due to run one. Absent where
@@ -56,11 +53,11 @@ export interface MetricFacts {
   /** 99th percentiles since the last time, milliseconds. */
   readonly fsyncP99: number | undefined;
   readonly commitP99: number | undefined;
-  /** Leaders that came since the last time. */
+  /** Leader changes since the last reading. */
   readonly leaderChanges: number | undefined;
   readonly generation: number | undefined;
   readonly phase: "open" | "rollCall" | undefined;
-  /** The other members, and whether each has stored in its name what no agent writes. What a member says of itself does not count. */
+  /** For each other member, whether its prefix has objects that no agent would write. A member does not judge itself. */
   readonly distrusted: Readonly<Record<string, boolean>>;
   /** Name of what the agent waits for. */
   readonly wait: string | undefined;
@@ -69,7 +66,7 @@ export interface MetricFacts {
 /** The record's phase as a number. */
 export const phaseNumbers = { open: 0, rollCall: 1 } as const;
 
-/** Metrics that come a second time for the cluster as a whole. */
+/** Metrics that are also sent for the cluster as a whole. */
 export const clusterMetrics = [
   "hasLeader",
   "rosterSeen",
@@ -96,10 +93,7 @@ function unknownOf(facts: MetricFacts): number {
   return facts.healthy ? known.filter(([, fact]) => fact === undefined).length : 0;
 }
 
-/**
- * The data of one call. `waiting` comes a second time with its name as the dimension Wait, and `clusterMetrics` without the dimension
- * Member.
- */
+/** The data of one call. `waiting` is sent again with its name as the dimension Wait, and `clusterMetrics` without the dimension Member. */
 export function metricData(facts: MetricFacts): MetricDatum[] {
   const dimensions = [
     { Name: "Cluster", Value: facts.cluster },

@@ -25,7 +25,7 @@ import type { BudgetMember } from "../decisions/defragment";
 
 /** Gathers what upkeep decides on. */
 
-/** Milliseconds for one question to a member. */
+/** Milliseconds for one call to a member. */
 const askMs = 3000;
 
 /** A member of the roster, as seen from here. */
@@ -34,7 +34,7 @@ export interface SeenMember {
   readonly address: string;
   /** Undefined when it does not answer. */
   readonly status: MemberStatus | undefined;
-  /** It answers with a quorum behind it. */
+  /** It answers, and has a quorum. */
   readonly healthy: boolean;
 }
 
@@ -47,18 +47,18 @@ export interface UpkeepView {
   readonly marker: Marker | undefined;
   readonly members: readonly SeenMember[];
   readonly own: SeenMember;
-  /** Undefined when this machine's etcd does not say. */
+  /** Undefined when this machine's etcd does not answer. */
   readonly alarms: readonly Alarm[] | undefined;
-  /** Members in etcd's own list; undefined when it does not say. */
+  /** Members in etcd's own list; undefined when it does not answer. */
   readonly memberCount: number | undefined;
-  /** etcd's own counts; undefined when it does not say. */
+  /** etcd's own counts; undefined when it does not answer. */
   readonly counters: EtcdCounters | undefined;
   readonly newest: Backup | undefined;
-  /** Members in whose names there are backups that no agent writes. */
+  /** Members whose prefix has backups that no agent would write. */
   readonly distrusted: ReadonlySet<string>;
   /** Why the bucket could not be asked for the newest backup. */
   readonly bucketProblem: string | undefined;
-  /** When all that was committed was last in the bucket, milliseconds since 1970; undefined before that. */
+  /** When the bucket last had every committed entry, in milliseconds since 1970; undefined until then. */
   readonly journaledAt: number | undefined;
   readonly agent: AgentState | undefined;
   readonly certificateDaysLeft: number | undefined;
@@ -153,7 +153,7 @@ async function askOwn(
 const valueOf = <T>(result: PromiseSettledResult<T> | undefined): T | undefined =>
   result?.status === "fulfilled" ? result.value : undefined;
 
-/** While a quorum confirms this member's data, the record that went with it counts, whatever a member writes into the bucket. */
+/** While a quorum confirms this member's data, the record that matched it is used, whatever a member writes into the bucket. */
 async function recordFor(
   { bucket }: Machine,
   confirmed: Marker | undefined,

@@ -49,7 +49,7 @@ export interface Upkeep {
   readonly problems: Readonly<Record<string, string>>;
 }
 
-/** Seconds for the agent's look to end. */
+/** Seconds to wait for the agent's own check to end. */
 const lookSeconds = 60;
 
 /**
@@ -220,12 +220,12 @@ class Run {
     this.#state.newestSeen[backup.member] = backup.key;
     const { key, takenAt, rank } = backup;
     const own = { at: takenAt, generation: rank.generation };
-    // Also if another member's falsely named backup stays the newest.
+    // Reset even if another member's falsely named backup stays the newest.
     const logGrowth = this.#state.logGrowth && { ...this.#state.logGrowth, after: key, bytes: 0 };
     this.#state = { ...this.#state, own, logGrowth, newest: { key, takenAt } };
   }
 
-  /** Lets this member's backups expire between those that stay, as far as it has proven a newer one. */
+  /** Thins out this member's backups, up to the newest one that it has proven. */
   async #thinOut(view: UpkeepView): Promise<void> {
     const { newestSeen, thinned } = this.#state;
     const { member, bucket } = this.#machine;

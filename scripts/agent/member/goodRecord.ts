@@ -34,7 +34,7 @@ export class GoodRecord {
         await writeGoodRecord(record.record);
         this.#last = record.record;
       } catch {
-        // A full volume keeps the one before; the next look tries again.
+        // On a full volume the previous record stays; the next check tries again.
       }
     }
     return {};

@@ -13,13 +13,15 @@ import { leaderKey } from "../cluster/leaders";
 import { namedEntries, type MemberStatus } from "../cluster/memberList";
 import type { ClusterRecord } from "../cluster/record";
 
-/** Milliseconds between two looks whether this member leads. */
+/** Reports this member's leader, and runs the journal while it leads. */
+
+/** Milliseconds between checks whether this member leads. */
 const lookMs = 1000;
 
 /** Milliseconds after which the certificates are read again, and the record. */
 const sessionMs = 600_000;
 
-/** Milliseconds for one question to etcd. */
+/** Milliseconds for one call to etcd. */
 const askMs = 3000;
 
 /** Uploads the log of this machine's etcd while it leads, if `backup.journalSeconds` is set. Runs beside the agent's rounds and never throws. */
@@ -76,9 +78,7 @@ export class JournalWriter {
     }
   }
 
-  /**
-   * Says once a term whom this member follows, or that it leads: only a leader's log counts. Returns false while the term is not certain.
-   */
+  /** Reports this member's leader once per term, because only a leader's log counts. Returns false while the term is not certain. */
   async #nameLeader(etcd: EtcdEndpoint, status: MemberStatus): Promise<boolean> {
     const { clusterId, raftTerm, leader } = status;
     const named = `${clusterId} ${raftTerm} ${leader ?? ""}`;
@@ -130,8 +130,8 @@ export class JournalWriter {
 }
 
 /**
- * Whether the leader in a member's status leads in the term that is there. etcd reports the leader of now with the term of the last applied
- * entry, which is the term of the leader before until the new one's first entry is applied. No linearizable read succeeds before that.
+ * Whether the leader and the term in a member's status belong together. etcd reports the current leader with the term of the last applied entry,
+ * which is the old term until the new leader's first entry is applied. No linearizable read succeeds before that.
  */
 export async function leadsInTerm(
   etcd: {

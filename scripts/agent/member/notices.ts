@@ -97,7 +97,7 @@ class Listener {
     if (performance.now() - this.#askedAt < againMs) {
       return;
     }
-    // A read that fails is no attempt: the next look tries again.
+    // A failed read does not count as an attempt: the next check tries again.
     const { record } = await mustReadRecord(this.#machine.bucket);
     this.#askedAt = performance.now();
     if (record.roster.length === 1) {

@@ -188,7 +188,7 @@ export class Gatherer {
     }
   }
 
-  /** Read anew for every decision, except while etcd runs well. */
+  /** Read again for every decision, except while etcd runs well. */
   async #readRecord(alive: boolean): Promise<RecordView> {
     const last = this.#record;
     const fresh = last !== undefined && performance.now() - last.at < recordMs;
@@ -258,7 +258,7 @@ export class Gatherer {
     if (corrupt) {
       return "etcd has raised CORRUPT, and this member's keys differ from those of a majority";
     }
-    // Ready for a moment and gone again is no better than never ready.
+    // An etcd that crashes right after it becomes ready counts as never ready.
     if (
       !ends ||
       status !== undefined ||

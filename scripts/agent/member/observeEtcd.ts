@@ -103,7 +103,7 @@ export class LiveObserver {
       return { status, ...(list === undefined ? {} : { list }) };
     } catch (error) {
       say(`etcd runs but does not answer: ${reasonOf(error)}`);
-      // Connect anew next time, because the certificate may have changed.
+      // Connect again next time, because the certificate may have changed.
       this.#own?.close();
       this.#own = undefined;
       return {};

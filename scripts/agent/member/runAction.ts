@@ -14,7 +14,7 @@ import { promote } from "./learner";
 import { formFirst, letGo, rejoin, start } from "./start";
 import { hold, setAside } from "./stop";
 
-/** Carries out a decision. If it throws, the next round decides anew. */
+/** Carries out a decision. If it throws, the next round decides again. */
 export async function runAction(action: Action, context: Context): Promise<void> {
   const { bucket } = context.machine;
   switch (action.kind) {

@@ -7,6 +7,8 @@ import type { Report } from "../cluster/memberReports";
 import type { ClusterRecord, RecordContent, Starting } from "../cluster/record";
 import type { Facts } from "../decisions/facts";
 
+/** The context and the functions that the agent's actions share. */
+
 /** What an action of the agent works with: the facts behind the decision, and access to AWS and etcd. */
 export interface Context {
   readonly machine: Machine;

@@ -14,10 +14,12 @@ import type { Rank } from "../cluster/logPosition";
 import type { ClusterRecord } from "../cluster/record";
 import { recoverFromJournal, type Workshop } from "./fromJournal";
 
+/** Reads the history of keys from the log in the bucket. */
+
 /** The part of the record that decides which log is used. */
 export type Cluster = Pick<ClusterRecord, "generation" | "roster">;
 
-/** The log after a position, in objects of a second and as far as members wrote it that led. */
+/** The log after a position, from the one-second objects that leaders wrote. */
 export async function leadersLog(
   bucket: Pick<Bucket, "keys">,
   { roster }: Pick<Cluster, "roster">,

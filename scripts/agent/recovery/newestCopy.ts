@@ -11,15 +11,15 @@ import type { BackupFact, Source } from "../decisions/facts";
 import { copies } from "../decisions/restoreSources";
 import { recoverFromJournal, type Workshop } from "./fromJournal";
 
-/** A snapshot in the folder of the workshop. */
+/** A snapshot in the work folder. */
 export interface Snapshot {
   readonly file: string;
   readonly sha256: string;
 }
 
 /**
- * Makes one snapshot of the newest data in a bucket, as after the loss of all disks: of a backup and the log after it, or of what the
- * generation began with. What is damaged is left out and reported. Throws a Refusal if nothing is left.
+ * Makes one snapshot of the newest data in a bucket, as after the loss of all disks: from a backup and the log after it, or from the generation's
+ * source. Damaged objects are skipped and reported. Throws a Refusal if nothing is left.
  *
  * @param only key of a backup that is taken instead, without a log
  */
@@ -47,8 +47,8 @@ export async function newestCopy(
 }
 
 /**
- * Like `withJournal`, and with the log of the terms before the first one of which the bucket says who led. Members report that once a term,
- * and S3 copies to another region only what is written after the copy was set up.
+ * Like `withJournal`, but includes the terms before the first one with a reported leader. Members report the leader once a term, and S3 copies to
+ * another region only what is written after the copy was set up.
  */
 async function withWholeLog(
   bucket: Bucket,

@@ -263,12 +263,12 @@ async function restart(
       step("converge:restart", restartEtcd),
     );
   } else if ((await readIfThere(paths.permit)) !== undefined) {
-    // It may run but does not, perhaps because of the old settings. Without the permit, the agent starts it.
+    // etcd has the permit but is down, perhaps because of the old settings. Without the permit, the agent starts it.
     await step("converge:restart", startEtcd);
   }
 }
 
-/** Runs something that only a changed configuration can mend, not a retry. */
+/** Runs an action whose failure needs a change of configuration, not a retry. */
 async function orRefuse(words: string, action: () => Promise<void>): Promise<void> {
   try {
     await action();

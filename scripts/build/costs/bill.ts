@@ -1,9 +1,9 @@
 import type { Counted } from "./count.ts";
 import { hoursPerMonth, instances, prices, type Price } from "./prices.ts";
 
-/** What AWS would bill in a month: what was counted and what is assumed, times one table of prices. Pure. */
+/** Computes the monthly AWS bill from counted resources, assumed usage and one price table. Pure. */
 
-/** What resources do not say. All of it is an assumption, and stands on the page. */
+/** Usage that the resources do not show. These are assumptions, and the page lists them. */
 export interface Usage {
   /** Size of the database, and so of a backup. */
   readonly databaseGiB: number;
@@ -11,11 +11,11 @@ export interface Usage {
   readonly writtenGB: number;
   /** What clients send and receive through the balancer in a month. */
   readonly balancedGB: number;
-  /** In how many of 100 seconds clients write: so often the log goes to the bucket. */
+  /** Percentage of seconds in which clients write; each causes an upload of the log. */
   readonly secondsWritten: number;
 }
 
-/** What agents do, by their own code and the cluster's options. */
+/** The agents' usage, derived from their code and the cluster's options. */
 export interface AgentWork {
   readonly metricsPerMember: number;
   readonly metricsPerCluster: number;
@@ -23,7 +23,7 @@ export interface AgentWork {
   readonly backupsStored: number;
   /** Whole backups that go to the bucket in a day. */
   readonly backupsPerDay: number;
-  /** Days for which what was written stays in the bucket as log, in both copies together. */
+  /** Days for which the log stays in the bucket, summed over both copies. */
   readonly logDays: number;
 }
 
@@ -34,19 +34,19 @@ export interface Line {
   readonly usd: number;
 }
 
-/** Calls of a member that is well, a minute: counted in the lab's record, but for those to KMS, which AWS makes for S3. */
+/** Calls per minute of a healthy member, counted in the lab's call log, except those to KMS, which AWS makes for S3. */
 export const callsPerMinute = { s3Writes: 4, s3Reads: 12, metrics: 1, kms: 1 } as const;
 
 /** What a member sends and receives through NAT in a month, and what the machines' files take in the bucket. Not measured. */
 export const assumed = { natGB: 1, artifactsGB: 0.1, dnsQueries: 1_000_000 } as const;
 
 const minutesPerMonth = hoursPerMonth * 60;
-/** Of gp3, included in its price. */
+/** Included in the price of gp3. */
 const included = { iops: 3000, throughput: 125 };
 
 const shown = (value: number): string => String(Number(value.toPrecision(6)));
 
-/** `3 × 730 h × 0.024`: what is multiplied is what is shown. */
+/** A row that shows the factors it multiplies: `3 × 730 h × 0.024`. */
 function line(
   what: string,
   price: Price,
@@ -160,7 +160,7 @@ function storage(counted: Counted, usage: Usage, agents: AgentWork): Line[] {
   ];
 }
 
-/** The copy of backups and log, each object by a put and a transfer of its own; the log goes there twice. */
+/** Replication of backups and log. Each object costs a put and a transfer; the log is copied twice. */
 function secondRegion({ copies }: Counted, usage: Usage, agents: AgentWork): Line[] {
   const { databaseGiB, writtenGB, secondsWritten } = usage;
   const monthly = { backups: (agents.backupsPerDay * 365) / 12, log: (agents.logDays * 12) / 365 };

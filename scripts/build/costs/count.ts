@@ -1,6 +1,6 @@
 import { z } from "zod";
 
-/** What of a program's resources is billed: counted from what it registers, so that the page of costs cannot forget one. Pure. */
+/** Counts the billed resources that a program registers, so that the costs page cannot miss one. Pure. */
 
 /** One resource, as the tests' mocks record it. */
 export interface Registered {
@@ -106,7 +106,7 @@ export function count(resources: readonly Registered[]) {
   const alarms = take("aws:cloudwatch/metricAlarm:MetricAlarm", shapes.alarm);
   const versionDays = (rule: string): number =>
     rules.find(({ id }) => id === rule)?.noncurrentVersionExpiration?.noncurrentDays ?? 0;
-  // A group of one for each template.
+  // Each template stands for one machine.
   const counted = {
     members: templates.map(({ instanceType }) => instanceType),
     bastions: bastions.map(({ instanceType }) => instanceType),

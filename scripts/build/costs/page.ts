@@ -18,7 +18,7 @@ export interface Variant {
   readonly lines: readonly Line[];
 }
 
-/** Around a computed part. */
+/** The markers around a computed part. */
 const mark = (name: string): readonly [string, string] => [
   `<!-- ${name}: written by test/unit/docs/costs.test.ts -->`,
   `<!-- /${name} -->`,
@@ -26,7 +26,7 @@ const mark = (name: string): readonly [string, string] => [
 
 const money = (usd: number): string => usd.toFixed(2);
 
-/** What all lines come to. */
+/** The sum of all lines. */
 export function total(lines: readonly Line[]): number {
   return lines.reduce((sum, { usd }) => sum + usd, 0);
 }
@@ -81,7 +81,7 @@ function priceTable(): string {
   ].join("\n");
 }
 
-/** The page with its computed parts made anew. */
+/** The page with its computed parts regenerated. */
 export function withCosts(
   page: string,
   presets: readonly Preset[],

@@ -3,7 +3,7 @@
 /** When they were noted. */
 export const notedOn = "2026-11-21";
 
-/** Hours that a month is counted as, as AWS's own calculator does. */
+/** Hours in a month, as in AWS's own calculator. */
 export const hoursPerMonth = 730;
 
 /** One price, in USD. */

@@ -1,6 +1,6 @@
 /**
- * Lets all calls to AWS go to the region of a zone, such as `eu-central-1a`, whatever the shell says: a cluster in another region may have
- * members and groups of the same names.
+ * Sends all AWS calls to the region of a zone, such as `eu-central-1a`, whatever the shell says: a cluster in another region may have members and
+ * groups of the same names.
  */
 export function useRegionOf(zone: string): void {
   const region = /^[a-z]+(-[a-z]+)+-\d+/.exec(zone)?.[0];

@@ -1,3 +1,5 @@
+/** Formats tables, sizes and times for the terminal. */
+
 /** Formats rows as a table: columns as wide as necessary, two spaces apart, the same number of cells in all rows. */
 export function table(header: readonly string[], rows: readonly (readonly string[])[]): string {
   const all = [header, ...rows];

@@ -1,5 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
+/** Retries requests while S3 is busy. */
+
 /** Milliseconds for which a request is repeated by default, and between two attempts. */
 const insistMs = 30_000;
 const againMs = 250;

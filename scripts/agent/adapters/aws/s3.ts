@@ -34,7 +34,7 @@ export class Bucket implements ObjectStore {
   /** The key that encrypts it. It is the bucket's own, but some accounts refuse a put that does not name its encryption. */
   keyArn: string | undefined;
 
-  /** `bytes`: the limits of one put, which a test may lower. `folder`: what all keys in the bucket begin with, and no key here. */
+  /** `bytes`: the limits of one put, which a test may lower. `folder`: a prefix that is added to every key. */
   constructor(clients: AwsClients, name: string, bytes = sizes, folder = "") {
     this.#clients = clients;
     this.#name = name;
@@ -140,7 +140,7 @@ export class Bucket implements ObjectStore {
       );
       return "done";
     } catch (error) {
-      // 412: the condition does not hold. 409: another put is under way; read again and decide anew.
+      // 412: the condition does not hold. 409: another put is under way; read again and decide again.
       const status = httpStatus(error);
       if (status === 412 || status === 409) {
         return "refused";

@@ -31,7 +31,7 @@ interface Meta {
 interface Item {
   readonly key: Buffer;
   readonly value: Buffer;
-  /** Where the value stands in the file. */
+  /** The value's offset in the file. */
   readonly at: number;
   readonly isBucket: boolean;
 }
@@ -152,7 +152,7 @@ export class Bolt {
       throw new MalformedDatabase(`${name} is not a bucket`);
     }
     const root = item.value.readBigUInt64LE(0);
-    // A small bucket stands inside its parent, behind its header.
+    // A small bucket is stored inline in its parent, after its header.
     const page =
       root === 0n ? this.#parse(item.value.subarray(16), 0n, item.at + 16) : await this.#page(root);
     return {
@@ -278,7 +278,7 @@ export class Bolt {
 /** A bucket of a database. */
 export interface Bucket {
   get(key: string): Promise<Buffer | undefined>;
-  /** A value, and where it stands in the file. */
+  /** A value, and its offset in the file. */
   find(key: string): Promise<{ readonly value: Buffer; readonly at: number } | undefined>;
   /** The greatest key; undefined in an empty bucket. */
   lastKey(): Promise<Buffer | undefined>;

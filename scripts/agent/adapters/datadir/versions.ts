@@ -16,8 +16,8 @@ const versionKeys = [
 ] as const;
 
 /**
- * Lowers the versions in a database to those of the etcd that will use it. After an upgrade that was taken back, the newest backup is still
- * of the newer etcd. A running etcd that is downgraded changes the same two values.
+ * Lowers the versions in a database to those of the etcd that will use it. After an upgrade was rolled back, the newest backup is still from the
+ * newer etcd. A running etcd that is downgraded changes the same two values.
  *
  * @param database must not be in use
  */

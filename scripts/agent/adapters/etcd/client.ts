@@ -54,7 +54,7 @@ export interface ClientTls {
   readonly key: Buffer;
 }
 
-/** The agent's own client certificate, read anew each time because it may have changed. */
+/** The agent's own client certificate, read again each time because it may have changed. */
 export async function agentTls(): Promise<ClientTls> {
   const { clientCa, agentCertificate, agentKey } = paths.pkiFiles;
   // Resolves the link once, so that all three files are of one set.

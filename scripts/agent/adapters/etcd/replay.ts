@@ -24,9 +24,8 @@ export interface ReplayOptions {
   /** The entry that must be applied. */
   readonly index: bigint;
   /**
-   * Makes this etcd the cluster's only member, which writes the database to the last entry; otherwise the last ones may be missing there. It
-   * would lead after its election timeout, which is therefore long. But etcd raises a lease's TTL to 1.5 of these, so the log is applied
-   * without this before.
+   * Makes this etcd the cluster's only member, which flushes every entry to the database; otherwise the last ones may be missing. Its election
+   * timeout is long, so that it never becomes leader. etcd raises a lease's TTL to 1.5 election timeouts, so apply the log without this first.
    */
   readonly isForced?: boolean;
 }
@@ -84,7 +83,7 @@ function start(options: ReplayOptions): ChildProcess {
       ...["--net", "--", "setpriv", "--pdeathsig", "KILL", "--"],
       ...[join(options.etcdFolder, "etcd"), "--name", "survivor"],
       ...["--data-dir", options.dataDirectory, "--log-level", "warn"],
-      // Failed writes are no change of the database. How far they go is written there with the next change, or with a snapshot.
+      // Failed writes do not change the database, so their index is saved only with the next change or snapshot.
       ...(options.isForced === true ? forced : ["--snapshot-count", "10"]),
       ...["--listen-client-urls", `${own}client.sock`],
       ...["--advertise-client-urls", "http://127.0.0.1:2379"],
@@ -93,7 +92,7 @@ function start(options: ReplayOptions): ChildProcess {
       ...["--initial-advertise-peer-urls", "http://127.0.0.1:2380"],
       ...["--listen-metrics-urls", `${own}metrics.sock`],
       ...["--initial-cluster", "survivor=http://127.0.0.1:2380"],
-      // A quota alarm would only disturb here.
+      // A quota alarm would only get in the way.
       ...["--quota-backend-bytes", "-1"],
     ],
     {

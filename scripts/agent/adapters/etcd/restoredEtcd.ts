@@ -18,7 +18,7 @@ import { until } from "../os/retry";
 /** Seconds until the largest restored database serves. */
 const startSeconds = 300;
 
-/** Seconds for one call; a hash of all keys takes its time. */
+/** Seconds for one call; a hash of all keys is slow. */
 const askSeconds = 120;
 
 /** Name of the scratch member. */

@@ -4,6 +4,8 @@ import { paths } from "../os/paths";
 import { Refusal } from "../os/retry";
 import { certificatesEnd } from "./tlsFiles";
 
+/** Publishes what the agent is doing, for its other commands to read. */
+
 /** What the agent is doing, as `status` shows it. */
 export interface AgentState {
   /** `starting`, `running`, `waiting`, `refused` or `failing`. */

@@ -10,6 +10,8 @@ import { runsHere, type Machine } from "./desiredState";
 import { paths } from "../os/paths";
 import { must } from "../os/process";
 
+/** Downloads, checks and installs etcd, Node and the agent. */
+
 /** Installs the programs that a desired state names, as boot.sh did the first time: into the store by hash, then with one link each. */
 export async function installArtifacts(machine: Machine, config: MemberConfig): Promise<void> {
   await fetchArtifacts(machine, config);

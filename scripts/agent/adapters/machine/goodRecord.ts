@@ -4,11 +4,11 @@ import { readIfThere, writeDurably } from "../os/files";
 import { paths } from "../os/paths";
 
 /**
- * The last cluster record that went with this machine's data while a quorum confirmed it. Any member can write another one into the bucket,
- * so while there is a quorum, this one counts. It is on the volume, because the record may be overwritten while every machine restarts.
+ * The last cluster record that matched this machine's data while a quorum confirmed it. Any member can write another one into the bucket, so while
+ * there is a quorum, this one counts. It is on the volume, because the record may be overwritten while every machine restarts.
  */
 
-/** Reads it, if it is of the data here. What cannot be read counts as nothing. */
+/** Reads it, if it belongs to this data. An unreadable file counts as missing. */
 export async function readGoodRecord({
   clusterUid,
   generation,
@@ -18,7 +18,7 @@ export async function readGoodRecord({
   return record?.clusterUid === clusterUid && record.generation === generation ? record : undefined;
 }
 
-/** Keeps it. */
+/** Saves it on the volume. */
 export async function writeGoodRecord(record: ClusterRecord): Promise<void> {
   await writeDurably(paths.goodRecord, `${JSON.stringify(record)}\n`);
 }

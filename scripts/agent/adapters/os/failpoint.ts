@@ -2,6 +2,8 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 
 import { paths } from "./paths";
 
+/** Lets tests kill the agent at named points. */
+
 /**
  * Points at which a test can end this process, before and after every effect: `<action>:<step>:before` or `…:after`. They are named in a
  * file under /run, one per line, which only root can write. A name is removed before the process ends, so that it takes effect once.

@@ -4,6 +4,8 @@ import { dirname } from "node:path";
 
 import { paths } from "./paths";
 
+/** File locks between the agent's processes on one machine. */
+
 /** Another process holds the lock. */
 export class Busy extends Error {}
 

@@ -1,5 +1,7 @@
 import { explained } from "../../../../components/contract/denial";
 
+/** The agent's logging. */
+
 /** Logs progress to stderr, one line each. stdout is for the one line of JSON that a command prints. */
 export function say(message: string): void {
   process.stderr.write(`${message.replaceAll("\n", " ")}\n`);

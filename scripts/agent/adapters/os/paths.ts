@@ -84,6 +84,6 @@ export const paths = {
   upkeepState: `${root}/run/etcd-cluster/upkeep.json`,
   /** etcd's own folder; its write-ahead log distinguishes data from a blank disk. */
   writeAheadLog: `${root}${dataDirectory}/member/wal`,
-  /** What etcd has applied of it. */
+  /** The database, with the entries that etcd has applied. */
   database: `${root}${dataDirectory}/member/snap/db`,
 } as const;

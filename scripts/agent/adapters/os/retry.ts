@@ -2,6 +2,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { reasonOf } from "./log";
 
+/** Retries and time limits. */
+
 /**
  * Repeats something until it succeeds or the time is up, and then throws the last error. The time is monotonic, because a machine's clock
  * may jump while it boots.
@@ -25,7 +27,7 @@ export async function until<T>(
   }
 }
 
-/** An error that a retry does not help. */
+/** An error that retrying will not fix. */
 export class Refusal extends Error {}
 
 /** Fails when an action takes too long. What the action started may still be running, so this is only for the end of a process. */

@@ -1,9 +1,9 @@
-/** What has to be written at the new etcd, and how it is put into transactions. Pure functions. */
+/** Works out the writes for the new etcd, and groups them into transactions. Pure. */
 
-/** A key as it has to become. */
+/** The desired state of a key. */
 export interface Change {
   readonly key: Buffer;
-  /** Undefined: the key has to go. */
+  /** Undefined: delete the key. */
   readonly value: Buffer | undefined;
   /** "0" without one. */
   readonly lease: string;
@@ -20,9 +20,8 @@ const sum = (changes: Iterable<Change>): number => {
 };
 
 /**
- * Puts changes into transactions. Each group is what one transaction of the old etcd did, and stays together if it fits, so that after each
- * of ours the new etcd is as the old one was at some revision. Of several changes of a key in one transaction only the last is made, because
- * etcd allows one.
+ * Packs changes into transactions. Each group is one transaction of the old etcd, and stays together if it fits, so that the new etcd always matches
+ * some revision of the old one. If a key changes several times in a transaction, only the last change is made, because etcd allows one.
  */
 export function* transactions(
   groups: Iterable<readonly Change[]>,
@@ -41,7 +40,7 @@ export function* transactions(
       bytes = 0;
     }
     for (const change of group) {
-      // A group too large for one.
+      // The group may not fit into one transaction.
       if (
         open.size === limits.operations ||
         (open.size > 0 && bytes + sizeOf(change) > limits.bytes)
@@ -57,7 +56,7 @@ export function* transactions(
   if (open.size > 0) yield [...open.values()];
 }
 
-/** A key as it is. */
+/** A stored key. */
 export interface Entry {
   readonly key: Buffer;
   readonly value: Buffer;
@@ -98,7 +97,7 @@ class Reader {
   }
 }
 
-/** What has to change for `there` to become as `wanted`, and how many keys were compared to find it, page by page. */
+/** Yields, page by page, the changes that make `there` equal to `wanted`, and the number of keys compared. */
 export async function* differences(
   wanted: Pages,
   there: Pages,

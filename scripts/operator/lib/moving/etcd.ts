@@ -11,7 +11,7 @@ import {
 
 /** One end of a move: an etcd of one or more members, asked through whichever of them answers. */
 
-/** Where an etcd is, and who asks. */
+/** An etcd's endpoints and credentials. */
 export interface Access {
   /** `https://10.0.0.4:2379` and so on, of one cluster. */
   readonly endpoints: readonly string[];
@@ -25,7 +25,7 @@ const patience = { attempt: 15_000, call: 60_000 };
 /** First and last byte string of a range that has all keys. */
 const everything = Buffer.of(0);
 
-/** The agents' own keys, which stay where they are, and the first key behind them. */
+/** The agents' own keys, which are not moved, and the first key after them. */
 const own = { first: Buffer.from("etcd-cluster/"), behind: Buffer.from("etcd-cluster0") };
 
 /** All keys but the agents' own, as etcd's ranges. */
@@ -37,7 +37,7 @@ const ranges = [
 /** Whether a key is the agents' own. */
 export const isOwn = (key: Buffer): boolean => key.subarray(0, own.first.length).equals(own.first);
 
-/** A member without a leader says so, instead of showing what is old or nothing at all. */
+/** Makes a member without a leader return an error, instead of stale data or nothing. */
 const requireLeader: Interceptor = (options, next) =>
   new InterceptingCall(next(options), {
     start: (metadata, listener, start) => {
@@ -52,7 +52,7 @@ export class Etcd {
   readonly #signal: AbortSignal;
   #at = 0;
 
-  /** @param signal ends what is under way */
+  /** @param signal aborts calls in progress */
   constructor({ endpoints, credentials, auth }: Access, signal: AbortSignal) {
     this.#signal = signal;
     this.#clients = endpoints.map(
@@ -83,7 +83,7 @@ export class Etcd {
     for (const client of this.#clients) client.close();
   }
 
-  /** Asks until there is an answer: only for what may be done twice. */
+  /** Retries until there is an answer; for idempotent calls only. */
   async ask<T>(
     question: (client: Etcd3) => Promise<T>,
     signal: AbortSignal = this.#signal,
@@ -150,7 +150,7 @@ export class Etcd {
   }
 }
 
-/** Keys of the first page; then as many as make this many bytes, by the size of those seen last. */
+/** Number of keys in the first page. Later pages aim at a size in bytes, estimated from the last keys. */
 const firstPage = 100;
 const mostKeys = 5000;
 const pageBytes = 2 * 2 ** 20;

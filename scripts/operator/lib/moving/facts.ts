@@ -1,6 +1,6 @@
 import type { Etcd } from "./etcd.ts";
 
-/** What is known of both ends before a move begins, and what a person should know. */
+/** Gathers the facts about both ends before a move, and explains them to the operator. */
 
 /** One end. */
 interface End {
@@ -13,7 +13,7 @@ interface End {
 export interface Facts {
   readonly from: End;
   readonly to: End;
-  /** Whether the old one holds what Kubernetes keeps in etcd. */
+  /** Whether the old one holds Kubernetes data. */
   readonly isKubernetes: boolean;
   /** Whether the old one has access control on. */
   readonly hasUsers: boolean;

@@ -2,11 +2,11 @@ import { castGrpcError, GRPCUnavailableError } from "etcd3";
 import type { Etcd } from "./etcd.ts";
 
 /**
- * Leases at the new etcd, with the ids that they have at the old one, so that a client can go on renewing its own. Until the move ends they are
- * renewed here; whether a lease ends is decided at the old etcd, whose deletions are copied.
+ * Copies leases to the new etcd with the same ids, so that clients can keep renewing theirs. They are renewed here until the move ends; the old etcd
+ * decides when one expires, and its deletions are copied.
  */
 
-/** Seconds of a lease that has ended at the old etcd, whose keys are about to be deleted there. */
+/** TTL for a lease that has expired at the old etcd, whose keys are about to be deleted there. */
 const leastSeconds = 5;
 
 interface Held {
@@ -22,7 +22,7 @@ export class Leases {
   readonly #held = new Map<string, Held>();
   readonly #timer: NodeJS.Timeout;
   #renewing: Promise<void> | undefined;
-  /** Whether one has ended here, and its keys with it. */
+  /** Whether a lease has expired here, along with its keys. */
   hasLost = false;
 
   constructor(from: Etcd, to: Etcd) {
@@ -41,7 +41,7 @@ export class Leases {
     }, 1000);
   }
 
-  /** Makes those that are not there yet. "0" is none. */
+  /** Grants the leases that are missing. "0" means no lease. */
   async have(ids: readonly string[]): Promise<void> {
     const missing = [...new Set(ids)].filter((id) => id !== "0" && !this.#held.has(id));
     await Promise.all(missing.map(async (id) => this.#grant(id)));
@@ -99,7 +99,7 @@ export class Leases {
     });
   }
 
-  /** Renews no longer. */
+  /** Stops renewing. */
   close(): void {
     clearInterval(this.#timer);
   }

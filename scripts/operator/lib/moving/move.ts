@@ -7,35 +7,35 @@ import { Watch } from "./watch.ts";
 /**
  * Moves all keys of one etcd to another while the first one serves:
  *
- * 1. All keys are compared at one revision, and what differs is written. What the old etcd has done meanwhile follows. Both again, until a
+ * 1. All keys are compared at one revision, and the differences are written, followed by the changes made meanwhile. This repeats until a
  *    whole comparison finds no difference.
  * 2. The new one follows the old one, until the switch is wanted.
  * 3. The old one is made read-only. The new one takes the last changes, and is handed over. Then all keys are compared once more, while
  *    clients may use the new one already.
  *
- * A run that ends before the hand-over leaves the old one as it was. The next one compares anew, and writes only what differs.
+ * A run that ends before the hand-over leaves the old one as it was. The next one compares again, and writes only what differs.
  */
 
-/** Who wants to move what where. */
+/** The options of a move. */
 export interface Wish {
   readonly from: Etcd;
   readonly to: Etcd;
   /** Whether the switch is wanted. It is made when the new etcd has caught up. */
   readonly isWanted: () => boolean;
-  /** Said while the new one only waits for that: what to do for it. */
+  /** How to request the switch; shown while the move waits for it. */
   readonly hint?: string;
   readonly report: Report;
 }
 
-/** Tells what happens. */
+/** Reports progress. */
 export interface Report {
-  /** What is being done; takes the place of what was said before. */
+  /** The current activity; replaces the previous one. */
   now(text: string): void;
-  /** Something to remember. */
+  /** A line that stays. */
   say(text: string): void;
 }
 
-/** What came of it. */
+/** The result of a move. */
 export interface Moved {
   readonly keys: number;
   /** From before the old etcd was made read-only until the new one was handed over. */
@@ -101,7 +101,7 @@ class Move {
     return { keys, stopMilliseconds, revisions: { from: this.#at, to } };
   }
 
-  /** Makes the new etcd as the old one was at a revision. Returns how many keys differed. */
+  /** Makes the new etcd match the old one at a revision. Returns how many keys differed. */
   async #equalise(): Promise<number> {
     let differing = 0;
     for await (const changes of compared(this.#wish, { from: this.#at, to: 0n })) {
@@ -113,7 +113,7 @@ class Move {
     return differing;
   }
 
-  /** Does what the old etcd does, until the new one has caught up and `isDone` says so. */
+  /** Copies the old etcd's changes until the new one has caught up and `isDone` returns true. */
   async #follow(isDone: () => boolean, hint = ""): Promise<void> {
     const { from, report } = this.#wish;
     for (let newest = await from.revision(); ;) {
@@ -139,7 +139,7 @@ class Move {
   }
 }
 
-/** The differences between two revisions, while it is told how far the comparison is. 0 is the newest. */
+/** The differences between two revisions, with progress reports. 0 is the newest. */
 async function* compared(
   { from, to, report }: Wish,
   revisions: Moved["revisions"],

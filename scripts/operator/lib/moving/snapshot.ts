@@ -13,8 +13,8 @@ const socket = "client.sock";
 const patience = 300;
 
 /**
- * Serves a snapshot by an etcd on this machine, without a network, while `use` is at work. Needs etcd and etcdutl on PATH.
- * @param auth who asks, if the snapshot has access control on
+ * Serves a snapshot from a local etcd, without a network, while `use` runs. Needs etcd and etcdutl on PATH.
+ * @param auth credentials, if the snapshot has access control on
  */
 export async function withSnapshot(
   file: string,

@@ -6,8 +6,8 @@ import type { Etcd } from "./etcd.ts";
  */
 
 /**
- * The id that the alarm is raised with, the letters "moved". It is no member's: nothing is wrong with any. Our agents leave this one alone
- * (`movedAway` in scripts/agent/decisions/alarms.ts).
+ * The id that the alarm is raised with, the letters "moved". No member has it, because none is corrupt. Our agents leave this one alone (`movedAway`
+ * in scripts/agent/decisions/alarms.ts).
  */
 const alarm = { memberID: BigInt("0x6d6f766564").toString(), alarm: "Corrupt" } as const;
 
@@ -16,7 +16,7 @@ export async function stopWrites(etcd: Etcd): Promise<void> {
   await etcd.ask(async (client) => client.maintenance.alarm({ action: "Activate", ...alarm }));
 }
 
-/** Lets it write again, even when all else has been ended. */
+/** Allows writes again, even after the move was aborted. */
 export async function allowWrites(etcd: Etcd): Promise<void> {
   try {
     await etcd.ask(

@@ -5,17 +5,17 @@ import type { Etcd } from "./etcd.ts";
 import { Leases } from "./leases.ts";
 
 /**
- * The new etcd. While a move is under way a key says so: its mark. Every transaction is made only if the mark is as this run has left it, and
- * changes it, so that each is made once, in order, and by one run at a time, even if an answer is lost and the transaction arrives late.
+ * Writes to the new etcd. One key, the mark, shows that a move is in progress. Every transaction checks that the mark is as this run left it, and
+ * changes it. So each is applied once, in order, and by one run at a time, even if an answer is lost and the transaction arrives late.
  */
 
 /** The mark's key, one of those that no move copies. */
 export const markKey = Buffer.from("etcd-cluster/move");
 
-/** What is under way has to begin again: everything is compared anew. */
+/** The move has to start over and compare all keys again. */
 export class BeginAgain extends Error {}
 
-/** The new etcd, which is this run's alone. */
+/** The new etcd, which only this run may write to. */
 export class Target {
   readonly #etcd: Etcd;
   readonly #from: string;
@@ -71,7 +71,7 @@ export class Target {
     if (this.#leases.hasLost) throw lostLease();
   }
 
-  /** Ends the move: the new etcd is its clients' from now on. Returns its revision. */
+  /** Ends the move and hands the new etcd to its clients. Returns its revision. */
   async handOver(): Promise<bigint> {
     await this.#leases.renew();
     this.#checkLeases();
@@ -80,7 +80,7 @@ export class Target {
     return revision;
   }
 
-  /** Renews leases no longer. */
+  /** Stops renewing leases. */
   close(): void {
     this.#leases.close();
   }

@@ -18,10 +18,10 @@ export interface Commit {
 /** The library's type leaves out that it is one of Node's streams. */
 type Stream = IDuplexStream<unknown, IWatchResponse> & { pause(): unknown; resume(): unknown };
 
-/** Milliseconds until a member that accepts a watch has said so. */
+/** Milliseconds for a member to confirm a watch. */
 const patience = 15_000;
 
-/** Commits that may wait here; beyond that they wait at etcd. */
+/** Maximum number of buffered commits; the rest wait at etcd. */
 const mostWaiting = 20_000;
 
 const everything = Buffer.of(0);
@@ -41,7 +41,7 @@ export class Watch {
     this.#after = after;
   }
 
-  /** What has been done since the last call; waits for it, but not for ever. */
+  /** The commits since the last call; waits a limited time for one. */
   async next(milliseconds: number): Promise<readonly Commit[]> {
     await this.open();
     if (this.#waiting.length === 0 && this.#failure === undefined) {
@@ -71,7 +71,7 @@ export class Watch {
     this.#failure = undefined;
   }
 
-  /** Begins; `next` gives what is done from now on, even if it is called much later. */
+  /** Starts the watch; `next` returns all commits from now on, even if it is called much later. */
   async open(): Promise<void> {
     if (this.#stream !== undefined) return;
     await this.#etcd.ask(async (client) => {
@@ -85,7 +85,7 @@ export class Watch {
     });
   }
 
-  /** Asks for everything that comes next; returns when the member has said that it watches. */
+  /** Requests all later revisions; returns when the member has confirmed the watch. */
   async #begin(stream: Stream): Promise<void> {
     await new Promise<void>((resolve, reject) => {
       const timer = setTimeout(() => {
@@ -110,7 +110,7 @@ export class Watch {
           this.#stream = stream;
           resolve();
         }
-        // One that was given up may still speak.
+        // An abandoned stream may still deliver messages.
         if (this.#stream !== stream) return;
         this.#take(message);
         if (message.canceled) fail(whyCancelled(message));

@@ -51,7 +51,7 @@ export class NewLog {
     const file = join(snapshots, "db");
     const database = existsSync(file) ? await readDatabase(file) : undefined;
     const log = new NewLog(new SegmentWriter(folder), database);
-    // Not one that entries may add or remove: ids are hashes.
+    // A random id, so that no entry adds or removes it: real ids are hashes.
     const owner = randomBytes(8).readBigUInt64LE();
     await log.#write(recordTypes.crc, Buffer.alloc(0));
     await log.#write(recordTypes.metadata, metadataBytes({ memberId: owner, clusterId: unusedId }));

@@ -8,6 +8,8 @@ import { metadataBytes, recordTypes } from "./protobuf";
 import { indexBefore, LogDamage, walkRecords } from "./records";
 import { LogState } from "./summary";
 
+/** Writes log segments, and copies a write-ahead log. */
+
 /** Writes one segment after the other, in large pieces. */
 export class SegmentWriter {
   readonly #folder: string;

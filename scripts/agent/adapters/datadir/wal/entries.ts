@@ -7,6 +7,8 @@ import { frameOf } from "./reader";
 import { checkRecord } from "./records";
 import { LogState } from "./summary";
 
+/** Reads a leader's committed entries in pieces, for the journal. */
+
 /** Consecutive entries of one term, in the framing of etcd's log. */
 export interface Piece {
   readonly term: bigint;
@@ -47,7 +49,7 @@ export class LeaderLog {
 
   /** Opens the log at an entry; undefined if no entry of the leader's term is written yet. */
   static async open(folder: string, term: bigint, from: bigint): Promise<LeaderLog | undefined> {
-    // One entry earlier, for that one's term.
+    // One entry earlier, to get its term.
     const start = from > 1n ? from - 1n : from;
     const scout = await LogFollower.at(folder, start);
     const state = new LogState(scout.before);
