@@ -44,7 +44,7 @@ export class BackupCopy extends pulumi.ComponentResource {
     const names = physicalNames(clusterName, region);
     // A cluster of the same name in the second region must not be taken for the owner.
     const tags = { ...args.tags, [identityTags.cluster]: `${clusterName}/${region}` };
-    // Named after the region: when that changes, there is another copy, and the earlier one is not replaced but left or deleted.
+    // Named after the region, so that a new region creates a new copy. The old one is kept or deleted, not replaced.
     const placed = `${name}-${secondRegion}`;
     const copyKeyArn = keyWithAlias(
       placed,
@@ -98,7 +98,7 @@ export class BackupCopy extends pulumi.ComponentResource {
           deleteMarkerReplication: { status: "Disabled" },
           sourceSelectionCriteria: { sseKmsEncryptedObjects: { status: "Enabled" } },
           destination: {
-            // S3 demands that the copy keeps versions before it is named here.
+            // S3 requires versioning on the copy before it is named here.
             bucket: pulumi.all([copy.bucketArn, copy.bucketName]).apply(([arn]) => arn),
             encryptionConfiguration: { replicaKmsKeyId: copyKeyArn },
           },

@@ -8,6 +8,8 @@ import type { PolicyDocument, Scope } from "./plan/policyDocument";
 import { refuse } from "./refusal";
 import { foundation } from "./replacements";
 
+/** Creates the cluster's KMS keys. */
+
 /** What a key needs. */
 export interface KeyArgs {
   alias: string;

@@ -97,7 +97,7 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
       );
     });
     const names = physicalNames(options.clusterName, options.region);
-    // Every desired state waits for this check, and so do the places that the next run finds.
+    // Every desired state waits for this check, and so do the placements saved for the next run.
     const present = pulumi
       .all([pulumi.unsecret(allowed), pulumi.all(this.identities.map(place))])
       .apply(([before, members]) => {

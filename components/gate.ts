@@ -1,5 +1,7 @@
 import type * as pulumi from "@pulumi/pulumi";
 
+/** How SSH logs in to the bastion and the machines. */
+
 /** User in Debian's images. */
 export const machineUser = "admin";
 

@@ -1,3 +1,5 @@
+/** The package's public API. */
+
 export type { EtcdConnection } from "./connection";
 export { EtcdCluster, type BastionLogin, type ClientCertificate } from "./etcdCluster";
 export type {

@@ -14,7 +14,7 @@ export interface LoadBalancerArgs {
   vpcId: pulumi.Input<string>;
   /** One subnet per zone. */
   subnetIds: pulumi.Input<string[]>;
-  /** Its security group. A network balancer that is born without one can never get one. */
+  /** Its security group. A network balancer that is created without one can never get one. */
   securityGroupId: pulumi.Input<string>;
   tags: Record<string, pulumi.Input<string>>;
 }

@@ -6,6 +6,8 @@ import { machineTrustPolicy } from "./plan/iamDocuments";
 import type { ResolvedOptions } from "./plan/options";
 import type { PolicyDocument } from "./plan/policyDocument";
 
+/** Creates IAM roles and instance profiles. */
+
 /** What a role needs. */
 export interface RoleArgs {
   /** Name of the role, and of a machine's instance profile; IAM is global, so it names the region. */

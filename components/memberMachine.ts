@@ -102,8 +102,8 @@ export class MemberMachine extends pulumi.ComponentResource {
           content: `${followsWanted}\n`,
           ...args.furtherTags.object,
         },
-        // After its first start, only the member itself moves this pointer, when it is safe. If `up` moved it, the next reboot would change
-        // the machine at any time. For another key the provider would write it too.
+        // After its first start, only the member itself moves this pointer, when it is safe. If `up` moved it, the next reboot would change the
+        // machine at any time. A new KMS key would also make the provider rewrite it.
         { parent: this, ignoreChanges: ["content", "kmsKeyId"] },
       ),
     ];

@@ -1,5 +1,7 @@
 import * as pulumi from "@pulumi/pulumi";
 
+/** Keeps values in the stack's state from one run to the next. */
+
 /**
  * A value that one run leaves in the stack's state for the next; nothing of it exists in AWS. The engine returns what a component
  * registered in the last run, by its URN and aliases, until this run registers something new. (A `Stash` keeps its first value, not the

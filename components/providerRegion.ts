@@ -3,6 +3,8 @@ import * as pulumi from "@pulumi/pulumi";
 import * as aws from "./aws";
 import type { Problem } from "./contract/problems";
 
+/** Checks the cluster's region against the AWS provider's. */
+
 /**
  * The region of a component's AWS provider, if it is known without a call to AWS: for the default provider, it is in the config or the
  * environment. An explicit provider has its region only as an output.

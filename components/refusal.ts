@@ -2,6 +2,8 @@ import * as pulumi from "@pulumi/pulumi";
 
 import { describeProblems, type Problem } from "./contract/problems";
 
+/** Stops the program with a readable error. */
+
 /** Ends the program with all problems as its message, if there are any. For problems that are found only while the program runs. */
 export function refuse(problems: readonly Problem[]): void {
   if (problems.length > 0) {

@@ -2,6 +2,8 @@ import * as pulumi from "@pulumi/pulumi";
 
 import { identityTags, mostObjectTags } from "./contract/tags";
 
+/** Computes the tags of machines, volumes and bucket objects. */
+
 /** Tags that a program gives. */
 export type GivenTags = Record<string, pulumi.Input<string>>;
 

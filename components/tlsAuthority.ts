@@ -3,13 +3,15 @@ import * as tls from "@pulumi/tls";
 
 import { authoritiesOf, type Authorities } from "./contract/authorities";
 
+/** Creates the cluster's certificate authorities, and issues certificates. */
+
 /** What a TlsAuthority needs. */
 export interface TlsAuthorityArgs {
   /** Name of the cluster; it becomes part of the subjects. */
   clusterName: string;
   /** Validity of leaf certificates in days. */
   validityDays: number;
-  /** Days before its end from which on an `up` renews a leaf certificate. */
+  /** An `up` renews a leaf certificate this many days before it expires. */
   renewalDays: number;
   /** The authorities that sign and are trusted, for instance `1` or `1+2`; see contract/authorities.ts. */
   authorities: string;
@@ -23,7 +25,7 @@ export interface IssuedCertificate {
   privateKeyPem: pulumi.Output<string>;
 }
 
-/** The same with the keys for all trusted authorities: while documents of two are in use, so are the keys of two. */
+/** The same with the keys for all trusted authorities, because during a rotation desired states use both. */
 export interface IssuedForMember extends IssuedCertificate {
   /** Private keys by the number of the authority that certified them, PEM (PKCS 8); always secrets. */
   privateKeyPems: ReadonlyMap<number, pulumi.Output<string>>;

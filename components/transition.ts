@@ -34,6 +34,8 @@ import { volumeProblems, type LostVolume } from "./plan/volumes";
 import { regionProblems } from "./providerRegion";
 import { refuse } from "./refusal";
 
+/** Compares the configuration with the existing cluster, and refuses forbidden changes. */
+
 /** The configured values that are compared with the existing cluster. */
 export interface Asked {
   /** What the next run needs to know, beside the version of etcd. */

@@ -22,13 +22,13 @@ export const storage = {
   imported: (clusterUid: string) => `backups/imported/${clusterUid}/`,
   /** Prefix of the log that one member has put into the bucket while it led. */
   journal: (member: string) => `journal/${member}/`,
-  /** Prefix of that log's lasting objects; beside them, the member says who led. */
+  /** Prefix of that log's lasting objects; the member's leader reports are beside them. */
   journalObjects: (member: string) => `journal/${member}/g`,
-  /** Prefix of the same log as it came, in objects of a second. They expire by age. */
+  /** Prefix of the same log in one-second objects. They expire by age. */
   recentJournal: (member: string) => `journal/${member}/recent/`,
 } as const;
 
-/** Beginnings of the names of everything that is needed to recover: what the copy in another region has. */
+/** Prefixes of everything that a recovery needs; these are copied to the second region. */
 export const recoveryPrefixes = {
   backups: "backups/",
   journal: "journal/",
@@ -45,7 +45,7 @@ export const followsWanted = "wanted";
 /** The tag with which a member marks a backup of its own for expiry; a new backup does not have it. */
 export const expiryTag = { key: "etcd-cluster:expire", value: "yes" } as const;
 
-/** The same for one between two backups that stay: it expires within a day, whatever its age. */
+/** The tag for a backup that is thinned out: it expires within a day, whatever its age. */
 export const thinnedTag = { key: expiryTag.key, value: "thinned" } as const;
 
 /** The secrets of a member, by the last part of their SSM names. */

@@ -154,7 +154,7 @@ function memberAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
       source: `${mixin("etcdMembersDown")}: after 10 minutes`,
       prometheus: 'up{job="etcd"} == 0 or etcd_server_has_leader{job="etcd"} == 0',
     },
-    // A single member has no other to notice it.
+    // With one member, no other could notice it.
     ...(size === 1
       ? []
       : [

@@ -2,6 +2,8 @@ import { createHash } from "node:crypto";
 
 import { publishedSums } from "./releases";
 
+/** Decides which etcd and Node archives the machines install, and from where. */
+
 /** A file that machines download from the bucket and verify by its hash: either a local file or a download. */
 export interface ArtifactSource {
   /** Absolute path of a local file; its hash is computed unless `sha256` is given. By default the release is downloaded. */

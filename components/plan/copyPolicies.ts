@@ -58,7 +58,7 @@ export function copyRolePolicy(scope: CopyScope): PolicyDocument {
       Condition: { StringEquals: { "kms:ViaService": via("s3", { partition, region }) } },
     },
     {
-      // With a key for the whole bucket, encrypting is not enough: S3 makes that key, and decrypts it to check it.
+      // With an S3 Bucket Key, encrypting is not enough: S3 generates that key, and decrypts it to check it.
       Sid: "EncryptTheCopy",
       Effect: "Allow",
       Action: ["kms:Decrypt", "kms:Encrypt", "kms:GenerateDataKey"],

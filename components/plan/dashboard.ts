@@ -219,7 +219,7 @@ function properties(graph: Graph, basis: DashboardBasis): Readonly<Record<string
   };
 }
 
-/** One line per member, or one for the cluster; divided if people would not read the metric's own unit. */
+/** One line per member, or one for the cluster; scaled if the metric's own unit is hard to read. */
 function series({ metric, divisor, ofCluster }: Graph, basis: DashboardBasis): unknown[] {
   const { clusterName, size } = basis;
   const lines =

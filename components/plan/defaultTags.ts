@@ -5,8 +5,8 @@ import { identityTags } from "../contract/tags";
 const most = 50;
 
 /**
- * What is wrong with the AWS provider's default tags beside the cluster's own. AWS would say so only when it makes the roles, and half of the
- * cluster is built.
+ * What is wrong with the AWS provider's default tags combined with the cluster's own. AWS would report it only when it creates the roles, with half
+ * the cluster built.
  * @param given the names of the program's tags, which were checked before
  */
 export function defaultTagProblems(

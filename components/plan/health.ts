@@ -1,5 +1,7 @@
 import { z } from "zod";
 
+/** Parses the output of a member's `verify`. */
+
 /** Whether a member is the leader. */
 export const MemberRole = {
   leader: "leader",

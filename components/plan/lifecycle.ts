@@ -1,6 +1,6 @@
 import { expiryTag, memberNames, storage, thinnedTag } from "../contract/storage";
 
-/** When S3 deletes what is in the bucket. */
+/** The lifecycle rules of the bucket and its copy. */
 
 /** Days after which an overwritten or deleted backup is gone for good. */
 const noncurrentDays = 30;
@@ -9,8 +9,8 @@ const noncurrentDays = 30;
 const markedDays = 7;
 
 /**
- * The same for a backup that was thinned out: a weekend. That is enough because a member marks only its own, every other member keeps a daily
- * one of its own, and what a person deletes is not marked so and stays for 30 days.
+ * The same for a backup that was thinned out: a weekend. That is enough because a member marks only its own, every other member keeps a daily one of
+ * its own, and a backup deleted by hand has no such tag and stays for 30 days.
  */
 const thinnedDays = 3;
 
@@ -23,7 +23,7 @@ export function lifecycleRules(keepDays: number) {
       // Only for this prefix: a rule for the whole bucket would also expire the cluster record.
       filter: { prefix: "backups/" },
       noncurrentVersionExpiration: { noncurrentDays },
-      // Of a backup that expired, when its last version is gone.
+      // Removes an expired backup's delete marker once its last version is gone.
       expiration: { expiredObjectDeleteMarker: true },
       abortIncompleteMultipartUpload: { daysAfterInitiation: 1 },
     },
@@ -39,7 +39,7 @@ export function lifecycleRules(keepDays: number) {
       id: "thinned-backups",
       status: "Enabled",
       filter: { and: { prefix: "backups/", tags: { [thinnedTag.key]: thinnedTag.value } } },
-      // Counted from when it was made: at the next midnight, since only older ones are marked.
+      // Counted from creation. Only older backups are marked, so they expire at the next midnight.
       expiration: { days: 1 },
       noncurrentVersionExpiration: { noncurrentDays: thinnedDays },
     },

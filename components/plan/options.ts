@@ -6,6 +6,8 @@ import { resolveMonitoring, type MonitoringOptions, type ResolvedMonitoring } fr
 import { physicalNames } from "./names";
 import { defaultZones } from "./regions";
 
+/** The cluster's options and their defaults. */
+
 /** How machines in private subnets reach the AWS API. */
 export const Egress = {
   /** One NAT gateway for all zones: cheap, but if its zone fails, the others cannot reach AWS either. */
@@ -178,7 +180,7 @@ export function resolveOptions(name: string, options: ClusterOptions): ResolvedO
     options.certificateRenewalDays ?? Math.floor(certificateValidityDays / 3);
   const journalSeconds = options.backup?.journalSeconds ?? 1;
   const backup = {
-    // The log has what comes in between.
+    // The log covers the time between backups.
     everyMinutes: options.backup?.everyMinutes ?? (journalSeconds === 0 ? 15 : 120),
     keepLast: options.backup?.keepLast ?? 7,
     keepDays: options.backup?.keepDays ?? 30,

@@ -58,12 +58,12 @@ export function isRegionName(region: string): boolean {
   return /^[a-z]{2}(-gov)?-[a-z]+-\d$/.test(region);
 }
 
-/** AWS's partition of a region: nothing leads from one to another, neither accounts nor copies. */
+/** A region's partition. Neither accounts nor replication cross partitions. */
 export function partitionOf(region: string): "aws" | "aws-cn" | "aws-us-gov" {
   return region.startsWith("cn-") ? "aws-cn" : region.startsWith("us-gov-") ? "aws-us-gov" : "aws";
 }
 
-/** Whether Debian publishes its images in a region: in all of AWS's public ones, but not in China's and not in the government's. */
+/** Whether Debian publishes its images in a region: in all public ones, but not in China or GovCloud. */
 export function hasDebianImages(region: string): boolean {
   return partitionOf(region) === "aws";
 }
