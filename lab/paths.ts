@@ -8,7 +8,7 @@ export const labState =
   process.env["ETCD_LAB_STATE"] ??
   join(process.env["XDG_STATE_HOME"] ?? join(homedir(), ".local", "state"), "etcd-cluster-lab");
 
-/** Folder of everything that is only expensive, never precious: toolchain, image, artifacts. `make clean` removes it. */
+/** Folder of everything that can be rebuilt: toolchain, image, artifacts. `make clean` removes it. */
 export const cache = join(
   process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"),
   "etcd-cluster",
@@ -32,7 +32,7 @@ export const imdsSocket = join(runFolder, "imds.sock");
 /** Unix socket on which Debian's archive is served to machines (behind the router as well). */
 export const archiveSocket = join(runFolder, "archive.sock");
 
-/** What machines have fetched of Debian's archive; shared by all labs of this host. */
+/** Cache of Debian's archive; shared by all labs of this host. */
 export const archiveFolder = join(cache, "debian-archive");
 
 /** What Node has compiled for the lab's `pulumi`: the program, its packages, the providers. */
@@ -53,7 +53,7 @@ export const adminCredentials = {
   secretAccessKey: "lab-admin",
 } as const;
 
-/** The administrator's other pair, for the official aws provider: what the front does not know is then passed to moto, and told at the end. */
+/** The administrator's other pair, for the official aws provider: its unsupported calls are passed to moto, and listed at the end. */
 export const officialCredentials = {
   accessKeyId: "LABOFFICIAL00000000",
   secretAccessKey: adminCredentials.secretAccessKey,

@@ -1,10 +1,10 @@
 /**
- * The world as the emulated AWS declares it, and what of it is real at the moment. The daemon computes a
- * `World` from the records of the API; `machines/reconcile.ts` makes it true and answers with `Observed`.
- * Everything here is plain data, so that a world can be compared, stored and written by hand in a test.
+ * The world as the emulated AWS declares it, and what currently exists. The daemon computes a `World` from the records of the API;
+ * `machines/reconcile.ts` makes it true and answers with `Observed`. Everything here is plain data, so that a world can be compared, stored and
+ * written by hand in a test.
  */
 
-/** Everything that shall exist. */
+/** Everything that should exist. */
 export interface World {
   region: string;
   vpcs: Vpc[];
@@ -142,13 +142,13 @@ export interface Disk {
   /** What was never written to an encrypted volume reads as noise, as it may on EC2; on any other it reads as zeros. */
   encrypted: boolean;
   attachedTo?: { machineId: string; device: string };
-  /** It was just taken from its machine by force: what has it mounted there loses it. */
+  /** It was just force-detached, so the machine's mounts lose it. */
   tornOut?: boolean;
   /** Its hardware has failed: nothing can be read or written. */
   failed?: boolean;
 }
 
-/** What is real: the answer to a world. */
+/** What really exists after a world was applied. */
 export interface Observed {
   machines: Record<string, ObservedMachine>;
   /** Per target group, per "address:port". */
@@ -156,10 +156,10 @@ export interface Observed {
   disks: Record<string, ObservedDisk>;
 }
 
-/** A machine as it is. "booting": started, without a process 1 yet. "exited": off, by whatever cause. */
+/** A machine's actual state. "booting": started, without a process 1 yet. "exited": off, by whatever cause. */
 export interface ObservedMachine {
   state: "booting" | "running" | "exited";
-  /** The machine's process 1 as the host numbers it. */
+  /** Host pid of the machine's init process. */
   leaderPid?: number;
   /** The machine's root folder as the host can read it; valid while the machine runs. */
   rootFolder?: string;
@@ -170,7 +170,7 @@ export interface ObservedMachine {
 /** What a balancer thinks of a target. */
 export type TargetHealth = "healthy" | "unhealthy" | "initial";
 
-/** A volume as it is. */
+/** A volume's actual state. */
 export interface ObservedDisk {
   file: string;
   /** The loop device under it, while attached. */

@@ -41,7 +41,7 @@ export class ArchiveStore {
   readonly #underWay = new Map<string, Promise<string | undefined>>();
   #found: Promise<Upstream> | undefined;
 
-  /** `upstream` is asked when something is to be fetched for the first time. */
+  /** `upstream` is called at the first download. */
   constructor(folder: string, upstream: () => Promise<Upstream>, log: (line: string) => void) {
     this.#folder = folder;
     this.#upstream = upstream;

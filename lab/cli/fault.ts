@@ -4,6 +4,8 @@ import { kinds, type Kind } from "./fault/kinds.ts";
 import { leaderOf, locate, select, stackMembers } from "./fault/members.ts";
 import { wayOf } from "./fault/ways.ts";
 
+/** `make fault`: reads its variables and causes the fault. */
+
 /** The variables of `make fault`. */
 export interface FaultWish {
   readonly kind: string | undefined;

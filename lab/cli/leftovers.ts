@@ -59,7 +59,7 @@ function pulumiProcesses(): number[] {
   return pulumiFacts().map(({ pid }) => pid);
 }
 
-/** An engine that is changing this lab's stack right now, started by whomever: the state is its own until it ends. */
+/** Any engine that is changing this lab's stack right now. It owns the state until it ends. */
 export function engineAtWork(): number | undefined {
   return pulumiFacts().find(
     ({ executable, arguments: words }) =>

@@ -10,17 +10,17 @@ import { fetchedProvider, fetchProvider } from "../toolchain/released.ts";
 /** Lets the official aws provider work with the lab. */
 
 /**
- * Variables for the official aws provider: credentials by which the front knows it, and the front as its proxy, because S3 Control puts
- * the account's number before the endpoint's name, and that name leads nowhere.
+ * Variables for the official aws provider: credentials by which the front knows it, and the front as its proxy, because S3 Control puts the account's
+ * number before the endpoint's name, and that name does not resolve.
  */
 export const officialSurroundings = `AWS_ACCESS_KEY_ID=${officialCredentials.accessKeyId} HTTP_PROXY=${frontEndpoint}`;
 
 /**
- * The official aws provider's program, fetched when it is not there yet; undefined where the lab's own is wanted. Without a wish it
- * stays as the launcher has it, so that `make down` destroys with the provider that has created.
+ * The official aws provider's program, fetched if missing; undefined if the lab's own is wanted. Without PROVIDER the launcher's choice stays, so
+ * that `make down` uses the provider that created the stack.
  *
- * @param wish what PROVIDER says
- * @throws where it is wanted and cannot be fetched
+ * @param wish the value of PROVIDER
+ * @throws if it is wanted and cannot be fetched
  */
 export async function officialAws(
   wish: string,
@@ -43,10 +43,9 @@ export async function officialAws(
 }
 
 /**
- * What the official aws provider has asked since a moment that the front does not know, one line for each kind of call; undefined if it
- * has asked nothing at all.
+ * The official aws provider's calls since a given time that the front does not support, one line per kind; undefined if it made no calls.
  *
- * @param file the front's record of calls
+ * @param file the front's call log
  */
 export function unknownCalls(file: string, since: string): string | undefined {
   if (!existsSync(file)) return undefined;

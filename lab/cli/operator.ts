@@ -4,6 +4,8 @@ import { execa } from "execa";
 import { builtEtcd, defaultEtcd } from "../toolchain/artifacts.ts";
 import { repository } from "../toolchain/engine.ts";
 
+/** Runs the operator's scripts for the Makefile. */
+
 /**
  * Splits a line of arguments as a shell would, quotes included, without running one: `ARGS` is data.
  *

@@ -30,7 +30,7 @@ export function stateFile({ project, stack }: StackName): string {
   return join(backendFolder, ".pulumi", "stacks", project, `${stack}.json`);
 }
 
-/** Where the lab keeps what it knows and writes of a stack. */
+/** The lab's folder for a stack. */
 export function stackFolder({ project, stack }: StackName): string {
   return join(labState, "stacks", project, stack);
 }
@@ -40,7 +40,7 @@ function mergedConfigFile(name: StackName): string {
   return join(stackFolder(name), "merged.yaml");
 }
 
-/** Where the salt of a stack is kept that the lab created itself; after `pulumi stack init` it is in the stack's file instead. */
+/** The salt of a stack that the lab created; after `pulumi stack init` it is in the stack's file instead. */
 export function saltFile(name: StackName): string {
   return join(stackFolder(name), "salt");
 }
@@ -56,13 +56,13 @@ function parsedStack(tracked: string): StackFile {
   return (parse(tracked) ?? {}) as StackFile;
 }
 
-/** The version of etcd that a stack's tracked config asks for; without one, what runs goes on. */
+/** The version of etcd that a stack's tracked config asks for; by default the running one. */
 export function etcdVersionOf(tracked: string, project: string, running?: string): string {
   const value = parsedStack(tracked).config?.[`${project}:etcdVersion`];
   return typeof value === "string" ? value : (running ?? defaultEtcd);
 }
 
-/** A state, as far as it tells what the program remembers of its runs. */
+/** The part of a state that the program remembers between runs. */
 interface State {
   readonly checkpoint?: {
     readonly latest?: {
@@ -74,7 +74,7 @@ interface State {
   };
 }
 
-/** The version of etcd that a stack's cluster has: what the last complete run has built, or, before there was one, what has begun. */
+/** The etcd version of a stack's cluster: from the last complete run, or else from an incomplete one. */
 function runningEtcd(name: StackName): string | undefined {
   const file = stateFile(name);
   const state = existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as State) : {};
@@ -93,9 +93,9 @@ function hasSecrets(value: unknown): boolean {
 }
 
 /**
- * The tracked config with the lab's additions. What the tracked file says wins over them, except for how secrets are encrypted in a
- * stack that the lab created, as long as there are none: it may be a passphrase or a KMS key that the lab does not have. The first
- * `pulumi config set --secret` in the lab's shell writes a salt of its own into the tracked file, which opens that secret and no other does.
+ * The tracked config with the lab's additions. The tracked file wins, with one exception: a stack that the lab created uses the lab's encryption
+ * while it has no secrets, because the lab may lack the passphrase or KMS key. The first `pulumi config set --secret` in the lab's shell writes its
+ * own salt into the tracked file, and only that salt decrypts the secret.
  */
 export function mergeConfig(
   tracked: string,
@@ -133,7 +133,7 @@ export function optionOf(args: readonly string[], short: string, long: string): 
   return value;
 }
 
-/** The Pulumi project that a command started in a folder is about: pulumi searches upwards. */
+/** The Pulumi project for a command started in a folder: pulumi searches upwards. */
 function projectOf(start: string): { folder: string; project: string } | undefined {
   for (let folder = resolve(start); ; folder = dirname(folder)) {
     const file = join(folder, "Pulumi.yaml");
@@ -147,8 +147,7 @@ function projectOf(start: string): { folder: string; project: string } | undefin
 }
 
 /**
- * Brings the merged config of the stack that a pulumi command line is about up to date, so that an edit of
- * the tracked file counts at once.
+ * Updates the merged config of the stack that a pulumi command uses, so that an edit of the tracked file applies at once.
  *
  * @returns the merged file, or undefined when the lab has nothing to do with that stack
  */

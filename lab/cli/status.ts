@@ -46,10 +46,7 @@ interface Observed {
   readonly disks: Readonly<Partial<Record<string, { readonly file: string }>>>;
 }
 
-/**
- * The operator's status with what only the lab can know of each member added under `lab`: the container's
- * first process, its root folder, the file behind its disk.
- */
+/** The operator's status, with more under `lab` for each member: the container's first process, its root folder, and its disk's backing file. */
 export async function statusJson(environment: Record<string, string>): Promise<string> {
   const status = JSON.parse(await operator("status", ["--json"], environment)) as {
     members: { instanceId: string; volumeId: string }[];

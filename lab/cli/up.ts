@@ -46,11 +46,11 @@ async function pulumiUp(environment: Record<string, string>, signal: AbortSignal
         `Wait for it to end, or stop it with: kill -INT ${other}`,
     );
   }
-  // What the official provider needs is to be seen at once, not one missing call after the other.
+  // Shows all calls that the official provider is missing in one run, not one at a time.
   const goOn = process.env["PROVIDER"] === "official" ? ["--continue-on-error"] : [];
   const child = execa("pulumi", ["up", "--yes", "--skip-preview", "--color", "never", ...goOn], {
     cwd: repository,
-    // An agent is not needed, and one that is gone would stop the run.
+    // An SSH agent is not needed, and a dead one would stop the run.
     env: { ...environment, SSH_AUTH_SOCK: "" },
     stdio: ["ignore", "inherit", "inherit"],
     detached: true,
@@ -59,7 +59,7 @@ async function pulumiUp(environment: Record<string, string>, signal: AbortSignal
   const tell = (): void => {
     child.kill("SIGINT");
   };
-  // An impatient second interruption ends this process at once, which must not leave that one behind.
+  // A second interrupt ends this process at once, and must not leave Pulumi running.
   const finish = (): void => {
     child.kill("SIGKILL");
   };
@@ -75,7 +75,7 @@ async function pulumiUp(environment: Record<string, string>, signal: AbortSignal
   );
 }
 
-/** Runs the stages of a command that changes the lab: alone, and so that an interruption lets the stage under way end. */
+/** Runs the stages of a command that changes the lab, under its lock. After an interrupt, the current stage still finishes. */
 async function staged(
   command: string,
   log: Log,
@@ -92,7 +92,7 @@ async function staged(
   };
   const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
   for (const name of signals) process.on(name, interrupted);
-  // Every way out, `process.exit` included, gives the lock back.
+  // Releases the lock on every exit, including `process.exit`.
   process.once("exit", release);
   try {
     const { signal } = interruption;
@@ -107,7 +107,7 @@ async function staged(
   }
 }
 
-/** Builds what is missing of toolchain and machine image. Returns the environment for a stack. */
+/** Builds the toolchain and machine image if missing. Returns the environment for a stack. */
 export async function ensureToolchain(stack: string, log: Log): Promise<Record<string, string>> {
   // The image waits for the network, the toolchain for the processor: together they take little more than the longer one.
   const [environment] = await Promise.all([
@@ -128,7 +128,7 @@ async function startLab(stack: string, stages: Stages, log: Log): Promise<Record
   return environment;
 }
 
-/** `make lab`: an empty AWS, for whatever program. */
+/** `make lab`: an empty AWS, for any program. */
 export async function lab(stack: string, log: Log): Promise<void> {
   await staged("make lab", log, async (stages) => {
     await startLab(stack, stages, log);

@@ -1,5 +1,7 @@
 import { randomBytes } from "node:crypto";
 
+/** Emulates AWS's spot and maintenance notices. */
+
 /** What AWS can announce about a machine. */
 export const Announcement = {
   /** A spot machine is interrupted at the given time, on AWS two minutes later. */
@@ -11,7 +13,7 @@ export const Announcement = {
 } as const;
 export type Announcement = (typeof Announcement)[keyof typeof Announcement];
 
-/** What has been announced of one machine, in the words of its metadata service. */
+/** The notices for one machine, in the format of its metadata service. */
 export interface Announced {
   readonly interruption?: { readonly action: "terminate"; readonly time: string };
   readonly rebalance?: { readonly noticeTime: string };
@@ -47,7 +49,7 @@ function documentsOf(how: Announcement, now: Date, at: Date): Announced {
 export class Announcements {
   readonly #announced = new Map<string, Announced>();
 
-  /** What has been announced of a machine. */
+  /** A machine's notices. */
   of(instanceId: string): Announced {
     return this.#announced.get(instanceId) ?? {};
   }

@@ -16,7 +16,7 @@ import type { Uploads } from "./uploads.ts";
 export interface MachineFaults {
   /** Ends a machine as if its host had died. */
   readonly kill: (machineId: string) => Promise<void>;
-  /** Sets the packets that a named fault loses; none ends that fault. */
+  /** Sets the packets that a named fault drops; an empty list ends it. */
   readonly drop: (name: string, drops: readonly Drop[]) => Promise<void>;
 }
 
@@ -180,7 +180,7 @@ function announce(request: RawRequest, parts: ControlParts, id: string): Answer 
 
 const noMachines = "this lab has records only, no machines";
 
-/** A call's JSON body, or why it is none. */
+/** A call's JSON body, or why it is invalid. */
 function read<T>(
   request: RawRequest,
   schema: z.ZodType<T>,

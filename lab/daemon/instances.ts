@@ -14,7 +14,7 @@ const renewBeforeMs = 10 * 60 * 1000;
 /** cloud-init asks for some fifty documents in a second; what they have in common is looked up once. */
 const keptMs = 2000;
 
-/** Whether a role lets EC2 machines take it. */
+/** Whether EC2 machines may assume a role. */
 function trustsMachines(document: string | undefined): boolean {
   return parsePolicy(decodeURIComponent(document ?? "{}")).some(
     ({ effect, principals, actions }) =>
@@ -134,7 +134,7 @@ export class Instances {
     return KeyPairs[0]?.PublicKey?.trim();
   }
 
-  /** The role in an instance profile, if it may be taken by machines. */
+  /** The role in an instance profile, if machines may assume it. */
   private async roleOf(profileArn: string): Promise<string | undefined> {
     const { InstanceProfile } = await this.parts.records
       .iam()

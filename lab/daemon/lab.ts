@@ -26,7 +26,7 @@ export interface LabOptions {
   readonly runFolder: string;
   /** Unix sockets for the machines' router; absent in a lab without machines. */
   readonly sockets?: { readonly front: string; readonly imds: string };
-  /** Where Debian's archive is served to machines, and what they fetch of it is kept; absent in a lab without machines. */
+  /** The socket that serves Debian's archive to machines, and its cache folder; absent in a lab without machines. */
   readonly archive?: { readonly socket: string; readonly folder: string };
   /** Python with moto: the interpreter, or the folder moto is installed in. */
   readonly python: { readonly interpreter?: string; readonly site?: string };
@@ -107,7 +107,7 @@ export class Lab {
     return this.moto.pid;
   }
 
-  /** Stops serving; machines are the reality's business. */
+  /** Stops serving; machines are left to `Reality`. */
   async stop(): Promise<void> {
     await this.loop.stop();
     for (const server of this.servers) await close(server);

@@ -74,7 +74,7 @@ export class Loop {
     return this.seen;
   }
 
-  /** Begins to work. */
+  /** Starts the loop. */
   start(): void {
     this.finished = this.run();
   }
@@ -86,7 +86,7 @@ export class Loop {
     await this.finished;
   }
 
-  /** Told by the front after every successful change. */
+  /** Called by the front after every successful change. */
   changed(call: Call): void {
     if (call.service === "ec2") this.stale.ec2 = true;
     if (call.operation === "DetachVolume" && call.params.text("Force") === "true") {

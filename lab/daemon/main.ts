@@ -18,12 +18,12 @@ import { Lab } from "./lab.ts";
 import { PaperReality, type Reality } from "./reality.ts";
 
 /**
- * The lab's one long process, in the foreground: moto, the AWS API before it, the metadata service, and the loop that makes machines
- * of records. It is ready when LAB_STATE/run/lab.json exists. SIGTERM, SIGINT and POST /_lab/shutdown end it; ending it ends the
- * lab, machines and volumes included.
+ * The lab's one long process, in the foreground: moto, the AWS API in front of it, the metadata service, and the loop that turns records into
+ * machines. It is ready when LAB_STATE/run/lab.json exists. SIGTERM, SIGINT and POST /_lab/shutdown end it; ending it ends the lab, machines and
+ * volumes included.
  *
- * ETCD_LAB_RECORDS_ONLY=1 leaves the machines out: everything that only calls the API can be tried in seconds, without root.
- * ETCD_LAB_REGION, or else AWS_REGION, names the region whose machines become real.
+ * ETCD_LAB_RECORDS_ONLY=1 leaves the machines out: everything that only calls the API can be tried in seconds, without root. ETCD_LAB_REGION, or else
+ * AWS_REGION, names the region whose machines become real.
  */
 
 mkdirSync(runFolder, { recursive: true });
@@ -35,7 +35,7 @@ function log(line: string): void {
   process.stdout.write(stamped);
 }
 
-/** What the machines are made with; loaded only when there are to be machines. */
+/** The code that runs machines; loaded only if the lab has any. */
 async function machines(): Promise<{ reality: Reality; faults: MachineFaults }> {
   const { ensureImage } = await import("../image/image.ts");
   const { joinLab } = await import("../machines/clean.ts");
@@ -103,7 +103,7 @@ const ready = {
   endpoint: frontEndpoint,
   recordsOnly,
 };
-// Written in one step, so that it is never read half.
+// Written atomically, so that it is never read half-written.
 writeFileSync(`${labFile}.new`, `${JSON.stringify(ready, undefined, 2)}\n`);
 renameSync(`${labFile}.new`, labFile);
 log(`ready at ${frontEndpoint} after ${ready.readyAfterMs} ms`);

@@ -2,6 +2,8 @@ import type { Instance } from "@aws-sdk/client-ec2";
 import { accountId } from "../paths.ts";
 import type { Announced } from "./announcements.ts";
 
+/** Builds the documents that the metadata service serves. */
+
 /** What the metadata service knows about one instance. */
 export interface InstanceFacts {
   readonly region: string;
@@ -124,7 +126,7 @@ function events({ rebalance, maintenance }: Announced): Tree {
   });
 }
 
-/** What may be asked for below one version of the metadata service. `credentials` makes the role's, when asked. */
+/** The documents under one version of the metadata service. `credentials` creates the role's on demand. */
 export function metadataTree(
   facts: InstanceFacts,
   credentials: () => string,

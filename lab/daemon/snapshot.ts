@@ -19,6 +19,8 @@ import {
 import { type ResourceRecordSet } from "@aws-sdk/client-route-53";
 import type { Records } from "../front/records.ts";
 
+/** Reads the records of EC2, the balancers and Route 53 from moto. */
+
 /** EC2's records of a region. */
 export interface Ec2Snapshot {
   readonly vpcs: readonly Vpc[];
@@ -44,7 +46,7 @@ export interface ElbSnapshot {
   })[];
 }
 
-/** The private zones and where they are seen. */
+/** The private zones and their VPCs. */
 export interface Route53Snapshot {
   readonly zones: readonly {
     readonly name: string;
@@ -104,7 +106,7 @@ export async function readEc2(records: Records, region: string): Promise<Ec2Snap
   };
 }
 
-/** What a description says, or nothing when its subject was deleted since it was listed: the next look will not list it. */
+/** The result of a describe call, or nothing if the resource was deleted after it was listed. */
 async function unlessDeleted<T>(description: Promise<T>): Promise<T | undefined> {
   try {
     return await description;

@@ -8,14 +8,14 @@ export interface HeldUpload {
 }
 
 /**
- * Puts into S3 that come to a halt half-way, and are cut there: the network or the machine ends in the middle of a file. Only machines'
- * puts are concerned, and only those whose path contains a given text.
+ * Stalls uploads to S3 half-way and then cuts them, as if the network or the machine failed in the middle of a file. It affects only machines'
+ * uploads whose path contains a given text.
  */
 export class Uploads {
   #text: string | undefined;
   readonly #held = new Map<IncomingMessage, HeldUpload>();
 
-  /** From now on puts to such paths stand still half-way; undefined ends that, and cuts all that stand still. */
+  /** Stalls uploads to such paths from now on; undefined ends that, and cuts the stalled ones. */
   hold(text: string | undefined): void {
     this.#text = text;
     if (text !== undefined) return;
@@ -23,7 +23,7 @@ export class Uploads {
     this.#held.clear();
   }
 
-  /** Those that stand still now. */
+  /** The uploads that are stalled now. */
   held(): HeldUpload[] {
     return [...this.#held.values()];
   }

@@ -73,7 +73,7 @@ function subnetsOf(snapshot: Snapshot, vpcId: string): Subnet[] {
       .filter((subnet) => wayOut(subnet)?.GatewayId?.startsWith("igw-") === true)
       .map(({ SubnetId = "" }) => SubnetId),
   );
-  // What a NAT gateway sends goes the way of its own subnet.
+  // A NAT gateway's traffic follows the routes of its own subnet.
   const liveNats = new Set(
     natGateways
       .filter(({ State, SubnetId = "" }) => State === "available" && publicSubnets.has(SubnetId))
@@ -301,7 +301,7 @@ function rootVolumeOf({ BlockDeviceMappings = [] }: Instance): string | undefine
     ?.VolumeId;
 }
 
-/** Debian's image has 8 GiB if nothing else is said. */
+/** Debian's image has 8 GiB by default. */
 function rootSizeOf(snapshot: Snapshot, instance: Instance): number {
   const id = rootVolumeOf(instance);
   return snapshot.ec2.volumes.find(({ VolumeId }) => VolumeId === id)?.Size ?? 8;

@@ -1,4 +1,4 @@
-/** The account's quotas, and what AWS offers it. A program meets both without having declared them. */
+/** The account's quotas, and what AWS offers it. Both limit a program, which declares neither. */
 export interface Account {
   /** Quota: vCPUs of all running On-Demand Standard instances (A, C, D, H, I, M, R, T, Z) in a region. */
   standardVcpus: number;

@@ -1,6 +1,8 @@
 import { cbor, dateToTag } from "@smithy/core/cbor";
 import type { Answer, RawRequest } from "./call.ts";
 
+/** Converts CloudWatch calls between CBOR and JSON. */
+
 /** Whether a request is in CBOR, which newer SDKs speak to CloudWatch. The front and moto speak the JSON of the same model. */
 export function speaksCbor({ headers }: RawRequest): boolean {
   return headers["smithy-protocol"] === "rpc-v2-cbor";
@@ -23,7 +25,7 @@ export function fromCbor(request: RawRequest): RawRequest {
   };
 }
 
-/** An answer in JSON, brought into CBOR, where moments are not mere numbers. */
+/** Converts a JSON answer to CBOR, where timestamps have their own type. */
 export function toCbor(answer: Answer): Answer {
   const document: unknown = JSON.parse(answer.body.toString() || "{}", (key, value: unknown) =>
     key.endsWith("Timestamp") && typeof value === "number"

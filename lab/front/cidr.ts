@@ -1,5 +1,7 @@
 import { AwsError } from "./errors.ts";
 
+/** Parses and compares CIDR blocks. */
+
 /** A range of IPv4 addresses as numbers. */
 export interface Range {
   readonly first: number;

@@ -109,7 +109,7 @@ export class Front {
   ): Promise<Answer> {
     const { service, operation } = call;
     if (!isKnown(service, operation)) {
-      // Its first run is to show all that is missing, not the first of it: `make up` lists these calls.
+      // The official provider's first run should show every missing call, not just the first: `make up` lists them.
       if (call.caller.kind === "admin" && call.caller.by === "official provider") {
         return understandable(call, await this.parts.moto.forward(call, false));
       }
@@ -193,7 +193,7 @@ function volumeToken({ operation, region, params }: Call): string | undefined {
 
 /** Changes run one at a time for each service; in S3, for each object, because conditional puts to it must not overlap. */
 function turnOf({ service, params }: Call): string {
-  // A balancer chooses addresses as interfaces do: in turns of their own both would find the same one free.
+  // Balancers and interfaces both pick addresses, so they share a queue; otherwise both could pick the same one.
   if (service === "elasticloadbalancing") return "ec2";
   const key = params.text("Key");
   return service === "s3" && key !== undefined

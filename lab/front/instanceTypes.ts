@@ -1,3 +1,5 @@
+/** The instance types that the lab supports. */
+
 /** Instance types that the lab launches, with their memory in MiB. Others are refused, because their size would be invented. */
 const memoryMiB: Readonly<Record<string, number>> = {
   "t3.nano": 512,

@@ -11,7 +11,7 @@ export interface Measured {
 
 const reportSchema = z.object({
   format: z.literal(1),
-  // A report from a lab has nothing to teach.
+  // Times from a lab are of no use.
   isAws: z.literal(true),
   answers: z.object({
     volumeKnown: z.number().nonnegative().optional(),

@@ -117,7 +117,7 @@ export class Moto {
     clearTimeout(timer);
   }
 
-  /** Passes a call on. Parameters are encoded anew only when a rule has changed them. */
+  /** Passes a call on. Parameters are encoded again only when a rule has changed them. */
   async forward(call: Call, changed: boolean): Promise<Answer> {
     const { request, service, region } = call;
     const headers: OutgoingHttpHeaders = {};
@@ -182,7 +182,7 @@ export class Moto {
   }
 }
 
-/** Where botocore, which moto brings along, has AWS's models. */
+/** The folder with AWS's models in botocore, which comes with moto. */
 export function modelFolder(python: {
   readonly interpreter?: string;
   readonly site?: string;

@@ -1,5 +1,7 @@
 import type { Service } from "./call.ts";
 
+/** The list of supported AWS operations. */
+
 /**
  * Every operation that the lab supports. Any other is refused with an error that names it, so that nothing seems to work only because moto
  * happened to answer something.

@@ -7,6 +7,8 @@ import { S3 } from "@aws-sdk/client-s3";
 import { SSM } from "@aws-sdk/client-ssm";
 import { adminCredentials } from "../paths.ts";
 
+/** SDK clients that call moto directly. */
+
 /** Options every client of the lab needs: loopback endpoint, the fixed administrator, no retries that hide a fault. */
 export function clientOptions(endpoint: string, region: string) {
   return {
@@ -17,7 +19,7 @@ export function clientOptions(endpoint: string, region: string) {
   };
 }
 
-/** moto asked directly, for the rules, the group engine and the daemon: clients per region, made when first used. */
+/** Direct access to moto, for the rules, the group engine and the daemon: clients per region, made when first used. */
 export class Records {
   private readonly endpoint: string;
   private readonly cache = new Map<string, unknown>();
@@ -74,7 +76,7 @@ export async function regionOf(records: Records, Bucket: string): Promise<string
   return LocationConstraint ?? "us-east-1";
 }
 
-/** Middleware that gives a call to moto a header of ours, by which its corrections (lab/front/moto/server.py) know it. */
+/** Middleware that adds a header to a call, so that our patches to moto (lab/front/moto/server.py) recognise it. */
 export function labHeader(name: string) {
   return <Input, Output>(next: (args: Input) => Promise<Output>) =>
     (args: Input): Promise<Output> => {

@@ -18,7 +18,7 @@ export interface ReplicationRule {
   readonly priority: number;
   /** Name of the bucket. */
   readonly to: string;
-  /** ARN of the key for copies of what a key of KMS encrypts; without it, such objects are not copied. */
+  /** ARN of the key for copies of KMS-encrypted objects; without it, they are not copied. */
   readonly keyArn: string | undefined;
 }
 
@@ -27,7 +27,7 @@ export interface ReplicationConfiguration {
   readonly roleName: string;
   /** The enabled ones. */
   readonly rules: readonly ReplicationRule[];
-  /** As it was put, to be told again. */
+  /** The original XML, returned on reads. */
   readonly xml: string;
 }
 
@@ -119,7 +119,7 @@ export class Replication {
     await s3.send(command);
   }
 
-  /** Throws unless S3 may take the role, and the role may read here and write there. */
+  /** Throws unless S3 may assume the role, and the role may read here and write there. */
   private async check(job: Job, target: string, originalKey: string | undefined): Promise<void> {
     const { roleName, bucket, key, to, region } = job;
     const trust = await this.parts.policies.trustOfRole(roleName);
@@ -150,13 +150,13 @@ export class Replication {
     ]);
     await this.parts.authorizer.checkNeeds(callBy(roleName, target, to), [
       ...on(`${to}/${key}`, "ReplicateObject", "ReplicateTags"),
-      // All that AWS documents for a bucket with a key of its own, and what it was reported to need beside that.
+      // The permissions that AWS documents for a bucket with its own key, plus those that were reported as needed.
       ...keyNeeds(target, copyKey, "Encrypt", "Decrypt", "GenerateDataKey"),
     ]);
   }
 }
 
-/** S3 as it acts by a role, on one bucket. */
+/** A call that S3 makes under a role, on one bucket. */
 function callBy(roleName: string, region: string, bucket: string): Call {
   return {
     caller: { kind: "role", roleName, instanceId: "s3-replication", region },

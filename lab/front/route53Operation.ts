@@ -21,7 +21,7 @@ const routes: readonly (readonly [method: string, path: RegExp, operation: strin
   ["POST", /^\/tags\/hostedzone\/([^/]+)$/, "ChangeTagsForResource"],
 ];
 
-/** Understands a Route 53 request: REST paths below the API's version, XML bodies. */
+/** Parses a Route 53 request: REST paths below the API's version, XML bodies. */
 export function readRoute53(request: RawRequest): { operation: string; params: Params } {
   const { path, query } = splitTarget(request.target);
   const place = path.replace(/^\/2013-04-01/, "");

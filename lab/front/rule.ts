@@ -5,6 +5,8 @@ import type { Propagation } from "./iam/propagation.ts";
 import type { Params } from "./params.ts";
 import type { Records } from "./records.ts";
 
+/** Defines rules, which check or correct one operation each. */
+
 /** What rules may use. */
 export interface RuleContext {
   readonly records: Records;

@@ -2,11 +2,11 @@ import { Params } from "./params.ts";
 import type { RawRequest } from "./call.ts";
 import { header, splitTarget } from "./signature.ts";
 
-/** An S3 request understood: REST gives no operation's name, only method, place and sub-resource. */
+/** A parsed S3 request. REST has no operation name, only a method, path and sub-resource. */
 export interface S3Request {
   readonly operation: string;
   readonly params: Params;
-  /** The target in path style, which is what moto is asked with. */
+  /** The target in path style, as it is sent to moto. */
   readonly pathStyleTarget: string;
 }
 
@@ -62,7 +62,7 @@ const controlOperations: Readonly<Record<string, string>> = {
   DELETE: "UntagResource",
 };
 
-/** Sub-resources the lab knows to exist and does not have: named, so that the refusal says which. */
+/** Sub-resources that the lab does not support, listed so that the error can name them. */
 const unknownSubresources = [
   "accelerate",
   "acl",
@@ -145,7 +145,7 @@ function operationOf(
   return plain[method] ?? `${method} (object)`;
 }
 
-/** Understands an S3 request, path style or virtual-hosted. */
+/** Parses an S3 request, path style or virtual-hosted. */
 export function readS3(request: RawRequest): S3Request {
   const { path: place, query } = splitTarget(request.target);
   const tagged = controlPath.exec(place)?.[1];

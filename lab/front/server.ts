@@ -8,7 +8,7 @@ import type { Answer, RawRequest } from "./call.ts";
 /** Largest request the lab reads: an artifact in one put. */
 const maxBodyBytes = 512 * 1024 * 1024;
 
-/** Requests that are not to be answered: each is taken over as soon as its head is there. */
+/** Requests that get no answer: each is taken over as soon as its headers arrive. */
 export interface Interruptions {
   readonly concerns: (incoming: IncomingMessage) => boolean;
   /** Takes a request over; it gets no answer. */
@@ -54,7 +54,7 @@ async function serve(
     headers: incoming.headers,
     body: await read(incoming),
     fromMachine,
-    // Only the router's own socket is believed about where a request came from.
+    // A request's stated origin is trusted only on the router's own socket.
     ...(fromMachine && forwarded !== undefined && forwarded !== ""
       ? { sourceAddress: forwarded }
       : {}),

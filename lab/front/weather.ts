@@ -8,13 +8,13 @@ import type { Measured } from "./measured.ts";
  * for a moment, and is slow to let go of machines and volumes. Off unless a seed is set.
  */
 
-/** Length of a stretch of weather: in it a service is either fine, or refuses many calls. SDKs try for a second or two. */
+/** Length of a stretch in which a service either works or refuses many calls. SDKs retry for a second or two. */
 const stretchMs = 3000;
 
 /** Share of the stretches in which a service refuses calls, and of the calls that it refuses then. */
 const bad = { stretches: 0.2, calls: 0.6 };
 
-/** Share of the objects put in a bad stretch that are kept, while the answer is an error. */
+/** Share of puts in a bad stretch that succeed but return an error. */
 const lostAnswers = 0.2;
 
 /** How long machines may get outdated answers, unless it was measured. EC2's documentation speaks of seconds up to minutes. */
@@ -35,7 +35,7 @@ const longestLingerMs = 12_000;
  */
 const freshBucket = { role: 15 * 60_000, admin: 30_000, objects: 0.3 };
 
-/** How each service says that there were too many calls. */
+/** Each service's throttling error. */
 const throttled: Readonly<Record<Service, readonly [code: string, status: number]>> = {
   ec2: ["RequestLimitExceeded", 503],
   autoscaling: ["Throttling", 400],
@@ -51,7 +51,7 @@ const throttled: Readonly<Record<Service, readonly [code: string, status: number
   servicequotas: ["TooManyRequestsException", 400],
 };
 
-/** The ids whose creation machines hear of late, with EC2's error for one that it does not know. */
+/** New ids that machines see only after a delay, with EC2's error for an unknown one. */
 const newborn: Readonly<Record<string, { tag: string; code: string }>> = {
   CreateVolume: { tag: "volumeId", code: "InvalidVolume.NotFound" },
 };
@@ -64,7 +64,7 @@ export function chance(...words: readonly (number | string)[]): number {
   return createHash("sha256").update(words.join(" ")).digest().readUInt32BE() / 2 ** 32;
 }
 
-/** AWS's weather, the same for the same seed as far as the calls are. */
+/** AWS's random failures. The same seed and the same calls give the same ones. */
 export class Weather {
   private seed: number | undefined;
   private calls = 0;
@@ -83,7 +83,7 @@ export class Weather {
     this.lagMs = lagMs;
   }
 
-  /** Begins another weather; undefined ends it. */
+  /** Starts over with a new seed; undefined turns the failures off. */
   set(seed: number | undefined): void {
     this.seed = seed;
     this.born.clear();
@@ -145,7 +145,7 @@ export class Weather {
     return seed === undefined ? 50 : 1000 + 9000 * chance(seed, "copy", object);
   }
 
-  /** Whether a machine that is off is still shutting down for EC2. The time counts from the first question. */
+  /** Whether a machine that is off is still shutting down for EC2. The time counts from the first call. */
   lingers(instanceId: string): boolean {
     const { seed } = this;
     if (seed === undefined) return false;
@@ -184,7 +184,7 @@ export class Weather {
     );
   }
 
-  /** What was made a moment ago is not known everywhere yet. */
+  /** A new resource is not visible everywhere yet. */
   private checkIds(now: number, { request }: Call): void {
     const body = request.body.toString("latin1");
     for (const [id, { at, code }] of this.born) {
@@ -201,7 +201,7 @@ export class Weather {
   }
 }
 
-/** What identifies a question that may be answered from what was true before; undefined when the answer is always the newest. */
+/** The key of a query that may get a stale answer; undefined if the answer is always current. */
 function questionOf({ caller, service, operation, request }: Call): string | undefined {
   const isListing = /^Describe/.test(operation) && (service === "ec2" || service === "autoscaling");
   return isListing ? JSON.stringify([caller, request.body.toString("latin1")]) : undefined;

@@ -11,6 +11,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { labMarks } from "./marks.ts";
 
+/** Finds, limits and kills the lab's processes through cgroups. */
+
 /**
  * Control groups: every machine and every helper has one of its own in every hierarchy, which is how its
  * processes are found, limited and killed. Works on version 1, version 2 and the mixed layout.
@@ -60,10 +62,7 @@ export function enterGroup(name: string, pid: number): void {
   for (const folder of groupFolders(name)) writeFileSync(join(folder, "cgroup.procs"), `${pid}`);
 }
 
-/**
- * Limits a group's memory from outside, because limits set inside a container are not enforced everywhere.
- * Answers whether the host could do it.
- */
+/** Limits a group's memory from outside, because limits set inside a container are not enforced everywhere. Returns whether the host could do it. */
 export function limitMemory(name: string, mebibytes: number): boolean {
   const { unified, legacy } = hierarchies();
   const bytes = `${mebibytes * 1024 * 1024}`;
@@ -85,10 +84,7 @@ export function limitMemory(name: string, mebibytes: number): boolean {
   }
 }
 
-/**
- * Leaves a process of a group no memory but what it has: the kernel ends it when it asks for more. Returns how to lift that again, for
- * whatever is started in its place.
- */
+/** Caps a process at the memory it has now, so that the kernel kills it when it asks for more. Returns how to lift the cap for its successor. */
 export function starve(name: string, pid: number): () => void {
   const { unified = "", legacy } = hierarchies();
   const memory = legacy.get("memory");
@@ -188,7 +184,7 @@ export function signal(pid: number, name: NodeJS.Signals): void {
   }
 }
 
-/** Whether the process lives in the named group of this lab: guards against numbers used again. */
+/** Whether the process lives in the named group of this lab: guards against reused pids. */
 export function inGroup(pid: number, name: string): boolean {
   try {
     const place = `/${labMarks().group}/${name}`;

@@ -1,12 +1,11 @@
 import { createHash } from "node:crypto";
 
 /**
- * By what the lab's things are recognised on a host. Whatever carries these marks is the lab's and may be
- * removed; nothing else is ever touched. `ETCD_LAB_NAME` gives a second lab on the same host (a test's) marks
- * of its own, so that neither sees the other.
+ * The marks that identify the lab's resources on a host. Anything with these marks may be removed; nothing else is ever touched. `ETCD_LAB_NAME`
+ * gives a second lab on the same host (a test's) marks of its own, so that neither sees the other.
  */
 export interface Marks {
-  /** Begins the name of every network namespace, link and disk file. */
+  /** Prefix of every network namespace, link and disk file. */
   prefix: string;
   /** The control group that all of the lab's processes live under. */
   group: string;

@@ -5,10 +5,12 @@ import { cache } from "../paths.ts";
 import { aptMirror } from "./mirror.ts";
 import { architecture, files, imageKey, packages, sealScript, suite } from "./recipe.ts";
 
+/** Builds the machines' Debian image. */
+
 /** Debian's archive keys as Debian 12 and 13 ship them; both hold the keys of trixie. */
 const keyring = "/usr/share/keyrings/debian-archive-keyring.gpg";
 
-/** How to build the image, and whom to tell. */
+/** How to build the image, and where to log. */
 export interface ImageOptions {
   log: (line: string) => void;
   /** Folder that holds all images; the cache's by default. */
@@ -92,7 +94,7 @@ async function bootstrap(target: string, log: (line: string) => void): Promise<v
   for await (const line of child.iterable({ from: "all" })) {
     recent.push(line);
     if (recent.length > 20) recent.shift();
-    // One line in forty is enough to see that it moves.
+    // One line in forty is enough to show progress.
     if (/^I: (Retrieving|Extracting|Configuring)/.test(line) && count++ % 40 === 0)
       log(line.slice(3));
   }
@@ -104,7 +106,7 @@ async function bootstrap(target: string, log: (line: string) => void): Promise<v
   );
 }
 
-/** Removes trees whose builder no longer lives. */
+/** Removes trees whose builder has died. */
 function removeAbandoned(parent: string): void {
   for (const name of readdirSync(parent)) {
     const pid = /^\.building-[0-9a-f]+-(\d+)$/.exec(name)?.[1];

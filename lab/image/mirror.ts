@@ -1,5 +1,7 @@
 import { execa } from "execa";
 
+/** Finds the host's Debian mirror and proxy. */
+
 /** Where the host itself gets Debian from, and through which proxy. */
 export interface Mirror {
   /** Absent when apt knows none of Debian's own archive; debootstrap then uses its default. */

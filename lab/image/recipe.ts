@@ -92,7 +92,7 @@ export const files: Readonly<Record<string, string>> = {
   // The log of a machine that is thrown away; without a cap journald takes a tenth of the host's disk.
   "etc/systemd/journald.conf.d/lab.conf":
     "[Journal]\nStorage=persistent\nSystemMaxUse=32M\nRuntimeMaxUse=8M\nRateLimitIntervalSec=0\n",
-  // Debian's EC2 images ask a name of their own of the archive's network, by HTTPS, and find it by a list of mirrors.
+  // Debian's EC2 images use their own host name for the archive, over HTTPS, and get it from a mirror list.
   "etc/apt/sources.list.d/debian.sources": [
     ...source("debian", [suite, `${suite}-updates`, `${suite}-backports`]),
     "",
@@ -124,9 +124,8 @@ export const files: Readonly<Record<string, string>> = {
 };
 
 /**
- * Run inside the tree at the end. A container cannot show DMI data, so cloud-init does not recognise EC2 and
- * would talk IMDSv1 to a service that refuses it: the unknown cloud is declared able to speak v2. The rest is
- * what makes an image of an installation: no identity, no keys, no caches.
+ * Run inside the tree at the end. A container cannot show DMI data, so cloud-init does not recognise EC2 and would talk IMDSv1 to a service that
+ * refuses it: the unknown cloud is declared able to speak v2. The rest turns the installation into an image: no identity, no keys, no caches.
  */
 export const sealScript = `set -eu
 source=/usr/lib/python3/dist-packages/cloudinit/sources/DataSourceEc2.py

@@ -20,9 +20,8 @@ export function joinLab(pid: number = process.pid): void {
 }
 
 /**
- * Ends everything of the lab on this host and gives all of it back, whatever state it is in. Works from the
- * marks on the things themselves, not from records, so that it also cleans what a crash left. Returns how many
- * things it found. `spare` names groups that stay (the daemon's, when it is the daemon that cleans).
+ * Stops and removes everything of the lab on this host, whatever state it is in. It goes by the resources' marks, not by records, so it also cleans
+ * up after a crash. Returns how many it found. `spare` names groups that stay (the daemon's, when the daemon cleans).
  */
 export async function clean(
   log: (line: string) => void = () => undefined,
@@ -42,13 +41,13 @@ export async function clean(
   }
   for (const name of inventory().namespaces) await ip("netns", "del", name);
   for (const name of inventory().links) {
-    // A link goes with its other end, and that with its namespace: a moment ago, now, or here.
+    // The link may be gone already: it is deleted with its peer, and the peer with its namespace.
     await execa("ip", ["link", "del", name], { reject: false });
   }
   await ipBatch((await labRoutes()).map((route) => `route del ${route}`));
   for (const name of inventory().propagation) removePropagation(name);
   await removeGroups(doomed, spare);
-  // Stays as long as something spared lives in it.
+  // It stays while a spared group is in it.
   removeGroup("");
   const found = sizeOf(before) - (spare.length === 0 ? 0 : sizeOf(inventory()));
   if (found > 0) log(`removed ${found} things of the lab from this host`);

@@ -31,7 +31,7 @@ export interface Loop {
   /** "7:3" */
   number: string;
   file: string;
-  /** It is to vanish as soon as nothing has it open any more. */
+  /** It is removed as soon as nothing has it open. */
   leaving: boolean;
 }
 
@@ -74,7 +74,7 @@ export function volumeLink(id: string): string {
   return `/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_${id.replace("-", "")}`;
 }
 
-/** As much of a new encrypted volume reads as noise here; a whole volume of it would take its size of the host's disk. */
+/** This much of a new encrypted volume reads as noise; filling all of it would use its full size on the host's disk. */
 const noiseBytes = 4 * 2 ** 20;
 
 /**
@@ -84,7 +84,7 @@ const noiseBytes = 4 * 2 ** 20;
 export function noise(partitioned: boolean): Buffer {
   const bytes = randomBytes(noiseBytes);
   if (partitioned) {
-    // The record that protects a GUID partition table: a signature of two bytes, and a type of one.
+    // The protective MBR of a GUID partition table: a two-byte signature and a one-byte type.
     bytes.writeUInt16BE(0x55aa, 510);
     bytes.writeUInt8(0xee, 450);
   }
@@ -137,7 +137,7 @@ export class Disks {
     const node = nvmeNode(device);
     const [major = 7, minor = 0] = loop.number.split(":").map(Number);
     const present = statSync(root + node, { throwIfNoEntry: false });
-    // A node of that name may be left of another loop device that the volume had before.
+    // A node of that name may be left over from the volume's previous loop device.
     if (present && present.rdev !== deviceNumber(major, minor)) unlinkSync(root + node);
     if (present?.rdev !== deviceNumber(major, minor)) {
       await execa("mknod", ["-m", "0660", root + node, "b", `${major}`, `${minor}`]);
@@ -156,9 +156,9 @@ export class Disks {
   }
 
   /**
-   * Takes a volume away by force: whatever has it mounted reads and writes into nothing from now on, and it comes back as another device.
-   * Its content goes on in a new file, and the old one, which the device still holds, has no bytes any more. `pid`: a process that sees
-   * the mount. It stands still for that moment, or a write could be acknowledged that the new file lacks.
+   * Force-detaches a volume: existing mounts lose it, and it comes back as another device. Its content moves to a new file, and the old one, which
+   * the device still holds, is truncated. `pid`: a process that sees the mount. The mount is frozen meanwhile, or a write could be acknowledged that
+   * the new file lacks.
    */
   async tearOut(id: string, pid: number | "self" = "self"): Promise<void> {
     const file = this.file(id);
@@ -188,7 +188,7 @@ export class Disks {
     if (loop !== undefined) await execa("losetup", ["--set-capacity", loop.device]);
   }
 
-  /** Gives the loop device back; it goes when the last mount of it goes. */
+  /** Releases the loop device; it is removed with its last mount. */
   async release(id: string): Promise<void> {
     const file = this.file(id);
     const loop = loops().find((each) => each.file === file);

@@ -34,7 +34,7 @@ const guardScript = fileURLToPath(new URL("guard.sh", import.meta.url));
 /** The group of the guards, apart from the machines: a guard sees its machine die and writes it down. */
 const guards = "guards";
 
-/** What Debian's image takes of the root disk of a machine on EC2; here it lies elsewhere. */
+/** Space that Debian's image takes on an EC2 root disk; here it is stored elsewhere. */
 const imageMiB = 1024;
 
 /** How long a machine may take to shut down before it is switched off. */
@@ -50,7 +50,7 @@ export function linkName(index: number): string {
   return `ens${5 + index}`;
 }
 
-/** What of a machine is on record, in memory only as long as it saves reading. */
+/** A machine's recorded state, cached only to save reads. */
 interface Watched {
   leader?: number;
   stopAskedAt?: number;
@@ -85,7 +85,7 @@ export class Machines {
     rmSync(join(folder, "exit"), { force: true });
     rmSync(join(folder, "stopped"), { force: true });
     rmSync(join(folder, "guard"), { force: true });
-    // Groups that saw a kill let new processes die with it; fresh ones do not.
+    // A cgroup that was killed also kills new processes; a fresh one does not.
     removeGroup(id);
     createGroup(id);
     createGroup(guards);
@@ -127,7 +127,7 @@ export class Machines {
     return existsSync(join(this.#folder, id, "started"));
   }
 
-  /** Whether it went off because it was asked to: only then may it be started again. */
+  /** Whether it was shut down on request: only then may it be started again. */
   stopped(id: string): boolean {
     return existsSync(join(this.#folder, id, "stopped"));
   }
@@ -147,7 +147,7 @@ export class Machines {
       return { state: "running", leaderPid, rootFolder: `/proc/${leaderPid}/root` };
     }
     const started = Date.parse(read(join(folder, "started")) ?? "");
-    // A guard needs a moment to write down its number; after that, no guard means that it was killed.
+    // A guard needs a moment to write its pid; after that, no guard means that it was killed.
     if (guard === 0 && Date.now() - started < 5000) return { state: "booting" };
     const at = new Date().toISOString();
     writeFileSync(join(folder, "exit"), JSON.stringify({ code: 137, at }));
@@ -227,7 +227,7 @@ export function removePropagation(name: string): void {
   }
 }
 
-/** systemd's own signal for "power off in order": what a virtual machine's power button does. */
+/** systemd's own signal for a clean power-off: what a virtual machine's power button does. */
 function powerOff(leader: number): void {
   const realtimeMinimum = 34;
   try {

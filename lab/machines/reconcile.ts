@@ -47,7 +47,7 @@ export class Reconciler {
     this.#log = log;
   }
 
-  /** Brings reality to the world, as far as that is possible at once, and tells what there is. */
+  /** Applies as much of the world as is possible right now, and returns what exists. */
   async apply(world: World): Promise<Observed> {
     const { machines, disks } = await this.#prepare(world.region);
     await this.#removeMachines(world, machines);
@@ -89,13 +89,13 @@ export class Reconciler {
     await machines.kill(machineId);
   }
 
-  /** Sets the packets that a named fault loses, in every VPC; none ends that fault. In effect when it returns. */
+  /** Sets the packets that a named fault drops, in every VPC; an empty list ends it. In effect when it returns. */
   async drop(name: string, drops: readonly Drop[]): Promise<void> {
     const changed = new Map(this.#drops);
     if (drops.length === 0) changed.delete(name);
     else changed.set(name, drops);
     for (const router of this.#routers.values()) await router.drop(changed);
-    // Remembered only when it could be done: what nft refuses once would otherwise be refused with every other fault.
+    // Saved only on success: otherwise a rule that nft refuses would make every later fault fail too.
     if (drops.length === 0) this.#drops.delete(name);
     else this.#drops.set(name, drops);
   }
@@ -128,13 +128,13 @@ export class Reconciler {
       machines: new Machines(join(state, "machines"), [layer, image], this.#log),
       disks: new Disks(join(state, "disks")),
     };
-    // Routers of a daemon before this one are known by their folders, so that they can be removed too.
+    // An earlier daemon's routers are found by their folders, so that they can be removed too.
     mkdirSync(join(state, "vpcs"), { recursive: true });
     for (const id of readdirSync(join(state, "vpcs"))) this.#router(id);
     return this.#parts;
   }
 
-  /** Machines that are to be gone: shut down first, then forgotten. */
+  /** Shuts down machines that are no longer wanted, then forgets them. */
   async #removeMachines(world: World, machines: Machines): Promise<void> {
     const staying = new Set(
       world.machines.filter(({ desired }) => desired !== "terminated").map(({ id }) => id),
@@ -156,12 +156,12 @@ export class Reconciler {
   async #prepareStarts(world: World, machines: Machines): Promise<World["machines"]> {
     const starting = world.machines.filter(({ id, desired }) => {
       if (desired !== "running") return false;
-      // One that went off by itself stays off: what becomes of it is for the API's records to say.
+      // A machine that went off by itself stays off; the API's records decide what happens to it.
       return (
         !machines.exists(id) || (machines.stopped(id) && machines.observe(id).state === "exited")
       );
     });
-    // A former life has left its links down and without routes.
+    // The previous boot left its links down and without routes.
     for (const { id } of starting) await renewNamespace(machineNamespace(id));
     return starting;
   }
@@ -257,10 +257,7 @@ function isInUse(vpc: Vpc): boolean {
   return vpc.interfaces.length > 0 || vpc.balancers.length > 0;
 }
 
-/**
- * The interfaces that are in a machine. A machine that is to be gone keeps its own while it shuts down, unless
- * the next one has come for it.
- */
+/** The interfaces that are attached to machines. A terminating machine keeps its own while it shuts down, unless its replacement needs it. */
 function plugged(vpc: Vpc, world: World): Plugged[] {
   const found = new Map<string, Plugged>();
   const ending = (machine: Machine) => Number(machine.desired === "terminated");

@@ -1,6 +1,6 @@
 import { isIPv4 } from "node:net";
 
-/** Packets that are lost on their way, for a fault: from any of these addresses to any of those. */
+/** Packets that a fault drops: from any of these addresses to any of those. */
 export interface Drop {
   readonly from: readonly string[];
   readonly to: readonly string[];
@@ -20,7 +20,7 @@ export function renderDrops(drops: Drops): string {
   });
   const chain = (name: string, hook: string): string[] => [
     `  chain ${name} {`,
-    // Before connection tracking: what is established is lost as well.
+    // Before connection tracking, so that established connections are hit too.
     `    type filter hook ${hook} priority -360; policy accept;`,
     ...rules,
     "  }",

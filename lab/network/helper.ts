@@ -3,6 +3,8 @@ import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createGroup, groupFolders, inGroup } from "../host/cgroups.ts";
 
+/** Starts and finds a VPC's resolver and proxy processes. */
+
 /** A long-running program of the lab that outlives the daemon: a resolver or a proxy. */
 export interface HelperOptions {
   argv: readonly string[];

@@ -29,7 +29,7 @@ interface Route {
   protocol?: string;
 }
 
-/** Runs `ip` and gives what it printed. */
+/** Runs `ip` and returns its output. */
 export async function ip(...args: string[]): Promise<string> {
   const { stdout } = await execa("ip", args, { stdin: "ignore" });
   return stdout;

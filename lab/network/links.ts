@@ -114,7 +114,7 @@ function planLink(vpc: Vpc, each: Plugged, veth: string, plan: LinkPlan): void {
   if (each.first) lines.push(`route replace default via ${gateway(cidr)} dev ${each.name}`);
 }
 
-/** All that a link was made from; a link whose alias says something else is made anew. */
+/** All inputs of a link; a link whose alias differs is recreated. */
 function signature(vpc: Vpc, each: Plugged): string {
   const { address, mac } = each.interface;
   const { cidr } = subnetOf(vpc, each.interface);

@@ -42,7 +42,7 @@ export function renderNames(vpc: Vpc, region: string, hostsFile: string): NameFi
   };
 }
 
-/** Under these names, and those below them, Debian's archive is known to Debian's images. */
+/** The domains under which Debian's images look for the archive. */
 export const debianNames = ["deb.debian.org", "security.debian.org"] as const;
 
 /** The domain in which instances find each other by name. */

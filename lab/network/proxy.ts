@@ -2,6 +2,8 @@ import { createHash } from "node:crypto";
 import { addresses } from "../paths.ts";
 import type { Balancer, HealthCheck, Listener, TargetHealth, Vpc } from "../world.ts";
 
+/** Configures each VPC's proxy, and reads target health from it. */
+
 /** Files and sockets the proxy of a VPC works with. */
 export interface ProxyPlaces {
   /** PEM file with the key and the certificate for AWS's names and the archive's. */
@@ -12,16 +14,15 @@ export interface ProxyPlaces {
   metadata: string;
   /** Socket of Debian's archive, plain HTTP. */
   archive: string;
-  /** Socket on which the proxy tells its statistics. */
+  /** The proxy's statistics socket. */
   statistics: string;
-  /** File with what is known of the targets when a configuration begins, see serverStates.ts. */
+  /** File with the targets' initial states for a new configuration; see serverStates.ts. */
   serverStates: string;
 }
 
 /**
- * The proxy of a VPC: the way from AWS's addresses to the lab's front and metadata service, from Debian's to the
- * host's copy of its archive, and the network load balancers. VPC and address are what the two services know a machine by, so whatever a machine
- * says about them itself is replaced.
+ * The proxy of a VPC. It forwards AWS's addresses to the lab's front and metadata service, and Debian's to the host's archive cache, and runs the
+ * network load balancers. Both services identify a machine by VPC and address, so the proxy overwrites what a machine claims about them.
  */
 export function renderProxy(vpc: Vpc, places: ProxyPlaces): string {
   const forward = (name: string) => [
@@ -106,7 +107,7 @@ function balance(balancer: Balancer, address: string, listener: Listener): strin
       (target) =>
         `  server ${target.address}:${target.port} ${target.address}:${target.port} check port ${check.port}` +
         ` inter ${check.intervalSeconds}s rise ${check.healthyThreshold} fall ${check.unhealthyThreshold}` +
-        // Without it, AWS ends them a while later, and the lab never.
+        // Without this setting AWS closes connections a while later; the lab never does.
         (targetGroup.endsConnections ? " on-marked-down shutdown-sessions" : ""),
     ),
     "",

@@ -46,7 +46,7 @@ export class Router {
   readonly #places: RouterPlaces;
   #link: HostLink | undefined;
   #settled = "";
-  /** Whether this process has brought every file into effect: one before it may have died half-way. */
+  /** Whether this process has applied every file: an earlier one may have died half-way. */
   #applied = false;
 
   constructor(id: string, places: RouterPlaces) {
@@ -54,7 +54,7 @@ export class Router {
     this.#places = places;
   }
 
-  /** The link to the host, once the router stands. */
+  /** The link to the host, once the router is up. */
   get link(): HostLink | undefined {
     return this.#link;
   }
@@ -71,10 +71,10 @@ export class Router {
     this.#settled = "";
     mkdirSync(this.#places.folder, { recursive: true });
     await this.#ensureNamespace();
-    // Only with -d does it tell aliases, by which links are known; without them every link would be made anew every time.
+    // Only -d prints the aliases that identify links; without them every link would be recreated every time.
     const links = parseLinks(await ip("-n", this.#namespace, "-d", "-j", "addr", "show"));
     const plan = planLinks(vpc, plugged, links);
-    // Rules stand before anything can send, and links to machines come last.
+    // Rules are in place before anything can send, and links to machines come last.
     await this.#applyRules(vpc);
     for (const name of plan.surplus) {
       await execa("ip", ["-n", this.#namespace, "link", "del", name], { reject: false });
@@ -128,7 +128,7 @@ export class Router {
     this.#link = (await hostLinks()).find(({ vpcId }) => vpcId === this.#id);
     if (!this.#link) {
       const link = await freeLink(this.#id);
-      // Half a link may be left of an attempt that failed; it has no alias yet, which is set last.
+      // A failed attempt may have left half a link; it has no alias, which is set last.
       await execa("ip", ["link", "del", link.name], { reject: false });
       await ipBatch([
         `link add ${link.name} type veth peer name ${uplink} netns ${this.#namespace}`,
@@ -227,7 +227,7 @@ export class Router {
   }
 }
 
-/** One question to a proxy's statistics socket. */
+/** Sends one command to a proxy's statistics socket. */
 async function ask(socket: string, question: string): Promise<string> {
   const connection = createConnection(socket);
   connection.setTimeout(1000, () => connection.destroy(new Error("no answer")));
@@ -242,7 +242,7 @@ async function endProcess(pid: number): Promise<void> {
   }
 }
 
-/** Writes a file if its text is another; tells whether it was. */
+/** Writes a file if its content differs; returns whether it did. */
 function replace(file: string, content: string): boolean {
   if (read(file) === content) return false;
   writeFileSync(`${file}.new`, content);

@@ -2,6 +2,8 @@ import { addresses } from "../paths.ts";
 import type { Interface, Rule, SecurityGroup, Vpc } from "../world.ts";
 import { overlap } from "./ranges.ts";
 
+/** Turns a VPC's security groups and routes into nftables rules. */
+
 /**
  * A VPC's packet filter as one nftables table of its router namespace. Every packet between two machines is
  * routed, inside a subnet too, so one pair of chains decides everything: `egress` by the groups of the sender,
@@ -112,7 +114,7 @@ function sets(vpc: Vpc): string[] {
   ];
 }
 
-/** Interfaces whose subnet has a way to a service: an endpoint, NAT, or an internet gateway and a public address. */
+/** Interfaces whose subnet has a route to a service: an endpoint, NAT, or an internet gateway and a public address. */
 function reach(vpc: Vpc, endpoint: (subnet: Vpc["subnets"][number]) => boolean): string[] {
   return vpc.interfaces
     .filter((each) => {
@@ -264,7 +266,7 @@ function cuts(vpc: Vpc): string[] {
   if (rules.length === 0) return [];
   const local = ["ip daddr 169.254.0.0/16 accept", "ip saddr 169.254.0.0/16 accept"];
   return [
-    // Before connection tracking: what is established is cut as well.
+    // Before connection tracking, so that established connections are cut too.
     ...chain(
       "cut_in",
       [...local, ...rules],

@@ -5,6 +5,8 @@ import { cacheEntry, cachePath, contentKey } from "./cacheEntry.ts";
 import { goBuild, moduleFiles, repository } from "./engine.ts";
 import type { Log } from "./progress.ts";
 
+/** Builds the etcd and Node archives, and the Go programs that tests use. */
+
 /** The etcd versions that the lab can build, by the module under tools/ that pins each. */
 export const etcdModules = {
   "3.5.36": "etcd-3.5",
@@ -16,8 +18,8 @@ export const etcdModules = {
 export type EtcdVersion = keyof typeof etcdModules;
 
 /**
- * Another patch of the default's minor: the default before this one, which clusters in the lab may still run. Its module keeps its very
- * text, because another build would be another archive, for which etcd restarts.
+ * Another patch of the default's minor: the default before this one, which clusters in the lab may still run. Do not edit its module: a different
+ * build gives a different archive, which restarts etcd.
  */
 const etcdPatches = { "3.6.14": "etcd-3.6-other" } as const;
 

@@ -14,6 +14,8 @@ import { progress } from "../../scripts/operator/lib/progress.ts";
 import { duration } from "../../scripts/operator/lib/table.ts";
 import type { Log } from "./progress.ts";
 
+/** The build cache, keyed by content. */
+
 /** Hash of everything that decides what a cache entry contains: file contents and plain strings. */
 export function contentKey(parts: readonly ({ file: string } | string)[]): string {
   const hash = createHash("sha256");

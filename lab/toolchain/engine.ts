@@ -8,6 +8,8 @@ import { fetchProvider, fetchPulumi, pulumiRelease } from "./released.ts";
 import { atLeast } from "./versions.ts";
 import type { Log } from "./progress.ts";
 
+/** Finds, downloads or builds the Pulumi CLI. */
+
 /** The checkout that this file belongs to. */
 export const repository = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
 

@@ -1,6 +1,6 @@
 import { progress } from "../../scripts/operator/lib/progress.ts";
 
-/** Says what is going on. What may take longer than two seconds also runs in `progress.during`. */
+/** Logs progress. Work that may take longer than two seconds also runs in `progress.during`. */
 export type Log = (line: string) => void;
 
 /** Progress goes to stderr, results to stdout, so that `eval "$(make -s env)"` and `make status JSON=1` stay clean. */

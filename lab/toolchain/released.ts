@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { execa } from "execa";
 import type { Log } from "./progress.ts";
 
+/** Downloads official releases of Pulumi and its providers. */
+
 /** A release of the Pulumi CLI: the publisher's address of the archive, and its SHA-256 (two sources for x64, one for arm64). */
 export interface Release {
   readonly url: string;
@@ -19,7 +21,7 @@ export const pulumiRelease: Release = {
       : "1e38f0fb69a14a326cf3acfaf975770e8de5d0771042f26292f0013d237b8393",
 };
 
-/** How long the publisher's server may take to begin its answer, in ms; then there is no way to it from here. */
+/** Milliseconds for the publisher's server to start answering; after that it counts as unreachable. */
 const patience = 8000;
 
 async function download(url: string): Promise<Buffer> {
@@ -46,7 +48,7 @@ function reasonOf(error: unknown): string {
 /**
  * Puts the official `pulumi` and its Node language host into a folder.
  *
- * @returns false where they cannot be had or are not what was published, after saying so
+ * @returns false if the download fails or has the wrong hash, which is logged
  */
 export async function fetchPulumi(
   folder: string,

@@ -1,4 +1,6 @@
-/** A dotted version as numbers; what follows a `-` or `+` does not count. */
+/** Parses and compares version numbers. */
+
+/** A dotted version as numbers; anything after a `-` or `+` is ignored. */
 export function parseVersion(text: string): number[] {
   const [release = ""] = text.split(/[-+]/);
   return release.split(".").map((part) => Number.parseInt(part, 10));

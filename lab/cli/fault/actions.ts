@@ -21,7 +21,7 @@ export function ec2(region: string): EC2 {
   });
 }
 
-/** The process of a member's etcd, as the host numbers it. A restore drill runs another one beside it, in a service of its own. */
+/** The host pid of a member's etcd. A restore drill runs another one beside it, in a service of its own. */
 export function etcdPid(member: Member): number | undefined {
   const { instanceId } = machineOf(member);
   return processesOf(instanceId).find((pid) => {
@@ -58,7 +58,7 @@ function isAlive(pid: number): boolean {
   }
 }
 
-/** The kernel ends these members' etcd for want of memory, as soon as it asks for more than it has. */
+/** Has the kernel OOM-kill these members' etcd as soon as it asks for more memory. */
 export async function starveEtcd(members: readonly Member[]): Promise<number[]> {
   const pids = members.map(mustRun);
   const ends = members.map((member, at) => starve(machineOf(member).instanceId, pids[at] ?? 0));
@@ -69,7 +69,7 @@ export async function starveEtcd(members: readonly Member[]): Promise<number[]> 
   return pids;
 }
 
-/** Stops these members' etcd in the middle of whatever they do, and answers how to let them go on. */
+/** Freezes these members' etcd, and returns how to resume them. */
 export function stopEtcd(members: readonly Member[]): () => void {
   const pids = members.map(mustRun);
   for (const pid of pids) process.kill(pid, "SIGSTOP");
@@ -91,7 +91,7 @@ export async function killMachines(members: readonly Member[]): Promise<string[]
   return ids;
 }
 
-/** Ends the members' machines by EC2's API, as a person does: they shut down in order. Returns their ids. */
+/** Terminates the members' machines through EC2's API, so they shut down cleanly. Returns their ids. */
 export async function terminateMachines(
   members: readonly Member[],
   region: string,
@@ -101,7 +101,7 @@ export async function terminateMachines(
   return ids;
 }
 
-/** AWS announces something to the members' machines, which comes about after some seconds. */
+/** Sends the members' machines an AWS notice, which takes effect after some seconds. */
 export async function announce(
   members: readonly Member[],
   how: Announcement,
@@ -118,7 +118,7 @@ function diskOf(member: Member): { instanceId: string; volumeId: string } {
   return { instanceId, volumeId };
 }
 
-/** EC2 takes the members' data volumes out of their living machines. Returns the ids of the volumes. */
+/** Detaches the members' data volumes from their running machines. Returns the ids of the volumes. */
 export async function tearVolumes(members: readonly Member[], region: string): Promise<string[]> {
   const ids = members.map((member) => diskOf(member).volumeId);
   await Promise.all(ids.map((VolumeId) => ec2(region).detachVolume({ VolumeId, Force: true })));
@@ -146,7 +146,7 @@ export async function destroyVolumes(
   return doomed;
 }
 
-/** Deletes a volume whose machine is dead, and waits until AWS knows it no more. */
+/** Deletes a volume whose machine is dead, and waits until AWS no longer lists it. */
 export async function deleteVolume(client: EC2, volumeId: string): Promise<void> {
   const deadline = performance.now() + 30_000;
   let last: unknown;
@@ -160,7 +160,7 @@ export async function deleteVolume(client: EC2, volumeId: string): Promise<void>
       const { Volumes = [] } = await client.describeVolumes({ VolumeIds: [volumeId] });
       if (Volumes.length === 0) return;
       if ((Volumes[0]?.Attachments ?? []).length > 0) {
-        // A stopped instance keeps its volumes until it is told to let go.
+        // A stopped instance keeps its volumes until they are detached.
         await client.detachVolume({ VolumeId: volumeId }).catch(() => undefined);
       }
     } catch (error) {
@@ -186,7 +186,7 @@ function between(some: readonly string[], others: readonly string[]) {
   ];
 }
 
-/** Sets the packets that a named fault loses; none ends it. */
+/** Sets the packets that a named fault drops; an empty list ends it. */
 export async function drop(
   name: string,
   drops: readonly { from: readonly string[]; to: readonly string[] }[],
@@ -207,7 +207,7 @@ export async function cutPeers(
   await drop(name, [...between(own, others), ...(alsoS3 ? between(own, [addresses.s3]) : [])]);
 }
 
-/** What of AWS a machine can be cut off from. EC2, the parameter store and CloudWatch are behind one address here. */
+/** The AWS services that a machine can be cut off from. EC2, the parameter store and CloudWatch are behind one address here. */
 export const services = {
   s3: addresses.s3,
   api: addresses.awsApi,
@@ -239,27 +239,27 @@ export async function refuseS3(members: readonly Member[] | "all"): Promise<void
 
 const uploadsSchema = z.array(z.object({ target: z.string(), address: z.string() }));
 
-/** Machines' puts to paths that contain a text stand still half-way, until they are cut. */
+/** Stalls machines' uploads half-way if their path contains a text, until they are cut. */
 export async function holdUploads(path: string): Promise<void> {
   await control("POST", "s3/uploads/hold", { path });
 }
 
-/** The puts that stand still half-way now. */
+/** The uploads that are stalled now. */
 export async function heldUploads(): Promise<{ target: string; address: string }[]> {
   return uploadsSchema.parse(await control("GET", "s3/uploads"));
 }
 
-/** Cuts the connections of all puts that stand still half-way; later ones go through. */
+/** Cuts the connections of all stalled uploads; later ones go through. */
 export async function cutUploads(): Promise<void> {
   await control("POST", "s3/uploads/cut");
 }
 
-/** AWS's API has bad moments from now on, the same ones for the same seed; undefined ends them. */
+/** Turns on random AWS API failures, the same for the same seed; undefined turns them off. */
 export async function setWeather(seed: number | undefined): Promise<void> {
   await control("POST", `weather/${seed ?? "calm"}`);
 }
 
-/** Ends every fault that lasts: cuts of zones and packets, refusals, uploads that stand still, bad weather. */
+/** Ends every lasting fault: zone cuts, dropped packets, refusals, stalled uploads, bad weather. */
 export async function healAll(zones: readonly string[]): Promise<void> {
   await setWeather(undefined);
   for (const zone of new Set(zones)) await cutZone(zone, false);
@@ -268,7 +268,7 @@ export async function healAll(zones: readonly string[]): Promise<void> {
   await cutUploads();
 }
 
-/** Names under which `make fault` and the tests lose packets. */
+/** Names under which `make fault` and the tests drop packets. */
 export const faultNames = ["s3", "peers", "gate", "lag", "boot"] as const;
 
 /** Address of a machine from which clients may reach the members: the bastion. */

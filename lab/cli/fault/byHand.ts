@@ -1,6 +1,8 @@
 import { inside } from "./inside.ts";
 import type { Member } from "./members.ts";
 
+/** Faults that an operator causes with etcdctl. */
+
 /** What an operator may do to etcd with etcdctl, behind the agents' backs. */
 export const ByHand = {
   /** Takes the member out of etcd's list. */

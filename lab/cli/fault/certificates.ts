@@ -7,7 +7,7 @@ import { signingKey } from "../../providers/tls/keys.ts";
 import { killEtcd } from "./actions.ts";
 import { folderIn, type Member } from "./members.ts";
 
-/** Certificates that have expired. The lab cannot wait for a year, so their authority signs them again with an end that has passed. */
+/** Certificates that have expired. The lab cannot wait for a year, so their authority signs them again with a past expiry date. */
 
 /**
  * Lets members' certificates expire, and ends their etcd, because connections that are open are not checked again. Returns how to put the
@@ -47,7 +47,7 @@ async function privateKeys(env: Record<string, string>): Promise<string[]> {
   return [...new Set(keys.map((key) => key.replaceAll(/\\+n/g, "\n")))];
 }
 
-/** A certificate and its authority's, the first of which ended a second after it began. */
+/** A certificate that expired a second after it became valid, followed by its authority's. */
 async function expired(chain: string, keys: readonly string[]): Promise<string> {
   const [first = "", authority = ""] = chain.split(/(?=-----BEGIN CERTIFICATE)/);
   const issuer = new X509Certificate(authority);

@@ -10,7 +10,7 @@ import { folderIn, type Member } from "./members.ts";
 const launcher = "/usr/local/bin/etcd-agent";
 const preload = "/etc/lab-clock.cjs";
 
-/** While this file exists, the clock is ahead. Without it, the clock jumps back, in processes that run too. */
+/** While this file exists, the clock is ahead. Without it, the clock jumps back, even in running processes. */
 const flag = "/run/lab-clock-ahead";
 
 const shiftedDate = `

@@ -3,9 +3,7 @@ import { killMachines } from "./actions.ts";
 import { lastingly } from "./inside.ts";
 import { folderIn, machineOf, type Member } from "./members.ts";
 
-/** Faults of disks. */
-
-/** Faults of a disk that keeps its data. */
+/** Disk faults that keep the synced data: stalls, write errors, full disks, power cuts. */
 
 /** The disks of a machine that can be filled, each with a folder for the file. */
 export const Full = { data: "var/lib/etcd/lost+found", root: "var/tmp" } as const;

@@ -138,7 +138,7 @@ async function evict(
       ...{ Name: `tag:etcd-cluster:${tag}`, Values: [value] },
     })),
   });
-  // Before its next machine comes, which would attach one of them.
+  // Before its next machine boots and attaches one of them.
   for (const { VolumeId = "", Attachments = [] } of Volumes) {
     if (Attachments.length === 0) await deleteVolume(ec2(region), VolumeId);
   }

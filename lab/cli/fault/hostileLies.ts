@@ -6,7 +6,7 @@ import { z } from "zod";
 /** What can be seen with the role. */
 export interface Seen {
   readonly member: string;
-  /** The cluster record, as it stands there. */
+  /** The cluster record, as stored. */
   readonly record: string;
   /** Keys of all backups. */
   readonly backups: readonly string[];
@@ -35,7 +35,7 @@ const junkHash = createHash("sha256").update(junk).digest("hex");
 
 const created = (key: string, body = junk): Lie => ({ key, body, replaces: false });
 
-/** Ways to change the record; each keeps its form, but for the last. */
+/** Ways to change the record; all but the last keep it well-formed. */
 const wrongRecords: readonly ((record: ClusterRecord, member: string) => object | string)[] = [
   (record) => ({
     ...{ ...record, generation: record.generation + 1, epoch: record.epoch + 1, phase: "open" },

@@ -52,7 +52,7 @@ export async function lasting(file: string, args: readonly string[]): Promise<()
   };
 }
 
-/** As `lasting`, by two pieces of shell, which have the arguments as `$1` and so on. What is gone need not be undone. */
+/** Like `lasting`, with two shell snippets that get the arguments as `$1` and so on. If the target is gone, there is nothing to undo. */
 export function lastingly(
   begin: string,
   undo: string,

@@ -243,7 +243,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
     summary: "the disk damages etcd's files",
     ways: each(Object.values(Damage), {
       harm: "lost",
-      // What one member has forgotten, another that is hit as well may alone have.
+      // A second fault could hit the only other member that has the lost entries.
       alone: true,
       expect:
         "with a healthy quorum elsewhere the data is set aside and the member re-joins; otherwise it is held, and `make status` shows it",
@@ -262,7 +262,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
     ways: one(
       "away",
       "the majority serves; the cut member has no quorum and changes nothing; it follows again when the zone is back",
-      // Clients may be in it.
+      // Clients may be in that zone.
       { silent: true },
     ),
     act: async ({ members, log }) => {

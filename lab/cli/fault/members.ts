@@ -17,12 +17,12 @@ export interface Member {
 /** A running machine of the lab. */
 export interface Machine {
   readonly instanceId: string;
-  /** Its process 1, as the host numbers it, and the folder that shows its files; absent while it boots. */
+  /** Host pid of its init process, and the folder that shows its files; absent while it boots. */
   readonly pid: number | undefined;
   readonly root: string | undefined;
   /** Its data volume, once that is attached. */
   readonly volumeId: string | undefined;
-  /** What the volume is on this host. */
+  /** The volume's backing file on this host. */
   readonly volumeFile: string | undefined;
 }
 

@@ -16,12 +16,12 @@ export interface Way {
 /** What a kind of fault does, by the word after HOW=; `""` is none, or one that only the kind itself understands. */
 export type Ways = Readonly<Record<string, Way>>;
 
-/** The only way of a kind. */
+/** For a kind without variants. */
 export const one = (harm: Harm, expect: string, more: Partial<Way> = {}): Ways => ({
   "": { harm, expect, ...more },
 });
 
-/** The same way for each of some words. */
+/** The same effect for several values of HOW=. */
 export const each = (words: readonly string[], way: Way): Ways =>
   Object.fromEntries(words.map((word) => [word, way]));
 

@@ -6,6 +6,8 @@ import type { Records } from "../records.ts";
 import type { RuleContext } from "../rule.ts";
 import type { Group, TemplateReference } from "./model.ts";
 
+/** Validates an auto scaling group as AWS does. */
+
 function invalid(message: string): AwsError {
   return new AwsError("ValidationError", message);
 }

@@ -1,5 +1,7 @@
 import type { Group } from "./model.ts";
 
+/** Decides when a group launches or terminates a machine. */
+
 /** EC2's state of a group's machine; a machine that EC2 no longer lists is `gone`. */
 export type InstanceState =
   "pending" | "running" | "stopping" | "stopped" | "shutting-down" | "terminated" | "gone";

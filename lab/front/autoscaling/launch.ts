@@ -7,6 +7,8 @@ import type {
 } from "@aws-sdk/client-ec2";
 import type { Activity, Group } from "./model.ts";
 
+/** Turns a group's launch template into a RunInstances call. */
+
 /** The parts of a launch template that the lab can pass to RunInstances; a template with anything else is refused when it is created. */
 export const knownTemplateFields = [
   "BlockDeviceMappings",

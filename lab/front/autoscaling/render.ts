@@ -1,7 +1,9 @@
 import { accountId } from "../../paths.ts";
 import type { Activity, Group, GroupInstance } from "./model.ts";
 
-/** A group in the API's words. */
+/** Formats the answers of the auto scaling API. */
+
+/** A group in the API's format. */
 export function renderGroup(group: Group) {
   return {
     AutoScalingGroupName: group.name,
@@ -45,7 +47,7 @@ export function renderGroup(group: Group) {
   };
 }
 
-/** A group's machine in the API's words. */
+/** A group's machine in the API's format. */
 export function renderInstance(group: Group, instance: GroupInstance) {
   return {
     InstanceId: instance.instanceId,
@@ -58,7 +60,7 @@ export function renderInstance(group: Group, instance: GroupInstance) {
   };
 }
 
-/** An activity in the API's words. */
+/** An activity in the API's format. */
 export function renderActivity(group: Group, activity: Activity) {
   return {
     ActivityId: activity.activityId,

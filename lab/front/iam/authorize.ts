@@ -34,7 +34,7 @@ function principalArn(caller: Caller): string {
 function generalContext(call: Call): AccessRequest["context"] {
   return {
     "aws:requestedregion": [call.region],
-    // The host's loopback stands for a way to AWS that is TLS; machines come through the router, which ends it.
+    // Calls over the host's loopback count as TLS; machines come through the router, which terminates it.
     "aws:securetransport": ["true"],
     "aws:principalarn": [principalArn(call.caller)],
     "aws:principalaccount": [accountId],
@@ -72,7 +72,7 @@ export class Authorizer {
     this.account = account;
   }
 
-  /** Throws the service's own refusal unless the caller may do what the call does. `asked` hears what a machine needs for it. */
+  /** Throws the service's own refusal unless the caller may do what the call does. `asked` gets the permissions that a machine needs. */
   async check(
     call: Call,
     asked: (needs: readonly AccessRequest[]) => void = () => undefined,
@@ -141,7 +141,7 @@ export class Authorizer {
     const request: AccessRequest = {
       action: "s3:ListBucket",
       resource: `arn:aws:s3:::${params.text("Bucket") ?? ""}`,
-      // S3 asks as if the object's own name had been listed, so that permissions by prefix count.
+      // S3 checks as if the object's own key were listed, so that permissions by prefix apply.
       context: { ...generalContext(call), "s3:prefix": [params.text("Key") ?? ""] },
     };
     const own = await this.lookup.policies.ofRole(call.caller.roleName);

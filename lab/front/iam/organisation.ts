@@ -10,10 +10,10 @@ import type { AccessRequest } from "./evaluate.ts";
 type Context = Record<string, readonly string[]>;
 type Tags = readonly (readonly [key: string, value: string])[];
 
-/** Prefixes of actions that are not called after the service. */
+/** Prefixes of actions that are not named after the service. */
 const prefixes: Partial<Record<Service, string>> = { monitoring: "cloudwatch" };
 
-/** What EC2 creates by calls that are not called after it. */
+/** Resource types that EC2 creates with calls not named after them. */
 const madeBy: Readonly<Record<string, string>> = {
   AllocateAddress: "elastic-ip",
   AuthorizeSecurityGroupEgress: "security-group-rule",

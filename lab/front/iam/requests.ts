@@ -74,7 +74,7 @@ export function volumeKeyNeeds(call: Call, keyId: string, attaching: boolean): N
     only({ "kms:GrantIsForAWSResource": "true" }),
   );
   return attaching
-    ? // EC2's own documentation asks for it; who reads the data key is the machine, by that grant.
+    ? // EC2's documentation requires it, although the machine reads the data key through the grant.
       [grant, keyNeed(call, "kms:Decrypt", keyId, "ec2")]
     : [
         grant,
@@ -118,7 +118,7 @@ async function s3Needs(call: Call, { policies }: Lookup): Promise<Needed[]> {
     });
     return [
       onObject("s3:PutObject", { ...own, ...tags }),
-      // What comes with tags is tagged.
+      // A request with tags also needs permission to tag.
       ...(Object.keys(tags).length === 0 ? [] : [onObject("s3:PutObjectTagging", tags)]),
     ];
   };
@@ -340,7 +340,7 @@ function autoscalingNeeds(call: Call, { group }: Lookup): Needed[] {
   ];
 }
 
-/** What is asked about can be named by no policy; targets belong to their group. */
+/** Describe calls have no resource-level permissions; targets belong to their group. */
 function balancingResource(call: Call): string {
   if (call.operation.startsWith("Describe")) return "*";
   if (call.operation !== "RegisterTargets" && call.operation !== "DeregisterTargets") {

@@ -118,7 +118,7 @@ function itemsOf(
   return inner === undefined ? [] : Array.isArray(inner) ? (inner as readonly Node[]) : [inner];
 }
 
-/** A leaf as text; where there ought to be a leaf and is none, what stands there instead. */
+/** A leaf as text, or whatever is there in place of a leaf. */
 function textOf(node: Node): string {
   return typeof node === "object" ? JSON.stringify(node) : String(node);
 }

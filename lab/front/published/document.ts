@@ -2,7 +2,9 @@ import { XMLParser } from "fast-xml-parser";
 import { protocols, type Call } from "../call.ts";
 import { shapeOf, type Model, type Reference } from "./model.ts";
 
-/** What a request says, nested as its model is, under the names of the wire. */
+/** Parses a request into a tree that can be checked against its model. */
+
+/** A request's content, nested like its model, with the wire names. */
 export type Node = string | number | boolean | null | undefined | readonly Node[] | Branch;
 
 /** A structure on the wire; in the query protocols a list as well, by position. */
@@ -69,7 +71,7 @@ function restDocument({ request }: Call, model: Model, input: Reference): Branch
   );
 }
 
-/** What is in an XML body's root element; a text as it is; nothing of what the service does not read itself. */
+/** The content of an XML body's root element, or a text body unchanged; undefined for a blob. */
 function bodyOf(body: Buffer, model: Model, payload: Reference | undefined): Node {
   const type = payload === undefined ? "structure" : shapeOf(model, payload).type;
   if (body.length === 0 || type === "blob") return undefined;

@@ -3,10 +3,12 @@ import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import type { Service } from "../call.ts";
 
-/** How a member, an element or a request refers to its shape, and how it is called on the wire. */
+/** Loads AWS's published API models. */
+
+/** How a member, an element or a request refers to its shape, and its name on the wire. */
 export interface Reference {
   readonly shape: string;
-  /** Where in an HTTP request it stands, if not in the body. */
+  /** Its location in an HTTP request, if not the body. */
   readonly location?: "header" | "headers" | "querystring" | "uri";
   readonly locationName?: string;
   readonly queryName?: string;
@@ -30,7 +32,7 @@ export interface Shape {
   readonly flattened?: boolean;
 }
 
-/** What AWS publishes about a service, as far as requests go. */
+/** The request part of a service's published model. */
 export interface Model {
   readonly operations: Readonly<Record<string, { readonly input?: Reference }>>;
   readonly shapes: Readonly<Record<string, Shape>>;
@@ -43,14 +45,14 @@ export function shapeOf(model: Model, { shape }: Reference): Shape {
   return found;
 }
 
-/** Folders that are not called like the service's signing name. */
+/** Folders whose name differs from the service's signing name. */
 const folders: Partial<Record<Service, string>> = {
   elasticloadbalancing: "elbv2",
   monitoring: "cloudwatch",
   servicequotas: "service-quotas",
 };
 
-/** The models that botocore brings along. Each is read when its service is first asked: EC2's takes some 50 ms. */
+/** The models that come with botocore. Each is read on first use: EC2's takes some 50 ms. */
 export class Models {
   private readonly data: string;
   private readonly known = new Map<Service, Model>();

@@ -5,6 +5,8 @@ import { addressText, parseCidr } from "../cidr.ts";
 import type { Records } from "../records.ts";
 import type { Rules } from "../rule.ts";
 
+/** AWS's rules for private and elastic addresses. */
+
 /** AWS reserves the first four addresses of a subnet (network, router, resolver, and one spare), and the last. */
 const reservedAtStart = 4;
 
@@ -72,7 +74,7 @@ export async function chooseAddress(
   );
 }
 
-/** Addresses AWS would choose and moto does not choose well. */
+/** Assigns addresses as AWS would, because moto picks them badly. */
 export const addressRules: Rules = {
   "ec2:AllocateAddress": {
     before: async (call, { records, account }) => {
@@ -86,7 +88,7 @@ export const addressRules: Rules = {
       if (call.params.has("Address")) return undefined;
       const taken = new Set(Addresses.map(({ PublicIp }) => PublicIp));
       const range = parseCidr(addresses.elasticIpRange);
-      // Labs on one host share the range, and none sees what another gave away: each begins elsewhere.
+      // Labs on one host share the range and cannot see each other's addresses, so each starts at its own offset.
       const begin = 10 + 5 * (labMarks().routeProtocol - labMarks("").routeProtocol);
       for (let number = range.first + begin; number < range.last; number += 1) {
         const text = addressText(number);

@@ -16,7 +16,7 @@ interface Metric {
   readonly Dimensions?: readonly { readonly Name: string; readonly Value: string }[];
 }
 
-/** An alarm as DescribeAlarms words it, as far as its state depends on it. */
+/** The fields of an alarm in DescribeAlarms that its state depends on. */
 interface DescribedAlarm extends Partial<Metric> {
   readonly AlarmName: string;
   readonly ComparisonOperator: string;

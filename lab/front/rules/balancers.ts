@@ -6,6 +6,8 @@ import { chooseAddress } from "./addresses.ts";
 import { checkGroupsIn } from "./securityGroups.ts";
 import { mustBeWithin, mustMatch } from "./text.ts";
 
+/** AWS's rules for network load balancers. */
+
 /** How AWS describes the interfaces a balancer holds in its subnets; what follows is the balancer's path in its ARN. */
 export const balancerInterfacePrefix = "ELB ";
 

@@ -279,7 +279,7 @@ export const networkRules: Rules = {
     if (!call.params.has("AllocationId")) {
       throw new AwsError("MissingParameter", "A public NAT gateway needs an AllocationId.");
     }
-    // AWS makes it and lets it fail a moment later.
+    // AWS creates it, and it fails a moment later.
     const vpcId = await vpcOf(records, call.region, call.params.text("SubnetId") ?? "");
     if ((await gatewaysOf(call, records, vpcId)).length === 0) {
       throw new AwsError(

@@ -122,7 +122,7 @@ export const group = awsResource({
     }
   },
   remove: async (id, state, { aws, context }) => {
-    // AWS says of a group that is gone what it says of a wrong argument.
+    // AWS returns the same error for a missing group as for a wrong argument.
     if ((await find(aws, id)) === undefined) return;
     const force = state["forceDelete"] === true;
     if (!force) {

@@ -12,6 +12,8 @@ import { equal, isMap, unknown, Unknown, type Value, type Values } from "../shar
 import type { Aws } from "./environment.ts";
 import { codeOf, unlessMissing, whileBusy } from "./waiting.ts";
 
+/** The code that all AWS resource types share. */
+
 /** Outputs as AWS's clients give them; undefined means that there is no such thing. */
 export type Loose = Readonly<Record<string, Value | undefined>>;
 
@@ -26,7 +28,7 @@ export interface Call {
   readonly context: Context<Aws>;
 }
 
-/** Tags to put on and to take off. */
+/** Tags to add and to remove. */
 export interface TagChange {
   readonly set: Tags;
   readonly unset: readonly string[];
@@ -60,25 +62,25 @@ export interface AwsResource<F extends Fields> extends Pick<
   | "unsettles"
   | "hiddenChange"
 > {
-  /** How its tags are changed; without it, it bears none. */
+  /** How its tags are changed; absent if it has none. */
   readonly retag?: Retag;
   /** It belongs to no region. */
   readonly isGlobal?: boolean;
-  /** Codes by which AWS says that it is gone. */
+  /** Error codes that mean it is gone. */
   readonly missing: readonly string[];
-  /** Codes by which AWS says that something still depends on it, and how long the real provider then tries again, seconds; as for `whileBusy`. */
+  /** Error codes that mean something still depends on it, and for how many seconds the real provider retries; see `whileBusy`. */
   readonly busy?: { readonly codes: readonly string[]; readonly seconds: number };
 
   create(inputs: InputsOf<F>, call: Call): Promise<string>;
   /** Waits until it can be used. */
   ready?(id: string, state: Values, call: Call): Promise<void>;
-  /** What AWS says of it; undefined, or one of the `missing` errors, when it is gone. */
+  /** Reads it from AWS; undefined, or one of the `missing` errors, when it is gone. */
   read(id: string, state: Values, aws: Aws): Promise<Loose | undefined>;
   update?(update: Update<F>, call: Call): Promise<void>;
   remove(id: string, state: Values, call: Call): Promise<void>;
 }
 
-/** Makes a resource type of what is particular to it, adding what is alike in all: tags, errors, retries, reading back. */
+/** Builds a resource type, adding what all have in common: tags, errors, retries, reading back. */
 export function awsResource<F extends Fields>(resource: AwsResource<F>): AnyResource<Aws> {
   const { retag } = resource;
   const isGlobal = resource.isGlobal === true;
@@ -145,13 +147,13 @@ export function awsResource<F extends Fields>(resource: AwsResource<F>): AnyReso
 const tagsField = map(text());
 const regionField = text();
 
-/** AWS where a resource is: in the region that it names, or else in the provider's. */
+/** The clients for a resource's region: the one that it names, or else the provider's. */
 function placeOf(values: Values, aws: Aws): Aws {
   const { region } = values;
   return typeof region === "string" ? aws.at(region) : aws;
 }
 
-/** Nothing can be moved to another region, also when that is the provider's because the argument was left out. */
+/** A resource cannot move to another region, even if the region is the provider's default. */
 function move(state: Values, news: Values, aws: Aws): HiddenChange | undefined {
   const before = state["region"];
   return before === undefined || before === placeOf(news, aws).region
@@ -178,7 +180,7 @@ function callOf(inputs: Values, context: Context<Aws>): Call {
   return { aws: placeOf(inputs, context.environment), context, tags: tags as Tags };
 }
 
-/** The provider's default tags under the resource's own. */
+/** The provider's default tags, overridden by the resource's own. */
 function allTags(inputs: Values, aws: Aws): Value {
   const own = inputs["tags"];
   const other = overriding(inputs);
@@ -219,7 +221,7 @@ function tagDifference(state: Values, news: Tags): TagChange | undefined {
 
 /** Splits what is on the resource into its own tags and what comes from the provider's defaults. AWS's own tags are in neither. */
 function withOwnTags(found: Loose, state: Values, aws: Aws): Values {
-  // What AWS does not have must be said, or a setting that was taken away would go unnoticed.
+  // Missing values become null, or a removed setting would go unnoticed.
   const present = Object.fromEntries(
     Object.entries(found).map(([key, value]): [string, Value] => [key, value ?? null]),
   );
@@ -252,10 +254,7 @@ async function described<T>(doing: string, what: string, call: () => Promise<T>)
   }
 }
 
-/**
- * The further calls that a creation takes. When one fails the resource exists all the same: Pulumi keeps it, with the error, instead
- * of forgetting it.
- */
+/** Runs the follow-up calls of a creation. If one fails, the resource still exists, so Pulumi keeps it, with the error. */
 export async function completing(id: string, calls: () => Promise<unknown>): Promise<string> {
   try {
     await calls();
@@ -265,7 +264,7 @@ export async function completing(id: string, calls: () => Promise<unknown>): Pro
   }
 }
 
-/** Text of a state or an argument that is known to be one. */
+/** A value from a state or from arguments that is known to be a string. */
 export function textOf(values: Values, key: string): string {
   const value = values[key];
   return typeof value === "string" ? value : "";
@@ -299,7 +298,7 @@ export function single<T>(items: readonly T[] | undefined): T | undefined {
   return items?.[0];
 }
 
-/** Insists on a value that AWS always gives. */
+/** Throws if a value is missing that AWS always returns. */
 export function given<T>(value: T | undefined, what: string): T {
   if (value === undefined) {
     throw new Error(`AWS did not say ${what}`);

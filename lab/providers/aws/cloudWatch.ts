@@ -13,6 +13,8 @@ import { awsResource, fromTagList, single, textOf, toTagList } from "./awsResour
 import { arn } from "./environment.ts";
 import { sameJson } from "./json.ts";
 
+/** CloudWatch alarms and dashboards. */
+
 const metricFields = {
   metricName: text({ required: true }),
   namespace: text({ required: true }),
@@ -54,7 +56,7 @@ const alarmFields = {
 
 type AlarmInputs = InputsOf<typeof alarmFields>;
 
-/** What either names one metric or has queries, never both: the real provider refuses that before AWS does. */
+/** An alarm has either one metric or queries, never both: the real provider refuses that before AWS does. */
 const singleMetric = ["metricName", "namespace", "period", "statistic", "extendedStatistic"];
 
 /** aws.cloudwatch.MetricAlarm, on a metric or on metric math */

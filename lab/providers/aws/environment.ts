@@ -15,7 +15,9 @@ import { list, map, object, text, type InputsOf } from "../shared/schema.ts";
 import { flag, number } from "../shared/schema.ts";
 import type { Values } from "../shared/value.ts";
 
-/** Configuration of the provider that means something here. What only tunes access to the real AWS is accepted and has no effect. */
+/** The provider's configuration and AWS clients. */
+
+/** The provider's settings that matter here. Those that only tune access to the real AWS are accepted and ignored. */
 export const configFields = {
   region: text({ replaces: true }),
   accessKey: text(),

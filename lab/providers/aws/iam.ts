@@ -10,6 +10,8 @@ import {
 import type { Aws } from "./environment.ts";
 import { propagationSeconds, unlessMissing } from "./waiting.ts";
 
+/** IAM roles, their policies, and instance profiles. */
+
 const missing = ["NoSuchEntity", "NoSuchEntityException"];
 
 /** aws.iam.Role */

@@ -157,7 +157,7 @@ function wildcard(pattern: string): RegExp {
   return new RegExp(`^${escaped.replaceAll("*", ".*").replaceAll("?", ".")}$`);
 }
 
-/** A prefix list's id is AWS's to choose. Without a lab there is none yet, and a preview is answered with a stand-in. */
+/** AWS chooses a prefix list's id. Without a lab there is none yet, and a preview is answered with a stand-in. */
 async function prefixList(aws: Aws, name: string): Promise<{ id: string; cidrs: string[] }> {
   if (!(await labAnswers(aws))) {
     return { id: "pl-00000000", cidrs: [] };

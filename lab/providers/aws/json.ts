@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 
-/** What AWS says of a JSON text: the text that was given, if AWS has only written it differently. */
+/** The JSON text from AWS, or the given text if AWS has only reformatted it. */
 export function sameJson(found: string | undefined, given: string): string | undefined {
   if (found === undefined || given === "") {
     return found;

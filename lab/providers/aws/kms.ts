@@ -3,6 +3,8 @@ import { awsResource, retagging, completing, given, textOf, type Tags } from "./
 import type { Aws } from "./environment.ts";
 import { propagationSeconds, whileBusy } from "./waiting.ts";
 
+/** KMS keys and aliases. */
+
 const missing = ["NotFoundException"];
 const unknownYet = ["MalformedPolicyDocumentException"];
 

@@ -14,6 +14,8 @@ import type { Aws } from "./environment.ts";
 import { codeOf, until } from "./waiting.ts";
 import type { Context } from "../shared/resource.ts";
 
+/** Hosted zones and DNS records. */
+
 /** aws.route53.Zone */
 export const zone = awsResource({
   type: "aws:route53/zone:Zone",
@@ -159,7 +161,7 @@ export const record = awsResource({
       const changed = await change(aws, inputs.zoneId, "DELETE", recordSet(inputs));
       await inSync(aws, changed, context);
     } catch (error) {
-      // What is not there need not be deleted.
+      // A record that is already gone is fine.
       const gone = error instanceof Error && error.message.includes("not found");
       if (codeOf(error) !== "InvalidChangeBatch" || !gone) {
         throw error;

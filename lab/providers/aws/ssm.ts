@@ -23,7 +23,7 @@ export const parameter = awsResource({
   secretOutputs: ["value"],
   autoname: { field: "name", maxLength: 1011 },
   unsettles: (changed) => ([...changed].some((key) => key !== "tags") ? ["version"] : []),
-  // The second is what its tags say.
+  // The second code comes from the tag calls.
   missing: ["ParameterNotFound", "InvalidResourceId"],
   retag: async (aws, id, { set, unset }: TagChange) => {
     const target = { ResourceType: "Parameter", ResourceId: id } as const;

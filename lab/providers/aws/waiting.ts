@@ -3,6 +3,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Context } from "../shared/resource.ts";
 import type { Aws } from "./environment.ts";
 
+/** Retries AWS calls and polls for their results. */
+
 /** Code of an AWS error, for instance `DependencyViolation`. */
 export function codeOf(error: unknown): string {
   return error instanceof Error ? error.name : "";
@@ -23,12 +25,12 @@ export async function unlessMissing<T>(
   }
 }
 
-/** Longest pause between two looks, milliseconds: the lab is near, AWS is not. */
+/** Longest pause between two polls, in milliseconds; short, because the lab is local. */
 const longestPause = 3000;
 
 type Waiting = Pick<Context<Aws>, "signal" | "progress" | "timeoutSeconds">;
 
-/** Whether AWS says one of these: a code, or "code: words" where only some of its messages pass. */
+/** Whether an error matches one of these: a code, or "code: words" for only some of its messages. */
 function says(error: unknown, texts: readonly string[]): boolean {
   const said = `${codeOf(error)}: ${error instanceof Error ? error.message : ""}`;
   return texts.some((text) => {
@@ -40,7 +42,7 @@ function says(error: unknown, texts: readonly string[]): boolean {
 /** How long the real provider waits until new things in IAM or S3 are visible everywhere, seconds. */
 export const propagationSeconds = 2 * 60;
 
-/** Repeats a call as long as AWS refuses it with one of these codes, which pass; "code: words" is a code with some messages only. */
+/** Retries a call while AWS returns one of these transient errors; "code: words" matches only some messages of a code. */
 export async function whileBusy<T>(
   busy: readonly string[],
   context: Waiting,
@@ -61,7 +63,7 @@ export async function whileBusy<T>(
   }
 }
 
-/** Looks again and again until the answer is there; undefined means not yet. */
+/** Polls until there is an answer; undefined means not yet. */
 export async function until<T>(
   what: string,
   context: Waiting,

@@ -9,6 +9,8 @@ import {
   type InputsOf,
 } from "../shared/schema.ts";
 
+/** The arguments of remote commands and their connections. */
+
 const endpointFields = {
   host: text({ required: true }),
   port: number(),

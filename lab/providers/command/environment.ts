@@ -1,5 +1,7 @@
 import type { Client } from "ssh2";
 
+/** Detects environment variables that an SSH server refuses. */
+
 /** Internals of the SSH library, which sends variables without asking whether the server accepted them. */
 interface Internals {
   readonly _protocol: {

@@ -17,7 +17,7 @@ export interface Retry {
   readonly report: (line: string) => void;
 }
 
-/** Tries until it works, or until more attempts have failed than may. Every kind of failure is retried, a wrong key too. */
+/** Retries until it works or the limit is exceeded. Every kind of failure is retried, a wrong key too. */
 export async function withRetry<T>(retry: Retry, attempt: () => Promise<T>): Promise<T> {
   const limit = retry.limit ?? defaultLimit;
   let delay: number = delays.first;

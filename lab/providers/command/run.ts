@@ -34,7 +34,7 @@ export async function run(
   try {
     const own = inputs.environment ?? {};
     askForAnswers(connection.client, (name) => {
-      // The program's own variables must arrive; Pulumi's about the previous output are a courtesy.
+      // The program's own variables are required; Pulumi's, with the previous output, are optional.
       reporter.log(name in own ? "error" : "warning", cannotSet(name));
       return name in own ? new VariableRefused(name) : undefined;
     });
@@ -123,7 +123,7 @@ function finish(
   });
 }
 
-/** How a command ended badly, in the words of the real provider; undefined when it ended well. */
+/** Why a command failed, in the words of the real provider; undefined if it succeeded. */
 function endingOf(code: number | null, signal: string | undefined): string | undefined {
   if (code === 0) {
     return undefined;

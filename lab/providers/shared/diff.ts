@@ -1,6 +1,8 @@
 import type { AnyField, Fields } from "./schema.ts";
 import { equal, hasUnknown, isList, isMap, reveal, type Value, type Values } from "./value.ts";
 
+/** Compares a resource's old and new arguments. */
+
 /** One changed place in the arguments. */
 export interface Change {
   /** Pulumi's property path, for instance `tags.Name` or `subnets[0]`. */

@@ -2,6 +2,8 @@ import { any, grpc, provider, status } from "./proto.ts";
 import type { Values } from "./value.ts";
 import { toWire } from "./wire.ts";
 
+/** The providers' errors, and their gRPC form. */
+
 /** The resource exists but did not become usable: Pulumi keeps it, with its outputs, and reports the reasons. */
 export class InitFailed extends Error {
   readonly id: string;
@@ -18,7 +20,7 @@ export class UserError extends Error {}
 
 /** The text of anything thrown. */
 export function messageOf(error: unknown): string {
-  // The user's own interruption is called by its name.
+  // An interrupt by the user is reported as such.
   if (error instanceof Error && error.name === "AbortError") {
     return "interrupted";
   }

@@ -5,7 +5,9 @@ import type { AnyResource, Context, Created } from "./resource.ts";
 import { check, type Problem } from "./schema.ts";
 import { equal, markSecrets, revealAll, Secret, unknown, type Values } from "./value.ts";
 
-/** What came out of checking a resource's arguments. */
+/** Checks, diffs, creates, updates and reads a resource of any type. */
+
+/** The result of checking a resource's arguments. */
 export interface CheckOutcome {
   readonly inputs: Values;
   readonly problems: readonly Problem[];
@@ -41,7 +43,7 @@ export function checkResource<E>(
   return { inputs: named, problems: [...problems, ...more] };
 }
 
-/** Compares arguments as they were with arguments as they shall be. */
+/** Compares the old arguments with the new ones. */
 export function diffResource<E>(
   resource: AnyResource<E>,
   olds: Values,
@@ -204,8 +206,8 @@ async function settled<E>(
 }
 
 /**
- * Reads what is there now. The arguments follow the facts only where these have changed since the last look, so that what AWS merely
- * words differently (a policy's white space, a default) is not taken for a change.
+ * Reads the current state. An argument is updated only if its value in AWS has changed since the last read, so that mere formatting (a policy's white
+ * space, a default) is not taken for a change.
  */
 export async function readResource<E>(
   resource: AnyResource<E>,
@@ -225,7 +227,7 @@ export async function readResource<E>(
   const drifted = new Map(Object.entries(inputs));
   for (const key of Object.keys(resource.fields)) {
     const value = now[key];
-    // What the program left to AWS is an output only; what AWS makes of it is no change of an argument.
+    // A value that the program left to AWS is only an output, so it never changes an argument.
     const ownChoice = inputs[key] === undefined && resource.computed.includes(key);
     const changed = importing
       ? (value ?? null) !== null

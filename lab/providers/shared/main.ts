@@ -6,6 +6,8 @@ import { grpc, providerGrpc } from "./proto.ts";
 import type { ProviderDefinition } from "./resource.ts";
 import { ProviderService } from "./service.ts";
 
+/** Runs a provider as a Pulumi plugin. */
+
 /** Pulumi's own limit for one message. */
 const maxMessageBytes = 400 * 1024 * 1024;
 

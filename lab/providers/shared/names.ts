@@ -4,6 +4,8 @@ import { UserError } from "./errors.ts";
 import type { Autoname } from "./resource.ts";
 import type { Value, Values } from "./value.ts";
 
+/** Auto-names resources as the real providers do. */
+
 /** The input in which the real bridge remembers which arguments it has filled in itself. */
 const defaultsKey = "__defaults";
 

@@ -1,5 +1,7 @@
 import { randomBytes, type JsonWebKey, type KeyObject } from "node:crypto";
 
+/** Encodes keys in OpenSSH's formats. */
+
 const curves: Readonly<Record<string, string>> = {
   "P-256": "nistp256",
   "P-384": "nistp384",

@@ -1,6 +1,8 @@
 import type { Fields, InputsOf, Problem } from "./schema.ts";
 import type { Values } from "./value.ts";
 
+/** The interfaces for defining providers, resource types and invokes. */
+
 /** What a handler may use while it works. `E` is what the provider's configuration became, for instance its API clients. */
 export interface Context<E> {
   readonly environment: E;
@@ -24,14 +26,14 @@ export interface Created {
   readonly outputs: Values;
 }
 
-/** What an update has to go by. */
+/** The inputs of an update. */
 export interface Update<F extends Fields> {
   readonly id: string;
   readonly olds: InputsOf<F>;
   readonly news: InputsOf<F>;
   /** Arguments and outputs as of the last operation. */
   readonly state: Values;
-  /** Names of the arguments that differ; empty when only an earlier failure is made up for. */
+  /** Names of the arguments that differ; empty when only an earlier failure is retried. */
   readonly changed: ReadonlySet<string>;
 }
 
@@ -61,7 +63,7 @@ export interface Resource<E, F extends Fields = Fields> {
   /** Outputs that are always secret. */
   readonly secretOutputs?: readonly string[];
   readonly autoname?: Autoname;
-  /** What stands in the state where the program leaves an argument out. It never becomes an argument. */
+  /** Values for the state where the program leaves an argument out. They never become arguments. */
   readonly defaults?: Values;
   /** The old one goes first, because both cannot exist at once. */
   readonly deleteBeforeReplace?: boolean;
@@ -111,8 +113,8 @@ export type AnyResource<E> = Resource<E> & { readonly sealed: true };
 export type AnyInvoke<E> = Invoke<E> & { readonly sealed: true };
 
 /**
- * Declares a resource type. The fields' types are forgotten here, and may be: every value passes `check` with exactly these fields
- * before a handler sees it.
+ * Declares a resource type. The fields' types are erased here, which is safe: every value passes `check` with exactly these fields before a handler
+ * sees it.
  */
 export function define<E, F extends Fields>(resource: Resource<E, F>): AnyResource<E> {
   return { ...resource, sealed: true } as unknown as AnyResource<E>;

@@ -9,7 +9,9 @@ import {
   type Values,
 } from "./value.ts";
 
-/** What every argument can say about itself. */
+/** Declares and checks the arguments of resources. */
+
+/** The options that every argument has. */
 interface Common {
   /** It must be given. */
   readonly required?: boolean;

@@ -1,3 +1,5 @@
+/** Pulumi's property values, including secrets, unknowns and assets. */
+
 /** A value that Pulumi will know only after something else has been created. */
 export class Unknown {
   readonly unknown = true;

@@ -1,11 +1,13 @@
 import { struct } from "./proto.ts";
 import { Archive, Asset, isList, isMap, Secret, Unknown, unknown, type Value } from "./value.ts";
 
+/** Converts property values to and from Pulumi's wire format. */
+
 /** What the protocol's Struct message turns into. (Its own declarations call the inner maps `{}`.) */
 type JavaScriptValue =
   null | boolean | number | string | JavaScriptValue[] | { [key: string]: JavaScriptValue };
 
-/** Pulumi's marks for what JSON cannot say (SDK, runtime/rpc.js). */
+/** Pulumi's markers for values that JSON cannot express (SDK, runtime/rpc.js). */
 const unknownMark = "04da6b54-80e4-46f7-96ec-b56ff0331ba9";
 const signatureKey = "4dabf18193072939515e22adb298388d";
 const signatures = {

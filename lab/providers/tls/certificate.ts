@@ -10,6 +10,8 @@ import type { names } from "./subject.ts";
 import { instant, nanosecondsNow } from "./time.ts";
 import { extendedUsages, keyUsageFlags, validateUses } from "./uses.ts";
 
+/** The code that self-signed and locally signed certificates share. */
+
 /** Arguments that both kinds of certificate have. */
 export const certificateFields = {
   allowedUses: list(text(), { required: true, replaces: true }),
@@ -55,7 +57,7 @@ export async function sign(blueprint: Blueprint): Promise<{ id: string; outputs:
   const start = nanosecondsNow();
   const end = start + BigInt(Math.round(inputs.validityPeriodHours * 3600)) * 1_000_000_000n;
   const serial = randomBytes(16);
-  // A serial number is positive and not zero in front, so that all tools write it alike.
+  // A serial number is positive and has no leading zero, so that all tools write it alike.
   serial[0] = ((serial[0] ?? 0) & 0x7f) | 0x40;
   const certificate = await x509.X509CertificateGenerator.create({
     serialNumber: serial.toString("hex"),
@@ -134,7 +136,7 @@ export function renewal(state: Values, news: Values): HiddenChange | undefined {
     : undefined;
 }
 
-/** Looking at a certificate again changes nothing but whether it is due. */
+/** A refresh only updates whether the certificate is due for renewal. */
 export function reread(_id: string, state: Values): Promise<Values> {
   return Promise.resolve({ ...state, readyForRenewal: renewal(state, state) !== undefined });
 }

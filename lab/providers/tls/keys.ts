@@ -8,6 +8,8 @@ import {
 
 import { UserError } from "../shared/errors.ts";
 
+/** Reads private keys for signing. */
+
 /** Algorithms by the names of the real provider. */
 export type KeyAlgorithm = "RSA" | "ECDSA" | "ED25519";
 

@@ -2,6 +2,8 @@ import type { JsonName } from "@peculiar/x509";
 
 import { list, object, text, type InputsOf } from "../shared/schema.ts";
 
+/** The subject and alternative names of certificates. */
+
 /** Arguments of a subject. */
 export const subjectFields = {
   commonName: text(),

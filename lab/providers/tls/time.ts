@@ -1,3 +1,5 @@
+/** Timestamps in the real provider's format. */
+
 /** Nanoseconds since 1970. The clock gives microseconds; the other digits only imitate the real provider's times. */
 export function nanosecondsNow(): bigint {
   return (

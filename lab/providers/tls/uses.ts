@@ -3,6 +3,8 @@ import { ExtendedKeyUsage, KeyUsageFlags } from "@peculiar/x509";
 import type { Problem } from "../shared/schema.ts";
 import { isList, type Values } from "../shared/value.ts";
 
+/** Maps a certificate's allowed uses to X.509 extensions. */
+
 const keyUsages: Readonly<Record<string, KeyUsageFlags>> = {
   digital_signature: KeyUsageFlags.digitalSignature,
   content_commitment: KeyUsageFlags.nonRepudiation,

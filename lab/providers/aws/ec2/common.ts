@@ -2,6 +2,8 @@ import type { ResourceType } from "@aws-sdk/client-ec2";
 
 import { retagging, toTagList, type Tags } from "../awsResource.ts";
 
+/** Tagging and retry settings that EC2's resources share. */
+
 /** Tags to create a resource with. */
 export function tagSpecifications(type: ResourceType, tags: Tags) {
   return Object.keys(tags).length === 0

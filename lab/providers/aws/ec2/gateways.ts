@@ -4,6 +4,8 @@ import { arn } from "../environment.ts";
 import { unlessMissing, until } from "../waiting.ts";
 import { dependants, retagEc2, tagSpecifications } from "./common.ts";
 
+/** Internet and NAT gateways. */
+
 /** aws.ec2.InternetGateway */
 export const internetGateway = awsResource({
   type: "aws:ec2/internetGateway:InternetGateway",

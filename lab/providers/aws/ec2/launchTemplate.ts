@@ -24,7 +24,7 @@ import { arn, type Aws } from "../environment.ts";
 import { retagEc2, tagSpecifications } from "./common.ts";
 import { metadataOptions, metadataRequest } from "./metadataOptions.ts";
 
-/** What a version of the template says. (Several yes-or-no values are texts in the real provider.) */
+/** The fields of a template version. (Several booleans are strings in the real provider.) */
 const versionFields = {
   description: text(),
   imageId: text(),

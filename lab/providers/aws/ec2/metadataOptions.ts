@@ -6,6 +6,8 @@ import type {
 
 import { number, object, text, type InputsOf } from "../../shared/schema.ts";
 
+/** The `metadataOptions` argument. */
+
 const fields = {
   httpEndpoint: text(),
   httpTokens: text(),
@@ -16,7 +18,7 @@ const fields = {
 /** Arguments about the instance metadata service, of instances and launch templates. */
 export const metadataOptions = object(fields);
 
-/** The same in AWS's words. AWS checks the values. */
+/** The same in AWS's format. AWS checks the values. */
 export function metadataRequest(options: InputsOf<typeof fields> | undefined) {
   return (
     options && {

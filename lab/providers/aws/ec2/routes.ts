@@ -5,6 +5,8 @@ import { awsResource, fromTagList, given, single, textOf } from "../awsResource.
 import { arn, type Aws } from "../environment.ts";
 import { retagEc2, tagSpecifications } from "./common.ts";
 
+/** Route tables, their routes and their associations. */
+
 /** aws.ec2.RouteTable. Routes are resources of their own here; inline ones are refused as unknown. */
 export const routeTable = awsResource({
   type: "aws:ec2/routeTable:RouteTable",

@@ -4,6 +4,8 @@ import { awsResource, completing, fromTagList, given, single, textOf } from "../
 import { arn, type Aws } from "../environment.ts";
 import { retagEc2, tagSpecifications } from "./common.ts";
 
+/** Security groups and their rules. */
+
 const inUse = {
   codes: ["DependencyViolation", "InvalidGroup.InUse"],
   seconds: 15 * 60,
@@ -33,7 +35,7 @@ export const securityGroup = awsResource({
       ...tagSpecifications("security-group", tags),
     });
     const id = given(GroupId, "the security group's id");
-    // AWS lets everything out at first; the real provider takes that away, so that rules say what is allowed.
+    // AWS allows all egress by default; the real provider removes that, so that only explicit rules apply.
     return completing(id, () =>
       aws.ec2.revokeSecurityGroupEgress({
         GroupId: id,

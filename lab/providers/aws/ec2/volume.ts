@@ -7,6 +7,8 @@ import { arn, type Aws } from "../environment.ts";
 import { until } from "../waiting.ts";
 import { retagEc2, tagSpecifications } from "./common.ts";
 
+/** EBS volumes and their attachments. */
+
 const performance = ["size", "type", "iops", "throughput"] as const;
 
 /** aws.ebs.Volume */
@@ -93,11 +95,11 @@ export const volumeAttachment = awsResource({
     deviceName: text({ required: true, replaces: true }),
     instanceId: text({ required: true, replaces: true }),
     volumeId: text({ required: true, replaces: true }),
-    // How it is taken away: what is still in use must not be torn off, so the machine is stopped first.
+    // Stops the machine first, so that the volume is not detached while in use.
     stopInstanceBeforeDetaching: flag(),
   },
   computed: [],
-  // The last is what a volume without a machine says.
+  // The last code is for a volume that is not attached.
   missing: ["InvalidVolume.NotFound", "InvalidInstanceID.NotFound", "IncorrectState"],
   create: async ({ deviceName, instanceId, volumeId }, { aws, context }) => {
     // A machine that has just been made is pending for a while.
@@ -144,7 +146,7 @@ async function machineState(aws: Aws, id: string): Promise<string | undefined> {
   return Reservations?.[0]?.Instances?.[0]?.State?.Name;
 }
 
-/** What a volume says of the machine that an attachment is about. */
+/** The volume's attachment to the machine in the state. */
 async function attachment(aws: Aws, state: Values) {
   const found = await find(aws, state["volumeId"] as string);
   return found?.Attachments?.find(({ InstanceId }) => InstanceId === state["instanceId"]);

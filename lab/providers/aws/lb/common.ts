@@ -3,6 +3,8 @@ import { UserError } from "../../shared/errors.ts";
 import type { Aws } from "../environment.ts";
 import { unlessMissing } from "../waiting.ts";
 
+/** The code that balancers, target groups and listeners share. */
+
 /** Changes the tags of a balancer, target group or listener. */
 export const retagBalancing = retagging(
   (aws, arn, tags) => aws.balancing.addTags({ ResourceArns: [arn], Tags: toTagList(tags) }),
@@ -10,8 +12,8 @@ export const retagBalancing = retagging(
 );
 
 /**
- * Refuses a name that is taken, with the real provider's message. It looks first, because AWS answers a second creation with
- * the same settings by what is there.
+ * Refuses a name that is taken, with the real provider's message. It checks first, because AWS returns the existing resource if the settings are the
+ * same.
  */
 export async function refuseTaken(
   what: "Load Balancer" | "Target Group",
@@ -30,7 +32,7 @@ export function creationTags(tags: Readonly<Record<string, string>>) {
   return Object.keys(tags).length === 0 ? {} : { Tags: toTagList(tags) };
 }
 
-/** Tags as they are. */
+/** The current tags. */
 export async function tagsOf(aws: Aws, arn: string): Promise<Record<string, string>> {
   const { TagDescriptions = [] } = await aws.balancing.describeTags({ ResourceArns: [arn] });
   const tags = TagDescriptions.find(({ ResourceArn }) => ResourceArn === arn)?.Tags ?? [];

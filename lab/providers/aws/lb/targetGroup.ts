@@ -13,6 +13,8 @@ import {
   tagsOf,
 } from "./common.ts";
 
+/** Target groups and their targets. */
+
 const missing = ["TargetGroupNotFound", "TargetGroupNotFoundException"];
 
 const fields = {

@@ -13,7 +13,7 @@ export const bucket = awsResource({
   autoname: { field: "bucket", maxLength: 63, lowerCase: true },
   normalize: (inputs) => ({ forceDestroy: false, ...inputs }),
   missing: ["NoSuchBucket", "NotFound"],
-  // S3 takes the whole set of tags, so those to put on and take off do not matter one by one.
+  // S3 takes the whole set of tags, not single additions and removals.
   retag: async (aws, id, { set, unset }, state) => {
     const before = (state["tagsAll"] ?? {}) as Record<string, string>;
     const kept = Object.entries(before).filter(([key]) => !unset.includes(key));

@@ -5,11 +5,13 @@ import { fromTagList } from "../awsResource.ts";
 import type { Aws } from "../environment.ts";
 import { codeOf, unlessMissing } from "../waiting.ts";
 
-/** Types whose content the real provider hands out as text; of everything else it tells the metadata only. */
+/** Invokes that read and list S3 objects. */
+
+/** Content types that the real provider returns as text; for all others it returns only metadata. */
 const readable =
   /^(text\/.+|application\/(atom\+xml|json|ld\+json|x-csh|x-httpd-php|x-sh|x-sql|xhtml\+xml|xml|yaml))$/;
 
-/** aws.s3.getObject. One object that is not there is an error, and so is a bucket that is not there. */
+/** aws.s3.getObject. A missing object or bucket is an error. */
 export const getObject = defineInvoke({
   token: "aws:s3/getObject:getObject",
   fields: {

@@ -89,7 +89,7 @@ export const bucketObject = awsResource({
       await aws.s3.deleteObject({ Bucket, Key });
       return;
     }
-    // The real provider takes every version with it.
+    // The real provider deletes every version.
     const { Versions = [], DeleteMarkers = [] } = await aws.s3.listObjectVersions({
       Bucket,
       Prefix: Key,

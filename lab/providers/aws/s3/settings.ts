@@ -21,6 +21,8 @@ import {
 import { awsResource, textOf, type Loose } from "../awsResource.ts";
 import { propagationSeconds, whileBusy } from "../waiting.ts";
 
+/** Bucket settings, such as versioning, encryption and lifecycle. */
+
 const bucketField = { bucket: text({ required: true, replaces: true }) } as const;
 
 /** One setting of a bucket: it is put as a whole, and its id is the bucket's name. */
@@ -28,7 +30,7 @@ interface Setting<F extends Fields> {
   readonly type: string;
   readonly fields: F;
   readonly missing: readonly string[];
-  /** What S3 says while it does not know yet what the setting names. */
+  /** S3's errors while it cannot yet see a resource that the setting names. */
   readonly unknownYet?: readonly string[];
   put(s3: S3, bucket: string, inputs: InputsOf<F>): Promise<unknown>;
   get(s3: S3, bucket: string): Promise<Loose | undefined>;
@@ -274,7 +276,7 @@ function lifecycleFilter(filter: InputsOf<typeof ruleFields>["filter"]): Lifecyc
       };
 }
 
-/** Everything that is set on a bucket from beside it. */
+/** All bucket settings that are separate resources. */
 export const bucketSettings = [
   versioning,
   encryption,
