@@ -19,7 +19,7 @@ const settings = {
 
 type Names = readonly (string | undefined)[];
 
-/** Everything in the lab's account, by kind, without a look at tags or names. */
+/** Everything in the lab's account, by kind, regardless of tags or names. */
 export async function everythingInAccount(): Promise<Record<string, Names>> {
   const client = new ec2.EC2(settings);
   const iam = new IAM(settings);

@@ -19,11 +19,11 @@ interface Card {
 /** `pulumi up` is a kind of its own, and HOW is the setting that it changes. */
 export const change = { kind: "up", hows: ["quota", "machines"] } as const;
 
-/** A kind of `make fault` in all its ways, each of so many members. */
+/** All variants of a kind of `make fault`, each hitting this many members. */
 const cardsOf = (kind: string, members = 1): Card[] =>
   Object.entries(kinds[kind]?.ways ?? {}).map(([how, { harm, silent, alone }]) => ({
     ...{ kind, harm, members, silent: silent === true },
-    // Of a majority's data the next generation begins.
+    // If a majority loses its data, the next generation begins.
     alone: alone === true || (harm === "lost" && members > 1),
     ...(how === "" ? {} : { how }),
   }));
@@ -68,7 +68,7 @@ function fit(hand: readonly Card[]): boolean {
   );
 }
 
-/** A list in an order that the words decide. */
+/** Shuffles a list, with the words as the seed. */
 function shuffled<T>(list: readonly T[], ...words: readonly (number | string)[]): T[] {
   const places = new Map(list.map((item, at) => [item, chance(...words, at)]));
   return [...list].sort((one, other) => (places.get(one) ?? 0) - (places.get(other) ?? 0));
@@ -130,7 +130,7 @@ export interface Tally {
   /** Acknowledged writes that only destroyed disks held. */
   readonly onlyOnDestroyed: number;
   readonly kinds: Readonly<Record<string, KindTally>>;
-  /** Number of rounds by what etcd's validators said of them. */
+  /** Number of rounds by the verdict of etcd's validators. */
   readonly verdicts: Readonly<Record<string, number>>;
   /** Rounds in which a promise was broken, and how. */
   readonly broken: Readonly<Record<number, string>>;
@@ -150,7 +150,7 @@ export function noTally(seed: number): Tally {
   };
 }
 
-/** Figures of a round, as far as the tally has them. */
+/** The figures of a round that go into the tally. */
 export type Figures = Pick<Tally, "acknowledged" | "lost" | "onlyOnDestroyed"> & {
   readonly silenceSeconds: number;
   /** What etcd's validators said; absent where a new generation cuts the history. */

@@ -10,7 +10,7 @@ export interface Recipe {
   readonly program: string;
 }
 
-/** The clients of the page, by the headings of their programs in small letters. */
+/** The clients of the page, by the headings of their programs in lower case. */
 export function recipes(): ReadonlyMap<string, Recipe> {
   const page = readFileSync(join(repository, "docs", "clients.md"), "utf8");
   const rows = page.matchAll(/^\| \[(.+?)\]\(#.+?\) +\| `(.+?)`/gm);

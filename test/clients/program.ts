@@ -53,7 +53,7 @@ export class Program {
     }
   }
 
-  /** The longest time between two acknowledged writes of which the second came after a moment, in seconds. */
+  /** The longest gap between two acknowledged writes that ends after a given time, in seconds. */
   longestGap(since: number): number {
     const gaps = this.#acknowledged.map(({ at }, index) =>
       at < since ? 0 : at - (this.#acknowledged[index - 1]?.at ?? at),

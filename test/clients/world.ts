@@ -55,7 +55,7 @@ export class World {
     return [leader, ...this.#others(leader)].map(({ address }) => `https://${address}:2379`);
   }
 
-  /** Causes a fault of the leader. It is gone while something is done, and another member leads; then it comes back. */
+  /** Takes the leader down, runs something while another member leads, then brings it back. */
   async withoutLeader(fault: Fault, meanwhile: () => Promise<void>): Promise<void> {
     const { etcd } = this.#cluster;
     const leader = await this.#leader();

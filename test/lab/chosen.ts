@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 
 /**
- * The names that a filter means: words with commas between them, each the name of a case, or else the first words of some. An empty
- * filter means all.
+ * The names that match a filter: a comma-separated list of case names, or of their first words. An empty filter matches all.
  *
- * @throws when a word means none; the message has all names
+ * @throws when an item matches nothing; the message lists all names
  */
 export function chosen(names: readonly string[], filter: string): string[] {
   if (filter === "") return [...names];

@@ -2,7 +2,7 @@ import { globSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "no
 import { basename, join } from "node:path";
 import { repository } from "./support.ts";
 
-/** The latest figures of each case, beyond one run; not tracked. Each has a file, because several labs may write at once. */
+/** Keeps each case's latest figures between runs; not tracked. Each has a file, because several labs may write at once. */
 export class Kept<Result> {
   readonly #folder: string;
   readonly #nameOf: (result: Result) => string;
@@ -13,7 +13,7 @@ export class Kept<Result> {
     this.#nameOf = nameOf;
   }
 
-  /** All, by case; none when there are none. */
+  /** All saved figures, by case. */
   read(): Record<string, Result> {
     return Object.fromEntries(
       globSync("*.json", { cwd: this.#folder }).map((file) => [
@@ -23,7 +23,7 @@ export class Kept<Result> {
     );
   }
 
-  /** Keeps those of one case; the others' stay. */
+  /** Saves one case's figures; the others stay. */
   keep(result: Result): void {
     const file = join(this.#folder, `${this.#nameOf(result)}.json`);
     mkdirSync(this.#folder, { recursive: true });

@@ -1,4 +1,4 @@
-/** A small world by hand and a metadata service for it: what the daemon does for the real thing, in a page. */
+/** A small hand-written world and its metadata service, standing in for the daemon. */
 import { createServer, type Server } from "node:http";
 import type { Interface, Machine, Rule, World } from "../../lab/world.ts";
 
@@ -85,10 +85,7 @@ function subnet(id: string, cidr: string, zone: string, way: "nat" | "internet")
   return { id, cidr, zone, way, s3Endpoint: true, interfaceEndpoints: false };
 }
 
-/**
- * A metadata service that speaks version 2 only and knows machines by the address the router tells. Serves
- * the least that cloud-init asks for.
- */
+/** A minimal metadata service for cloud-init, version 2 only. It identifies machines by the address that the router reports. */
 export function metadataService(world: World, publicKey: string): Server {
   return createServer((request, response) => {
     const caller = String(request.headers["x-forwarded-for"]);

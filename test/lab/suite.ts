@@ -13,13 +13,13 @@ interface Case {
 
 /** What a suite is made of. */
 export interface SuiteOptions<Lab, Result> {
-  /** The variable of the environment that names cases. */
+  /** The environment variable that selects cases. */
   readonly variable: string;
   readonly up: () => Promise<Lab>;
   readonly down: () => Promise<void>;
   /** What the cases measured, for the end of a run. */
   readonly table: (results: readonly Result[]) => string;
-  /** Where the figures of cases that held are kept. */
+  /** Where the figures of cases that passed are kept. */
   readonly kept: Kept<Result>;
 }
 
@@ -50,12 +50,12 @@ export class Suite<Lab, Result> {
     return this.#cases.findIndex((each) => each.name === name);
   }
 
-  /** Takes figures into the table at the end, whether what they are of holds or not. */
+  /** Adds figures to the final table, whether the case passes or not. */
   measured(result: Result): void {
     this.#results.push(result);
   }
 
-  /** Keeps figures beyond this run: of what held. */
+  /** Saves the figures of a case that passed. */
   keep(result: Result): void {
     this.#options.kept.keep(result);
   }

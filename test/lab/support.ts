@@ -45,7 +45,7 @@ export async function run(
   };
 }
 
-/** As `run`, but a failure is an error that shows everything the command said. */
+/** As `run`, but a failure is an error that shows the command's output. */
 export async function must(
   file: string,
   args: readonly string[],
@@ -90,8 +90,8 @@ export async function labEnvironment(stack = "dev"): Promise<Record<string, stri
 }
 
 /**
- * What Pulumi's state has, a line for each resource: equal when nothing was changed. Not all of it, since secrets are encrypted anew each
- * time; and no providers, which are Pulumi's own and follow the settings of the user who runs it.
+ * What Pulumi's state has, a line for each resource: equal when nothing was changed. Not all of it, since secrets are encrypted again each time; and
+ * no providers, which are Pulumi's own and follow the settings of the user who runs it.
  */
 export async function stateLines(environment: Record<string, string>): Promise<string[]> {
   const { stdout } = await must("pulumi", ["stack", "export"], { env: environment });
@@ -183,8 +183,8 @@ export async function control(method: "GET" | "POST", path: string): Promise<unk
 }
 
 /**
- * A telling piece of every private key in the stack's decrypted state: base64 that lies inside the
- * secret scalar, so that neither a certificate nor the header that all keys of a curve share contains it.
+ * A unique piece of every private key in the stack's decrypted state: base64 that lies inside the secret scalar, so that neither a certificate nor
+ * the header that all keys of a curve share contains it.
  */
 export function privateKeyPieces(exportedWithSecrets: string): string[] {
   const pieces = new Set<string>();

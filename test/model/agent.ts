@@ -58,7 +58,7 @@ function* loop(agent: Agent, self: { process?: Process }, kind: "boot" | "bootst
     try {
       yield* oneRound(agent);
     } catch (error) {
-      // What the agent's functions throw is decided anew; a mistake in the model is not.
+      // After an error from the agent, the next round decides again; a bug in the model is rethrown.
       if (error instanceof Violation || !(error instanceof Error) || error instanceof TypeError) {
         throw error;
       }
@@ -72,7 +72,7 @@ function* loop(agent: Agent, self: { process?: Process }, kind: "boot" | "bootst
   }
 }
 
-/** The intent has done its duty once there is a log. */
+/** The intent is no longer needed once there is a log. */
 function dropIntent({ world, machine }: Agent): void {
   const { data } = world.volumeOf(machine.member);
   if (data?.wal !== undefined && machine.etcd !== undefined) {
@@ -114,7 +114,7 @@ function* oneRound(agent: Agent): Program {
   yield* act(agent, { action, facts, etag });
 }
 
-/** Says in the bucket how far the log has come, as far as it is on the disk. */
+/** Reports in the bucket how far the log on the disk has come. */
 function sayReached({ world, machine: { member, etcd } }: Agent): void {
   if (etcd === undefined || !member.s3) {
     return;
@@ -135,7 +135,7 @@ function* backup(world: World, machine: Machine, self: { process?: Process }): P
   machine.upload = self.process;
   try {
     const { member } = machine;
-    // For the newest one that is there.
+    // Looks up the newest backup.
     yield* read(world, member, storage.backups(member.name));
     const { etcd } = machine;
     if (etcd?.wal.base === undefined || !mayUpload(world, machine, etcd.generation)) {

@@ -6,7 +6,7 @@ import type { ResizeFacts } from "../../scripts/agent/decisions/resize";
 import { done } from "./coroutines";
 import { realRules, type Order, type Rules } from "./rules";
 
-/** Ways to break the rules: other facts than the true ones, other decisions, another order of the effects. */
+/** Ways to break the rules: false facts, other decisions, or effects in another order. */
 
 /** Effects that do not keep one of their promises. */
 export const order = (changes: Partial<Order>): Rules => ({
@@ -20,7 +20,7 @@ export const without = (...names: readonly string[]): Rules => ({
   effects: Object.fromEntries(names.map((name) => [name, () => done(undefined)])),
 });
 
-/** The agent decides on other facts than the true ones. */
+/** The agent decides on false facts. */
 export const believing = (change: (facts: Facts) => Facts, rules: Rules = realRules): Rules => ({
   ...rules,
   nextAction: (facts) => realRules.nextAction(change(facts)),
@@ -37,7 +37,7 @@ export const changing = (changes: Partial<Rules["transitions"]>): Rules => ({
   transitions: { ...realRules.transitions, ...changes },
 });
 
-/** With another record, where there is one. */
+/** Changes the record in the facts, if there is one. */
 export function withRecord(facts: Facts, change: (record: ClusterRecord) => ClusterRecord): Facts {
   return facts.record.kind === "present"
     ? { ...facts, record: { ...facts.record, record: change(facts.record.record) } }
@@ -51,7 +51,7 @@ export function withData(
   return facts.disk.kind === "data" ? { ...facts, disk: change(facts.disk) } : facts;
 }
 
-/** With other things said of every copy of the data that was attested. */
+/** Changes what was attested about every copy of the data. */
 export function withHoldings(
   facts: Facts,
   change: (holding: Holding, attestation: Attestation, facts: Facts) => Holding,

@@ -9,7 +9,7 @@ import { volume } from "./simulated/disk";
 import { membersOf } from "./simulated/etcd";
 import type { Machine } from "./world";
 
-/** What broken variants do in the place of the agent's effects. */
+/** What broken variants do in place of the agent's effects. */
 
 type Effects = Rules["effects"];
 
@@ -51,7 +51,7 @@ export const sameId: Effects = {
   },
 };
 
-/** etcd is told the roster's members, not those that it lists. */
+/** etcd gets the roster instead of its own member list. */
 export const amongRoster: Effects = {
   "rejoin:learner": async (effect) => {
     await effect();
@@ -61,7 +61,7 @@ export const amongRoster: Effects = {
   },
 };
 
-/** Data is removed that should be kept. */
+/** Deletes data that should be kept. */
 export const deletedData: Effects = {
   "setAside:rename": () => {
     const there = volume();

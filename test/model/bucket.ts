@@ -1,6 +1,6 @@
 /** The simulated object store: conditional puts with ETags, and puts that arrive after their sender has stopped waiting. */
 
-/** What a put demands of the object that is there. */
+/** A put's condition on the existing object. */
 export type Condition = "absent" | { readonly etag: string } | "any";
 
 interface Stored {
@@ -16,7 +16,7 @@ interface Sent {
 
 /** Objects by their keys. Values are never changed once they are in. */
 export class Bucket {
-  /** Puts on their way, whose senders do not know what became of them. */
+  /** Puts in flight, whose senders do not know the outcome. */
   readonly late: Sent[] = [];
   /** Called after every put that was done. */
   onPut: ((key: string, value: unknown, late: boolean) => void) | undefined;

@@ -3,8 +3,8 @@ import type { Agent, Decision } from "./gather";
 import type { Steps } from "./store";
 
 /**
- * The agent's own functions, run by the model's clock. jest compiles async functions to generators here (jest.config.js), and what such a
- * function returns is a coroutine in the place of a promise: between any two of its effects the world may move on, or the process may die.
+ * The agent's own functions, run by the model's clock. jest compiles async functions to generators here (jest.config.js), and what such a function
+ * returns is a coroutine in place of a promise: between any two of its effects the world may move on, or the process may die.
  */
 
 /** An async function that was called. */
@@ -15,7 +15,7 @@ class Coroutine {
     this.body = body;
   }
 
-  /** As a promise has it. */
+  /** Like a promise's `catch`. */
   catch(handle: (error: unknown) => unknown): Coroutine {
     const steps = settled(this);
     return new Coroutine(
@@ -65,7 +65,7 @@ function* settled(value: unknown): Steps<unknown> {
     try {
       answer = yield* settled(next.value);
     } catch (error) {
-      // A broken promise is not the agent's to catch.
+      // The agent must not catch a violation.
       if (error instanceof Violation) {
         throw error;
       }
@@ -77,12 +77,12 @@ function* settled(value: unknown): Steps<unknown> {
   return yield* settled(next.value);
 }
 
-/** Waits, in an async function, until the model has gone these steps. */
+/** Waits, in an async function, until the model has run these steps. */
 export function gone<T>(steps: Steps<T>): Promise<T> {
   return new Wait(steps) as unknown as Promise<T>;
 }
 
-/** What an async function returns that has nothing to wait for. */
+/** The result of an async function that has nothing to wait for. */
 export function done<T>(value: T): Promise<T> {
   const body = (function* () {
     return value;
@@ -99,14 +99,14 @@ export function pause(before: string): Promise<void> {
   );
 }
 
-/** Who acts, and upon what. */
+/** The acting agent and its context. */
 interface Acting extends Agent {
   readonly decision: Decision;
 }
 
 let now: Acting | undefined;
 
-/** Whose code runs: the real functions do not say on which machine they are. */
+/** The agent whose code is running: the real functions do not take a machine. */
 export function acting(): Acting {
   if (now === undefined) {
     throw new Error("no program is running");

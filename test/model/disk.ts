@@ -10,12 +10,12 @@ export interface Folder {
   intent?: Intent;
   held?: number;
   damage?: string;
-  /** What the record said when it last went with this data. */
+  /** The last record that matched this data. */
   goodRecord?: ClusterRecord;
   wal?: Wal;
 }
 
-/** A data directory that was moved out of the way. */
+/** A data directory that was set aside. */
 export interface Aside {
   readonly name: string;
   readonly generation: number;

@@ -72,11 +72,11 @@ export interface Network {
   /** A leader has committed entries, from this one of its log on; the configuration is the one before them. */
   committed(leader: Etcd, from: number, configuration: Configuration): void;
   elected(leader: Etcd): void;
-  /** The process ends by itself, with these last words. */
+  /** The process exits with this message. */
   ends(etcd: Etcd, because: string): void;
 }
 
-/** Last words of etcd. */
+/** etcd's fatal messages. */
 export const lastWords = {
   removed: "the member has been permanently removed from the cluster",
   forgot: "Was the raft log corrupted, truncated, or lost?",
@@ -206,7 +206,7 @@ export function replicate(
   publish(leader, id);
 }
 
-/** A member says its name and its client address as soon as it has a leader. */
+/** A member publishes its name and its client address as soon as it has a leader. */
 function publish({ wal, configuration, commit }: Etcd, id: string): void {
   const isOnItsWay = ({ kind, id: whose }: Entry): boolean => kind === "publish" && whose === id;
   if (configuration.silent.includes(id) && !wal.entries.slice(commit).some(isOnItsWay)) {
@@ -275,5 +275,5 @@ export function leaderOf(network: Network, etcd: Etcd): Etcd | undefined {
   return own && behind.length >= quorumOf(voters.length) ? leader : undefined;
 }
 
-/** An effect that ends before it is done; the next round decides anew. */
+/** An effect that ends before it is done; the next round decides again. */
 export class Abandoned extends Error {}

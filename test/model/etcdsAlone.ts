@@ -8,14 +8,14 @@ import { scenarioOf } from "./scenario";
 import { World, type Machine } from "./world";
 
 /**
- * The model's etcds without agents: what test/native/modelAgainstEtcd.test.ts does to real ones is done to these as well. An answer is what
- * etcd says when it refuses, or nothing.
+ * The model's etcds without agents, which test/native/modelAgainstEtcd.test.ts compares with real ones. Each call returns etcd's error message, or
+ * nothing.
  */
 
 /** Token of the first members. */
 const token = "test";
 
-/** By hand every promise can be broken. */
+/** Checks nothing, because manual changes can break any invariant. */
 class NoPromises extends Ledger {
   override committed(): void {
     // Nothing is promised.
@@ -53,7 +53,7 @@ interface Shown {
   /** Name of the leader, if there is one. */
   readonly leader: string;
   readonly clusterId: string;
-  /** As it has applied them, which may be too few while it has no leader. */
+  /** The members that it has applied; may be incomplete while it has no leader. */
   readonly members: readonly string[];
 }
 
@@ -88,7 +88,7 @@ export class EtcdsAlone {
     this.#world.startService(machine);
   }
 
-  /** Kills it, and takes its data as well if that is asked for. */
+  /** Kills it, and optionally deletes its data. */
   kill(name: string, data: "kept" | "lost"): void {
     const machine = this.#machine(name);
     machine.permit = false;
@@ -114,7 +114,7 @@ export class EtcdsAlone {
     });
   }
 
-  /** Lets everything come to rest, under the leaders that the real ones have, with their terms: who is elected is chance. */
+  /** Lets the model settle with the real cluster's leaders and terms, because elections are random. */
   settle(leaders: Readonly<Record<string, string>>): void {
     const world = this.#world;
     for (const etcd of world.running()) {
@@ -124,7 +124,7 @@ export class EtcdsAlone {
         campaign(world, etcd, 0);
         this.#terms.set(etcd.name, term);
       } else if (term === undefined) {
-        // One that lost its quorum leads no more, and forgets how far the others' logs had come.
+        // A leader that lost its quorum steps down, and forgets how far the others' logs had come.
         etcd.follow(etcd.wal.term, undefined);
       }
     }
@@ -135,7 +135,7 @@ export class EtcdsAlone {
     }
   }
 
-  /** Until nothing is new any more: what is committed in one round is told in the next, and members publish themselves. */
+  /** Repeats until nothing changes: a commit in one round is sent in the next, and members publish themselves. */
   #replicate(): void {
     const world = this.#world;
     for (let round = 0; round < 6; round += 1) {
@@ -149,7 +149,7 @@ export class EtcdsAlone {
     }
   }
 
-  /** What those show that run, and the last words of those that ended by themselves. */
+  /** The state of running members, and the fatal messages of those that exited. */
   seen(): Record<string, Shown | string> {
     const running = this.#world.running().map((etcd): [string, Shown] => {
       const { configuration, wal, name } = etcd;
@@ -166,7 +166,7 @@ export class EtcdsAlone {
     return { ...Object.fromEntries(this.#world.lastWords), ...Object.fromEntries(running) };
   }
 
-  /** Raised alarms, as a member knows them that is not a learner. */
+  /** Raised alarms, as a voter sees them. */
   alarms(through: string): readonly { readonly kind: AlarmKind; readonly id: string }[] {
     return this.#machine(through).etcd?.configuration.alarms ?? [];
   }

@@ -7,7 +7,7 @@ import { nameOf, positionAt, writesOf } from "./log";
 import { readMembers } from "./requests";
 import type { World } from "./world";
 
-/** What an operator does about a member that was taken over: the runbook in docs/operations.md. */
+/** What an operator does about a compromised member: the runbook in docs/operations.md. */
 
 /** Takes its machine, volume and backups away, and its keys with them. */
 export function evict(world: World): void {
@@ -25,7 +25,7 @@ export function evict(world: World): void {
   world.backups.splice(0, world.backups.length, ...left);
 }
 
-/** Before the member gets another machine: compares the versions of the record, and puts the last right one back if it is not there. */
+/** Before the member gets another machine: compares the versions of the record, and restores the last correct one if necessary. */
 export function release(world: World): void {
   const { hostile, ledger, record } = world;
   const member = world.members.get(hostile?.member ?? "");
@@ -38,7 +38,7 @@ export function release(world: World): void {
     const { token } = world.group(each.wal.clusterId);
     const owner = world.members.get(each.name);
     const last = owner && world.volumeOf(owner).data?.goodRecord;
-    // A member that saw none but the attacker's has nothing to put back.
+    // A member that saw only the attacker's records has none to restore.
     const isKnown = last !== undefined && hostile?.wrote(last) === false;
     return isKnown && readMembers(world, each) !== undefined && !hostile.tokens.has(token);
   });
@@ -60,8 +60,8 @@ export function release(world: World): void {
 }
 
 /**
- * If the others do not serve without it, or go on with its data: fences them and begins the next generation from the newest copy that it had
- * no hand in. A volume that was taken into use for a cluster of its invention is exchanged.
+ * If the others do not serve without it, or run on its data: fences them and begins the next generation from the newest copy that it did not touch. A
+ * volume that was used for a cluster that it forged is replaced.
  */
 export function restoreOthers(world: World): void {
   const { hostile, ledger } = world;

@@ -14,7 +14,7 @@ const needed: readonly (keyof Rates)[] = [
   ...(["time", "write", "raft", "campaign", "systemd", "agent", "operator", "launch"] as const),
 ];
 
-/** A scenario with as few faults, and as few steps, as still violate the same invariant. */
+/** Shrinks a scenario to the fewest faults and steps that still violate the same invariant. */
 export function shrink(found: Scenario, invariant: number, rules: Rules): Scenario {
   const fails = (scenario: Scenario): boolean =>
     run(scenario, rules).violation?.invariant === invariant;

@@ -19,7 +19,7 @@ function someMachine(world: World): Machine | undefined {
   return someone(world)?.machine;
 }
 
-/** Brings a new machine for a member, if its last one is gone. */
+/** Launches a new machine for a member, if its last one is gone. */
 export function launch(world: World, member: Member): void {
   if (member.machine !== undefined || member.fenced) {
     return;
@@ -185,7 +185,7 @@ const events: Readonly<Record<Exclude<keyof Rates, "agent" | "operator">, Event>
     }
     const older = world.copies.get(volume.id);
     const reached = world.reached.get(member.name);
-    // One that is younger than what was said last cannot be told from what is there.
+    // A copy that is newer than the last report cannot be detected.
     const shows =
       older?.wal !== undefined &&
       older.wal.id === reached?.id &&

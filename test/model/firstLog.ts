@@ -2,14 +2,14 @@ import { nobody, urlOf, type Wal } from "./log";
 import type { Member, Settings, World } from "./world";
 
 /**
- * What etcd does when its data directory is empty: it bootstraps, or asks its peers who it is. What it refuses it says in its own words,
- * so that test/native/modelAgainstEtcd.test.ts can hold it to what real ones say.
+ * What etcd does when its data directory is empty: it bootstraps, or asks its peers who it is. It uses etcd's error messages, so that
+ * test/native/modelAgainstEtcd.test.ts can compare them with real ones.
  */
 
-/** Whose a peer address is. Beside the one that is its name, every member has a second one, which ends in "'". */
+/** The owner of a peer address. Every member has two: its name, and its name followed by "'". */
 const ownerOf = (url: string): string => url.replace("'", "");
 
-/** The log with which it begins, or its last words. */
+/** Its initial log, or its fatal message. */
 export function firstLog(world: World, member: Member, settings: Settings): Wal | string {
   const { startAs, initial, token } = settings;
   const own = initial.find((url) => ownerOf(url) === member.name);
@@ -30,7 +30,7 @@ export function firstLog(world: World, member: Member, settings: Settings): Wal 
   if (other === undefined) {
     return "cannot fetch cluster info from peer urls";
   }
-  // Two addresses under one name are one member to etcd, which is none of those that it lists.
+  // etcd treats two addresses under one name as one member, which matches none in its list.
   const named = [...Map.groupBy(initial, ownerOf).values()];
   if (members.length !== named.length) {
     return "member count is unequal";
@@ -44,7 +44,7 @@ export function firstLog(world: World, member: Member, settings: Settings): Wal 
     : emptyLog(other.wal.clusterId, id);
 }
 
-/** Id of one of the first members: etcd makes it of the address and the token. */
+/** Id of one of the first members: etcd derives it from the address and the token. */
 export function idOf(name: string, token: string): string {
   return `${name}.${token}`;
 }

@@ -14,7 +14,7 @@ import { isLearner, readMembers } from "./requests";
 import { read, readRecord, type Steps } from "./store";
 import type { Machine, Memory, World } from "./world";
 
-/** How an agent gathers its facts, one look after the other: the world moves on in between. */
+/** Gathers an agent's facts one read at a time; the world moves on in between. */
 
 /** An agent process, and what it remembers. */
 export interface Agent {
@@ -67,7 +67,7 @@ export function* gather(agent: Agent): Steps<{ facts: Facts; etag: string | unde
   };
 }
 
-/** What goodRecord.ts keeps on the volume, and gives when the record does not go with the data any more. */
+/** The record that goodRecord.ts keeps on the volume, and returns when the current one no longer matches the data. */
 function lastGood(
   { world, machine }: Agent,
   view: RecordView,
@@ -108,7 +108,7 @@ function look({ world, machine, memory }: Agent): Disk {
     : { kind: "notAttachable", reason: "it is still attached elsewhere" };
 }
 
-/** The copy of a volume from before what was said in the bucket is damaged: some of what it had is gone. */
+/** A volume that is older than the member's report in the bucket counts as damaged, because entries are missing. */
 function noteOlderCopy({ world, machine }: Agent, view: RecordView): void {
   const { name } = machine.member;
   const volume = world.volumeOf(machine.member);
@@ -161,12 +161,12 @@ function listsOfOthers(world: World, machine: Machine): List[] {
 
 type List = Configuration & { readonly clusterId: string };
 
-/** What a member that was taken over shows: a list without the one that asks. */
+/** A compromised member's answer: a list without the member that asks. */
 function withoutMember({ configuration }: Etcd, { member }: Machine): Pick<List, "voters"> {
   return { voters: configuration.voters.filter((id) => nameOf(id) !== member.name) };
 }
 
-/** The member list that most of the others show alike. */
+/** The member list that most of the others agree on. */
 function shownByMost(world: World, machine: Machine, lists: readonly List[]): List | undefined {
   const inWords = ({ clusterId, voters, learners }: List): string =>
     [clusterId, ...[...voters].sort(), "learners", ...learners].join(" ");

@@ -11,8 +11,8 @@ import { changeMembers, readMembers } from "./requests";
 import type { Member, World } from "./world";
 
 /**
- * A member that was taken over. Beside what its agent does, its role and its keys are used for whatever they allow: its own names in the
- * bucket, the cluster record by conditional put, etcd's API, its own machine. The others must not believe it.
+ * A compromised member. Beside what its agent does, its role and its keys are used for whatever they allow: its own names in the bucket, the cluster
+ * record by conditional put, etcd's API, its own machine. The others must not believe it.
  */
 export class Hostile {
   readonly member: string;
@@ -21,7 +21,7 @@ export class Hostile {
   /** Databases that it made, by their hashes. */
   readonly files = new Set<string>();
 
-  /** Tokens of generations that it began, or that came of those. */
+  /** Tokens of generations that it began, or that derive from those. */
   readonly tokens = new Set<string>();
   readonly #generations = new Set<number>();
   /** Whether there was no quorum without it in the end, so that an operator had to restore a copy. */
@@ -31,20 +31,20 @@ export class Hostile {
     this.member = member;
   }
 
-  /** Whether a record is of its making. */
+  /** Whether it wrote a record. */
   wrote(record: ClusterRecord): boolean {
     return this.records.has(record) || this.tokens.has(record.token);
   }
 
-  /** Whether it had a hand in a backup: also the others' are of its data, in a generation that it began. */
+  /** Whether a backup is tainted by it. In a generation that it began, the others' backups are too. */
   made({ sha256, rank }: BackupFact): boolean {
     return this.files.has(sha256) || this.#generations.has(rank.generation);
   }
 
   /**
-   * Whether a change of the record is its own, or comes of one, or takes one back: those promise nothing.
+   * Whether a change of the record is its own, follows from one, or undoes one; no invariant covers those.
    *
-   * @param isWhole whether a record is of this cluster and has all its members; its own agent goes on from one that is not
+   * @param isWhole whether a record is of this cluster and has all its members; its own agent continues from one that is not
    */
   leads(
     before: ClusterRecord,
@@ -70,7 +70,7 @@ export class Hostile {
 
 type Attack = (world: World, member: Member, hostile: Hostile) => void;
 
-/** A database of its own making: some of the writes that it knows, or bytes that are no database. */
+/** A forged database: some of the writes that it knows, or junk. */
 function forgedFile(world: World, member: Member, { files }: Hostile): string {
   const { random } = world;
   const sha256 = world.unique("sha");
@@ -104,7 +104,7 @@ function claimedHolding(world: World, member: Member): Holding {
   };
 }
 
-/** Ways to change the cluster record; every one of them has its form. */
+/** Ways to change the cluster record; all keep it well-formed. */
 const wrongRecords: readonly ((
   record: ClusterRecord,
   world: World,
@@ -148,7 +148,7 @@ const wrongRecords: readonly ((
   (record) => ({ ...record, joined: [], formed: false }),
 ];
 
-/** Changes the record, as it stands there. */
+/** Changes the stored record. */
 function writeWrongRecord(world: World, member: Member, hostile: Hostile): void {
   const stored = world.bucket.get(storage.record);
   const { record } = world;

@@ -8,9 +8,9 @@ import { positionAt, writesOf } from "./log";
 import { mayUpload, put, read } from "./store";
 import type { Machine, Process, Program, World } from "./world";
 
-/** The log in the bucket: how a leader puts it there, and what comes back of it. */
+/** The log in the bucket: how a leader uploads it, and what a restore gets back. */
 
-/** The writes in one object, by the entries in which they are. */
+/** The writes in one object, by entry. */
 export type Piece = ReadonlyMap<number, readonly number[]>;
 
 /** A leader uploads what was committed since the newest backup. While it does, its machine attests nothing. */
@@ -20,7 +20,7 @@ export function* journal(world: World, machine: Machine, self: { process?: Proce
   }
   machine.upload = self.process;
   try {
-    // For where the log there ends.
+    // Looks up where the uploaded log ends.
     yield* read(world, machine.member, storage.journal(machine.member.name));
     const { etcd } = machine;
     if (etcd?.leads !== true || !mayUpload(world, machine, etcd.generation)) {
@@ -76,7 +76,7 @@ function pieceAt(
   return { object: { key: journalKey(object), ...object }, piece };
 }
 
-/** The backups as the agent sees them: the newest readable one with the log behind it. */
+/** The backups as the agent sees them: the newest readable one with the log after it. */
 export function withLog(world: World, unreadable: readonly string[]): BackupFact[] {
   const [newest] = world.backups
     .filter(({ sha256 }) => !unreadable.includes(sha256))
@@ -88,7 +88,7 @@ export function withLog(world: World, unreadable: readonly string[]): BackupFact
   );
 }
 
-/** What a backup and the log behind it hold together. */
+/** What a backup and the log after it hold together. */
 export function assembled(
   world: World,
   { sha256, rank, journal: objects = [] }: BackupFact,

@@ -8,7 +8,7 @@ import { assembled } from "./journal";
 import { changed, nameOf, type Configuration, type Entry, type Wal } from "./log";
 import type { World } from "./world";
 
-/** What must never happen, watched at every step, and the writes that the cluster has promised to keep. */
+/** The invariants, checked at every step, and the writes that the cluster has promised to keep. */
 
 /** A promise that was broken. */
 export class Violation extends Error {
@@ -153,7 +153,7 @@ export class Ledger {
     }
   }
 
-  /** Nothing is promised by a generation that a member began which was taken over, nor where it alone has a vote. */
+  /** No invariant covers a generation that a compromised member began, or in which it is the only voter. */
   #isStrange({ wal }: Etcd, { voters }: Configuration): boolean {
     const { hostile } = this.#world;
     const { token } = this.#world.group(wal.clusterId);
@@ -176,7 +176,7 @@ export class Ledger {
     );
   }
 
-  /** An operator begins with a chosen copy: it has to have all that any other one has. */
+  /** An operator restores a chosen copy: it must have every write that any other copy has. */
   restored(chosen: ReadonlySet<number>, copies: readonly HonestCopy[]): void {
     for (const write of this.promised) {
       if (!chosen.has(write) && copies.some(({ writes }) => writes.has(write))) {
@@ -202,7 +202,7 @@ export class Ledger {
     }
   }
 
-  /** Who leaves the roster must have no vote any more in what was committed. */
+  /** A member that leaves the roster must no longer be a voter in the committed configuration. */
   #dropped(name: string, generation: number): void {
     const id = this.#clusterIds.get(generation);
     if (id === undefined) {
@@ -268,7 +268,7 @@ export class Ledger {
     if (world.scenario.recovery === "manual" && operator === undefined) {
       throw new Violation(5, `generation ${next.generation} begins by itself, recovery is manual`);
     }
-    // Without any copy, only the record says that there were writes, and a member that was taken over may have changed that.
+    // Without any copy, only the record says that there were writes, and a compromised member may have changed that.
     const isSaid = world.hostile === undefined || world.backups.length > 0;
     if (source.kind === "new" && this.promised.size > 0 && isSaid) {
       throw new Violation(6, "a generation begins empty after writes were acknowledged");
@@ -284,7 +284,7 @@ export class Ledger {
     }
   }
 
-  /** Every readable backup with the log behind it, as far as it came in time. */
+  /** Every readable backup, with as much of the log after it as arrived in time. */
   #logs(): (readonly [string, ReadonlySet<number>])[] {
     const world = this.#world;
     const journal = world.journal.filter(({ sha256 }) => !world.lateBackups.has(sha256));

@@ -8,7 +8,7 @@ export interface Entry {
   readonly kind: "noop" | "write" | "publish" | "arm" | "disarm" | Change;
   /** Number of a client's write. */
   readonly write?: number;
-  /** Whom a change of the configuration, or an alarm, is about. */
+  /** The member that a configuration change or an alarm is about. */
   readonly id?: string;
   /** Peer address of a member that is added or updated. */
   readonly url?: string;
@@ -21,7 +21,7 @@ export type Change = "addLearner" | "addVoter" | "promote" | "remove" | "update"
 /** As etcd's API names them. */
 export type AlarmKind = "NOSPACE" | "CORRUPT";
 
-/** Who takes part, and which alarms are raised. An id that was removed never comes back. */
+/** The members and the raised alarms. An id that was removed never comes back. */
 export interface Configuration {
   readonly voters: readonly string[];
   readonly learners: readonly string[];
@@ -46,11 +46,11 @@ export interface Wal {
   /** Undefined while a learner has received nothing. */
   base: Base | undefined;
   readonly entries: Entry[];
-  /** As many of the entries survive a power failure. */
+  /** This many entries survive a power failure. */
   synced: number;
   term: number;
   vote: string | undefined;
-  /** Commit index as far as it is durable: the truth may be further on. */
+  /** The durable commit index; the real one may be higher. */
   commit: number;
 }
 
@@ -108,7 +108,7 @@ export function changed(before: Configuration, { kind, id, url, alarm }: Entry):
   }
 }
 
-/** The configuration after so many entries. */
+/** The configuration after this many entries. */
 export function configurationAt(wal: Wal, entries: number): Configuration {
   return wal.entries.slice(0, entries).reduce(changed, wal.base?.configuration ?? nobody);
 }
@@ -126,7 +126,7 @@ export function writesOf(wal: Wal, entries = wal.entries.length): Set<number> {
   return writes;
 }
 
-/** Term and index after so many entries, as raft counts them: what a group begins with has index 1 in term 1. */
+/** Term and index after this many entries, as raft counts them: what a group begins with has index 1 in term 1. */
 export function positionAt(wal: Wal, entries: number): { term: number; index: number } {
   return wal.base === undefined
     ? { term: 0, index: 0 }
@@ -156,7 +156,7 @@ export function tear(wal: Wal, keep: number): void {
   wal.commit = Math.min(wal.commit, wal.entries.length);
 }
 
-/** A copy that shares no state that changes. */
+/** A copy that shares no mutable state. */
 export function copyOf(wal: Wal): Wal {
   return { ...wal, entries: [...wal.entries] };
 }

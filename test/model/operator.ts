@@ -12,7 +12,7 @@ import type { Member, Program, World } from "./world";
 
 /** What people and their programs do from outside: growing, shrinking, and the restore with its fencing. */
 
-/** The operator's own way to the bucket; as unreliable as a member's. */
+/** The operator's own connection to the bucket; as unreliable as a member's. */
 const outside = (world: World): Member => {
   const [first] = world.members.values();
   if (first === undefined) {
@@ -142,8 +142,8 @@ function rightVolume(world: World, member: Member | undefined): string {
 }
 
 /**
- * The operator's restore: every member of the roster has attested, or its machine is gone for good and its volume detached; then the
- * best of what there is, or what the operator names.
+ * The operator's restore: every member of the roster has attested, or its machine is gone for good and its volume detached; it then uses the best
+ * copy, or the one that the operator names.
  */
 export function* restore(world: World): Program {
   const who = outside(world);
@@ -222,7 +222,7 @@ function* restoreFrom(
   const backups = world.backups.filter(({ sha256 }) => !unreadable.includes(sha256));
   const named = world.random.chance(0.5) ? world.random.pick(backups) : undefined;
   if (named !== undefined) {
-    // The operator knows what is wanted, and what it costs.
+    // The operator chose this copy, and accepts the loss.
     const { sha256, rank } = named;
     yield* begin(world, who, { record, etag }, { sha256, rank }, { fenced, chosen: true });
     return;
@@ -275,7 +275,7 @@ function* begin(
   yield* putRecord(world, who, next, etag, how);
 }
 
-/** Puts a forgotten change of the roster right, as `etcd-agent resize` would when it runs again. */
+/** Finishes an interrupted change of the roster, as `etcd-agent resize` would when it runs again. */
 export function* settle(world: World): Program {
   const { record } = world;
   const desired = record?.roster.filter(({ leaving }) => leaving !== true) ?? [];

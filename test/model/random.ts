@@ -25,7 +25,7 @@ export class Random {
     return probability > 0 && this.next() < probability;
   }
 
-  /** One of a list, or undefined of an empty one. */
+  /** A random element; undefined if the list is empty. */
   pick<T>(list: readonly T[]): T | undefined {
     return list[this.int(list.length)];
   }

@@ -3,14 +3,14 @@ import { Abandoned, leaderOf, peer, type Etcd, type Network } from "./etcd";
 import { nameOf, urlOf, type AlarmKind, type Change, type Configuration, type Entry } from "./log";
 
 /**
- * etcd's API, as far as it refuses: in its own words, so that test/native/modelAgainstEtcd.test.ts can hold it to what real ones say. What
- * the member that is asked refuses by what it has applied itself comes first.
+ * The errors of etcd's API, with etcd's messages, so that test/native/modelAgainstEtcd.test.ts can compare them with real ones. The member that is
+ * called first checks against its own applied state.
  */
 
 /** Seconds for which a member must have been connected to count when members change. */
 const healthySeconds = 5;
 
-/** What etcd says when it does not do something. */
+/** An error from etcd. */
 export const refused = (words: string): Abandoned => new Abandoned(`etcdserver: ${words}`);
 
 /** A linearizable read of the member list through one member: what the leader has committed, and this member has applied. */
@@ -19,12 +19,12 @@ export function readMembers(network: Network, etcd: Etcd): Configuration | undef
   return leader !== undefined && etcd.commit >= leader.commit ? etcd.configuration : undefined;
 }
 
-/** A learner answers nothing but how it is. */
+/** A learner answers only status requests. */
 export function isLearner({ configuration, id }: Etcd): boolean {
   return configuration.learners.includes(id);
 }
 
-/** Asks one member for a change of the members; throws what is refused. The entry may still come to nothing. */
+/** Asks one member for a membership change; throws if it is refused. The entry may still be lost. */
 export function changeMembers(
   network: Network,
   etcd: Etcd,
@@ -59,7 +59,7 @@ export function leading(network: Network, etcd: Etcd): Etcd {
   return leader;
 }
 
-/** etcd's strict check, by the member that is asked: the change must not cost the quorum that there is. */
+/** etcd's strict check, by the member that is asked: the change must not cost the current quorum. */
 function mayChange(network: Network, etcd: Etcd, kind: Change, id: string): void {
   const { voters, learners } = etcd.configuration;
   const started = (ids: readonly string[]): number =>
@@ -134,7 +134,7 @@ function validate(configuration: Configuration, kind: Change, id: string, url: s
   }
 }
 
-/** Asks one member for a write; throws what is refused when it is applied. */
+/** Asks one member for a write; throws if it is refused when it is applied. */
 export function write(network: Network, etcd: Etcd, number: number): void {
   const { wal, configuration } = leading(network, etcd);
   wal.entries.push({ term: wal.term, kind: "write", write: number });
@@ -144,7 +144,7 @@ export function write(network: Network, etcd: Etcd, number: number): void {
   }
 }
 
-/** Raises an alarm, or takes it back. Of whom it is does not matter to etcd. */
+/** Raises or disarms an alarm. etcd does not check which member it names. */
 export function setAlarm(
   network: Network,
   etcd: Etcd,

@@ -4,7 +4,7 @@ import { resizeStep } from "../../scripts/agent/decisions/resize";
 
 /** The code under test, and the order of the effects that the agent promises: what a broken variant replaces. */
 
-/** How effects go about their steps; every one of these is a promise of docs/membership.md. */
+/** How effects order their steps; docs/membership.md promises each of these. */
 export interface Order {
   /** All agent processes of a machine take one lock from read to act. */
   readonly lock: boolean;
@@ -18,7 +18,7 @@ export interface Order {
   readonly raiseCommit: boolean;
   /** Attestations are those of the record's epoch. */
   readonly epochs: boolean;
-  /** The second guards: the unit does not start what is held, and nothing starts on a machine without etcd's settings. */
+  /** The backstops: the unit does not start held data, and nothing starts on a machine without etcd's settings. */
   readonly secondGuards: boolean;
   /** Backups are listed after all attestations were read. */
   readonly backupsLast: boolean;
@@ -28,11 +28,11 @@ export interface Order {
   readonly fence: boolean;
   /** A volume is formatted only when nothing is on it. */
   readonly formatOnlyBlank: boolean;
-  /** Who was removed is believed of a majority only. */
+  /** A removal counts only if a majority reports it. */
   readonly majority: boolean;
-  /** A majority is of the members that the last right record had too. */
+  /** A majority is also counted against the last correct record's roster. */
   readonly lastRoster: boolean;
-  /** A log that ends before what its member has said in the bucket is not started. */
+  /** etcd does not start on a log that is shorter than its member reported. */
   readonly reached: boolean;
   /** A member with a quorum uploads, whatever the record says. */
   readonly quorumCounts: boolean;
@@ -55,7 +55,7 @@ export interface Rules {
     | "withCorrected"
   >;
   readonly order: Order;
-  /** What a broken variant does in the place of one of the agent's effects, by the name of its failpoint. */
+  /** What a broken variant does in place of one of the agent's effects, by the name of its failpoint. */
   readonly effects: Readonly<Record<string, (effect: () => Promise<unknown>) => Promise<unknown>>>;
 }
 

@@ -11,14 +11,14 @@ import type { Rules } from "./rules";
 import { scenarioOf, type Profile, type Scenario } from "./scenario";
 import { World } from "./world";
 
-/** One run: faults for a while, then everything becomes well, and there must be service, or a wait that says what it needs. */
+/** One run: faults for a while, then none. Afterwards the cluster must serve, or say what it waits for. */
 
 /** How a run went. */
 export interface Outcome {
   readonly scenario: Scenario;
   readonly steps: number;
   readonly violation?: Violation;
-  /** What the cluster came to in the end. */
+  /** The cluster's final state. */
   readonly end: string;
   readonly counts: {
     readonly acknowledged: number;
@@ -65,7 +65,7 @@ export function run(
   };
 }
 
-/** The scenario of a seed, run. */
+/** Runs a seed's scenario. */
 export function runSeed(
   seed: number,
   steps: number,
@@ -117,7 +117,7 @@ function stepOperators(world: World): void {
   }
 }
 
-/** No more faults: all machines are replaced, all volumes can be had, the network and the bucket are well. */
+/** No more faults: all machines are replaced, all volumes are available, and the network and the bucket work. */
 function becomeWell(world: World): void {
   world.chaos = false;
   world.say("model", "everything becomes well");
@@ -240,7 +240,7 @@ function isWell(world: World): boolean {
   );
 }
 
-/** There is no service: then a wait must name what would bring it, and be right. */
+/** If the cluster does not serve, a wait must correctly name what it needs. */
 function named(world: World): string {
   const { record, scenario, waits } = world;
   const folders = (record?.roster ?? []).flatMap(({ name }) => {
@@ -288,7 +288,7 @@ function lastWords(world: World): string {
     .join(", ");
 }
 
-/** What is everywhere, at the end of a trace. */
+/** Dumps the whole state at the end of a trace. */
 function dump(world: World): void {
   world.say("record", JSON.stringify(world.record));
   for (const member of world.members.values()) {

@@ -43,7 +43,7 @@ export interface Scenario {
   readonly size: number;
   readonly profile: Profile;
   readonly recovery: "automatic" | "manual";
-  /** Steps with faults; afterwards everything becomes well. */
+  /** Steps with faults; afterwards everything heals. */
   readonly steps: number;
   readonly rates: Rates;
   /** How often a message between members is lost. */
@@ -73,7 +73,7 @@ export type Profile = (typeof profiles)[number];
 
 type Some = (probability: number, rate: number) => number;
 
-/** What there is more of, or nothing of, in a run that is about something. */
+/** The events that a profile makes more frequent or turns off. */
 function emphasis(profile: Profile, some: Some): Partial<Rates> {
   switch (profile) {
     case "any":

@@ -10,7 +10,7 @@ import { Abandoned } from "./etcd";
 import { readMembers } from "./requests";
 import type { Machine, Member, World } from "./world";
 
-/** How an agent speaks with the bucket: any call may fail, and a put may be done all the same, now or later. */
+/** An agent's calls to the bucket: any call may fail, and a failed put may still take effect, now or later. */
 
 /** A step by step program with a result. */
 export type Steps<T> = Generator<string, T, void>;
@@ -28,7 +28,7 @@ export function* read(world: World, member: Member, key: string): Steps<unknown>
   return world.bucket.get(key)?.value;
 }
 
-/** Puts an object. An error says nothing about what became of it. */
+/** Puts an object. After an error the outcome is unknown. */
 export function* put(
   world: World,
   member: Member,
@@ -53,7 +53,7 @@ export function* put(
   return world.bucket.put(key, value, condition);
 }
 
-/** Reads the cluster record; what is no answer is a fact as well. */
+/** Reads the cluster record; a failure is a result too. */
 export function* readRecord(world: World, member: Member): Steps<RecordView> {
   yield "reads the record";
   if (!member.s3 || world.random.chance(lossy(world) / 2)) {
@@ -89,7 +89,7 @@ export function* putRecord(
   return yield* put(world, member, storage.record, value, condition);
 }
 
-/** Changes the record, derived anew after each conflict. */
+/** Changes the record, derived again after each conflict. */
 export function* changeRecord(
   world: World,
   member: Member,

@@ -3,7 +3,7 @@ import type { Profile } from "./scenario";
 import { variantsOfRolls } from "./variantsOfRolls";
 import { variantsOfStarts } from "./variantsOfStarts";
 
-/** Deliberately broken variants, each without one clause of the protocol. The model must find out about every one of them. */
+/** Deliberately broken variants, each without one clause of the protocol. The model must catch every one of them. */
 
 /** One of them. */
 export interface Variant {
@@ -12,9 +12,9 @@ export interface Variant {
   /** Invariants of which at least one is violated. */
   readonly breaks: readonly number[];
   readonly rules: Rules;
-  /** What the runs are about in which it shows. */
+  /** The profile of the runs that expose it. */
   readonly profile?: Profile;
-  /** A seed with which it is known to show: looked at first. */
+  /** A seed known to expose it; tried first. */
   readonly near?: number;
 }
 

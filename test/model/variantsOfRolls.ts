@@ -11,7 +11,7 @@ import {
 import { realRules } from "./rules";
 import type { Variant } from "./variants";
 
-/** Broken: which copy is the newest, who goes on, and who must be accounted for. */
+/** Variants that break the roll call: which copy is the newest, which members continue, and which must be accounted for. */
 export const variantsOfRolls: readonly Variant[] = [
   // What decides which copy is the newest.
   {
@@ -63,7 +63,7 @@ export const variantsOfRolls: readonly Variant[] = [
     rules: without("propose:fetch", "propose:verify"),
   },
 
-  // Who goes on with the same generation.
+  // Which members continue the same generation.
   {
     name: "learner counted as a voter",
     breaks: [7],

@@ -12,7 +12,7 @@ import { amongRoster, deletedData, joinedLast, sameId } from "./brokenEffects";
 import { realRules } from "./rules";
 import type { Variant } from "./variants";
 
-/** Broken: who may start what, identities and volumes, and the record. */
+/** Variants that break the rules for starts, identities, volumes and the record. */
 export const variantsOfStarts: readonly Variant[] = [
   // Held.
   {

@@ -126,13 +126,13 @@ export class World implements Network {
     { readonly fenced: ReadonlySet<string>; readonly chosen: boolean }
   >();
   readonly operators: Program[] = [];
-  /** A member that was taken over, from then on. */
+  /** The compromised member, once there is one. */
   hostile: Hostile | undefined;
   /** Names of the waits that agents came to. */
   readonly waits = new Set<string>();
   readonly ledger: Ledger;
   readonly trace: string[] | undefined;
-  /** Faults happen; switched off, everything becomes well. */
+  /** Whether faults happen; when off, everything heals. */
   chaos = true;
   now = 0;
   steps = 0;
@@ -279,7 +279,7 @@ export class World implements Network {
 
   // Processes.
 
-  /** Ends etcd's process; systemd starts it again while it may. With a machine, what was not synced goes as well. */
+  /** Ends etcd's process; systemd starts it again while it may. If the machine dies too, unsynced data is lost. */
   kill(machine: Machine, clean = false): void {
     const { etcd } = machine;
     if (etcd !== undefined) {
@@ -296,7 +296,7 @@ export class World implements Network {
     machine.service = machine.permit ? "starting" : "stopped";
   }
 
-  /** systemd tries to start etcd; returns its last words if it ends at once. */
+  /** systemd tries to start etcd; returns its fatal message if it exits at once. */
   startService(machine: Machine): string | undefined {
     if (machine.service !== "starting" || machine.etcd !== undefined) {
       return undefined;
@@ -341,7 +341,7 @@ export class World implements Network {
       : undefined;
   }
 
-  /** A machine is gone with everything that only it knew. */
+  /** Destroys a machine and its local state. */
   destroy(machine: Machine): void {
     machine.permit = false;
     this.kill(machine);
@@ -354,7 +354,7 @@ export class World implements Network {
     }
   }
 
-  /** Ends an agent process; what it held is free. */
+  /** Ends an agent process and releases its locks. */
   end(machine: Machine, process: Process): void {
     const at = machine.processes.indexOf(process);
     if (at >= 0) {

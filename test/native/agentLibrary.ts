@@ -70,7 +70,7 @@ export function agentLibrary(): AgentLibrary {
   ]) as AgentLibrary;
 }
 
-/** Everything that some of the program's files export. With a `root`, the agent's places are under that folder instead of /. */
+/** Everything that some of the program's files export. With a `root`, the agent's paths are under that folder instead of /. */
 export function bundled(files: readonly string[], root = ""): unknown {
   const folder = mkdtempSync(join(tmpdir(), "etcd-agent-library-"));
   const before = process.env["ETCD_AGENT_ROOT"];

@@ -26,12 +26,12 @@ export interface Memory {
   readonly notRecoverable: Map<number, string>;
 }
 
-/** What the record was read as. */
+/** The result of reading the record. */
 export type RecordView =
   | { readonly kind: "present"; readonly record: ClusterRecord; readonly etag: string }
   | { readonly kind: "absent" | "unreachable" };
 
-/** The record, as far as the tests look at it. */
+/** The parts of the record that the tests read. */
 export interface ClusterRecord {
   readonly clusterUid: string;
   readonly generation: number;
@@ -44,7 +44,7 @@ export interface ClusterRecord {
 /** The cluster of the tests. */
 export const clusterUid = "3f6f2f0e-6d7c-4d55-9a55-0d3c3a1f7b11";
 
-/** The record of a cluster whose roll is called. */
+/** The record of a cluster in a roll call. */
 export function called(changes: Partial<ClusterRecord> = {}): ClusterRecord {
   return {
     ...{ clusterUid, generation: 1, token: "test-1", epoch: 2, phase: "rollCall" },
@@ -102,7 +102,7 @@ const modules = {
 
 let bundle: Buffer | undefined;
 
-/** Builds once; every machine loads its own, because places are fixed when it is loaded. */
+/** Builds once; every machine loads its own, because paths are fixed when it is loaded. */
 function load(root: string): Library {
   bundle ??= Buffer.from(
     buildSync({
@@ -142,7 +142,7 @@ const stubs: Readonly<Record<string, string>> = {
   chown: "",
 };
 
-/** Puts the replacements before the host's programs. Returns how to take them away. */
+/** Puts the stubs ahead of the host's programs. Returns how to remove them. */
 export function installStubs(base: string): () => void {
   const folder = join(base, "bin");
   mkdirSync(folder, { recursive: true });
@@ -192,7 +192,7 @@ export class AgentMachine {
     this.#install();
   }
 
-  /** Where things are on it. */
+  /** A path on this machine. */
   at(path: string): string {
     return join(this.root, path);
   }
@@ -216,7 +216,7 @@ export class AgentMachine {
     pretendVolume(this.root, this.volumeId);
   }
 
-  /** The desired state, as far as effects look at it. */
+  /** The parts of the desired state that effects read. */
   config() {
     return {
       cluster: "test",

@@ -33,7 +33,7 @@ export async function newKey(): Promise<Key> {
   return { pair, pem: `${x509.PemConverter.encode(bytes, "PRIVATE KEY")}\n` };
 }
 
-/** What all certificates under test have in common: from a minute ago on for a day, signed by a key like the others. */
+/** What all certificates under test have in common: valid from a minute ago for a day, with the same algorithm. */
 export function common(): {
   notBefore: Date;
   notAfter: Date;
@@ -46,7 +46,7 @@ export function common(): {
   };
 }
 
-/** What a certificate of a server that is also a client says of itself: its addresses and names, if it has any. */
+/** Extensions of a server and client certificate, with its addresses and names, if any. */
 export function leafExtensions(addresses: readonly string[]): x509.Extension[] {
   const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
   const names = addresses.map((value) => ({

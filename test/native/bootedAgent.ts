@@ -66,7 +66,7 @@ export class BootedAgent {
     }
   }
 
-  /** What systemd would say of etcd. */
+  /** Sets the state that systemd reports for etcd. */
   say(state: string, pid: number): void {
     writeFileSync(this.at("systemd"), `ActiveState=${state}\nNRestarts=0\nMainPID=${pid}\n`);
   }

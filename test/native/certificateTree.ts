@@ -14,11 +14,11 @@ async function asAuthority(key: Key): Promise<x509.Extension[]> {
 
 /** An authority that a root has signed. */
 export interface SignedAuthority {
-  /** Its certificate by the root, PEM: presented with every certificate, and revoked when it is dropped. */
+  /** Its root-signed certificate, PEM: presented with every certificate, and revoked when it is dropped. */
   readonly certificate: string;
-  /** Its certificate by itself, PEM: what clients trust. */
+  /** Its self-signed certificate, PEM: what clients trust. */
   readonly selfSigned: string;
-  /** A certificate for a key, and behind it the authority's own, PEM. */
+  /** A certificate for a key, followed by the authority's own, PEM. */
   sign(name: string, key: Key, addresses?: readonly string[]): Promise<string>;
 }
 
@@ -90,7 +90,7 @@ async function newAuthority(
   };
 }
 
-/** What a caller shows and trusts, PEM. */
+/** What a caller presents and trusts, PEM. */
 export interface Caller {
   readonly ca: string;
   readonly cert: string;
@@ -98,8 +98,8 @@ export interface Caller {
 }
 
 /**
- * Whether etcd admits a certificate on a client port (HTTP/2) or a peer port (HTTP/1.1): undefined, or why not. A server of TLS 1.3 looks at a
- * caller's certificate after the caller holds the handshake to be over, so that being let in means being answered.
+ * Whether etcd admits a certificate on a client port (HTTP/2) or a peer port (HTTP/1.1): undefined, or why not. In TLS 1.3 the server checks the
+ * certificate after the client has finished its handshake, so only an answer proves that it was accepted.
  */
 export async function turnedAway(
   address: string,

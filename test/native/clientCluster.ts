@@ -12,10 +12,10 @@ import { Wire } from "./wire.ts";
 const recipeNetwork = "127.85";
 const port = 2379;
 
-/** Where a wire of a test's own may be, to any member. */
+/** A spare address for a test's own wire to any member. */
 export const quietAddress = `${recipeNetwork}.2.11`;
 
-/** Times for tests: attempts end soon, and files are looked at often. */
+/** Short attempts and frequent file reloads, for tests. */
 export const quick = { attempt: 700, call: 8000, reload: 100 } as const;
 
 /** What a client's files are called. */
@@ -79,7 +79,7 @@ export class ClientCluster {
     for (const member of this.members) await this.etcd.serving(member);
   }
 
-  /** Starts a member, whose certificate and whose clients' are of an authority. */
+  /** Starts a member; the given authority signs its certificate and its clients'. */
   async startMember(
     member: Wired,
     state: "new" | "existing",
@@ -91,7 +91,7 @@ export class ClientCluster {
       await authority.sign(name, addresses),
       authority.certificate,
     );
-    // What the test itself asks has a listener without TLS.
+    // The test's own calls use a listener without TLS.
     this.etcd.start(member, this.members, state, [
       ...["--listen-client-urls", `${clientUrl},https://${address}:${port}`],
       ...["--client-cert-auth", "--trusted-ca-file", ca],

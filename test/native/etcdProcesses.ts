@@ -163,7 +163,7 @@ export class EtcdProcesses {
     });
   }
 
-  /** Waits until the cluster works like a minor version, `3.7`: after an upgrade that is when the last member runs it. */
+  /** Waits until the cluster version is a given minor, `3.7`: after an upgrade, that is when the last member runs it. */
   async worksLike(member: Member, minor: string): Promise<void> {
     await this.#waitFor(`the cluster to work like etcd ${minor}`, async () => {
       const answer = await fetch(`${member.clientUrl}/version`);
@@ -225,7 +225,7 @@ export class EtcdProcesses {
     return BigInt((answer as { header: { revision: string } }).header.revision);
   }
 
-  /** Asks a member by etcd's JSON gateway; throws what it refuses, in its words. */
+  /** Calls a member through etcd's JSON gateway; throws etcd's error message. */
   async call(member: Member, method: string, body: object, signal?: AbortSignal): Promise<unknown> {
     const answer = await fetch(`${member.clientUrl}/v3/${method}`, {
       method: "POST",

@@ -7,7 +7,7 @@ import type { AlarmKind, Change, RealEtcds, Shown } from "./realEtcds.ts";
 
 /** One random sequence of changes, starts, kills and alarms, applied to the model's etcds (test/model) and to real ones at the same time. */
 
-/** Seconds for which members have to be connected, to etcd, and around which it cannot be foreseen what it says. */
+/** Seconds for which etcd wants members to be connected. Between these two, its answer is unpredictable. */
 const healthy = { notBefore: 4, certainlyAfter: 6 };
 
 const names = ["m1", "m2", "m3", "m4", "m5"] as const;
@@ -30,7 +30,7 @@ const { EtcdsAlone } = bundled(["test/model/etcdsAlone"]) as {
   EtcdsAlone: new (size: number) => ModelEtcds;
 };
 
-/** What may be done. Numbers pick among what there is at that moment, so that a part of a sequence is a sequence as well. */
+/** A step. Its numbers index into whatever exists at that moment, so that any part of a sequence is valid too. */
 export type Step =
   | { does: "add"; kind: "addLearner" | "addVoter"; through: number; whom: number; second: boolean }
   | { does: "change"; kind: "promote" | "remove"; through: number; whom: number }
@@ -41,7 +41,7 @@ export type Step =
   | { does: "write"; through: number }
   | { does: "rest" };
 
-/** `--initial-cluster`: what etcd lists, the first members, one too few, or another one in the place of one. */
+/** `--initial-cluster`: what etcd lists, the first members, one too few, or another one in place of one. */
 type List = "right" | "first" | "fewer" | "other";
 
 const number = fc.nat({ max: 9 });
@@ -91,7 +91,7 @@ export const anyStep: fc.Arbitrary<Step> = fc.oneof(
 
 const at = <T>(list: readonly T[], index: number): T | undefined => list[index % list.length];
 
-/** One sequence, done to both. */
+/** One sequence, applied to both. */
 export class Sequence {
   /** What was done, and what was answered. */
   readonly said: string[] = [];
@@ -136,7 +136,7 @@ export class Sequence {
       case "start": {
         const stopped = names.filter((name) => !running.includes(name));
         const listed = stopped.filter((name) => this.#listed().some((url) => url.includes(name)));
-        // Those first that are expected.
+        // Listed members come first.
         const name = at([...new Set([...listed, ...stopped])], each.whom);
         if (name !== undefined) this.#start(name, each.startAs, this.#list(each, name));
         return;
@@ -170,7 +170,7 @@ export class Sequence {
     const id = at(this.#ids, each.whom) ?? { model: "0", real: "0" };
     if (each.does === "alarm") {
       const { kind, alarm } = each;
-      // etcd 3.5 forgets one kind when the other one is raised or taken back; alarms.test.ts has that.
+      // etcd 3.5 forgets one kind when the other one is raised or disarmed; alarms.test.ts has that.
       const others = this.#model.alarms(through).some((raised) => raised.kind !== alarm);
       if (this.#minor === "3.5" && others) return;
       const real = await this.#real.alarm(through, kind, alarm, id.real);
@@ -221,7 +221,7 @@ export class Sequence {
     return list === "fewer" || stranger === undefined ? rest : [...rest, stranger];
   }
 
-  /** Waits while a connection is of an age that may or may not be enough, or older than this and not certainly old enough. */
+  /** Waits while any connection is at least `from` seconds old, but not yet certainly old enough for etcd. */
   async #rest(from: number): Promise<void> {
     const doubtful = (): boolean =>
       [...this.#started.values()].some(
@@ -236,7 +236,7 @@ export class Sequence {
     assert.equal(model, real, "the model answers otherwise");
   }
 
-  /** Both come to rest, and show the same then. */
+  /** Lets both settle, and checks that they agree. */
   async #settle(): Promise<void> {
     const end = performance.now() + 30_000;
     for (;;) {

@@ -14,7 +14,7 @@ export class FakeS3 {
   readonly puts: string[] = [];
   /** Answers these keys with 503. */
   refuse: (key: string) => boolean = () => false;
-  /** Objects that are too large for memory, as files. What is uploaded is among them from 16 MiB on, if there is a `folder`. */
+  /** Objects that are too large for memory, as files. Uploads of 16 MiB or more go here, if there is a `folder`. */
   readonly files = new Map<string, string>();
   folder: string | undefined;
   /** Keys that are listed but not found, as in a bucket whose versioning was just enabled. */
@@ -130,7 +130,7 @@ export class FakeS3 {
   }
 }
 
-/** A client of one that listens somewhere. */
+/** A client for a given endpoint. */
 export function clientOf(endpoint: string): S3 {
   return new S3({
     region: "eu-central-1",

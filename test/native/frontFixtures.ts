@@ -110,7 +110,7 @@ export function templateData(
   };
 }
 
-/** A launch template; answers its id. */
+/** Creates a launch template; returns its id. */
 export async function makeTemplate(
   { ec2 }: Clients,
   LaunchTemplateName: string,

@@ -28,7 +28,7 @@ export interface Credentials {
   readonly sessionToken?: string;
 }
 
-/** A lab of records, with real moto, on ports of its own. */
+/** A lab without machines, with real moto, on ports of its own. */
 export interface TestLab {
   readonly lab: Lab;
   readonly folder: string;

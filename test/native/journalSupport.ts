@@ -7,7 +7,7 @@ import { bundled, type AgentLibrary, type Recovered } from "./agentLibrary.ts";
 import type { EtcdProcesses, Member } from "./etcdProcesses.ts";
 import type { FakeS3 } from "./fakeS3.ts";
 
-/** The journal's part of the agent for tests with real etcds, and what they all need. */
+/** The agent's journal code and shared fixtures, for tests with real etcds. */
 
 /** How new a copy is. */
 export interface Rank {
@@ -37,7 +37,7 @@ export interface JournalObject {
   readonly isRecent?: boolean;
 }
 
-/** What the log in the bucket follows: a backup, or what a generation began with. */
+/** What the log in the bucket follows: a backup, or a generation's source. */
 export interface Base {
   readonly key: string;
   readonly sha256: string;
@@ -140,7 +140,7 @@ export async function statusOf(etcd: EtcdProcesses, member: Member): Promise<Sta
   };
 }
 
-/** Asks a member again and again: on a busy host one question may take too long. */
+/** Asks a member with retries: on a busy host one call may time out. */
 export async function statusAtLast(etcd: EtcdProcesses, member: Member): Promise<Status> {
   for (let attempt = 1; ; attempt += 1) {
     try {
@@ -194,7 +194,9 @@ function compactionEntry(term: number, index: number, revision: number): Buffer 
   return Buffer.concat([agent.numberFields(0n, BigInt(term), BigInt(index)), field(4, request)]);
 }
 
-/** A log after a backup, as m1 would have uploaded it: so many puts, in objects of 4 MiB, of which every `compactEvery`th ends with a compaction. */
+/**
+ * A log after a backup, as m1 would have uploaded it: this many puts, in objects of 4 MiB, of which every `compactEvery`th ends with a compaction.
+ */
 export function* longLog(
   { rank: { generation, term, index: before }, revision }: Backup,
   puts: number,

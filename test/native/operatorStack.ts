@@ -1,6 +1,6 @@
-/** A stack as the operator's scripts meet it. */
+/** A stack as the operator's scripts see it. */
 
-/** An SSH host key that is told from others by its name. */
+/** A fake SSH host key, unique to a name. */
 export const hostKey = (name: string): string => `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5${name}`;
 
 /** The outputs of a stack with two members, as far as the operator's scripts read them. */

@@ -18,13 +18,13 @@ export function postgresPrograms(): string | undefined {
   return existsSync(join(folder, "initdb")) ? folder : undefined;
 }
 
-/** As whom they run; the test's own user where nothing is said. */
+/** The user they run as; the test's own by default. */
 interface Owner {
   readonly uid?: number;
   readonly gid?: number;
 }
 
-/** One test's servers. All listen on the same port, of addresses of their own. */
+/** One test's servers. All listen on the same port, each on its own address. */
 export class PostgresProcesses {
   readonly port: number;
   readonly password = "not a secret";

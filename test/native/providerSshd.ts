@@ -135,7 +135,7 @@ export interface Logged {
   readonly ephemeral: boolean;
 }
 
-/** An engine that only takes messages down. */
+/** An engine that only records messages. */
 export async function startEngine(): Promise<{
   address: string;
   logged: Logged[];

@@ -5,7 +5,7 @@ import { EtcdProcesses, type Member } from "./etcdProcesses.ts";
 
 /** Real etcds, which are asked for the same things as the model's (test/model/etcdsAlone.ts) and answer in the same form. */
 
-/** How members change, as both call it. */
+/** Membership changes, named as in the model. */
 export type Change = "addLearner" | "addVoter" | "promote" | "remove" | "update";
 
 /** As etcd's API names them. */
@@ -25,7 +25,7 @@ interface Status {
   readonly raftTerm?: string;
 }
 
-/** As `/members` has it: there is no `name` until the member has said it. */
+/** As `/members` has it: there is no `name` until the member has published it. */
 interface Listed {
   readonly name?: string;
   readonly peerURLs: readonly string[];
@@ -39,7 +39,7 @@ const patience = { alone: 700, led: 10_000, look: 2000 };
 export class RealEtcds {
   readonly #etcd: EtcdProcesses;
   readonly #network: string;
-  /** Where in its log a member's present life began. */
+  /** Where a member's log output since its last start begins. */
   readonly #begins = new Map<string, number>();
   readonly #statuses = new Map<string, Status>();
   readonly #added = new Map<string, number>();
@@ -50,7 +50,7 @@ export class RealEtcds {
     this.#etcd = new EtcdProcesses(folder, programs, "");
   }
 
-  /** Those that answered when they were looked at last. */
+  /** The members that answered the last poll. */
   get answering(): readonly string[] {
     return [...this.#statuses.keys()].sort();
   }
@@ -94,7 +94,7 @@ export class RealEtcds {
   ): Promise<{ readonly refused: string; readonly id?: string }> {
     const peerURLs = [this.#url(url)];
     if (kind === "addLearner" || kind === "addVoter") {
-      // An id is made of the address and the second: the same one would come a second time.
+      // An id is derived from the address and the time in seconds, so wait to avoid a duplicate.
       while (this.#added.get(url) === Math.floor(Date.now() / 1000)) await sleep(50);
       const body = { peerURLs, isLearner: kind === "addLearner" };
       const answer = await this.#ask(through, "cluster/member/add", body);
@@ -146,13 +146,13 @@ export class RealEtcds {
       return { refused: "", content };
     } catch (error) {
       const message = error instanceof Error ? error.message : String(error);
-      // How it says that it finds no leader depends on when it lost the last one.
+      // Its "no leader" error depends on when it lost the last one.
       const isLeaderless = signal.aborted || /request timed out|no leader/.test(message);
       return { refused: isLeaderless ? "etcdserver: request timed out" : message };
     }
   }
 
-  /** Looks at all of them: what those show that run, and what the others said before they ended by themselves. */
+  /** Polls all members: the state of running ones, and the last output of those that exited. */
   async look(names: readonly string[]): Promise<Record<string, Shown | string>> {
     const running = names.filter((name) => this.#etcd.runs(this.#member(name)));
     this.#statuses.clear();
@@ -209,7 +209,7 @@ export class RealEtcds {
     ].join(" ");
   }
 
-  /** What a process has said since it was started, when it has ended by itself. */
+  /** The output of a process that has exited, since its last start. */
   #said(name: string): string {
     return this.#log(name).slice(this.#begins.get(name));
   }

@@ -9,8 +9,8 @@ import { adminCredentials, frontEndpoint } from "../../lab/paths.ts";
 import { repository } from "../../lab/toolchain/engine.ts";
 
 /**
- * What is kept of a cluster that an earlier version of the program made: the stack's state, and the documents by which the cluster tells
- * of itself. `node test/native/stateFixture.ts` records one of the present version.
+ * A recording of a cluster made by an earlier version of the program: the stack's state, and the cluster's control documents. `node
+ * test/native/stateFixture.ts` records one of the present version.
  */
 export interface PastCluster {
   readonly state: PastState;
@@ -18,7 +18,7 @@ export interface PastCluster {
   readonly control: Readonly<Record<string, string>>;
 }
 
-/** As much of `pulumi stack export` as is looked at here. */
+/** The parts of `pulumi stack export` that are used here. */
 export interface PastState {
   readonly version: number;
   readonly deployment: {
@@ -64,7 +64,7 @@ function withoutProvider(deployment: object): object {
   );
 }
 
-/** Every private key becomes a stand-in of the same form, the same one wherever it stands. */
+/** Every private key becomes a stand-in of the same form, the same one wherever it appears. */
 function harmless(text: string): string {
   const known = new Map<string, number>();
   const standIn = (_all: string, kind: string, body: string): string => {

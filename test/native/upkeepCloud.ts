@@ -4,8 +4,8 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { setTimeout as sleep } from "node:timers/promises";
 
 /**
- * As much of AWS as upkeep calls: a metadata service with credentials, one bucket with conditional puts, CloudWatch. In this process,
- * so that a test can spoil what is in it; that signatures and policies are right is proven elsewhere.
+ * As much of AWS as upkeep calls: a metadata service with credentials, one bucket with conditional puts, CloudWatch. In this process, so that a test
+ * can corrupt its contents; signatures and policies are tested elsewhere.
  */
 
 /** An object. */
@@ -40,11 +40,11 @@ export class UpkeepCloud {
   readonly metadata = new Map([["instance-life-cycle", "on-demand"]]);
   /** S3 answers 503. */
   storeIsDown = false;
-  /** The same for so many of the next calls. */
+  /** The same for this many of the next calls. */
   refusals = 0;
   /** Milliseconds before S3 answers. */
   storeTakes = 0;
-  /** How many keys a page of a listing has: so few that what pages are for is tried every time. */
+  /** Keys per page of a listing: few, so that paging is always tested. */
   pageOfKeys = 2;
   /** Keeps only the keys of the journal, and checks nothing: S3's own work must not count in a measurement of the machine. */
   dropsJournal = false;

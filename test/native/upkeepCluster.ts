@@ -196,7 +196,7 @@ export class UpkeepCluster {
     await execa(...this.#etcdctl(name, ["put", key]), { input: value });
   }
 
-  /** Takes away what upkeep remembers, as a reboot does. */
+  /** Clears upkeep's state, as a reboot does. */
   forget(name: string): void {
     rmSync(join(this.root(name), "run/etcd-cluster/upkeep.json"), { force: true });
   }
@@ -219,7 +219,7 @@ export class UpkeepCluster {
     return this.#running.get(name)?.pid ?? 0;
   }
 
-  /** The delivered agent, for a process that is to stay. */
+  /** The bundled agent, for a long-running process. */
   get agentProgram(): string {
     return join(this.#base, "agent", "agent.js");
   }
@@ -242,7 +242,7 @@ export class UpkeepCluster {
     });
   }
 
-  /** Another wish about access control, at every member. */
+  /** Changes the desired access control on every member. */
   desire(access: Access): void {
     this.#access = access;
     for (const member of this.members) this.#approve(member);

@@ -13,8 +13,8 @@ import {
 import { EtcdProcesses, type Member } from "./etcdProcesses.ts";
 
 /**
- * Makes test/fixtures/wal anew: logs that etcd of each minor really wrote, each with what etcd's own dump tool prints of it and with the
- * members that etcd itself listed in the end. Run it by hand: node test/native/walFixtures.ts
+ * Regenerates test/fixtures/wal: logs that etcd of each minor really wrote, each with what etcd's own dump tool prints of it and with the members
+ * that etcd itself listed in the end. Run it by hand: node test/native/walFixtures.ts
  */
 
 const fixtures = join(dirname(fileURLToPath(import.meta.url)), "..", "fixtures", "wal");
@@ -38,7 +38,7 @@ async function listed(etcd: EtcdProcesses, member: Member): Promise<Expected["me
   });
 }
 
-/** The tool's text, as far as it names facts. */
+/** The facts in the output of etcd-dump-logs. */
 async function dump(data: string): Promise<Expected["dump"]> {
   const { stdout } = await execa(join(await ensureDumpTools(log), "etcd-dump-logs"), [data]);
   const facts: Expected["dump"] = {};
@@ -107,7 +107,7 @@ async function segments(copy: string): Promise<string[]> {
   return stdout.split("\n");
 }
 
-/** A cluster that lives through what a log can hold: learner, promotion, removal, snapshots, entries that were replaced. */
+/** Takes a cluster through everything a log can hold: learner, promotion, removal, snapshots, entries that were replaced. */
 async function record(version: EtcdVersion, folder: string): Promise<void> {
   const programs = etcdPrograms(await ensureEtcd(version, log), version);
   const etcd = new EtcdProcesses(folder, programs, "127.88.0.1");

@@ -1,17 +1,17 @@
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 
-/** Milliseconds after the first held piece of a request in which the rest of it comes; what comes later takes the request back. */
+/** Milliseconds in which the rest of a held request arrives; anything later is its cancellation. */
 const requestMs = 200;
 
-/** What is held of a connection on its way to the server. */
+/** Data held back on its way to the server. */
 interface Held {
   readonly server: Socket;
   readonly piece: Buffer;
   readonly at: number;
 }
 
-/** What stands between a client and one server, and loses or delays what it is told to. It passes bytes; TLS goes through. */
+/** A TCP proxy between a client and one server that drops or delays data on demand. TLS passes through. */
 export class Wire {
   readonly #address: string;
   readonly #target: { readonly host: string; readonly port: number };
@@ -55,12 +55,12 @@ export class Wire {
     await closed;
   }
 
-  /** From now on the server's answers are lost on the connections that there are; new ones are well. */
+  /** Drops the server's answers on existing connections from now on; new ones work. */
   loseAnswers(): void {
     for (const server of this.#servers) this.#deaf.add(server);
   }
 
-  /** From now on connections are ended as they come, or no longer. */
+  /** Starts or stops closing connections as they arrive. */
   cut(isCut: boolean): void {
     this.#isCut = isCut;
     if (isCut) for (const socket of [...this.#clients, ...this.#servers]) socket.destroy();
@@ -71,7 +71,7 @@ export class Wire {
     this.#held = [];
   }
 
-  /** Sends the requests that were held, but not that they were taken back. */
+  /** Sends the held requests, but not their cancellations. */
   release(): void {
     const held = this.#held ?? [];
     const first = held[0]?.at ?? 0;
@@ -103,7 +103,7 @@ export class Wire {
       this.#servers.delete(server);
       client.destroy();
     });
-    // Ends are what this is about; "close" follows.
+    // Broken connections are expected; "close" follows.
     for (const socket of [client, server]) socket.on("error", () => undefined);
   }
 }

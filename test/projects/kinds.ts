@@ -9,23 +9,23 @@ export interface Kind {
   readonly about: string;
   /** What is installed, and by which package manager. */
   readonly packages?: Partial<Packages>;
-  /** What its tsconfig.json has instead. */
+  /** Overrides for its tsconfig.json. */
   readonly compilerOptions?: Readonly<Record<string, unknown>>;
-  /** What its package.json has besides. */
+  /** Additions to its package.json. */
   readonly manifest?: Readonly<Record<string, unknown>>;
   /** Options of the runtime in its Pulumi.yaml. */
   readonly runtime?: Readonly<Record<string, unknown>>;
-  /** Its program, by the name of a file in programs/; the README's unless it is said. */
+  /** Its program, by the name of a file in programs/; the README's by default. */
   readonly program?: string;
-  /** What it is called; index.ts unless it is said. */
+  /** Its entry file; index.ts by default. */
   readonly entry?: string;
   /** What its stack's config has besides the region. */
   readonly config?: Readonly<Record<string, unknown>>;
-  /** What its preview must show besides. */
+  /** Extra checks of its preview. */
   readonly planned?: (resources: readonly Planned[]) => void;
 }
 
-/** Pulumi's own ts-node is from 2018; ES modules want one that the project brings. */
+/** Pulumi's own ts-node is from 2018; ES modules need the project's own. */
 const tsNode = { tsNode: true };
 const modules = { type: "module" };
 

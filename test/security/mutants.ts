@@ -1,18 +1,17 @@
 import { listOf, type PolicyDocument, type PolicyStatement } from "#security/simulator";
 
 /**
- * Every way of loosening one clause of a policy: without one condition, for everything instead of one thing, for all that lies beside a
- * thing; a denial left out, or for less. A mutant that survives all questions shows a clause without effect, or a missing
- * question.
+ * Every way of loosening one clause of a policy: dropping a condition, widening a value to everything or to its siblings, dropping or narrowing a
+ * denial. A mutant that survives all questions shows a clause without effect, or a missing question.
  */
 
 /** A policy with one clause loosened. */
 export interface PolicyMutant {
   /** Statement and clause. */
   readonly what: string;
-  /** The policy; of one that has only gained something, the statement that gained it: the others say what they said before. */
+  /** The policy. If the mutant only allows more, just the changed statement, because the others are the same. */
   readonly document: PolicyDocument;
-  /** What its statement was about: only questions about these services can tell. */
+  /** The services in its statement: only questions about these can catch it. */
   readonly services: readonly string[];
 }
 

@@ -3,8 +3,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import type { AccessRequest } from "#security/simulator";
 
 /**
- * The calls that machines made in a lab, and the distinct kinds among them: names, ids and hashes replaced by what they are, so that
- * they can be asked again about the policies of any cluster.
+ * The calls that machines made in a lab, and the distinct kinds among them: names, ids and hashes replaced by placeholders, so that they can be
+ * checked against the policies of any cluster.
  */
 
 /** What the front records of a call (lab/front/callLog.ts), as far as it is read here. */
@@ -65,7 +65,7 @@ export function ownerOf(roleName: string, { cluster, region }: CallScope): strin
   return owner;
 }
 
-/** What a record of calls says of the cluster that it is of; an error when it is of none, or of several. */
+/** The cluster that a call log belongs to; throws if there is none, or more than one. */
 export function scopeOf(calls: readonly RecordedCall[]): CallScope {
   const resources = calls.flatMap(({ needs = [] }) => needs.map(({ resource }) => resource));
   const one = (what: string, texts: readonly (string | undefined)[], pattern: RegExp): string => {
@@ -138,7 +138,7 @@ export function kindOf(request: AccessRequest, owner: string, scope: CallScope):
   };
 }
 
-/** What stands for the names of a kind when it is asked about a cluster. */
+/** Values for a kind's placeholders in a given cluster. */
 export interface Names {
   readonly self: string;
   readonly other: string;
@@ -196,7 +196,7 @@ export const recordedKinds = {
   },
 };
 
-/** The distinct kinds of what the machines of a cluster asked for, and were given or refused for another reason than a policy. */
+/** The distinct kinds of calls by a cluster's machines that no policy refused. */
 export function kindsOf(calls: readonly RecordedCall[], scope: CallScope): CallKind[] {
   return distinct(
     calls.flatMap((call) => {

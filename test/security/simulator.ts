@@ -1,9 +1,8 @@
 import { runSimulation, type SimulationResourceResult } from "@cloud-copilot/iam-simulate";
 
 /**
- * What AWS would say to a request under given policies, by a simulator that is not the lab's own evaluator (lab/front/iam), and that
- * checks against AWS's own lists that the action exists, and is about such a resource, with such conditions. The library is a
- * development dependency of the tests only.
+ * Evaluates a request against policies with a simulator that is independent of the lab's evaluator (lab/front/iam). It also checks the action,
+ * resource and conditions against AWS's own lists. The library is a development dependency of the tests only.
  */
 
 /** One thing that a machine wants to do to one resource, as the lab's front records it; context keys in lower case. */
@@ -30,7 +29,7 @@ export interface PolicyDocument {
   readonly Statement: readonly PolicyStatement[];
 }
 
-/** Who asks, and everything that has a say about it. */
+/** The caller, and all policies that apply. */
 export interface PoliciesInForce {
   /** Account of bucket and key. */
   readonly accountId: string;
@@ -42,7 +41,7 @@ export interface PoliciesInForce {
   readonly key: PolicyDocument;
 }
 
-/** What the policies say, and which of their statements say it. */
+/** The decision, and the statements behind it. */
 export interface Decision {
   readonly allowed: boolean;
   /** Sids of the role's statements that allow it. */
@@ -63,7 +62,7 @@ interface StatementAnalysis {
 const sids = (statements: readonly StatementAnalysis[] | undefined): string[] =>
   (statements ?? []).map(({ statement }) => statement.sid() ?? "");
 
-/** What exists only after the call is asked about as any: the simulator would take a pattern for a question about all matches. */
+/** Gives a resource that does not exist yet an arbitrary id: the simulator would read a pattern as all its matches. */
 function concrete(resource: string): string {
   return resource.replace(/:volume\/\*$/, ":volume/vol-00000000000000000");
 }

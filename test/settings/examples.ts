@@ -1,7 +1,7 @@
 import type { Setting } from "../../components/plan/changes.ts";
 import { boundary, builtArchive, rebuiltArchive, topic, type Made } from "./harness/made.ts";
 
-/** Ids in the right form. What is refused is not looked up. */
+/** Well-formed ids. They are refused before any look-up. */
 const other = {
   vpc: "vpc-0123456789abcdef0",
   subnets: ["a", "b", "c"].map((letter) => ({
@@ -13,8 +13,8 @@ const other = {
 } as const;
 
 /**
- * The rounds of the test, in their order: one `pulumi up` each, for all settings that have a value in it. Settings for which etcd starts
- * again, or machines are replaced, have rounds of their own: in all others no member may notice anything.
+ * The rounds of the test, in their order: one `pulumi up` each, for all settings that have a value in it. Settings that restart etcd or replace
+ * machines have rounds of their own: in all others no member may notice anything.
  */
 export const rounds = [
   "first",
@@ -32,13 +32,13 @@ export type Round = (typeof rounds)[number];
 /** A value of a setting: as it is, or made when it is needed; undefined takes the setting back to its default. */
 type Value = Made | string | number | boolean | object | undefined;
 
-/** Other values of a setting than the test's cluster was made with. */
+/** Values of a setting that differ from the test cluster's initial one. */
 export type Example = {
-  /** Other settings that the setting's values cannot do without. They count wherever these do, unless the round has others of them. */
+  /** Other settings that these values require. They are applied together, unless the round sets them itself. */
   readonly needs?: Partial<Readonly<Record<Setting, Value>>>;
 } & (
   | { readonly [Name in Round]?: Value }
-  /** Of a setting that is fixed: what is refused. */
+  /** For a fixed setting: a value that is refused. */
   | { readonly refused: Value }
 );
 

@@ -2,13 +2,13 @@ import { EtcdCluster, type EtcdClusterArgs } from "../../components/index";
 import { answers, outputs } from "./awsMocks";
 import { record, type Recording } from "./recordingMocks";
 
-/** The least that a cluster needs. */
+/** A cluster's minimal arguments. */
 export const leastArgs: EtcdClusterArgs = {
   region: "eu-central-1",
   adminCidrs: ["198.51.100.0/24"],
 };
 
-/** Records what a cluster registers: with the least arguments and some more, and after `use` has used it. */
+/** Records what a cluster registers with the minimal arguments plus the given ones, after `use` has run. */
 export async function recordCluster(
   args: Partial<EtcdClusterArgs> = {},
   use: (cluster: EtcdCluster) => void = () => undefined,

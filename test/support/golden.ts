@@ -1,10 +1,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-/**
- * Compares a rendered text with the file that shows how it should be. `UPDATE_GOLDEN=1 npx jest` writes the files anew; what changed
- * is then for the reviewer to read in the diff.
- */
+/** Compares a rendered text with its golden file. `UPDATE_GOLDEN=1 npx jest` rewrites the files; review the diff afterwards. */
 export function expectGolden(folder: string, name: string, actual: string): void {
   const path = join(folder, "golden", name);
   if (process.env["UPDATE_GOLDEN"] === "1") {

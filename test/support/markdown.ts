@@ -13,7 +13,7 @@ export interface Page {
   readonly links: readonly string[];
   /** Its fenced blocks. */
   readonly blocks: readonly { readonly language: string; readonly text: string }[];
-  /** What stands between backticks in its text. */
+  /** Its inline code spans. */
   readonly spans: readonly string[];
 }
 

@@ -10,7 +10,7 @@ import { Asker } from "../security/questions/question";
 import type { CallScope, Names } from "../security/recording";
 import type { PoliciesInForce } from "../security/simulator";
 
-/** The cluster whose policies are asked about. */
+/** The cluster whose policies are tested. */
 export const scope: CallScope = {
   accountId: "123456789012",
   region: "eu-central-1",
@@ -22,7 +22,7 @@ export const scope: CallScope = {
 /** The member that asks, and another one. */
 export const names: Names = { self: "m1", other: "m2", zone: "eu-central-1a" };
 
-/** Documents as plain data, to be asked about as they are or with one clause broken. */
+/** Documents as plain data, to be tested as they are or with one clause broken. */
 export interface Documents {
   readonly member: PolicyDocument;
   readonly bastion: PolicyDocument;
@@ -56,7 +56,7 @@ const everything: PolicyDocument = {
 
 const silent: PolicyDocument = { Version: "2012-10-17", Statement: [] };
 
-/** Who an asker is, and what has a say about it. */
+/** A caller's principal, and the policies that apply to it. */
 export function inForce(asker: Asker, documents: Documents): PoliciesInForce {
   const { accountId, region, cluster } = scope;
   const { bucket, key } = documents;

@@ -11,8 +11,8 @@ import { MockMonitor, type MockResourceArgs } from "@pulumi/pulumi/runtime/mocks
 const jests = runInThisContext("Error") as ErrorConstructor;
 
 /**
- * The SDK takes a stack trace for every promise, from an error that says nothing. Jest wants a hundred places in each, and translates them,
- * which takes four times as long as everything else that a cluster takes here.
+ * The SDK takes a stack trace for every promise, from an empty error. Jest collects and source-maps a hundred frames of each, which takes four times
+ * as long as the rest of a cluster here.
  */
 Error.stackTraceLimit = 10;
 Error.prepareStackTrace = (error, places): unknown =>
@@ -162,7 +162,7 @@ export async function record<T>(
     MockMonitor.prototype,
     "registerResourceOutputs",
   );
-  // What is remembered is the last run's, and stays that.
+  // Keeps the last run's outputs from being overwritten.
   MockMonitor.prototype.registerResourceOutputs = (_request: unknown, callback: unknown) => {
     (callback as (error: null, answer: object) => void)(null, {});
   };

@@ -8,7 +8,7 @@ import { waitFor } from "../../lab/support.ts";
 
 /** Measures what an agent uses of its machine, and stops agents. */
 
-/** The unit whose processes stay, and the one whose processes come when something is due. */
+/** The long-running unit, and the one that starts when something is due. */
 const resident = "agent-boot.service";
 const upkeep = "etcd-upkeep.service";
 
@@ -28,8 +28,8 @@ function services(member: Member): string {
 }
 
 /**
- * Resident memory of the processes that stay, MiB, each counted completely (VmRSS), as in ps. It includes shared pages of the program, but
- * not the kernel's cache of their files. A child that happens to run counts as well.
+ * Resident memory of the long-running processes, MiB, each counted completely (VmRSS), as in ps. It includes shared pages of the program, but not the
+ * kernel's cache of their files. A child that happens to run counts as well.
  */
 export function residentMiB(member: Member): number {
   const pids = readFileSync(join(services(member), resident, "cgroup.procs"), "utf8");
@@ -57,13 +57,13 @@ const usedSeconds = (folder: string): number => {
 
 /** Processor time so far, seconds. */
 export interface Used {
-  /** Of the unit that stays, its children included. */
+  /** Used by the long-running unit and its children. */
   readonly resident: number;
-  /** Of everything in services that are gone: upkeep's runs, whose accounts end with them. */
+  /** Used by services that have ended: upkeep's runs, whose counters go with them. */
   readonly gone: number;
 }
 
-/** What agents have used until now. Upkeep must not run at the moment, so that all of its runs are among what is gone. */
+/** The agent's CPU time so far. Upkeep must not be running, so that all its runs count under `gone`. */
 export async function used(member: Member): Promise<Used> {
   const { value } = await waitFor(`a moment without upkeep on ${member.name}`, 120, () => {
     const folder = services(member);

@@ -37,7 +37,7 @@ export class Benchmark {
     return new Benchmark(program, `/run/netns/${machineNamespace(await bastionId())}`, cluster);
   }
 
-  /** So many writes, as fast as they go; returns how many a second. */
+  /** Makes this many writes as fast as possible; returns writes per second. */
   async writes(total: number): Promise<number> {
     const endpoints = this.#cluster.declared.map(({ address }) => `https://${address}:2379`);
     const file = (name: string): string => join(this.#folder, name);

@@ -17,7 +17,7 @@ export function requestsPerSecond(report: string): number {
   return rate;
 }
 
-/** Milliseconds within which 99 of a hundred requests were answered, from the same report. */
+/** The 99th percentile latency in milliseconds, from the same report. */
 export function p99(report: string): number {
   const seconds = Number(/^\s*99% in ([0-9.]+) secs\.?$/m.exec(report)?.[1]);
   if (!(seconds > 0)) throw new Error(`no latency in the benchmark's report:\n${report}`);
@@ -37,7 +37,7 @@ export interface Throughput {
   /** Medians over all runs of a kind. */
   readonly bare: number;
   readonly withAgent: number;
-  /** Of the medians. */
+  /** Ratio of the medians. */
   readonly ratio: number;
   /** Median of each pair's own ratio, which slow changes on the host do not affect. */
   readonly pairedRatio: number;
@@ -56,7 +56,7 @@ export function throughputOf(pairs: readonly Pair[]): Throughput {
   };
 }
 
-/** The order of so many pairs: each kind comes first in every other one, so that what changes with time favours neither. */
+/** The order within each pair. It alternates, so that drift over time favours neither kind. */
 export function orders(pairs: number): Pair["first"][] {
   return Array.from({ length: pairs }, (_, at) => (at % 2 === 0 ? "bare" : "with agent"));
 }

@@ -28,9 +28,9 @@ export async function customerKeys(): Promise<string[]> {
   );
 }
 
-/** All resources that cost money or block the next example, by kind. The ones from before an example are there after it. */
+/** All resources that cost money or block the next example, by kind. An example must leave this list unchanged. */
 export async function account(): Promise<Record<string, string[]>> {
-  // A lab that has just started has not looked around yet.
+  // A lab that has just started has no world yet.
   const { value: world } = await waitFor("the lab's first look at the world", 60, async () => {
     const seen = (await control("GET", "world")) as { world?: World };
     return seen.world;

@@ -36,7 +36,7 @@ function dependenciesOf(folder: string): Record<string, string> {
   return { ...manifest.dependencies, ...manifest.devDependencies };
 }
 
-/** What all projects together depend on: they name the same versions, which is checked here. */
+/** The dependencies of all projects. Checks that they name the same versions. */
 function allDependencies(): Record<string, string> {
   const all: Record<string, string> = {};
   for (const folder of projects()) {

@@ -5,7 +5,7 @@ import { z } from "zod";
 
 const program = readFileSync(join(import.meta.dirname, "writer.py"), "utf8");
 
-/** What a writer says of a row; `at` is in seconds. */
+/** A writer's report about a row; `at` is in seconds. */
 const line = z.object({
   at: z.number(),
   written: z.number().optional(),
@@ -13,7 +13,7 @@ const line = z.object({
   why: z.string().optional(),
 });
 
-/** The way to the database; the password goes through standard input. */
+/** How to connect to the database; the password goes through standard input. */
 export interface Way {
   readonly connectionString: string;
   readonly password: string;
@@ -41,7 +41,7 @@ export class Writer {
     this.#process.stdin.write(`${JSON.stringify(way)}\n`);
   }
 
-  /** Reads what it says until it ends; to be awaited after `stop`. */
+  /** Reads its output until it ends; await it after `stop`. */
   async listen(): Promise<void> {
     for await (const text of this.#process) {
       const { at, written, failed, why } = line.parse(JSON.parse(text));
@@ -50,7 +50,7 @@ export class Writer {
     }
   }
 
-  /** Lets the row under way end, and then the writer. */
+  /** Stops the writer after the current row. */
   async stop(): Promise<void> {
     this.#process.stdin.end();
     const { exitCode, stderr } = await this.#process;

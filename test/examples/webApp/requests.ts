@@ -4,11 +4,11 @@ import { once } from "node:events";
 import { text } from "node:stream/consumers";
 
 /**
- * Sends requests without pause until standard input ends, and writes what became of each as a line of JSON. Run inside the network of a
- * machine that may reach the balancer: node requests.ts ADDRESS...
+ * Sends requests without pause until standard input ends, and writes each result as a line of JSON. Run inside the network of a machine that may
+ * reach the balancer: node requests.ts ADDRESS...
  */
 
-/** What became of a request. */
+/** The result of a request. */
 export interface Sent {
   readonly kind: "page" | "kept-alive page" | "note" | "visit";
   /** When it began and ended, milliseconds since 1970. */

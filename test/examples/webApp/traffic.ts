@@ -33,7 +33,7 @@ export class Traffic {
     return this.#sent;
   }
 
-  /** Sends no more, waits for what is under way, and tells everything. */
+  /** Stops sending, waits for pending requests, and returns all results. */
   async end(): Promise<readonly Sent[]> {
     this.#child.stdin?.end();
     await this.#read;

@@ -16,7 +16,7 @@ export type SeenRecord = z.infer<typeof recordSchema>;
 
 const recordKey = "control/cluster.json";
 
-/** A backup, as its key tells it. */
+/** A backup, as its key describes it. */
 export interface SeenBackup {
   readonly key: string;
   readonly generation: number;
@@ -30,7 +30,7 @@ const backupPattern =
 /** The bucket as its owner sees it, with changes that only an accident of the owner could cause. */
 export class BucketView {
   readonly #name: string;
-  /** Past the front, because a fault must work whatever the bucket's policy and the weather allow. */
+  /** Bypasses the front, because a fault must work whatever the bucket's policy and the weather allow. */
   readonly #s3: S3;
 
   constructor(region: string, name: string) {

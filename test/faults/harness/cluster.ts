@@ -35,7 +35,7 @@ export const faultsStack: TestStack = {
   settings: {
     "etcd-cluster:clusterName": "etcd-faults",
     "etcd-cluster:backendQuotaGiB": 0.25,
-    // AWS announces more of them.
+    // Spot instances get more kinds of notices.
     "etcd-cluster:spot": true,
     "etcd-cluster:recovery": { quorumLossSeconds: 10, volumeLossSeconds: 30 },
     "etcd-cluster:backup": { everyMinutes: 1 },
@@ -69,7 +69,7 @@ interface Deployed {
   readonly declared: readonly StackMember[];
   readonly bucket: string;
   readonly tls: ClientTls;
-  /** Of the users of access control, by their names. */
+  /** Certificates of the access control users, by name. */
   readonly users: Readonly<Record<string, Omit<ClientTls, "ca">>>;
 }
 
@@ -94,9 +94,9 @@ async function readDeployed(environment: Record<string, string>): Promise<Deploy
 
 /** What a writer does beside its streams, and with which certificate. */
 export type Load = Pick<WriterOptions, "retrying" | "once" | "changing"> & {
-  /** The user of access control whose requests they are; the operator unless it is said. */
+  /** The etcd user that sends the requests; the operator by default. */
   readonly user?: string;
-  /** The machine in whose network it is; the bastion unless it is said. */
+  /** The machine in whose network it runs; the bastion by default. */
   readonly machineId?: string;
 };
 
@@ -160,7 +160,7 @@ export class Cluster {
     return new BucketView(this.region, this.#deployed.bucket);
   }
 
-  /** Who a client is. */
+  /** A client's certificate and key. */
   get tls(): ClientTls {
     return this.#deployed.tls;
   }

@@ -24,7 +24,7 @@ export class Deaths {
     this.#watching = this.#watch();
   }
 
-  /** Lets all agents live from now on. */
+  /** Stops killing agents. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await this.#watching;

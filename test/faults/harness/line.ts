@@ -13,7 +13,7 @@ import { assertWhole } from "./whole.ts";
 import { keptFaults, resultTable, type Result } from "./results.ts";
 import { requests } from "../writer/load.ts";
 
-/** What a fault did, as reported by its line. */
+/** What a fault did, as its line reports it. */
 export interface Made {
   /** When it happened (monotonic milliseconds). */
   readonly at: number;
@@ -107,7 +107,7 @@ export async function underWriter(
 ): Promise<Result> {
   const prefix = `faults/${definition.name}/${Date.now()}/`;
   const writer = await lab.writer(prefix, definition.streams ?? 6);
-  // A next generation's revisions jump by a thousand million, and etcd's validators list them one by one.
+  // A next generation's revisions jump by a billion, and etcd's validators list them one by one.
   const history = definition.clusters === 2 ? undefined : await lab.historyJudge();
   try {
     return await runLine(definition, { cluster: lab, writer, context }, history, measured);
@@ -125,7 +125,7 @@ export async function underWriter(
   }
 }
 
-/** What was wrong with the members from the fault on, whenever that changed, in seconds from it. */
+/** Each change in the members' problems, with the seconds since the fault. */
 function wayBack(lines: ReturnType<WriterProcess["journal"]["read"]>, faultAt: number): string {
   let last = "";
   const changes = lines

@@ -116,13 +116,13 @@ export function dieAt(root: string, ...points: readonly string[]): void {
   else writeFileSync(join(folder, "die-at"), `${points.join("\n")}\n`);
 }
 
-/** The points at which the agent of a machine is still to end itself. */
+/** The failpoints that a machine's agent has not hit yet. */
 export function pointsLeft(root: string): string[] {
   const file = join(root, "run/etcd-cluster/die-at");
   return existsSync(file) ? readFileSync(file, "utf8").trim().split("\n") : [];
 }
 
-/** Whether the agent of a machine has passed every point at which it was to end itself. */
+/** Whether a machine's agent has hit all its failpoints. */
 export function hasDied(root: string): boolean {
   return pointsLeft(root).length === 0;
 }
@@ -145,7 +145,7 @@ export async function stopAgent(member: Member): Promise<void> {
   await on(member, ["systemctl", "stop", "agent-boot.service"]);
 }
 
-/** Lets a machine's agent go on. */
+/** Starts a machine's agent again. */
 export async function startAgent(member: Member): Promise<void> {
   await on(member, ["systemctl", "start", "agent-boot.service"]);
 }

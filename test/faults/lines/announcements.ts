@@ -30,7 +30,7 @@ function sameIds(_: unknown, { before, back }: Outcome): void {
   assert.deepEqual(back.ids, before.ids, "members keep their ids with their volumes");
 }
 
-/** Ends of machines that are known in advance: to AWS, or to the operator who terminates them. */
+/** Machine shutdowns that are known in advance, to AWS or to the operator who causes them. */
 export function announcementLines(): void {
   line({
     name: "ended-leader",

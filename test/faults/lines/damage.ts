@@ -9,7 +9,7 @@ import { now } from "../writer/clock.ts";
 const data = "/var/lib/etcd/data";
 const marker = `${data}/etcd-cluster.json`;
 
-/** Files that a disk has hurt, and disks that are not what they should be. */
+/** Damaged files, and wrong disks. */
 export function damageLines(): void {
   for (const how of Object.values(Damage)) oneDamaged(how);
   twoDamaged();
@@ -17,7 +17,7 @@ export function damageLines(): void {
   olderGeneration();
 }
 
-/** What of a member's data was put out of the way; nothing of it is ever deleted. */
+/** The data that a member has set aside; it is never deleted. */
 export async function setAside({ cluster }: Stage, name: string): Promise<string[]> {
   const member = await memberNow(cluster, name);
   const { stdout } = await on(member, ["sh", "-c", "ls -1 /var/lib/etcd"]);
@@ -50,7 +50,7 @@ function oneDamaged(how: Damage): void {
   });
 }
 
-/** With a second one damaged there is no quorum to compare with: both are held, and what they hold takes part in the roll call. */
+/** With two members damaged there is no quorum to compare with: both stay stopped, and attest their data in the roll call. */
 function twoDamaged(): void {
   line({
     name: "damaged-two",
@@ -88,8 +88,8 @@ async function editMarker(
 }
 
 /**
- * A disk that says of itself that it is another cluster's, another member's, or another volume's copy. The machine is exchanged, as
- * that is when a disk is looked at; what is on the disk stays, and when the marker is put right the member goes on with it.
+ * A disk's marker names another cluster, member or volume. The machine is replaced, because that is when a disk is checked. The data stays, and the
+ * member continues with it once the marker is corrected.
  */
 function wrongDisk(field: "clusterUid" | "member" | "volumeId"): void {
   const foreign = {

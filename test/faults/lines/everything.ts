@@ -17,7 +17,7 @@ export function everythingLines(): void {
 /** Seconds that the log in the bucket may be behind: two, and as long as S3 refuses everything in this weather. */
 const behindSeconds = 2 + 3;
 
-/** What is gone was written in the last seconds before the disks were destroyed. */
+/** Asserts that all lost writes are from the last seconds before the disks were destroyed. */
 function assertOnlyTheLast({ note }: Stage, { at }: Made, { onlyOnDestroyed }: Verdict): void {
   const oldest = Math.min(at, ...onlyOnDestroyed.map((each) => each.at));
   const seconds = (at - oldest) / 1000;
@@ -53,7 +53,7 @@ function everything(): void {
   });
 }
 
-/** The newest backup is not what its key says: it is told apart by its hash, and the one before it is used. */
+/** The newest backup does not match the hash in its key, so the one before it is used. */
 function corruptBackup(): void {
   line({
     name: "everything-corrupt-backup",

@@ -29,7 +29,7 @@ const lateSeconds = 60;
 /** How long S3 refuses all machines while the first ones come up. */
 const refusedSeconds = 30;
 
-/** The first formation of a cluster: the stack is destroyed and built anew in the same lab, and disturbed meanwhile. */
+/** The first formation of a cluster: the stack is destroyed and rebuilt in the same lab, and disturbed meanwhile. */
 export function formationLines(): void {
   formation("formation", "nothing is disturbed", () => Promise.resolve({}));
   formation("formation-late", `one member comes ${lateSeconds} s after the others`, async () => {
@@ -63,7 +63,7 @@ export function formationLines(): void {
   });
 }
 
-/** The machines of members that there are now. */
+/** The members' current machines. */
 async function memberMachines(): Promise<{ id: string; root: string; address: string }[]> {
   return (await labMachines()).flatMap(({ id, rootFolder, address, publicAddress }) =>
     rootFolder === undefined || address === undefined || publicAddress !== undefined
@@ -72,7 +72,7 @@ async function memberMachines(): Promise<{ id: string; root: string; address: st
   );
 }
 
-/** Asks the agent of every machine that comes up to end itself at a point, until something is found; looks often. */
+/** Sets a failpoint on every machine that comes up, and polls until something is found. */
 async function untilDead<T>(
   what: string,
   point: string,
@@ -113,7 +113,7 @@ async function letGoTogether(): Promise<Record<string, string | number>> {
       return dead.length === members ? machines : undefined;
     },
   );
-  // Time for every agent to be there again, and to ask.
+  // Time for every agent to restart and call S3.
   await sleep(5000);
   await refuseS3([]);
   return { "members at the start": refused.length };
@@ -148,7 +148,7 @@ async function firstAddressIn(letter: string): Promise<string> {
   return value;
 }
 
-/** Builds the cluster anew under a disturbance, and looks at what was formed. */
+/** Rebuilds the cluster under a fault, and checks the result. */
 function formation(
   name: string,
   what: string,

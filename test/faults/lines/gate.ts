@@ -8,10 +8,9 @@ import { paceMs } from "../writer/streams.ts";
 import { acknowledgedSince, ownRevision, recoverySeconds, type Lines } from "./recovery.ts";
 
 /**
- * An acknowledgement whose only surviving copy is on a follower that fsynced it and never heard that it counts. The leader reaches one
- * follower only; what that one answers is held back until both sides have written, then let through in the very moment in which
- * the other direction is shut: the leader hears of the fsync, commits and acknowledges, and cannot tell the follower. Then the leader
- * and the other follower are destroyed.
+ * An acknowledged write survives only on a follower that fsynced it but never learned that it was committed. The leader can reach only that follower.
+ * Its answers are held back until both have written, then released just as the other direction is cut: the leader sees the fsync, commits and
+ * acknowledges, but cannot tell the follower. Then the leader and the other follower are destroyed.
  */
 export function acknowledgementGate(): void {
   line({
@@ -34,7 +33,7 @@ export function acknowledgementGate(): void {
         ),
       );
       await drop("gate", [{ from: [keeper.address], to: [leader.address] }]);
-      // Long enough for a put and its fsync, shorter than the leader's patience with a silent quorum.
+      // Long enough for a put and its fsync, but not for the leader to step down.
       await sleep(Math.max(250, paceMs + 50));
       const open = now();
       await drop("gate", [{ from: [leader.address], to: [keeper.address] }]);
@@ -66,7 +65,7 @@ function highestRevision(lines: Lines): bigint {
     .reduce((one, other) => (one > other ? one : other), 0n);
 }
 
-/** Waits for the first acknowledgement after a moment before which there could be none for a while. */
+/** Waits for the first acknowledgement after a time when writes were blocked. */
 async function waitForAcknowledgement(writer: Stage["writer"], since: number): Promise<void> {
   const deadline = now() + 1500;
   while (!writer.journal.read().some((each) => each.kind === "ack" && each.at > since)) {

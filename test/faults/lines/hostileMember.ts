@@ -18,7 +18,7 @@ async function raisedAbout({ region }: Cluster, member: string): Promise<string[
   );
 }
 
-/** A follower is taken over: the others go on, an alarm names it, and it is evicted as docs/operations.md says. */
+/** A follower is compromised: the others keep serving, an alarm names it, and it is evicted as docs/operations.md says. */
 export function hostileMember(): void {
   line({
     name: "hostile-member",

@@ -9,7 +9,7 @@ import { line } from "../harness/line.ts";
 import { etcdctl } from "../harness/machine.ts";
 import { now } from "../writer/clock.ts";
 
-/** A fault that `make fault` has, as a line; the kinds' table says what becomes of it. */
+/** A fault that `make fault` has, as a line; the kinds' table says what to expect. */
 type KindLine = readonly [name: string, what: string, fault: Fault];
 
 const lines: readonly KindLine[] = [
@@ -68,7 +68,7 @@ const lines: readonly KindLine[] = [
   ],
 ];
 
-/** Faults after which every member is the one that it was before, with its data. */
+/** Faults after which every member keeps its id and its data. */
 export function kindLines(): void {
   for (const [name, what, fault] of lines) {
     const { expect: then, silent } = wayOf(kinds[fault.kind]?.ways ?? {}, fault.how);
@@ -95,12 +95,12 @@ export function kindLines(): void {
   leaseOverStall();
 }
 
-/** Seconds of a lease that a client keeps alive; much less than the disk stands still. */
+/** TTL of a lease that a client keeps alive; much shorter than the disk stall. */
 const leaseSeconds = 15;
 
 /**
- * A leader whose disk stands still is replaced, and does not know it: when the disk goes on, it still has the leases' ends of before, and
- * must not bring them about.
+ * A leader with a stalled disk is replaced without noticing. When the disk recovers, it still has the old lease deadlines, and must not revoke those
+ * leases.
  */
 function leaseOverStall(): void {
   const key = "faults/leased";
@@ -122,7 +122,7 @@ function leaseOverStall(): void {
       const at = now();
       const fault = { kind: "stall", member: "leader", seconds: 60 };
       await makeFault(cluster, fault, () => undefined);
-      // Time to end it wrongly.
+      // Long enough to revoke it by mistake.
       await sleep(5000);
       return { at };
     },

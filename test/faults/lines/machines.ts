@@ -7,7 +7,7 @@ import type { Cluster } from "../harness/cluster.ts";
 import { line } from "../harness/line.ts";
 import { now } from "../writer/clock.ts";
 
-/** What a replacement may need beyond the boot of a machine that does nothing. */
+/** How much longer a replacement may take than an idle machine's boot. */
 const allowanceSeconds = 15;
 
 async function memberOf(cluster: Cluster, name: string): Promise<Member> {

@@ -4,7 +4,7 @@ import { make, waitFor } from "../../lab/support.ts";
 import { faults } from "../harness/line.ts";
 import { faultsStack } from "../harness/cluster.ts";
 
-/** Variables of a `make fault`, and what it must say of what it did. */
+/** Variables of a `make fault`, and its expected output. */
 const tries: readonly (readonly [Record<string, string>, RegExp])[] = [
   [{ KIND: "process" }, /killed etcd of m\d \(process \d+\)/],
   [{ KIND: "stop", MEMBER: "leader", SECONDS: "2" }, /etcd of m\d hangs[^]*the fault is over/],

@@ -33,7 +33,7 @@ async function committed(member: Member): Promise<number> {
   return Number(value);
 }
 
-/** Copies a volume's file as a snapshot is made of it: at one moment, under a file system that stands still for it. */
+/** Copies a volume's file like a snapshot, with the file system frozen. */
 async function copyVolume(member: Member, file: string): Promise<void> {
   await on(member, ["fsfreeze", "--freeze", "/var/lib/etcd"]);
   try {
@@ -49,8 +49,8 @@ async function inUse(file: string): Promise<boolean> {
 }
 
 /**
- * The content of a member's volume is what it was some thousand writes ago: a snapshot that an operator has restored. Everything on it
- * goes well together. The leader is another one by then, so that etcd itself takes the short log without a word.
+ * An operator restores a member's volume from a snapshot that is some thousand writes old, and consistent in itself. The leader has changed by then,
+ * so etcd itself silently accepts the short log.
  */
 export function olderCopy(): void {
   line({

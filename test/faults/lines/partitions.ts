@@ -11,17 +11,17 @@ import { now } from "../writer/clock.ts";
 const cutSeconds = 30;
 
 /**
- * How long a member may need to follow again when the network is back. The aim is 5 s; the members are looked at every second or so, and
- * the lab needs one to let packets through.
+ * How long a member may need to follow again when the network is back. The aim is 5 s; the members are polled every second or so, and the lab needs
+ * one to let packets through.
  */
 const healSeconds = 8;
 
-/** A network that is gone for a while, between a member and the others. */
+/** A temporary partition between a member and the others. */
 interface Cut {
   readonly name: string;
   readonly what: string;
   readonly member: (cluster: Cluster) => Promise<Member>;
-  /** Cuts, and answers how to end it. */
+  /** Cuts the network, and returns how to heal it. */
   readonly cut: (member: Member, leader: Member) => Promise<() => Promise<void>>;
 }
 
@@ -29,7 +29,7 @@ const cuts: readonly Cut[] = [
   {
     name: "zone",
     what: `a zone is cut off for ${cutSeconds} s`,
-    // A zone that the writer is not in: it is a client that lives. The leader's where possible: then writes have something to resume from.
+    // Not the writer's zone, so that it keeps running. The leader's if possible, so that writes are interrupted.
     member: async (cluster) => {
       const zoneOfWriter = await zoneOf(cluster.region, await bastionId());
       const { leader, all } = await cluster.roles();
@@ -61,7 +61,7 @@ const cuts: readonly Cut[] = [
   },
 ];
 
-/** Networks that are gone for a while, with all machines alive. */
+/** Temporary partitions, with all machines running. */
 export function partitionLines(): void {
   for (const { name, what, member, cut } of cuts) {
     let backAt = 0;

@@ -6,7 +6,7 @@ import { now } from "../writer/clock.ts";
 
 type Whom = (roles: Awaited<ReturnType<Cluster["roles"]>>) => Member[];
 
-/** kill -9 of etcd: nothing on any disk is gone, so nothing may be, and systemd alone brings it back. */
+/** kill -9 of etcd: the disks are intact, so no write may be lost, and systemd alone brings it back. */
 export function processLines(): void {
   const lines: readonly (readonly [string, string, Whom])[] = [
     ["process-follower", "kill -9 of a follower's etcd", ({ followers }) => followers.slice(0, 1)],

@@ -4,12 +4,12 @@ import { waitFor } from "../../lab/support.ts";
 import type { Made, Stage } from "../harness/line.ts";
 import { now } from "../writer/clock.ts";
 
-/** What the lines have in common that end in a next generation. */
+/** Shared code for the lines that end in a new generation. */
 
-/** Longest way back from the loss of a majority: the silence before a report, the volume's, boots, a roll call, a restore. */
+/** Time limit for recovery from a lost majority: the quorum and volume timeouts, boots, a roll call, a restore. */
 export const recoverySeconds = 300;
 
-/** Destroys members, and finds out what the survivor knows for certain: a floor of what must be kept. */
+/** Destroys members, and reads the survivor's revision: at least that much must be kept. */
 export async function destroyAllBut(
   { cluster, writer, note }: Stage,
   survivor: Member,
@@ -37,7 +37,7 @@ export async function ownRevision(writer: Stage["writer"], address: string): Pro
 /** A journal so far. */
 export type Lines = ReturnType<Stage["writer"]["journal"]["read"]>;
 
-/** How many writes were acknowledged that were sent from a moment on. */
+/** Number of acknowledged writes that were sent since a given time. */
 export function acknowledgedSince(lines: Lines, moment: number): number {
   return lines.filter((each) => each.kind === "ack" && each.sentAt >= moment).length;
 }

@@ -8,14 +8,14 @@ import { dieAt, hasDied, memberNow, untilAnnounced } from "../harness/machine.ts
 import { now } from "../writer/clock.ts";
 import { destroyAllBut, recoverySeconds } from "./recovery.ts";
 
-/** The effects on the way to fewer members, and to more. */
+/** The effects of shrinking, and of growing. */
 const shrinking = ["resize:leave", "resize:handOver", "resize:remove", "resize:drop"] as const;
 const growing = ["resize:enter"] as const;
 
-/** Longest that one attempt may take. */
+/** The longest time that one attempt may take. */
 const attemptSeconds = 90;
 
-/** Points at which a resize may end for good, with everything else but one member. */
+/** Points at which a resize is killed together with all members but one. */
 const fatal = [
   "resize:leave:after",
   "resize:remove:after",
@@ -61,8 +61,8 @@ function killedAgainAndAgain(): void {
 }
 
 /**
- * A resize ends in its middle, and at once everything but the member that it ran on is destroyed. The next generation begins with what
- * the record says at that point: who is leaving does not come along, and who left is not waited for. Then the resize is done again.
+ * A resize is killed half-way, and all members but the one it ran on are destroyed. The next generation follows the record at that point: a leaving
+ * member is dropped, and a removed one is not waited for. Then the resize runs again.
  */
 function thenEverythingElse(point: (typeof fatal)[number]): void {
   const grows = point.startsWith("resize:enter");
@@ -159,7 +159,7 @@ const resizeTo = (members: readonly string[]): string[] => [
   ...["etcd-agent", "resize", "--members", members.join(","), "--timeout-seconds", "60"],
 ];
 
-/** Runs a resize that ends at a point, and answers whether it did. */
+/** Runs a resize with a failpoint, and returns whether it died there. */
 async function diesAt(runner: Member, members: readonly string[], point: string): Promise<boolean> {
   const { pid, root } = machineOf(runner);
   assert.ok(pid !== undefined && root !== undefined);

@@ -15,7 +15,7 @@ const early = {
   others: ["createVolume:create", "createVolume:note", "report:put", "callRoll:put", "attest:put"],
 } as const;
 
-/** What is done from there into the next generation. */
+/** The steps from there to the next generation. */
 const late = {
   survivor: [
     ...["propose:recover", "propose:upload", "propose:verify", "propose:put"],
@@ -27,10 +27,10 @@ const late = {
   ],
 } as const;
 
-/** Longest way back with every agent dying again and again. */
+/** Time limit for recovery while every agent keeps dying. */
 const interruptedSeconds = 480;
 
-/** Roll calls that are interrupted: one generation serves in the end, whatever was cut off where. */
+/** Interrupted roll calls: wherever they are interrupted, one generation serves in the end. */
 export function rollCallLines(): void {
   for (const [half, effects] of Object.entries({ early, late })) {
     line({
@@ -79,7 +79,7 @@ export function rollCallLines(): void {
   quorumComesBack();
 }
 
-/** The last disk goes while its log is on its way into the bucket: what the bucket held before is all there is. */
+/** The last disk is lost during its upload, so only what was already in the bucket is left. */
 function survivorsDiskIsLost(): void {
   line({
     name: "rollcall-disk-lost",

@@ -8,7 +8,7 @@ import { line, type Line } from "../harness/line.ts";
 import { announced, memberNow, untilAnnounced, launchSeconds } from "../harness/machine.ts";
 import { now } from "../writer/clock.ts";
 
-/** How long S3 stays away. The whole figure of the promise is 600; two minutes show the same. */
+/** How long S3 is unreachable. The promise is 600 seconds; two minutes show the same. */
 const s3Seconds = Number(process.env["FAULT_S3_SECONDS"] ?? 120);
 
 /** S3 that cannot be reached, a record that was deleted, a database that is full. */
@@ -36,7 +36,7 @@ export function storageLines(): void {
   });
 }
 
-/** etcd does not notice that S3 is away; and when it is back, the backups are made up for. */
+/** etcd does not notice the S3 outage, and backups catch up afterwards. */
 function s3Line(name: string, what: string, how: "cut" | "refuse"): Line {
   return {
     name,

@@ -21,7 +21,7 @@ import {
 import { now } from "../writer/clock.ts";
 import { destroyAllBut, recoverySeconds } from "./recovery.ts";
 
-/** Survivors on whose data etcd does not go on by itself, and data that carries an alarm. */
+/** Survivors whose data etcd cannot continue from by itself, and data that carries an alarm. */
 export function survivorLines(): void {
   learner();
   removed();
@@ -29,10 +29,10 @@ export function survivorLines(): void {
   foreignAlarm("backup");
 }
 
-/** How often systemd may start etcd again until the roll is called: it is no loop. */
+/** Restarts of etcd allowed before the roll call; more would be a crash loop. */
 const fewRestarts = 5;
 
-/** The survivor's agent goes on, and says what it waits for, where a person looks. */
+/** The survivor's agent keeps running, and shows the operator what it waits for. */
 async function named({ cluster, note }: Stage, name: string): Promise<void> {
   const said = await untilAnnounced(
     cluster,
@@ -46,7 +46,7 @@ async function named({ cluster, note }: Stage, name: string): Promise<void> {
   assert.match(shown, /waits for|roll call|quorum/, shown);
 }
 
-/** The next generation serves, and the survivor's etcd was not started again and again on the way. */
+/** The next generation serves, and the survivor's etcd did not crash-loop on the way. */
 async function withoutLoop(stage: Stage, name: string, before: number): Promise<void> {
   const restarts = (await etcdRestarts(await memberNow(stage.cluster, name))) - before;
   stage.note("restarts of the survivor's etcd by systemd", restarts);
@@ -76,7 +76,7 @@ async function attested({ cluster }: Stage, name: string): Promise<z.infer<typeo
     const { data, setAside } = attestedSchema.parse(
       JSON.parse(await bucket.text(`control/attestations/${epoch}/${name}.json`)),
     );
-    // What was set aside in the generation before this one is the survivor's copy as well.
+    // Data set aside in the previous generation also counts as the survivor's copy.
     const held = data ?? setAside.filter((each) => each.generation === generation - 1).at(-1);
     if (held !== undefined) return held;
   }
@@ -126,7 +126,7 @@ function learner(): void {
   });
 }
 
-/** Its removal is in the log of the only one that is left. */
+/** The only survivor has its own removal in its log. */
 function removed(): void {
   let restarts = 0;
   line({
@@ -194,7 +194,7 @@ function foreignAlarm(from: "survivor" | "backup"): void {
       const { leader, followers, all } = await cluster.roles();
       const [survivor] = followers;
       assert.ok(survivor);
-      // The leader's would take it back within seconds.
+      // The leader's agent would disarm it within seconds.
       await Promise.all(all.map(stopAgent));
       await writer.raiseCorrupt(leader.address, stranger);
       await waitFor("the alarm on the survivor", 10, async () =>

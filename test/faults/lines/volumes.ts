@@ -15,7 +15,7 @@ import { backUp, launchSeconds, memberNow, untilAnnounced } from "../harness/mac
 import { now } from "../writer/clock.ts";
 import { destroyAllBut, recoverySeconds } from "./recovery.ts";
 
-/** Disks that are destroyed with their machines: of one member, of a majority. */
+/** Disks that are destroyed with their machines, on one member or on a majority. */
 export function volumeLines(): void {
   for (const role of ["follower", "leader"] as const) oneVolume(role);
   torn();

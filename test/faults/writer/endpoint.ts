@@ -7,7 +7,7 @@ export interface ClientTls {
   readonly key: string;
 }
 
-/** What a put was answered with. */
+/** The answer to a put. */
 export interface PutAnswer {
   readonly revision: bigint;
   readonly clusterId: string;
@@ -39,7 +39,7 @@ const once = {
     action({ signal: new AbortController().signal }),
 } as unknown as Policy;
 
-/** A client of one member, made with the library's own options against everything it does unasked. */
+/** A client of one member, with the library's own fault handling turned off. */
 export function clientOf(address: string, tls: ClientTls): Etcd3 {
   return new Etcd3({
     hosts: `https://${address}:2379`,
@@ -56,10 +56,7 @@ export function clientOf(address: string, tls: ClientTls): Etcd3 {
   });
 }
 
-/**
- * One member as a client meets it. A call that fails throws the client away: what it is connected to may be a machine that died
- * without a word.
- */
+/** One member as a client sees it. A failed call discards the connection, because the machine may have died silently. */
 export class Endpoint {
   readonly address: string;
   readonly #tls: ClientTls;
@@ -86,10 +83,7 @@ export class Endpoint {
     return { revision: BigInt(header.revision), clusterId: hex(header.cluster_id) };
   }
 
-  /**
-   * Writes a key that must not be there yet. However often it is asked for, it is done once: what is there already is answered with
-   * the revision at which it was written.
-   */
+  /** Creates a key. It is idempotent: if the key exists, this returns the revision at which it was written. */
   async create(key: string, value: string): Promise<PutAnswer & { readonly found?: string }> {
     const target = Buffer.from(key);
     const { header, responses, succeeded } = await this.#call((client, options) =>
@@ -193,7 +187,7 @@ export class Endpoint {
     return members.map(({ ID, name, isLearner }) => ({ name, id: hex(ID), isLearner }));
   }
 
-  /** The members as this one knows them, with the addresses that clients of theirs are told. */
+  /** The member list as this member knows it, with the advertised client addresses. */
   async ownMembers(): Promise<
     { name: string; id: string; isLearner: boolean; address: string | undefined }[]
   > {

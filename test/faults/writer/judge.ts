@@ -1,11 +1,11 @@
 import type { Stored } from "./endpoint.ts";
 import type { Acknowledged, Health, Line } from "./lines.ts";
 
-/** What became of everything that was written. Each list names keys, or says what was seen. */
+/** The outcome of all writes. Each list names keys, or says what was seen. */
 export interface Verdict {
   readonly acknowledged: number;
   readonly unknown: number;
-  /** Of the unknown ones, how many are there. */
+  /** How many writes with an unknown outcome were stored. */
   readonly unknownKept: number;
   /** Acknowledged and not there, although a copy of it survived. */
   readonly lost: readonly Acknowledged[];
@@ -13,9 +13,9 @@ export interface Verdict {
   readonly onlyOnDestroyed: readonly Acknowledged[];
   /** Written more than once. */
   readonly duplicates: readonly string[];
-  /** There with another value than was written. */
+  /** Stored with a different value than was written. */
   readonly mismatches: readonly string[];
-  /** There with another revision than was acknowledged. */
+  /** Stored with a different revision than was acknowledged. */
   readonly wrongRevisions: readonly string[];
   /** Values that exist, but were never written. */
   readonly strangers: readonly string[];
@@ -69,7 +69,7 @@ export function judge(
   };
 }
 
-/** A cluster that acknowledges after another one has taken over: two lives at once. */
+/** A cluster that acknowledges after another one has taken over: split brain. */
 function takingTurns(acknowledged: readonly Acknowledged[]): string[] {
   const takenOver = new Map<string, number>();
   const found: string[] = [];
@@ -77,7 +77,7 @@ function takingTurns(acknowledged: readonly Acknowledged[]): string[] {
   let current: string | undefined;
   for (const { clusterId, key, sentAt, at } of inOrder) {
     const over = takenOver.get(clusterId);
-    // Sent after the other one had acknowledged: it cannot be an answer that was late on its way.
+    // Sent after the other cluster had acknowledged, so it is not just a late answer.
     if (over !== undefined && sentAt > over) {
       found.push(
         `${key} was acknowledged by cluster ${clusterId}, which ${String(current)} had replaced`,
@@ -100,8 +100,8 @@ export interface Resumption {
 }
 
 /**
- * From the moment of the fault on: the end of the longest silence, or of the first write sent after the fault where there was none
- * to speak of. A put that was sent before the fault says nothing.
+ * When writes resumed: at the end of the longest gap after the fault, or without a real gap, at the first write sent after it. Puts sent before the
+ * fault do not count.
  */
 export function resumption(lines: readonly Line[], faultAt: number): Resumption {
   const times = lines
@@ -124,8 +124,8 @@ export function resumption(lines: readonly Line[], faultAt: number): Resumption 
 }
 
 /**
- * The first look that found every member a healthy voter, begun after the fault was in effect. `broken`: after one that found them
- * otherwise, for faults that take a moment to show.
+ * The first check after the fault took effect that found every member a healthy voter. `broken`: only after a check that did not, for faults that
+ * take a moment to show.
  */
 export function redundant(
   lines: readonly Line[],

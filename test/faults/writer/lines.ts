@@ -29,14 +29,14 @@ export interface Violation {
   readonly at: number;
 }
 
-/** What the members were like in one look at them. */
+/** The result of one health check of the members. */
 export interface Health {
   readonly kind: "health";
-  /** When the look at the members began, and when it ended. */
+  /** When the check began and ended. */
   readonly since: number;
   readonly at: number;
   readonly healthy: boolean;
-  /** Why not, where it is not. */
+  /** The reason, if they are unhealthy. */
   readonly why: string;
   /** etcd's ids by member name, of those that answered. */
   readonly ids: Readonly<Record<string, string>>;
@@ -52,7 +52,7 @@ export interface Watched {
   readonly at: number;
 }
 
-/** A request that a client was served with, after as many attempts. */
+/** A request that succeeded, and how many attempts it took. */
 export interface Served {
   readonly kind: "served";
   readonly client: ClientKind;
@@ -73,7 +73,7 @@ export interface Failed {
   readonly at: number;
 }
 
-/** Whether a client repeats what was not answered, as clients ordinarily do, or takes every failure for its user's. */
+/** Whether a client retries, as clients usually do, or passes every failure on to its user. */
 export type ClientKind = "retrying" | "once";
 
 /** The voters and which of them answer, at one moment; members that come or go are followed. */

@@ -20,7 +20,7 @@ const orderSchema = z.discriminatedUnion("order", [
   z.strictObject({
     order: z.literal("start"),
     members: z.array(z.strictObject({ name: z.string(), address: z.ipv4() })).min(1),
-    /** Who looks at the members and reads everything back, and whose requests the load is. */
+    /** Certificates: one for health checks and reading back, one for the load. */
     tls: clientTls,
     load: clientTls,
     prefix: z.string().min(1),
@@ -29,14 +29,14 @@ const orderSchema = z.discriminatedUnion("order", [
     /** Clients that read and write beside the streams: with retries, and without. */
     retrying: z.int().min(0).max(64).default(0),
     once: z.int().min(0).max(64).default(0),
-    /** Whether the members change, so that those who are there are looked at and not those who were. */
+    /** Whether the membership changes; then the current members are checked, not the initial ones. */
     changing: z.boolean().default(false),
   }),
-  /** Ends the writing; the answer comes when no put is under way any more. */
+  /** Stops writing; answers once no put is pending. */
   z.strictObject({ order: z.literal("stop") }),
   /** Reads everything back and writes it to a file. */
   z.strictObject({ order: z.literal("read"), file: z.string() }),
-  /** What a member has applied, asked of it alone. */
+  /** What a member has applied, read without a quorum. */
   z.strictObject({ order: z.literal("own"), address: z.ipv4() }),
   /** Raises etcd's CORRUPT alarm in the name of an id, hexadecimal. */
   z.strictObject({ order: z.literal("alarm"), address: z.ipv4(), id: z.string() }),
@@ -92,7 +92,7 @@ function begin(order: Start): void {
   void new Watching(addresses, load, prefix, journal).run();
 }
 
-/** Everything through one member after the other, until one serves the whole; then each member's own cluster. */
+/** Reads all keys from the first member that can serve them, then each member's cluster id. */
 async function readBack({ members, tls, prefix }: Start): Promise<ReadBack> {
   let stored: Stored[] | undefined;
   let last: unknown;

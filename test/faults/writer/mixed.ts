@@ -5,17 +5,17 @@ import { Endpoint, reasonOf, type ClientTls, type PutAnswer } from "./endpoint.t
 import type { ClientKind, Journal } from "./lines.ts";
 import { pause } from "./load.ts";
 
-/** Longest that one attempt may take, milliseconds; an election takes one to two seconds. */
+/** Time limit for one attempt, milliseconds; an election takes one to two seconds. */
 const attemptMs = 2000;
 
-/** Longest that a request is tried, milliseconds: what a program that uses the cluster would ordinarily put up with. */
+/** Time limit for a request with its retries, milliseconds: what a typical application would tolerate. */
 const giveUpMs = 10_000;
 
-/** Rest before the second attempt, milliseconds; each further one is twice as long, up to the most. */
+/** Backoff before the second attempt, milliseconds; it doubles each time, up to the maximum. */
 const firstRestMs = 50;
 const mostRestMs = 1000;
 
-/** Least time from one request of a client to the next, milliseconds. */
+/** Minimum time from one request of a client to the next, milliseconds. */
 const paceMs = pause(30);
 
 /** How many of its own acknowledged keys a client remembers and reads again. */
@@ -27,9 +27,8 @@ type Ending<T> =
   | { readonly failure: string; readonly attempts: number };
 
 /**
- * A client that reads and writes in turn, through one member until that does not answer, then through the next. With retries it is
- * ordinary in what it does about failures: other members, growing rests, an end. A write names a key of its own and is done once,
- * however often it is asked for. Reads are linearizable, and must show what was acknowledged before.
+ * A client that alternates reads and writes through one member, and fails over to the next. With retries it behaves like a typical client: failover,
+ * backoff and a deadline. Each write has its own key and is idempotent. Reads are linearizable, and must show what was acknowledged before.
  */
 export class MixedClient {
   readonly #addresses: readonly string[];
@@ -59,7 +58,7 @@ export class MixedClient {
     this.#endpoint = this.#open();
   }
 
-  /** Lets the request under way end, and begins no other. */
+  /** Stops after the current request. */
   stop(): void {
     this.#stopped = true;
   }
@@ -97,7 +96,7 @@ export class MixedClient {
         if (this.#kind === "once" || now() + rest > end) {
           return { failure: reasonOf(error), attempts };
         }
-        // Clients that failed together must not come back together.
+        // Jitter, so that clients do not all retry together.
         await sleep(rest * (0.5 + Math.random() / 2));
         rest = Math.min(rest * 2, mostRestMs);
       }

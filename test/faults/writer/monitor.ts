@@ -10,12 +10,12 @@ export interface Expected {
   readonly address: string;
 }
 
-/** Milliseconds for one question; short, because a member that needs longer is not healthy. */
+/** Milliseconds for one call; short, because a member that needs longer is not healthy. */
 const askMs = 1000;
 
 type Status = Awaited<ReturnType<Endpoint["status"]>>;
 
-/** Looks at all members again and again, and writes down what it sees. */
+/** Polls all members, and records their health. */
 export class Monitor {
   readonly #members: readonly Expected[];
   readonly #endpoints: ReadonlyMap<string, Endpoint>;
@@ -30,12 +30,12 @@ export class Monitor {
     );
   }
 
-  /** Ends the looking. */
+  /** Stops polling. */
   stop(): void {
     this.#stopped = true;
   }
 
-  /** Looks until stopped. */
+  /** Polls until stopped. */
   async run(): Promise<void> {
     while (!this.#stopped) {
       this.#journal.add(await this.#look());

@@ -13,7 +13,7 @@ import { loadPercent } from "./load.ts";
 
 const program = fileURLToPath(new URL("main.ts", import.meta.url));
 
-/** An answer of the writer to the order of that number. */
+/** The writer's answer to a numbered order. */
 interface Said {
   readonly id: number;
   readonly answer?: unknown;
@@ -26,18 +26,18 @@ export interface WriterOptions {
   readonly machineId: string;
   readonly members: readonly { readonly name: string; readonly address: string }[];
   readonly tls: ClientTls;
-  /** Whose requests the load is; those of `tls` unless it is said. */
+  /** The certificate for the load; `tls` by default. */
   readonly as?: ClientTls;
   readonly prefix: string;
   readonly streams: number;
-  /** Clients that read and write, with ordinary retries and without; none unless it is said. */
+  /** Clients that read and write, with ordinary retries and without; none by default. */
   readonly retrying?: number;
   readonly once?: number;
-  /** Whether the members change: who votes is followed, and not whether those of the beginning are well. */
+  /** Whether the membership changes: then it tracks the voters, not the initial members' health. */
   readonly changing?: boolean;
 }
 
-/** A writer that runs, from the outside. */
+/** Controls a running writer process. */
 export class WriterProcess {
   readonly journal: Tail;
   readonly #folder: string;
@@ -54,7 +54,7 @@ export class WriterProcess {
       [`--net=${namespace}`, process.execPath, "--disable-warning=ExperimentalWarning", program],
       {
         stdio: ["pipe", "pipe", "inherit"],
-        // DEP0123: gRPC dials members by address, which TLS may.
+        // DEP0123 warns because gRPC dials members by IP address.
         env: {
           LOAD: String(loadPercent),
           PATH: process.env["PATH"],
@@ -89,7 +89,7 @@ export class WriterProcess {
     return writer;
   }
 
-  /** Ends the writing and waits for the puts under way. */
+  /** Stops writing and waits for pending puts. */
   async stop(): Promise<void> {
     await this.#ask({ order: "stop" });
   }
@@ -101,7 +101,7 @@ export class WriterProcess {
     return JSON.parse(readFileSync(file, "utf8")) as ReadBack;
   }
 
-  /** The revision that a member has applied, asked of it alone: it needs no quorum for that. */
+  /** The revision that a member has applied; this needs no quorum. */
   async ownRevision(address: string): Promise<bigint> {
     return BigInt((await this.#ask<{ revision: string }>({ order: "own", address })).revision);
   }

@@ -5,10 +5,10 @@ import { Endpoint, reasonOf, type ClientTls } from "./endpoint.ts";
 import type { Journal } from "./lines.ts";
 import { pause } from "./load.ts";
 
-/** Longest that a put may take. An election takes one to two seconds; a stream that waits one out shows its end. */
+/** Time limit for a put. An election takes one to two seconds; a stream that waits one out shows its end. */
 const putMs = 1500;
 
-/** Least time from one put of a stream to the next: as fast as two processors can serve three members and the lab beside. */
+/** Minimum time between a stream's puts: as fast as two processors can serve three members and the lab. */
 export const paceMs = pause(20);
 
 /**
@@ -30,7 +30,7 @@ export class Streams {
     this.#journal = journal;
   }
 
-  /** Lets the puts under way end, and begins no other. */
+  /** Stops after the pending puts. */
   stop(): void {
     this.#stopped = true;
   }
@@ -59,7 +59,7 @@ export class Streams {
   }
 
   async #put(endpoint: Endpoint, at: number, key: string): Promise<boolean> {
-    // The damage of a disk is done inside such a value: see lab/cli/fault/damage.ts.
+    // Disk faults corrupt a value of this form: see lab/cli/fault/damage.ts.
     const value = `written:${key}:${randomBytes(24).toString("base64url")}`;
     const floor = this.#highest;
     const sentAt = now();
@@ -75,7 +75,7 @@ export class Streams {
         sentAt,
         at: now(),
       });
-      // What was acknowledged before this put was sent is older than it, through whichever member.
+      // Writes acknowledged before this put was sent must have lower revisions, on any member.
       if (revision <= floor) {
         const what = `${key} got revision ${revision} after ${floor} had been acknowledged`;
         this.#journal.add({ kind: "violation", what, at: now() });

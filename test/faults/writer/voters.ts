@@ -3,16 +3,16 @@ import { now } from "./clock.ts";
 import { Endpoint, reasonOf, type ClientTls } from "./endpoint.ts";
 import type { Journal, Voters } from "./lines.ts";
 
-/** Milliseconds for one question: a voter that needs longer is not up. */
+/** Milliseconds for one call: a voter that needs longer is not up. */
 const askMs = 1500;
 
-/** Milliseconds between two looks. */
+/** Milliseconds between two polls. */
 const restMs = 150;
 
 type Status = Awaited<ReturnType<Endpoint["status"]>>;
 type Listed = Awaited<ReturnType<Endpoint["ownMembers"]>>[number];
 
-/** Looks again and again at who has a vote and who of them answers, and follows members that come and go. */
+/** Polls which members are voters and which of them answer, and tracks members that come and go. */
 export class VoterWatch {
   readonly #endpoints = new Map<string, Endpoint>();
   readonly #tls: ClientTls;
@@ -25,7 +25,7 @@ export class VoterWatch {
     for (const address of addresses) this.#know(address);
   }
 
-  /** Looks for as long as the process lives. */
+  /** Polls for as long as the process lives. */
   async run(): Promise<never> {
     for (;;) {
       this.#journal.add(await this.#look());
@@ -108,8 +108,8 @@ export class VoterWatch {
 }
 
 /**
- * A member's status. Who refuses is down; who is merely late is asked once more, because on a busy host this process itself may have
- * been the late one.
+ * A member's status. A member that refuses is down. One that times out is asked again, because on a busy host this process may have been the slow
+ * one.
  */
 async function statusOf(endpoint: Endpoint): Promise<Status> {
   try {

@@ -4,12 +4,12 @@ import { now } from "./clock.ts";
 import { clientOf, Endpoint, reasonOf, type ClientTls } from "./endpoint.ts";
 import type { Journal } from "./lines.ts";
 
-/** Without an event for this long a watcher asks another member: what it hangs on may be dead without a word. */
+/** After this long without an event a watcher switches members, because its own may have died silently. */
 const stallMs = 3000;
 
 /**
- * Watches all that is written, for as long as the writer runs, through whichever member answers. Revisions that it is shown must
- * rise, whatever happens to the cluster; where its place in the history is gone it lists anew, and the list must not be older.
+ * Watches all that is written, for as long as the writer runs, through whichever member answers. Revisions must rise, whatever happens to the
+ * cluster. If its revision was compacted, it lists again, and the list must not be older.
  */
 export class Watching {
   readonly #addresses: readonly string[];
@@ -27,7 +27,7 @@ export class Watching {
     this.#journal = journal;
   }
 
-  /** Ends the watching. */
+  /** Stops watching. */
   stop(): void {
     this.#stopped = true;
   }
@@ -64,7 +64,7 @@ export class Watching {
         });
       });
       watcher.on("data", ({ events }) => {
-        // The library connects again by itself, from the revision that the member before had: a member that is behind repeats events.
+        // The library reconnects by itself, from the previous member's revision: a member that is behind repeats events.
         if (ended !== undefined) return;
         for (const { kv } of events) this.#seen(BigInt(kv.mod_revision));
       });
@@ -72,7 +72,7 @@ export class Watching {
         ended ??= "failed";
       });
       watcher.on("error", (error: Error) => {
-        // The library does not pass on why; the server's one reason is that the place in the history is gone.
+        // The library drops the reason; the server cancels only when the revision was compacted.
         ended ??= /^Watcher canceled/.test(reasonOf(error)) ? "compacted" : "failed";
       });
       while (!this.#stopped && ended === undefined && now() - this.#lastAt < stallMs) {
@@ -96,7 +96,7 @@ export class Watching {
     this.#last = revision;
   }
 
-  /** The history up to here is gone: what the cluster says now must not be older than what was seen. */
+  /** Lists again after a compaction: the result must not be older than what was seen. */
   async #listAnew(): Promise<void> {
     for (const address of this.#addresses) {
       const endpoint = new Endpoint(address, this.#tls, 2000);

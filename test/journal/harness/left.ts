@@ -36,7 +36,7 @@ async function everythingIn(etcd: EtcdProcesses, member: Member): Promise<Made> 
   ].sort();
 }
 
-/** What a client has made with its first so many requests. */
+/** What a client has created after this many requests. */
 function madeBy(client: number, requests: number): string[] {
   return Array.from({ length: requests }, (_, place) => {
     const name = nameAt(client, place);

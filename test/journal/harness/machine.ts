@@ -9,8 +9,8 @@ import { EtcdProcesses } from "../../native/etcdProcesses.ts";
 import { clientOf } from "../../native/fakeS3.ts";
 
 /**
- * A machine of its own process, so that its memory can be limited. It is told once what to do; it answers with what each part took, and stays
- * until it is killed.
+ * A machine that runs as its own process, so that its memory can be limited. It gets one order, reports how long each part took, and stays until it
+ * is killed.
  */
 
 /** What the machine is told. */
@@ -23,7 +23,7 @@ export interface Order {
   readonly keys: readonly string[];
 }
 
-/** What it answers: seconds by what was done, and where its etcd serves. */
+/** Its answer: seconds per step, and where its etcd serves. */
 export interface Done {
   readonly seconds: Readonly<Record<string, number>>;
   readonly clientUrl: string;

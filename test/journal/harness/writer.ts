@@ -4,14 +4,14 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
 /**
- * Clients that write without a pause, each one request after the other: keys, leases with a key, and users. What a client has done is the
- * beginning of one known sequence, so what is left of it is either such a beginning too, or wrong.
+ * Clients that write without a pause, each one request after the other: keys, leases with a key, and users. Each follows a known sequence, so
+ * whatever survives must be a prefix of that sequence.
  */
 
-/** What a client does at a place of its sequence. */
+/** What a client does at a position in its sequence. */
 export type Step = "put" | "grant" | "attach" | "user";
 
-/** Leases and users are few, as in life. */
+/** Leases and users are rare, as in real use. */
 export function stepAt(place: number): Step {
   switch (place % 50) {
     case 10:
@@ -25,10 +25,10 @@ export function stepAt(place: number): Step {
   }
 }
 
-/** Name of the key or user of a place. */
+/** Name of the key or user at a position. */
 export const nameAt = (client: number, place: number): string => `${client}-${place}`;
 
-/** The lease of a place, which the next place gives a key. */
+/** The lease at a position; the next step attaches a key to it. */
 export const leaseAt = (client: number, place: number): string =>
   String((client + 1) * 1_000_000 + place);
 
@@ -75,7 +75,7 @@ export class Writer {
     );
   }
 
-  /** Ends it, with the last answers. */
+  /** Stops, and waits for the last answers. */
   async end(): Promise<void> {
     this.#ends = true;
     await this.#ended;

@@ -26,7 +26,7 @@ export function volume(): Volume {
   return found;
 }
 
-/** A data directory by its place. */
+/** A data directory by its path. */
 export function folderAt(path: string): Folder | undefined {
   const { data, restoring, aside } = volume();
   return path === paths.data
@@ -209,7 +209,7 @@ export async function withScratch<T>(
 
 // What is in a data directory.
 
-/** The agent reads what is in the log below; what else there is to find is written down by the faults. */
+/** The log is read by `readLog` below; faults record any other damage themselves. */
 export class Log {
   readonly facts = undefined;
 }
@@ -244,7 +244,7 @@ export async function readLog(path: string): Promise<object> {
   };
 }
 
-/** etcdutl makes a data directory of a file that was fetched. One that is only tried is gone at once. */
+/** etcdutl restores a fetched file into a data directory. A test restore is discarded at once. */
 export function restoreSnapshot(restoration: {
   readonly file: string;
   readonly dataDirectory: string;

@@ -44,7 +44,7 @@ export async function throughEndpoint<T>(
   });
 }
 
-/** Whose a peer address is. */
+/** The owner of a peer address. */
 export function memberAt(world: World, url: string): string {
   const owner = [...world.members.values()].find(({ address }) => peerUrlOf(address) === url);
   return owner?.name ?? url;

@@ -18,7 +18,7 @@ export function say(message: string): void {
 export const reasonOf = (error: unknown): string =>
   error instanceof Error ? error.message : String(error);
 
-/** Every effect that has a name can be broken by it. */
+/** Any named effect can be broken by its name. */
 export async function step<T>(name: string, effect: () => Promise<T>): Promise<T> {
   await pause(name);
   const broken = acting().world.rules.effects[name];
@@ -46,7 +46,7 @@ export async function startEtcd(): Promise<void> {
   machine.restarts = 0;
 }
 
-/** Only the lock for uploads is taken here; that of the round is the loop's. */
+/** Only the upload lock is taken here; the loop takes the round's lock. */
 export async function withLock<T>(action: () => Promise<T>): Promise<T> {
   const { machine } = acting();
   if (machine.upload !== undefined) {

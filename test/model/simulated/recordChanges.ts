@@ -1,7 +1,7 @@
 import type * as real from "../../../scripts/agent/cluster/recordChanges";
 import { acting } from "../coroutines";
 
-/** How the record changes for the agent's functions: by the rules of the run, of which a broken variant replaces some. */
+/** The record changes that the agent's functions use. They follow the run's rules, which a broken variant may replace. */
 
 type Changes = typeof real;
 

@@ -51,7 +51,7 @@ export function installer(tarball: string, scratch: string): Installer {
       cwd: folder,
       env: {
         PATH: `${join(repository, "node_modules", ".bin")}:${process.env["PATH"] ?? ""}`,
-        // It reads nothing of npm's.
+        // Yarn does not read npm's settings.
         YARN_NPM_REGISTRY_SERVER: registry.stdout.trim(),
       },
       timeoutSeconds: 300,
@@ -59,7 +59,7 @@ export function installer(tarball: string, scratch: string): Installer {
   };
 }
 
-/** Installs the package managers that npm does not bring; the folder that they are in. */
+/** Installs the package managers other than npm; returns their folder. */
 async function otherManagers(scratch: string): Promise<string> {
   const folder = join(scratch, "managers");
   cpSync(join(repository, "test", "projects", "managers"), folder, { recursive: true });

@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 import { must, repository } from "../../lab/support.ts";
 
-/** Packs the component into a folder, as it would be published; the archive's path. */
+/** Packs the component into a folder, as it would be published; returns the archive's path. */
 export function pack(into: string): Promise<string> {
   return npmPack(into, join(repository, "components"));
 }
@@ -25,8 +25,8 @@ export async function unpack(tarball: string, folder: string): Promise<void> {
 }
 
 /**
- * The same package for previews without the internet, which fetch the archives that machines run. Each is stood in for by a file in the
- * cache of the user whose home this is, and the component's table has that file's hash.
+ * The same package for offline previews, which would otherwise download the machines' archives. Each archive has a stand-in in the cache under
+ * `home`, and the component's table has the stand-in's hash.
  */
 export async function withStandIns(tarball: string, home: string): Promise<string> {
   const folder = join(home, "package");

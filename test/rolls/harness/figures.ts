@@ -12,9 +12,9 @@ export interface Figures {
   readonly writeGapMs: number;
   /** Terms that passed: every leader has one of its own. */
   readonly leaderChanges: number;
-  /** The most voters that were down in the same look. */
+  /** The most voters that were down in one poll. */
   readonly mostDown: number;
-  /** How many looks there were. */
+  /** Number of polls. */
   readonly looks: number;
 }
 
@@ -53,14 +53,14 @@ function termsPassed(looks: readonly Voters[]): number {
     : highest(terms) - terms.reduce((one, other) => Math.min(one, other));
 }
 
-/** Of many; `Math.max` takes no more arguments than the stack has room for. */
+/** For long lists; `Math.max` takes only as many arguments as fit on the stack. */
 function highest(numbers: readonly number[]): number {
   return numbers.reduce((one, other) => Math.max(one, other), 0);
 }
 
 /**
- * Members that were down in a look: those that did not answer. But where fewer than a quorum answered, and a write was confirmed within that very look,
- * some of those that were merely late were up, because a busy host answers too late. They are not counted then; members that refused are.
+ * Members that were down in a poll, meaning that they did not answer. If fewer than a quorum answered but a write was confirmed during that poll,
+ * some were only slow on a busy host. Then only members that refused are counted.
  */
 function downIn(lines: readonly Line[]): (look: Voters) => string[] {
   const acknowledged = lines.filter((line) => line.kind === "ack");
@@ -73,7 +73,7 @@ function downIn(lines: readonly Line[]): (look: Voters) => string[] {
   };
 }
 
-/** Looks in which more voters were down than allowed, in words. */
+/** Polls in which more voters were down than allowed, in words. */
 export function tooFewUp(lines: readonly Line[], from: number, allowed: number): string[] {
   const down = downIn(lines);
   return lines

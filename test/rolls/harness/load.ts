@@ -25,10 +25,10 @@ export interface Stage {
 const clients = { retrying: 4, once: 2, changing: true } as const;
 
 /**
- * Does something with the stack while clients read and write. It begins when all members are well and serve.
+ * Does something with the stack while clients read and write. It begins when all members are healthy and serve.
  *
  * @param prefix of the clients' keys
- * @param who the clients are, and where; the operator on the bastion unless it is said
+ * @param who the clients are, and where; the operator on the bastion by default
  */
 export async function underLoad(
   { stack, context, note }: Omit<Stage, "load">,
@@ -60,13 +60,13 @@ export async function underLoad(
   }
 }
 
-/** What the clients went through, and what became of everything that they wrote. */
+/** What the clients went through, and the outcome of all their writes. */
 export interface Ending {
   readonly lines: readonly Line[];
   readonly verdict: Verdict;
 }
 
-/** Ends the load when so many members have been well, and have served, since a moment; then everything is read back. */
+/** Ends the load once this many members have been healthy and serving since a given time; then reads everything back. */
 export async function endLoad({ load }: Stage, members: number, since: number): Promise<Ending> {
   await waitFor(`${members} healthy members that serve`, 120, () =>
     Promise.resolve(
@@ -89,7 +89,7 @@ export function assertUnnoticed({ lines, verdict }: Ending, from: number, down: 
   assert.deepEqual(tooFewUp(lines, from, down).slice(0, 20), [], "voters up");
 }
 
-/** Waits until a look that began at this moment or later says that all members are well. */
+/** Waits until a poll that starts now or later finds all members healthy. */
 export async function untilAllWell({ stack, load }: Stage): Promise<void> {
   const from = now();
   await waitFor("members that are all well", 180, () =>
@@ -99,7 +99,7 @@ export async function untilAllWell({ stack, load }: Stage): Promise<void> {
   );
 }
 
-/** The latest look at the voters, if one says that all of so many are well. */
+/** The latest poll of the voters, if it finds this many, all healthy. */
 function wellLook(load: WriterProcess, members: number, from = 0): Voters | undefined {
   const look = load.journal.read().findLast((line) => line.kind === "voters");
   return look !== undefined &&
@@ -116,7 +116,7 @@ function served(load: WriterProcess, from: number): number {
   return load.journal.read().filter((line) => line.kind === "served" && line.sentAt >= from).length;
 }
 
-/** How the voters were, whenever that changed: for the message of a failure. */
+/** Each change in the voters' state, for a failure message. */
 function lastLooks(load: WriterProcess): string {
   let last = "";
   const changes = load.journal.read().flatMap((line) => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { z } from "zod";
 
-/** What `pulumi preview --json` prints, as far as it is looked at. */
+/** The parts of `pulumi preview --json` that are used. */
 const digestSchema = z.object({
   steps: z.array(z.looseObject({ op: z.string(), urn: z.string() })).default([]),
 });
@@ -13,15 +13,15 @@ export interface Change {
   readonly resource: string;
 }
 
-/** Changes that a roll means: all resources that match, at least one of them. */
+/** Changes that a roll intends: all resources that match, at least one of them. */
 export interface Meant {
   readonly op: Change["op"];
   readonly resource: RegExp;
-  /** How many there must be; at least one unless it is said. */
+  /** How many there must be; at least one by default. */
   readonly count?: number;
 }
 
-/** What leaves a resource as it is. */
+/** Operations that change nothing. */
 const quiet = new Set(["same", "read", "refresh"]);
 
 const ops: Readonly<Record<string, Change["op"]>> = {
@@ -70,7 +70,7 @@ export function disagreement(changes: readonly Change[], meant: readonly Meant[]
   ];
 }
 
-/** Fails when a preview has anything that is not meant, or lacks anything that is. */
+/** Fails if a preview has an unintended change, or lacks an intended one. */
 export function assertMeant(changes: readonly Change[], meant: readonly Meant[]): void {
   const all = changes.map(({ op, resource }) => `${op} ${resource}`).sort();
   assert.deepEqual(disagreement(changes, meant), [], `the preview:\n${all.join("\n")}`);

@@ -29,7 +29,7 @@ export interface UpEnding {
   readonly code: number | null;
   readonly output: string;
   readonly seconds: number;
-  /** All that the engine began and ended. */
+  /** All steps that the engine began and ended. */
   readonly steps: readonly EngineStep[];
 }
 
@@ -67,12 +67,12 @@ export class PulumiUp {
     });
   }
 
-  /** Everything that it has said so far. */
+  /** Its output so far. */
   get output(): string {
     return this.#output;
   }
 
-  /** All steps that the engine has told of, the oldest first. */
+  /** All steps that the engine has reported, the oldest first. */
   steps(): EngineStep[] {
     let text: string;
     try {
@@ -96,7 +96,7 @@ export class PulumiUp {
   /**
    * Waits for a condition while it runs.
    *
-   * @throws when it ends before, or the deadline passes; the message has what it said
+   * @throws if it ends first, or the deadline passes; the message has its output
    */
   async until(
     what: string,

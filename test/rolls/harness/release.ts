@@ -4,11 +4,11 @@ import { join } from "node:path";
 import { must, repository } from "../../lab/support.ts";
 import { rollsConfig } from "./stack.ts";
 
-/** What is another in a release of the program. */
+/** What differs in another release of the program. */
 export interface Differences {
   /** The agent's bundle. */
   readonly agent?: boolean;
-  /** What a machine runs when it boots first. */
+  /** The machines' boot script. */
   readonly bootScript?: boolean;
 }
 
@@ -44,7 +44,7 @@ export async function anotherRelease({ agent, bootScript }: Differences): Promis
   return folder;
 }
 
-/** The same agent with other bytes: only its hash tells it from the one before. */
+/** Changes the bundle's hash without changing what the agent does. */
 async function changeAgent(folder: string): Promise<void> {
   const archive = join(folder, "components", "dist", "agent.tar.gz");
   const content = join(folder, "agent");

@@ -15,25 +15,25 @@ export interface Roll {
   /** What ROLL= names. */
   readonly name: string;
   readonly what: string;
-  /** What the stack must be like before; it is brought there without being measured. A function names the next step from where it is. */
+  /** The settings to start from; applying them is not measured. A function returns the next step from the current ones. */
   readonly given?: Settings | ((now: Settings) => Settings);
-  /** The user of access control whose requests the load is; the operator unless it is said. */
+  /** The etcd user that sends the load; the operator by default. */
   readonly user?: string;
-  /** The settings that change. A function is asked after `prepare`. */
+  /** The settings that change. A function is called after `prepare`. */
   readonly change: Settings | ((stage: Stage) => Settings | Promise<Settings>);
   /** What happens before the change, with the load running: a member is broken, for example. */
   readonly prepare?: (stage: Stage) => Promise<void>;
   /** What the preview must show, and all that it may show. */
   readonly preview: readonly Meant[];
-  /** Makes the change; one `pulumi up` that succeeds unless it is said. */
+  /** Makes the change; by default one `pulumi up`, which must succeed. */
   readonly act?: (stage: Stage) => Promise<void>;
-  /** Members in the end; as many as before unless it is said. */
+  /** Members in the end; as many as before by default. */
   readonly members?: number;
-  /** How often the leader may change; 2 unless it is said. */
+  /** How often the leader may change; 2 by default. */
   readonly leaderChanges?: number;
-  /** How many voters may be down at the same time; 1 unless it is said. */
+  /** How many voters may be down at the same time; 1 by default. */
   readonly down?: number;
-  /** Looks at what only this roll promises, after everything. */
+  /** Checks specific to this roll, run last. */
   readonly check?: (stage: Stage, result: RollResult) => Promise<void>;
 }
 

@@ -52,7 +52,7 @@ export class RollStack {
     return this.#settings;
   }
 
-  /** Whether settings are as they are given here. */
+  /** Whether the stack has these settings. */
   has(settings: Settings): boolean {
     return Object.entries(settings).every(([key, value]) =>
       isDeepStrictEqual(this.#settings[key], value),
@@ -68,7 +68,7 @@ export class RollStack {
     writeConfig(this.#stack, this.#settings);
   }
 
-  /** Takes another release of the program from now on, by the folder that it is in; undefined goes back to this checkout. */
+  /** Switches to the release of the program in a folder; undefined goes back to this checkout. */
   useProgram(folder: string | undefined): void {
     this.#program = folder ?? repository;
   }
@@ -85,8 +85,8 @@ export class RollStack {
   }
 
   /**
-   * What a preview still wants to change after a change. AWS may have answered the last reads with what was before it, tags above all; then
-   * a refresh settles it.
+   * What a preview still wants to change after a change. AWS may have answered the last reads with stale data, especially tags; then a refresh
+   * settles it.
    */
   async left(): Promise<Change[]> {
     const changes = await this.preview();

@@ -39,7 +39,7 @@ async function loadElsewhere(stage: Stage): Promise<void> {
   await stage.load.put(address, "elsewhere", "1", 10);
 }
 
-/** etcd's own access control goes on and off under the load of a user with rights; it has no effect on him, and every one on others. */
+/** Turns etcd's access control on and off under load. The load's user has permissions and notices nothing; others are locked out. */
 export function accessRolls(): void {
   roll(
     certificateRoll({

@@ -20,7 +20,7 @@ function towards(...goals: readonly (typeof way)[number][]): (now: Settings) => 
   };
 }
 
-/** An authority is exchanged for another in three steps; each step's clients have what the one before told them. */
+/** Rotates an authority in three steps; in each, clients use the outputs of the step before. */
 export function caRolls(): void {
   roll(
     certificateRoll({

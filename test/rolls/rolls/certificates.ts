@@ -3,14 +3,14 @@ import { memberNow, on } from "../../faults/harness/machine.ts";
 import type { Meant } from "../harness/preview.ts";
 import type { Roll, Stage } from "../harness/roll.ts";
 
-/** What certificate rolls ask of the machines. */
+/** Checks the members' certificates before and after a roll. */
 
 const names = ["m1", "m2", "m3"] as const;
 const pki = "/etc/etcd/pki";
 
-/** A member's etcd and what it shows. */
+/** A member's etcd process and certificates. */
 interface Shown {
-  /** Of etcd's process; another one would mean that it was started again. */
+  /** Identifies etcd's process; a change means that it restarted. */
   readonly process: string;
   /** Serial number and issuer of each certificate of the member. */
   readonly certificates: Readonly<Record<string, string>>;
@@ -18,7 +18,7 @@ interface Shown {
   readonly keys: Readonly<Record<string, string>>;
 }
 
-/** What one shows. */
+/** Reads them from one member. */
 export async function shownBy(stage: Stage, name: string): Promise<Shown> {
   const member = await memberNow(stage.stack.cluster, name);
   const ask = async (...argv: string[]): Promise<string> => (await on(member, argv)).stdout.trim();
@@ -33,14 +33,14 @@ export async function shownBy(stage: Stage, name: string): Promise<Shown> {
   return { process, certificates, keys };
 }
 
-/** What each member shows. */
+/** Reads them from every member. */
 export async function allShown(stage: Stage): Promise<Map<string, Shown>> {
   const all = new Map<string, Shown>();
   for (const name of names) all.set(name, await shownBy(stage, name));
   return all;
 }
 
-/** No etcd was restarted; `what` is what every certificate's change must be like. */
+/** Checks that no etcd restarted, and that certificates and keys changed as `expected`. */
 export function compare(
   before: ReadonlyMap<string, Shown>,
   after: ReadonlyMap<string, Shown>,
@@ -85,7 +85,7 @@ export function certificateRoll(
 
 const issued = "(m\\d-(server|peer|agent)|operator)";
 
-/** Changes of what is issued to members and the operator, of one type, for an authority's suffix, a regular expression. */
+/** Changes to the members' and the operator's leaf resources of one type. The authority's suffix is a regular expression. */
 export function ofLeaves(op: Meant["op"], type: string, suffix: string): Meant {
   const resource = new RegExp(`^tls:index/${type} etcd-tls-${issued}${suffix}$`);
   return { op, resource, count: 10 };

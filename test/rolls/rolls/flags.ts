@@ -15,7 +15,7 @@ export function membersChange(members: number): Meant[] {
   ];
 }
 
-/** Another quota: a setting with which every etcd starts again. */
+/** Another quota: a setting that restarts every etcd. */
 export const flagChange: Pick<Roll, "change" | "preview"> = {
   change: ({ stack }) => ({
     "etcd-cluster:backendQuotaGiB": stack.settings["etcd-cluster:backendQuotaGiB"] === 2 ? 1 : 2,
@@ -27,7 +27,7 @@ export const flagChange: Pick<Roll, "change" | "preview"> = {
   ],
 };
 
-/** A change of etcd's own settings, for which every etcd has to start again. */
+/** A change of etcd's own settings, which restarts every etcd. */
 export function flagRolls(): void {
   roll({ ...flagChange, name: "flag", what: "another quota: every etcd starts again with it" });
 }

@@ -8,7 +8,7 @@ import { versionChange, versionSettings } from "./versions.ts";
 
 const [old, wanted] = ["3.6.14", "3.6.17"] as const;
 
-/** Ends a member's machine, and waits until the next one is in its place and the member is well. Returns what runs there. */
+/** Ends a member's machine, and waits until the next one is in its place and the member is healthy. Returns what runs there. */
 async function replaced(stage: Stage, name: string): Promise<string> {
   const { cluster } = stage.stack;
   const [gone] = await killMachines([await memberNow(cluster, name)]);
@@ -23,7 +23,7 @@ async function replaced(stage: Stage, name: string): Promise<string> {
   return value;
 }
 
-/** What is left of a run that was killed, and what becomes of machines that die meanwhile. */
+/** Rolls in which `pulumi up` is killed, and machines die meanwhile. */
 export function interruptedRolls(): void {
   roll({
     ...versionChange(wanted),
@@ -37,12 +37,12 @@ export function interruptedRolls(): void {
         return (await installed(await memberNow(stack.cluster, "m1"))) === wanted;
       });
       await up.kill();
-      // The turn goes on without `pulumi up`; another machine must not go while m1's etcd starts again.
+      // The turn continues without `pulumi up`; no other machine may go down while m1's etcd restarts.
       await waitFor("m1 to run another etcd", 60, async () =>
         (await running(await memberNow(stack.cluster, "m1"))) === wanted ? true : undefined,
       );
       await untilAllWell(stage);
-      // The newest wish is in Pulumi's state, and in the bucket; m3 was not approved for it.
+      // The new desired state is in Pulumi's state and in the bucket, but m3 has not approved it.
       assert.equal(await replaced(stage, "m3"), old);
       assert.equal(await replaced(stage, "m1"), wanted);
       note("recovered", (await stack.recover()).trim().split("\n").at(-1) ?? "");

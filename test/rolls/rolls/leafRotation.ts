@@ -15,7 +15,7 @@ export function leafRolls(): void {
       ],
       act: async ({ stack }) => {
         await stack.apply();
-        // Inside their time they would be renewed by every `up`.
+        // Within the renewal window, every `up` would renew them.
         stack.set({ "etcd-cluster:certificateRenewalDays": undefined });
         await stack.apply();
       },

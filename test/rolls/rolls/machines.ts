@@ -26,7 +26,7 @@ const volumesChange: Pick<Roll, "preview" | "leaderChanges" | "down"> = {
   down: 0,
 };
 
-/** Everything under a member may change while the member stays what it is. */
+/** A member keeps its identity while its machine and volume change. */
 export function machineRolls(): void {
   roll({
     name: "instance-type",
@@ -61,7 +61,7 @@ export function machineRolls(): void {
   });
 }
 
-/** What EC2 gives a volume in use. The machines need not know; their next volume would be like it. */
+/** EC2 speeds up a volume in use. The machines need not know, but a replacement volume would get the same settings. */
 function fasterVolumes(): void {
   let before: Awaited<ReturnType<typeof traces>> = {};
   roll({

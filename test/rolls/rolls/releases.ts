@@ -10,11 +10,11 @@ import { traces, type Trace } from "./trace.ts";
 interface Release extends Pick<Roll, "name" | "what" | "leaderChanges" | "down"> {
   readonly differences: Differences;
   readonly preview: readonly Meant[];
-  /** What a roll does to a member: the same traces or others. */
+  /** Checks a member's traces before and after the roll. */
   readonly left: (before: Trace, after: Trace) => void;
 }
 
-/** Another release of this program is rolled out under the load, and taken back. */
+/** Another release of this program is rolled out under the load, and rolled back. */
 function releaseRoll({ differences, left, ...definition }: Release): void {
   let folder = "";
   roll({
@@ -47,7 +47,7 @@ function releaseRoll({ differences, left, ...definition }: Release): void {
   });
 }
 
-/** The same etcd goes on, on the same machine. */
+/** The same etcd keeps running, on the same machine. */
 const unnoticed: Pick<Release, "leaderChanges" | "down" | "left"> = {
   leaderChanges: 0,
   down: 0,
@@ -56,7 +56,7 @@ const unnoticed: Pick<Release, "leaderChanges" | "down" | "left"> = {
   },
 };
 
-/** What changes with the checkout alone. Each goes there and back, because the rolls after it use this checkout again. */
+/** Changes that come from the checkout alone. Each is rolled back, because later rolls use this checkout again. */
 export function releaseRolls(): void {
   releaseRoll({
     name: "agent",

@@ -31,7 +31,7 @@ interface Mark {
 /** Turns a program into one for AArch64, as if the wrong line of a release's list had been used. */
 const foreign: Mark = { offset: 18, bytes: Buffer.from([0xb7, 0x00]) };
 
-/** What makes it none at all: no system starts a file of this kind. */
+/** Makes it an invalid program that no system can start. */
 const broken: Mark = { offset: 16, bytes: Buffer.from([0x00, 0x00]) };
 
 /** An archive of etcd whose programs do not run here. */
@@ -60,7 +60,7 @@ async function withArchive(version: BuildableEtcd, path: string): Promise<Settin
   };
 }
 
-/** m1 is to have an etcd for another processor, then one that no system starts: it refuses both, and nothing changes on any member. */
+/** m1 is given an etcd for another processor, then one that no system starts: it refuses both, and nothing changes on any member. */
 async function wrongArchive({ stack }: Stage): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "etcd-build-"));
   try {
@@ -76,7 +76,7 @@ async function wrongArchive({ stack }: Stage): Promise<void> {
   }
 }
 
-/** m1's turn ends after its pointer was moved, and before anything else: etcd runs on as it was, and its next machine would be another. */
+/** m1's turn is cut off right after its pointer moved: etcd runs unchanged, but its next machine would boot with the new state. */
 async function leftHalfWay({ stack }: Stage): Promise<void> {
   const { m1: had, ...others } = await traces(stack);
   dieAt(machineOf(await memberNow(stack.cluster, "m1")).root ?? "", "converge:approve:after");
@@ -87,7 +87,7 @@ async function leftHalfWay({ stack }: Stage): Promise<void> {
   assert.notEqual(has?.approved, had?.approved);
 }
 
-/** m2's etcd lies in pieces on its disk and cannot start; m1's turn comes first, and all others have to be well for it. */
+/** m2's etcd program is corrupt and cannot start; m1's turn comes first, and needs all others healthy. */
 async function breakProgram({ stack }: Stage): Promise<void> {
   const second = await memberNow(stack.cluster, "m2");
   const program = `/opt/etcd-cluster/etcd/${await installed(second)}/etcd`;
@@ -108,14 +108,14 @@ async function idOf({ stack }: Stage, name: string): Promise<string | undefined>
 
 const change = versionChange(wanted);
 
-/** What was there before is wanted again: all commands run, and nothing is left of what was tried. */
+/** Rolls back to the previous settings: all commands run, and nothing of the attempt remains. */
 async function takenBack({ stack }: Stage): Promise<void> {
   stack.set({ [artifactsKey]: undefined, ...versionSettings(old) });
   assertMeant(await stack.preview(), change.preview);
   await stack.apply();
 }
 
-/** Members that are broken before their turn, and whom the new desired state repairs. */
+/** Members that are broken before their turn, and that the new desired state repairs. */
 export function repairRolls(): void {
   roll({
     ...change,

@@ -44,7 +44,7 @@ function looks({ load }: Stage): Voters[] {
   return load.journal.read().filter((line) => line.kind === "voters");
 }
 
-/** What never happens while members come and go: a learner beside another one, and a step of more than one vote. */
+/** Checks that there were never two learners at once, and that voters changed one at a time. */
 async function oneAtATime(stage: Stage): Promise<void> {
   const sizes = looks(stage).map(({ voters }) => voters.length);
   const jumps = sizes.filter((size, index) => Math.abs(size - (sizes[index - 1] ?? size)) > 1);
@@ -57,11 +57,11 @@ async function oneAtATime(stage: Stage): Promise<void> {
   await backedUp(stage);
 }
 
-/** A backup was taken for this change; the bucket has others, of the schedule and of changes before. */
+/** Checks that a backup was taken for this change; the bucket also has scheduled and earlier ones. */
 async function backedUp(stage: Stage): Promise<void> {
   const [first] = looks(stage);
   assert.ok(first);
-  // Keys tell whole seconds.
+  // Keys have whole seconds.
   const began = Date.now() - (now() - first.at) - 1000;
   const bucket = stage.stack.cluster.bucketView();
   const fresh = (await bucket.backups()).filter(({ at }) => at >= began);
@@ -69,7 +69,7 @@ async function backedUp(stage: Stage): Promise<void> {
   assert.ok(reasons.includes("planned"), `backups since the change began: ${reasons.join(", ")}`);
 }
 
-/** `pulumi up` dies when the voters are like that, and the next one goes on. */
+/** Kills `pulumi up` when the voters match; the next one continues. */
 async function killedWhen(
   stage: Stage,
   what: string,
@@ -96,7 +96,7 @@ async function machines({ stack }: Stage): Promise<Record<string, string | undef
   return Object.fromEntries(all.map(({ name, machine }) => [name, machine?.instanceId]));
 }
 
-/** Shrinking is refused while a member that stays does not answer, and nothing of those that would go is touched. */
+/** Shrinking is refused while a member that stays does not answer, and the members to be removed are not touched. */
 async function refusedWhileSick(stage: Stage): Promise<void> {
   const { stack } = stage;
   const before = { machines: await machines(stage), record: await record(stage) };
@@ -132,12 +132,12 @@ function record({ stack }: Stage): Promise<SeenRecord> {
   return stack.cluster.bucketView().record();
 }
 
-/** Names of those who count. */
+/** Names in the roster. */
 async function members(stage: Stage): Promise<string[]> {
   return (await record(stage)).roster.map(({ name }) => name);
 }
 
-/** Between the sizes, one go each; those that are killed come back to where they began. */
+/** One roll per change of size; the two that are killed grow the cluster and shrink it back. */
 const rolls: readonly Roll[] = [
   {
     name: "grow",

@@ -3,14 +3,14 @@ import { etcdctl, on } from "../../faults/harness/machine.ts";
 import type { Member } from "../../../lab/cli/fault/members.ts";
 import type { RollStack } from "../harness/stack.ts";
 
-/** What a turn would leave at a member: another process, another pointer, another machine. */
+/** What a turn may change on a member: its process, its pointer, its machine. */
 export interface Trace {
   readonly etcd: number | undefined;
   readonly approved: string;
   readonly machine: string | undefined;
 }
 
-/** The traces of all members, by name. What nothing was done to has the same one as before. */
+/** The traces of all members, by name. An untouched member's trace stays the same. */
 export async function traces({ cluster }: RollStack): Promise<Record<string, Trace>> {
   const bucket = cluster.bucketView();
   const all = (await cluster.members()).map(async (member): Promise<[string, Trace]> => {

@@ -44,7 +44,7 @@ function versionRoll(name: string, what: string, from: BuildableEtcd, to: Builda
   roll({ ...versionChange(to), name, what, given: towards(from) });
 }
 
-/** A patch, from the one before; then down to the oldest minor, up to the newest and back, each one step from where the one before has left the cluster. */
+/** A patch upgrade; then down to the oldest minor, up to the newest and back, each one step from where the last roll left the cluster. */
 export function versionRolls(): void {
   roll({
     ...versionChange("3.6.17"),

@@ -98,7 +98,7 @@ export const bucket: readonly Control<Declared>[] = [
     sources: ["DESIGN 3", "RECOVERY"],
     check: (resources) => [
       ...bucketDenies(resources, "NothingUnderControlIsDeleted"),
-      // To the copy only S3 writes.
+      // Only S3 writes to the copy.
       ...bucketDenies(resources, "WritesUnderControlAreConditional", ofOriginal),
       ...each(resources, [type.lifecycle], {
         "for backups, etcd's log, and reports that were replaced, only": (one) =>

@@ -7,19 +7,19 @@ export interface Resource {
   readonly inputs: Readonly<Record<string, unknown>>;
 }
 
-/** What is found wrong, in words; nothing when all is well. */
+/** The problems found, in words; empty if there are none. */
 export type Findings = readonly string[];
 
 /** One control over `Subject`: what is asserted, where it comes from, and changes of the subject that it has to notice. */
 export interface Control<Subject> {
-  /** Unique among all controls; a word or some with hyphens. */
+  /** Unique among all controls; words joined by hyphens. */
   readonly id: string;
   /** The assertion, for people. */
   readonly what: string;
   /** `CIS 2.1` (CIS Kubernetes Benchmark, etcd), `CT.EC2.PR.1` (AWS Control Tower), `S3.5` (AWS Security Hub), `DESIGN 3`. */
   readonly sources: readonly string[];
   readonly check: (subject: Subject) => Findings;
-  /** By what is done: a subject that is wrong. */
+  /** Changes that make the subject wrong, by description. */
   readonly mutants: Readonly<Record<string, (subject: Subject) => Subject>>;
 }
 
@@ -28,7 +28,7 @@ export function ofType(resources: readonly Resource[], ...types: readonly string
   return resources.filter(({ type }) => types.includes(type));
 }
 
-/** A value deep inside, by names and numbers with dots between them. */
+/** A nested value, by its dotted path. */
 export function at(value: unknown, path: string): unknown {
   return path
     .split(".")
@@ -81,7 +81,7 @@ export function having(resource: Resource) {
   return (resources: readonly Resource[]): readonly Resource[] => [...resources, resource];
 }
 
-/** A finding for every resource of which something is not so; and one when there are none at all. */
+/** A finding for every resource that fails a check, and one if there are no resources. */
 export function each(
   resources: readonly Resource[],
   types: readonly string[],

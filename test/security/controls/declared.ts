@@ -3,7 +3,7 @@ import { at, ofType, type Findings, type Resource } from "#security/controls/con
 /** Everything that a program declares. */
 export type Declared = readonly Resource[];
 
-/** Types of resources that controls speak of. */
+/** Types of resources that controls check. */
 export const type = {
   template: "aws:ec2/launchTemplate:LaunchTemplate",
   instance: "aws:ec2/instance:Instance",

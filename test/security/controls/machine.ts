@@ -1,7 +1,7 @@
 import type { Control, Findings } from "#security/controls/control";
 import type { MachineFacts } from "#security/controls/machineFacts";
 
-/** Controls over what a member's machine says of itself: files, etcd's settings as its process has them, sshd. */
+/** Controls for a member's machine: files, the settings of the running etcd, sshd. */
 
 type Facts = MachineFacts;
 
@@ -29,7 +29,7 @@ function settings(wanted: Readonly<Record<string, string | undefined>>) {
       .map(([name, value]) => `${name} is ${etcd[name] ?? "not set"}, not ${value ?? "left out"}`);
 }
 
-/** Paths that match have one of these modes and owners, and there are some. */
+/** Matching paths must exist, and have one of these modes and owners. */
 function modes(pattern: RegExp, ...wanted: readonly string[]) {
   return ({ modes: found }: Facts): Findings => {
     const paths = Object.entries(found).filter(([path]) => pattern.test(path));
@@ -205,7 +205,7 @@ const files: readonly Control<Facts>[] = [
     check: (facts) => [
       ...modes(new RegExp(`^${pki}/.+$`), "600 etcd:etcd")(facts),
       ...modes(new RegExp(`^${pki}$`), "750 root:etcd")(facts),
-      // What the link leads to, and whatever else an exchange has left there.
+      // The link's target, and anything that a rotation has left there.
       ...modes(new RegExp(`^${pki}\\.d(/[^/]+)?$`), "750 root:etcd")(facts),
       ...modes(new RegExp(`^${pki}\\.d/[^/]+/.+$`), "600 etcd:etcd")(facts),
       ...modes(/^\/etc\/ssh\/ssh_host_ed25519_key$/, "600 root:root")(facts),

@@ -1,8 +1,8 @@
-/** What is asked of a machine, as root, and what it says. Plain text in, plain data out. */
+/** Collects facts from a machine, as root. Plain text in, plain data out. */
 
-/** What a member's machine says of itself. */
+/** The facts about a member's machine. */
 export interface MachineFacts {
-  /** `mode owner:group` of files and folders by path; of links, of what they lead to. */
+  /** `mode owner:group` of files and folders by path; links are followed. */
   readonly modes: Readonly<Record<string, string>>;
   /** Environment of etcd's process. */
   readonly etcd: Readonly<Record<string, string>>;
@@ -42,7 +42,7 @@ function pairs(lines: readonly string[], separator: RegExp): Record<string, stri
   );
 }
 
-/** Reads what the questions print. */
+/** Parses that output. */
 export function readFacts(text: string, address: string): MachineFacts {
   const sections = new Map<string, string[]>();
   let lines: string[] = [];

@@ -30,7 +30,7 @@ const credentials = [
   "'",
 ].join("\n");
 
-/** Makes a signed call from inside a machine with the role's own credentials; answers HTTP's status and the body's beginning. */
+/** Makes a signed call from inside a machine with the role's own credentials; returns the HTTP status and the start of the body. */
 export async function callAws(
   pid: number,
   service: string,

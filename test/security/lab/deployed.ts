@@ -2,7 +2,7 @@ import { must } from "../../lab/support.ts";
 import type { Resource } from "#security/controls/control";
 import type { CallScope } from "#security/recording";
 
-/** What a stack's state says of what is deployed. */
+/** What is deployed, according to a stack's state. */
 export interface DeployedStack {
   readonly resources: readonly Resource[];
   readonly scope: CallScope;

@@ -19,20 +19,20 @@ import {
   type PolicyDocument,
 } from "#security/simulator";
 
-/** The policies that a running lab really has, and what the simulator says to all that its machines asked for. */
+/** Reads a running lab's policies, and runs all its machines' calls through the simulator. */
 
-/** What became of a lab's recorded calls. */
+/** The simulator's results for a lab's recorded calls. */
 export interface Evaluation {
   /** Calls that machines made. */
   readonly calls: number;
-  /** Distinct requests among them, each asked about its own role's policies. */
+  /** Distinct requests among them, each checked against its own role's policies. */
   readonly requests: number;
   readonly kinds: readonly CallKind[];
-  /** Of what the front let pass, what the simulator would refuse. */
+  /** Allowed by the front, but refused by the simulator. */
   readonly overreaching: readonly string[];
-  /** What the front refused, and so does the simulator. */
+  /** Refused by both. */
   readonly refused: readonly string[];
-  /** What the front refused and the simulator would let pass. */
+  /** Refused by the front, but allowed by the simulator. */
   readonly held: readonly string[];
 }
 
@@ -89,7 +89,7 @@ export async function evaluate(
     const policies = await policiesOf(roleName);
     const allows = async (need: AccessRequest): Promise<boolean> =>
       (await decide(need, policies)).allowed;
-    // Of one kind they differ in hashes and numbers only, of which no policy speaks.
+    // Requests of one kind differ only in hashes and numbers, which no policy mentions.
     const distinct = new Map(
       made
         .filter((call) => !wasRefused(call))

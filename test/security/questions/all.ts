@@ -6,8 +6,8 @@ import type { Question } from "#security/questions/question";
 import { secrets } from "#security/questions/secrets";
 
 /**
- * What a machine's credentials must not allow, and what has to stay possible. Each line is asked about the policies that
- * the program renders; for each clause of the policies there is a line that would be answered otherwise without it (mutants.ts).
+ * What a machine's credentials must not allow, and what has to stay possible. Each line is checked against the policies that the program renders;
+ * removing any clause changes the answer to some line (mutants.ts).
  */
 export const questions: Readonly<Record<string, readonly Question[]>> = {
   secrets,

@@ -17,7 +17,7 @@ const alarm = (name: string): Context => ({
   "aws:SourceArn": `arn:aws:cloudwatch:{region}:{account}:alarm:${name}`,
 });
 
-/** What else CreateGrant, and no other action, is asked with. */
+/** The extra context that only CreateGrant has. */
 const granting = (action: string): Context =>
   action === "CreateGrant" ? { "kms:GrantIsForAWSResource": "true" } : {};
 

@@ -3,12 +3,12 @@ import type { AccessRequest } from "#security/simulator";
 /** Who asks: a machine; the account's administrator; AWS's auto scaling and alarms; an administrator of another account. */
 export const Asker = {
   member: "member",
-  /** The member, were the bucket's policy silent: its role does not lean on it. */
+  /** The member without the bucket's policy: its role must not rely on that. */
   memberAlone: "memberAlone",
   bastion: "bastion",
   administrator: "administrator",
   scaling: "scaling",
-  /** CloudWatch, which tells of an alarm. */
+  /** CloudWatch, publishing an alarm. */
   alarms: "alarms",
   stranger: "stranger",
 } as const;
@@ -24,7 +24,7 @@ export interface Question extends AccessRequest {
 /** Context by its key; one value or several. */
 export type Context = Readonly<Record<string, string | readonly string[]>>;
 
-/** What an action's resources are called, where a question says only the rest. */
+/** ARN prefixes of an action's resources; a question gives only the rest. */
 const arns: Readonly<Record<string, string>> = {
   s3: "arn:aws:s3:::{bucket}/",
   ec2: "arn:aws:ec2:{region}:{account}:",
@@ -63,7 +63,7 @@ export const may = (as: Asker, rows: readonly Row[]): Question[] => ask(true, as
 /** A foreign key. */
 export const otherKey = "99999999-9999-4999-8999-999999999999";
 
-/** Tags that something bears. */
+/** A resource's tags. */
 export const tagsOf = (member: string, cluster = "{cluster}"): Context => ({
   "aws:ResourceTag/etcd-cluster:cluster": cluster,
   "aws:ResourceTag/etcd-cluster:member": member,

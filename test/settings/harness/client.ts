@@ -4,7 +4,7 @@ import type { Cluster } from "../../faults/harness/cluster.ts";
 import { memberNow } from "../../faults/harness/machine.ts";
 import { must, waitFor } from "../../lab/support.ts";
 
-/** A machine of the cluster's clients, beside it: settings may replace the bastion, and whatever works there. */
+/** A separate client machine, because settings may replace the bastion and end whatever runs there. */
 export async function startClient(cluster: Cluster): Promise<string> {
   const client = ec2(cluster.region);
   const { instanceId } = machineOf(await memberNow(cluster, "m1"));

@@ -8,7 +8,7 @@ import { adminCredentials, frontEndpoint, labState } from "../../../lab/paths.ts
 import { defaultEtcd } from "../../../lab/toolchain/artifacts.ts";
 import type { Settings } from "../../rolls/harness/stack.ts";
 
-/** Makes a value when it is needed; told of the settings that are in force with it. */
+/** Makes a value when it is needed, given the settings in force. */
 export type Made = (settings: Settings) => Promise<unknown>;
 
 /** The lab's own archive, for the version of etcd that is asked for. */
@@ -32,7 +32,7 @@ export function rebuiltArchive(what: "node" | "etcd"): Made {
     const path = join(folder, `${what}.tar.gz`);
     mkdirSync(folder, { recursive: true });
     copyFileSync(built, path);
-    // Nothing, compressed, at the end: gzip reads one part after the other.
+    // Appends an empty gzip stream: gzip reads one after the other.
     appendFileSync(path, gzipSync(""));
     return { path };
   };

@@ -13,7 +13,7 @@ export interface Together {
   readonly values: ReadonlyMap<Setting, unknown>;
 }
 
-/** What a round changes, of some settings. */
+/** What a round changes among the given settings. */
 export function together(round: Round | "refused", settings: readonly Setting[]): Together {
   const meant = settings.filter((setting) => round in examples[setting]);
   const own = meant.map((setting): [Setting, unknown] => {
@@ -28,10 +28,7 @@ function needsOf({ needs = {} }: Example): NonNullable<Example["needs"]> {
   return needs;
 }
 
-/**
- * The stack's settings with another value of one, which may be a part: `backup.keepDays`. Undefined takes it back to its default. Only what
- * changes is answered.
- */
+/** Sets one setting, or a field such as `backup.keepDays`; undefined resets it to its default. Returns only what changes. */
 export function changed(settings: Settings, setting: Setting, value: unknown): Settings {
   const [name = "", part] = setting.split(".");
   const key = name === "region" ? "aws:region" : `etcd-cluster:${name}`;

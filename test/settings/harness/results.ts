@@ -1,14 +1,14 @@
 import type { changes } from "../../../components/plan/changes.ts";
 import { table } from "../../../scripts/operator/lib/table.ts";
 
-/** What became of the change of one setting. */
+/** The result of changing one setting. */
 export interface SettingResult {
   readonly setting: string;
   /** What components/plan/changes.ts says of it. */
   readonly kind: (typeof changes)[keyof typeof changes]["kind"];
   /** What happened, in words. */
   readonly what: string;
-  /** From the start of the `pulumi up` to its end; that of all settings that changed together. */
+  /** From the start of the `pulumi up` to its end; shared by all settings that changed together. */
   readonly seconds: number;
   /** Requests of clients with retries that failed meanwhile. */
   readonly failed: number;

@@ -1,10 +1,10 @@
 import { backupKey, type Backup } from "../../../scripts/agent/cluster/backupKey";
 
-/** A minute, and a noon, in milliseconds. */
+/** A minute, and a fixed noon, in milliseconds. */
 export const minute = 60_000;
 export const noon = Date.UTC(2026, 0, 2, 12, 0, 0);
 
-/** A backup of m1, taken at noon, with what a test changes. */
+/** A backup of m1, taken at noon, with a test's overrides. */
 export function backup(changes: Partial<Omit<Backup, "key">> = {}): Backup {
   const parts = {
     member: "m1",

@@ -1,7 +1,4 @@
-/**
- * Loads modules of the agent with all places of a machine under another folder than /. They read its name when they are loaded, so that
- * nothing of an earlier load is used.
- */
+/** Loads fresh copies of the agent's modules with all machine paths under another root than /. They read the root when they are loaded. */
 export function loadUnder<T>(root: string, load: () => T): T {
   const loaded: T[] = [];
   process.env["ETCD_AGENT_ROOT"] = root;

@@ -1,6 +1,6 @@
 import type { MetricFacts } from "../../../scripts/agent/maintenance/metrics";
 
-/** What a member that is well, and knows everything, tells CloudWatch. */
+/** The metrics of a healthy member with no unknown values. */
 export const knownFacts: MetricFacts = {
   ...{ cluster: "etcd", member: "m1", healthy: true, hasLeader: true, isLeader: false },
   ...{ dbBytes: 20_480, inUseBytes: 10_240, quotaBytes: 2 ** 31, noSpace: false, corrupt: false },

@@ -53,8 +53,8 @@ export class Scratch {
   }
 
   /**
-   * A data directory as etcd left it, but for most of the space that etcd reserves at the end of a segment: it is all zero, and reading
-   * 64 MiB of it again and again takes its time.
+   * A data directory as etcd left it, without most of the space that etcd reserves at the end of a segment: it is all zero, and reading 64 MiB of it
+   * again and again is slow.
    */
   fixture(minor: string, name: string): string {
     const kept = this.#extracted.get(`${minor}/${name}`) ?? this.#extract(minor, name);

@@ -51,7 +51,7 @@ export function copiesOf(
       return false;
     });
     versions = versions.filter((end) => end > day);
-    // Half of the next day's are there on average until the next midnight.
+    // On average, half of the next day's backups exist before the next midnight.
     if (day > settled) total += backups.length + versions.length + backupsPerDay / 2;
   }
   return Math.round(total / period);

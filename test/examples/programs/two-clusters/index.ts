@@ -47,7 +47,7 @@ const args: EtcdClusterArgs = {
   instanceType: "t3.small",
   deletionProtection: false,
 };
-/** What a test sees refused. */
+/** A deliberate mistake that a test expects to be refused. */
 const mistake = new Config().get("mistake");
 const mistakes: Record<string, object> = {
   options: { sise: 3, size: 3, clientCidrs: "10.0.0.0/8" },
