@@ -5,7 +5,7 @@ import { keptFaults, type Result } from "./results.ts";
 
 /**
  * Writes the figures of the last runs into docs/reference/faults.md, between two marks: `node test/faults/harness/operations.ts`. Lines
- * without figures get no row.
+ * that have not run here keep their rows.
  */
 const page = join(repository, "docs", "reference", "faults.md");
 
@@ -13,7 +13,7 @@ const begin = "<!-- figures: written by test/faults/harness/operations.ts -->";
 const end = "<!-- /figures -->";
 
 /** The table of the page. */
-export function operationsTable(results: readonly Result[]): string {
+function operationsTable(results: readonly Result[]): string {
   const seconds = (value: number | null): string =>
     value === null ? "–" : `${value.toFixed(1)} s`;
   const rows = results.map((each) => {
@@ -48,13 +48,17 @@ function withDeaths({ what, notes }: Result): string {
   return `${what}: ${points.join(", ")}`;
 }
 
-/** The page with another table in it. */
+/** The page with the rows of another table: they replace those with the same last cell, and new ones go to the end. */
 export function withTable(text: string, table: string): string {
   const from = text.indexOf(begin);
   const to = text.indexOf(end);
   if (from < 0 || to < from)
     throw new Error(`docs/reference/faults.md has no place for the figures`);
-  return `${text.slice(0, from)}${begin}\n\n${table}\n\n${text.slice(to)}`;
+  const rowsOf = (markdown: string): string[] => markdown.match(/^\|.*$/gm) ?? [];
+  const all = [...rowsOf(text.slice(from, to)).slice(2), ...rowsOf(table).slice(2)];
+  const rows = new Map(all.map((row) => [row.split("|").at(-2)?.trim(), row]));
+  const merged = [...rowsOf(table).slice(0, 2), ...rows.values()].join("\n");
+  return `${text.slice(0, from)}${begin}\n\n${merged}\n\n${text.slice(to)}`;
 }
 
 if (import.meta.main) {
