@@ -11,7 +11,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "The cluster has no leader: etcd accepts no writes and answers only serializable (possibly stale) reads."
-          description: "`make status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, the cluster starts a roll call after `recovery.quorumLossSeconds`."
+          description: "`make status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, recovery starts once every member has reported: after `recovery.quorumLossSeconds`, or `recovery.volumeLossSeconds` if volumes were lost."
           runbook: "docs/operations.md#no-leader"
       - alert: EtcdQuorumAtRisk
         expr: "sum(up{job=\"etcd\"}) < 3 or absent(up{job=\"etcd\"})"
@@ -51,7 +51,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "A member reports another cluster id: there are two clusters, and clients may be writing to either."
-          description: "Stop the clients. `make status JSON=1` shows each member's `clusterId`. The right cluster is the one of the generation that `make restore` prints first; `/var/lib/etcd/data/etcd-cluster.json` on each member names the generation there. Take the machines of the other cluster away with `make fence`, which keeps their volumes."
+          description: "Stop the clients. `make status JSON=1` shows each member's `clusterId`. The right cluster is the one whose generation `make restore` prints first; `/var/lib/etcd/data/etcd-cluster.json` on each member names the generation there. Take the machines of the other cluster away with `make fence`, which keeps their volumes."
           runbook: "docs/operations.md#cluster-id-mismatch"
       - alert: EtcdMemberDown
         expr: "up{job=\"etcd\"} == 0 or etcd_server_has_leader{job=\"etcd\"} == 0"
@@ -70,7 +70,7 @@ groups:
           severity: critical
           cluster: "etcd"
         annotations:
-          summary: "Under the member's name there are backups that no agent writes: an attacker may have its machine or its role. The other members ignore them."
+          summary: "Backups under this member's name cannot have come from its agent: an attacker may have its machine or its role. The other members ignore them."
           description: "`make logs` of any other member names an object. If it was put there by hand, delete it. Otherwise evict the member (docs/operations.md#evict-a-member-that-was-taken-over). If all members have this alarm, an old cluster record was put back."
           runbook: "docs/operations.md#member-distrusted"
       - alert: EtcdWaiting
@@ -101,7 +101,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "etcd has raised its CORRUPT alarm: the members' data differs."
-          description: "Take no backup by hand and do not move the leader. The agent sets the minority's data aside, and that member joins again. If `make etcdctl ARGS=\"alarm list\"` shows no member id, etcd cannot tell which member is wrong, and you have to: bring all members back, compare `make etcdctl ARGS=\"endpoint hashkv --cluster\"`, give the member that differs another volume (docs/membership.md, \"Another volume\"), and disarm the alarm while that member is stopped: `make etcdctl ARGS=\"alarm disarm\"`."
+          description: "After `make export` this alarm is expected: leave it. Otherwise, do not take a backup or move the leader. The agent sets the minority's data aside, and that member joins again. If `make etcdctl ARGS=\"alarm list\"` shows no member id, etcd cannot tell which member is wrong, so find it yourself: bring all members back, compare `make etcdctl ARGS=\"endpoint hashkv --cluster\"`, give the member that differs another volume (docs/membership.md, \"Another volume\"), and disarm the alarm while that member is stopped: `make etcdctl ARGS=\"alarm disarm\"`."
           runbook: "docs/operations.md#corrupt"
       - alert: EtcdDbNearQuota
         expr: "max(etcd_mvcc_db_total_size_in_bytes{job=\"etcd\"} / etcd_server_quota_backend_bytes{job=\"etcd\"}) > 0.8"
@@ -160,7 +160,7 @@ groups:
           severity: critical
           cluster: "etcd"
         annotations:
-          summary: "The newest backup is too old. If all volumes were lost now, every write since that backup would be lost."
+          summary: "The newest backup is too old. If all volumes were lost now, later writes could be recovered only from the journal, if it is on and complete."
           description: "`make logs MEMBER=<leader>` shows what failed: usually access to the bucket, the role or the key. Until it is fixed, save a snapshot yourself: `make etcdctl ARGS=\"snapshot save <file>\"`."
           runbook: "docs/operations.md#backup-old"
       - alert: EtcdDrillFailed
@@ -170,8 +170,8 @@ groups:
           severity: critical
           cluster: "etcd"
         annotations:
-          summary: "The newest backup failed its restore drill."
-          description: "`make status` names it, and the newest good one. The next drill runs within the hour. If that fails too, save a snapshot by hand and compare the members (`make verify`)."
+          summary: "The newest backup, or the log after it, failed its restore drill."
+          description: "`make status` names it, and the newest good one. Run `make backup`: the drill is repeated after an hour if there is a newer backup. If that fails too, save a snapshot by hand and compare the members (`make verify`)."
           runbook: "docs/operations.md#drill-failed"
       - alert: EtcdDrillOld
         expr: "max(etcdcluster_drill_age_maximum{cluster=\"etcd\",member=\"\"}) > 176400 or absent(etcdcluster_drill_age_maximum{cluster=\"etcd\",member=\"\"})"

@@ -80,7 +80,7 @@ function quorumAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
       meaning:
         "The cluster has no leader: etcd accepts no writes and answers only serializable (possibly stale) reads.",
       action:
-        "`make status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, the cluster starts a roll call after `recovery.quorumLossSeconds`.",
+        "`make status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, recovery starts once every member has reported: after `recovery.quorumLossSeconds`, or `recovery.volumeLossSeconds` if volumes were lost.",
       ...{ metric: "hasLeader", scope: "cluster", statistic: "Maximum", comparison: "<" },
       ...{ threshold: 1, unit: "no or yes", periodSeconds: minute, periods: 2 },
       source: `${mixin("etcdNoLeader")}: after 1 minute; one look a minute, so two`,
@@ -131,7 +131,7 @@ function quorumAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
       meaning:
         "A member reports another cluster id: there are two clusters, and clients may be writing to either.",
       action:
-        "Stop the clients. `make status JSON=1` shows each member's `clusterId`. The right cluster is the one of the generation that `make restore` prints first; `/var/lib/etcd/data/etcd-cluster.json` on each member names the generation there. Take the machines of the other cluster away with `make fence`, which keeps their volumes.",
+        "Stop the clients. `make status JSON=1` shows each member's `clusterId`. The right cluster is the one whose generation `make restore` prints first; `/var/lib/etcd/data/etcd-cluster.json` on each member names the generation there. Take the machines of the other cluster away with `make fence`, which keeps their volumes.",
       ...{ metric: "clusterIdMismatch", scope: "cluster", statistic: "Maximum", comparison: ">" },
       ...{ threshold: 0, unit: "members", periodSeconds: minute, periods: 2 },
       source: "none is right; two looks, because a restore exchanges ids",
@@ -162,7 +162,7 @@ function memberAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
             key: "member-distrusted",
             severity: Severity.critical,
             meaning:
-              "Under the member's name there are backups that no agent writes: an attacker may have its machine or its role. The other members ignore them.",
+              "Backups under this member's name cannot have come from its agent: an attacker may have its machine or its role. The other members ignore them.",
             action:
               "`make logs` of any other member names an object. If it was put there by hand, delete it. Otherwise evict the member (docs/operations.md#evict-a-member-that-was-taken-over). If all members have this alarm, an old cluster record was put back.",
             ...{ metric: "distrusted", scope: "eachMember", statistic: "Maximum" },
@@ -200,7 +200,7 @@ function memberAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
       severity: Severity.critical,
       meaning: "etcd has raised its CORRUPT alarm: the members' data differs.",
       action:
-        'Take no backup by hand and do not move the leader. The agent sets the minority\'s data aside, and that member joins again. If `make etcdctl ARGS="alarm list"` shows no member id, etcd cannot tell which member is wrong, and you have to: bring all members back, compare `make etcdctl ARGS="endpoint hashkv --cluster"`, give the member that differs another volume (docs/membership.md, "Another volume"), and disarm the alarm while that member is stopped: `make etcdctl ARGS="alarm disarm"`.',
+        'After `make export` this alarm is expected: leave it. Otherwise, do not take a backup or move the leader. The agent sets the minority\'s data aside, and that member joins again. If `make etcdctl ARGS="alarm list"` shows no member id, etcd cannot tell which member is wrong, so find it yourself: bring all members back, compare `make etcdctl ARGS="endpoint hashkv --cluster"`, give the member that differs another volume (docs/membership.md, "Another volume"), and disarm the alarm while that member is stopped: `make etcdctl ARGS="alarm disarm"`.',
       ...{ metric: "corrupt", scope: "cluster", statistic: "Maximum", comparison: ">" },
       ...{ threshold: 0, unit: "no or yes", periodSeconds: minute, periods: 1 },
       source: "none is right",
@@ -301,7 +301,7 @@ function copyAlarms({ clusterName, monitoring, backup }: AlarmBasis): Alarm[] {
       key: "backup-old",
       severity: Severity.critical,
       meaning:
-        "The newest backup is too old. If all volumes were lost now, every write since that backup would be lost.",
+        "The newest backup is too old. If all volumes were lost now, later writes could be recovered only from the journal, if it is on and complete.",
       action:
         '`make logs MEMBER=<leader>` shows what failed: usually access to the bucket, the role or the key. Until it is fixed, save a snapshot yourself: `make etcdctl ARGS="snapshot save <file>"`.',
       ...{ metric: "backupAge", scope: "cluster", statistic: "Maximum", comparison: ">" },
@@ -312,9 +312,9 @@ function copyAlarms({ clusterName, monitoring, backup }: AlarmBasis): Alarm[] {
     {
       key: "drill-failed",
       severity: Severity.critical,
-      meaning: "The newest backup failed its restore drill.",
+      meaning: "The newest backup, or the log after it, failed its restore drill.",
       action:
-        "`make status` names it, and the newest good one. The next drill runs within the hour. If that fails too, save a snapshot by hand and compare the members (`make verify`).",
+        "`make status` names it, and the newest good one. Run `make backup`: the drill is repeated after an hour if there is a newer backup. If that fails too, save a snapshot by hand and compare the members (`make verify`).",
       ...{ metric: "drillOk", scope: "cluster", statistic: "Minimum", comparison: "<" },
       ...{ threshold: 1, unit: "no or yes", periodSeconds: minute, periods: 2 },
       source: "every backup is right",

@@ -7,7 +7,7 @@ export const securityGroups = {
   members: "etcd members",
   balancer: "the balancer before the members",
   bastion: "the bastion: the only way in by SSH",
-  clients: "clients of etcd: whoever bears this group may reach the client port",
+  clients: "clients of etcd: machines in this group may reach the client port",
 } as const;
 
 /** One of the cluster's security groups. */

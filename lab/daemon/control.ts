@@ -168,7 +168,7 @@ function announce(request: RawRequest, parts: ControlParts, id: string): Answer 
   const { how, seconds } = asks.data;
   const instance = parts.loop.snapshot?.ec2.instances.find(({ InstanceId }) => InstanceId === id);
   if (how !== Announcement.Maintenance && instance?.InstanceLifecycle !== "spot") {
-    return json(409, { error: `AWS announces this of spot machines, and ${id} is none` });
+    return json(409, { error: `this notice is only for spot instances, and ${id} is not one` });
   }
   const end = (): void => {
     // It may have left before.

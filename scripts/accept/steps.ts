@@ -64,12 +64,12 @@ export const steps = {
   },
   version: {
     does: "roll another version of etcd, one member after the other",
-    proves: "a running cluster is brought to another release",
+    proves: "a running cluster can be upgraded",
     minutes: 10,
   },
   certificates: {
     does: "renew all certificates",
-    proves: "m1 shows another certificate, and every member is well",
+    proves: "m1 presents a new certificate, and every member is healthy",
     minutes: 4,
   },
   destroy: {

@@ -56,7 +56,7 @@ export const acts: Readonly<Record<Exclude<StepName, "destroy" | "left">, Act>> 
     context.answer("refreshed", changed || "none");
     // A difference only matters if `up` keeps finding it.
     const hitch = await settle(context);
-    return changed ? `otherwise than asked for: ${changed}` : (hitch ?? retried(refreshed));
+    return changed ? `differs from the program: ${changed}` : (hitch ?? retried(refreshed));
   },
   doubts: plain(tryDoubts),
   machine: plain(loseMachine),

@@ -74,7 +74,7 @@ export class AppliedLog {
     });
     await rm(applied, { recursive: true });
     if (this.#log.index !== index || this.#log.bytes >= this.#portionBytes) {
-      throw new Error(`etcd does not write down what it has applied up to entry ${index}`);
+      throw new Error(`etcd has not saved what it applied up to entry ${index}`);
     }
   }
 }

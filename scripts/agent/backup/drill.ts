@@ -61,7 +61,7 @@ export async function holdDrill(drill: Drill): Promise<DrillResult> {
   });
   if (found === undefined && failures.every((error) => error instanceof NotStarted)) {
     // If none of several backups starts, this machine is the more likely cause.
-    throw new Error(`etcd starts from no restored backup: ${corrupt[0]?.reason ?? ""}`);
+    throw new Error(`etcd did not start from any restored backup: ${corrupt[0]?.reason ?? ""}`);
   }
   for (const { key, reason } of corrupt) {
     say(`${key} is not a good backup: ${reason}`);
@@ -136,7 +136,7 @@ export async function liveAt(
   const at = BigInt(revision);
   const now = await etcd.linearizableRead();
   if (now < at) {
-    throw new WrongContent(`${key} is said to be of this generation, which is at ${now} only`);
+    throw new WrongContent(`${key} claims to be from this generation, which has only reached ${now}`);
   }
   try {
     const [keys, hash] = await Promise.all([etcd.keyCount(at), etcd.hashKv(at)]);

@@ -41,7 +41,7 @@ async function backupsOf(
         backups.push(backup);
       } else {
         distrusted?.add(member);
-        disbelieve(member, `${key} is no backup of generation ${generation} or before`);
+        disbelieve(member, `${key} is not a backup of generation ${generation} or before`);
       }
     }
   } catch (error) {
@@ -110,7 +110,7 @@ export async function fetchBackup(
       Number(revision) !== (backup.revision ?? Number(revision))
     ) {
       throw new WrongContent(
-        `${key} holds ${term}/${consistentIndex} at revision ${revision}, which is not what it is called`,
+        `${key} holds ${term}/${consistentIndex} at revision ${revision}, which does not match its name`,
       );
     }
   });

@@ -105,7 +105,7 @@ export function backupOf(
   };
   const parsed = parseBackupKey(backupKey(backup));
   if (parsed === undefined) {
-    throw new Error("the snapshot's facts do not make a key");
+    throw new Error("cannot build a valid backup key for this snapshot");
   }
   return parsed;
 }

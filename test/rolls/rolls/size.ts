@@ -150,7 +150,7 @@ const rolls: readonly Roll[] = [
   },
   {
     name: "shrink-refused",
-    what: "five members shall become three while one that stays does not answer; then it does again",
+    what: "five members shrink to three, first while a remaining member is down, then when it is back",
     given: { [sizeKey]: 5 },
     prepare: async ({ stack }) => {
       await stack.leadBy("m5");

@@ -48,10 +48,10 @@ describe("the report", () => {
   });
 
   test("a step that passed with a hitch counts as passed, and as harder", () => {
-    const refresh = { seconds: 1, but: "otherwise than asked for: aws:s3:Bucket x" };
+    const refresh = { seconds: 1, but: "differs from the program: aws:s3:Bucket x" };
     const result = { ...passed, outcomes: { ...passed.outcomes, refresh } };
     expect(markdownOf(result)).toContain(
-      "matches the program, but otherwise than asked for: aws:s3:Bucket x | harder |",
+      "matches the program, but differs from the program: aws:s3:Bucket x | harder |",
     );
     expect(hasPassed(result)).toBe(true);
   });
