@@ -94,10 +94,12 @@ export async function control(
     }
     case "GET /_lab/s3/uploads":
       return json(200, parts.uploads.held());
+    case "POST /_lab/s3/uploads/unanswered":
     case "POST /_lab/s3/uploads/hold": {
       const asks = read(request, heldSchema);
       if (asks.data === undefined) return json(400, { error: asks.error });
-      parts.uploads.hold(asks.data.path);
+      if (asked.endsWith("/hold")) parts.uploads.hold(asks.data.path);
+      else parts.uploads.loseAnswers(asks.data.path);
       return json(200, asks.data);
     }
     case "POST /_lab/s3/uploads/cut": {

@@ -13,14 +13,26 @@ export interface HeldUpload {
  */
 export class Uploads {
   #text: string | undefined;
+  #unanswered: string | undefined;
   readonly #held = new Map<IncomingMessage, HeldUpload>();
 
-  /** Stalls uploads to such paths from now on; undefined ends that, and cuts the stalled ones. */
+  /** Stalls uploads to such paths from now on; undefined ends all faults of uploads, and cuts the stalled ones. */
   hold(text: string | undefined): void {
     this.#text = text;
     if (text !== undefined) return;
     for (const incoming of this.#held.keys()) incoming.destroy();
     this.#held.clear();
+    this.#unanswered = undefined;
+  }
+
+  /** From now on, uploads to such paths are stored but never answered. */
+  loseAnswers(text: string): void {
+    this.#unanswered = text;
+  }
+
+  /** Whether a request's answer is to be lost. */
+  losesAnswer(incoming: IncomingMessage): boolean {
+    return isUploadTo(this.#unanswered, incoming);
   }
 
   /** The uploads that are stalled now. */
@@ -29,13 +41,8 @@ export class Uploads {
   }
 
   /** Whether a request is to be stopped half-way. */
-  concerns({ method, url, headers }: IncomingMessage): boolean {
-    return (
-      this.#text !== undefined &&
-      method === "PUT" &&
-      decodeURIComponent(url ?? "").includes(this.#text) &&
-      Number(headers["content-length"] ?? 0) > 1
-    );
+  concerns(incoming: IncomingMessage): boolean {
+    return isUploadTo(this.#text, incoming);
   }
 
   /** Reads half of a request's body and then stops; the sender sees a stalled server. */
@@ -51,4 +58,13 @@ export class Uploads {
     incoming.on("close", () => this.#held.delete(incoming));
     incoming.on("error", () => this.#held.delete(incoming));
   }
+}
+
+function isUploadTo(text: string | undefined, { method, url, headers }: IncomingMessage): boolean {
+  return (
+    text !== undefined &&
+    method === "PUT" &&
+    decodeURIComponent(url ?? "").includes(text) &&
+    Number(headers["content-length"] ?? 0) > 1
+  );
 }

@@ -8,11 +8,13 @@ import type { Answer, RawRequest } from "./call.ts";
 /** Largest request the lab reads: an artifact in one put. */
 const maxBodyBytes = 512 * 1024 * 1024;
 
-/** Requests that get no answer: each is taken over as soon as its headers arrive. */
+/** Requests that get no answer. */
 export interface Interruptions {
   readonly concerns: (incoming: IncomingMessage) => boolean;
-  /** Takes a request over; it gets no answer. */
+  /** Takes a request over as soon as its headers arrive. */
   readonly stop: (incoming: IncomingMessage, address: string) => void;
+  /** Whether the connection breaks after a request was carried out. */
+  readonly losesAnswer: (incoming: IncomingMessage) => boolean;
 }
 
 /** Answers one request. */
@@ -60,6 +62,10 @@ async function serve(
       : {}),
     ...(fromMachine && typeof vpc === "string" ? { sourceVpc: vpc } : {}),
   });
+  if (interruptions?.losesAnswer(incoming) === true) {
+    outgoing.destroy();
+    return;
+  }
   const headers: Record<string, string | string[]> = { ...answer.headers };
   if (answer.stream !== undefined) {
     outgoing.writeHead(answer.status, headers);

@@ -432,7 +432,8 @@ await forEachMinor((version, programs) => {
     const before = looks;
     await until(() => looks > before + 5);
     assert.equal(reached, 0);
-    const lines = (): string[] => told.filter((line) => line.startsWith("a restore would ignore this log"));
+    const lines = (): string[] =>
+      told.filter((line) => line.startsWith("a restore would ignore this log"));
     await until(() => lines().length > 0);
     named("m6");
     await until(() => reached > 0);

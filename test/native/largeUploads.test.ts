@@ -39,11 +39,11 @@ describe("uploads beyond one put", { timeout: 120_000 }, () => {
   /** What S3 says to a completion that is sent again because the first answer was lost, and whether the first one was done. */
   let again: { readonly answer: Error; readonly done: boolean } | undefined;
 
-  const upload = (key: string, sha256 = hashOf(readFileSync(file))) =>
+  const upload = (key: string, sha256 = hashOf(readFileSync(file)), put = part) =>
     new program.Bucket(
       { s3: () => Promise.resolve(member.s3), uploads: () => Promise.resolve(member.uploads) },
       name,
-      { put: part, part },
+      { put, part },
     ).upload(key, file, { sha256, metadata: { reason: "scheduled" } });
 
   before(async () => {
@@ -114,6 +114,27 @@ describe("uploads beyond one put", { timeout: 120_000 }, () => {
       again = undefined;
       const bytes = await admin.s3.getObject({ Bucket: name, Key: key });
       assert.equal(bytes.ContentLength, 2 * part + 1000);
+    });
+  }
+
+  for (const [lost, outcome, attempts] of [
+    ["request", "done", 2],
+    ["answer", "refused", 1],
+  ] as const) {
+    it(`a single put whose ${lost} is lost is sent ${attempts === 1 ? "once" : "again"}`, async (context) => {
+      let sent = 0;
+      member.s3.middlewareStack.add(
+        (next, { commandName }) =>
+          async (args) => {
+            if (commandName !== "PutObjectCommand" || ++sent > 1) return next(args);
+            if (lost === "answer") await next(args);
+            throw new Error("socket hang up");
+          },
+        { name: "lose" },
+      );
+      context.after(() => member.s3.middlewareStack.remove("lose"));
+      const result = await upload(`control/sources/${lost}`, undefined, Infinity);
+      assert.deepEqual([result, sent], [outcome, attempts]);
     });
   }
 

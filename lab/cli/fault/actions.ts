@@ -244,6 +244,11 @@ export async function holdUploads(path: string): Promise<void> {
   await control("POST", "s3/uploads/hold", { path });
 }
 
+/** S3 stores machines' uploads whose path contains a text, but its answers are lost; `cutUploads` ends that. */
+export async function loseUploadAnswers(path: string): Promise<void> {
+  await control("POST", "s3/uploads/unanswered", { path });
+}
+
 /** The uploads that are stalled now. */
 export async function heldUploads(): Promise<{ target: string; address: string }[]> {
   return uploadsSchema.parse(await control("GET", "s3/uploads"));

@@ -136,7 +136,9 @@ export async function liveAt(
   const at = BigInt(revision);
   const now = await etcd.linearizableRead();
   if (now < at) {
-    throw new WrongContent(`${key} claims to be from this generation, which has only reached ${now}`);
+    throw new WrongContent(
+      `${key} claims to be from this generation, which has only reached ${now}`,
+    );
   }
   try {
     const [keys, hash] = await Promise.all([etcd.keyCount(at), etcd.hashKv(at)]);

@@ -130,7 +130,9 @@ async function followLog(task: Leading): Promise<void> {
         counts ||= await isNamed(task, term);
         if (counts) await task.reached?.(knownAt);
         else if (!isTold && performance.now() - opened > blindMs) {
-          task.say("a restore would ignore this log: too few members have reported this member as leader");
+          task.say(
+            "a restore would ignore this log: too few members have reported this member as leader",
+          );
           isTold = true;
         }
         await lasting.putIfDueWithin(1000 * (task.seconds - 1));

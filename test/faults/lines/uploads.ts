@@ -6,10 +6,11 @@ import {
   destroyVolumes,
   heldUploads,
   holdUploads,
+  loseUploadAnswers,
 } from "../../../lab/cli/fault/actions.ts";
 import type { Member } from "../../../lab/cli/fault/members.ts";
 import { waitFor } from "../../lab/support.ts";
-import { line } from "../harness/line.ts";
+import { line, type Made, type Stage } from "../harness/line.ts";
 import { memberNow, on } from "../harness/machine.ts";
 import { now } from "../writer/clock.ts";
 import { ownRevision, recoverySeconds } from "./recovery.ts";
@@ -20,7 +21,7 @@ const cutSeconds = 15;
 /** What goes into the bucket in a roll call: attestations, and the source of the next generation. */
 const uploads = { attestation: "control/attestations/", source: "control/sources/" } as const;
 
-/** Uploads of a roll call that end half-way. */
+/** Uploads of a roll call that end half-way, or get no answer. */
 export function uploadLines(): void {
   halfWay(
     "network",
@@ -36,6 +37,41 @@ export function uploadLines(): void {
     await on(survivor, ["systemctl", "kill", "--signal=KILL", "agent-boot.service"]);
     await cutUploads();
   });
+  line({
+    name: "rollcall-upload-unanswered",
+    what: "two machines and volumes are destroyed; S3 stores the survivor's data, but every answer to that upload is lost",
+    then: "the survivor finds its data in the bucket and checks the hash, instead of uploading it again",
+    withinSeconds: 2 * recoverySeconds,
+    clusters: 2,
+    act: async (stage) => {
+      await loseUploadAnswers(uploads.source);
+      return (await loseMajority(stage)).made;
+    },
+  });
+}
+
+/** Destroys all machines and volumes but one follower's. */
+async function loseMajority({
+  cluster,
+  writer,
+  note,
+}: Stage): Promise<{ survivor: Member; made: Made }> {
+  const { followers, all } = await cluster.roles();
+  const [survivor] = followers;
+  assert.ok(survivor);
+  note("survivor", survivor.name);
+  const at = now();
+  await destroyVolumes(
+    all.filter((each) => each !== survivor),
+    cluster.region,
+  );
+  const inEffectAt = now();
+  const own = await ownRevision(writer, survivor.address);
+  const newest = (await cluster.bucketView().backups()).at(-1)?.revision ?? 0n;
+  return {
+    survivor,
+    made: { at, inEffectAt, broken: true, survived: own > newest ? own : newest },
+  };
 }
 
 function halfWay(how: string, what: string, interrupt: (survivor: Member) => Promise<void>): void {
@@ -45,20 +81,10 @@ function halfWay(how: string, what: string, interrupt: (survivor: Member) => Pro
     then: "nothing of the half is ever seen; it is sent again, and one generation serves",
     withinSeconds: 2 * recoverySeconds,
     clusters: 2,
-    act: async ({ cluster, writer, note }) => {
-      const { followers, all } = await cluster.roles();
-      const [survivor] = followers;
-      assert.ok(survivor);
-      note("survivor", survivor.name);
+    act: async (stage) => {
+      const { cluster, note } = stage;
       const before = await cluster.bucketView().record();
-      const at = now();
-      await destroyVolumes(
-        all.filter((each) => each !== survivor),
-        cluster.region,
-      );
-      const inEffectAt = now();
-      const own = await ownRevision(writer, survivor.address);
-      const newest = (await cluster.bucketView().backups()).at(-1)?.revision ?? 0n;
+      const { survivor, made } = await loseMajority(stage);
       for (const [name, path] of Object.entries(uploads)) {
         await holdUploads(path);
         const { value: held } = await waitFor(
@@ -70,7 +96,7 @@ function halfWay(how: string, what: string, interrupt: (survivor: Member) => Pro
         await interrupt(await memberNow(cluster, survivor.name));
         note(`cut half-way: ${name}`, held.target.split("?")[0] ?? "");
       }
-      return { at, inEffectAt, broken: true, survived: own > newest ? own : newest };
+      return made;
     },
     check: async (stage) => {
       const sources = await stage.cluster.bucketView().keys(uploads.source);

@@ -174,19 +174,18 @@ export class Bucket implements ObjectStore {
       ...(metadata === undefined ? {} : { Metadata: metadata }),
     };
     try {
-      await this.#tagged((tags) =>
+      return await this.#tagged((tags) =>
         size > this.#sizes.put
           ? this.#inParts({
               ...{ ...object, ...this.#headers(tags) },
               Body: Readable.from(unchanged(file, sha256)),
             })
-          : this.#inOne(file, {
+          : this.#inOne(key, file, {
               ...{ ...object, ...this.#headers(tags) },
               // S3 checks the content against this.
               ChecksumSHA256: Buffer.from(sha256, "hex").toString("base64"),
             }),
       );
-      return "done";
     } catch (error) {
       const status = httpStatus(error);
       // 404, 409: the upload was completed already, but the answer was lost.
@@ -236,7 +235,11 @@ export class Bucket implements ObjectStore {
    * The SDK never repeats a call that sends a stream, so this does when S3 is busy or the connection breaks. It counts attempts, not time as
    * `insist` does, because one attempt may take minutes.
    */
-  async #inOne(file: string, object: PutObjectCommandInput): Promise<void> {
+  async #inOne(
+    key: string,
+    file: string,
+    object: PutObjectCommandInput,
+  ): Promise<"done" | "refused"> {
     const { PutObjectCommand } = await import("./sdk/s3.ts");
     const s3 = await this.#clients.s3();
     const abortSignal = AbortSignal.timeout(transferMs);
@@ -247,17 +250,19 @@ export class Bucket implements ObjectStore {
           requestTimeout: transferMs,
           abortSignal,
         });
-        return;
+        return "done";
       } catch (error) {
         const isPassing = (httpStatus(error) ?? 500) >= 500 && !abortSignal.aborted;
         if (!isPassing || wait > 4000) throw error;
         await sleep(wait);
+        // Perhaps only the answer was lost. Sending gigabytes again to find out would prolong an outage.
+        if (await this.#isListed(key).catch(() => false)) return "refused";
       }
     }
   }
 
   /** The condition is checked when the upload is completed. An upload that is never completed is deleted by the bucket's lifecycle. */
-  async #inParts(object: PutObjectCommandInput): Promise<void> {
+  async #inParts(object: PutObjectCommandInput): Promise<"done"> {
     const { Upload } = await import("./sdk/s3Upload.ts");
     const client = await this.#clients.uploads();
     const upload = new Upload({
@@ -267,6 +272,7 @@ export class Bucket implements ObjectStore {
     const timer = setTimeout(() => void upload.abort(), transferMs);
     try {
       await upload.done();
+      return "done";
     } finally {
       clearTimeout(timer);
     }
