@@ -23,7 +23,7 @@ import { recoverFromJournal } from "../recovery/fromJournal";
 /** Half of what a recovery applies at once, because the live etcd needs the memory too. */
 const portionBytes = 64 * 2 ** 20;
 
-/** Backups and defragmentation on this machine wait for a drill. */
+/** Backups and routine defragmentation on this machine wait for a drill. */
 const longestMinutes = 15;
 
 /**

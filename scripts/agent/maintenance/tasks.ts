@@ -83,6 +83,8 @@ class Run {
   readonly #problems: Record<string, string> = {};
   #state: UpkeepState;
   #newest: Backup | undefined;
+  /** Whether this run's own turn at access control and NOSPACE is over. */
+  #isPastUrgent = false;
 
   constructor(machine: Machine, state: UpkeepState) {
     this.#machine = machine;
@@ -111,11 +113,12 @@ class Run {
     const view = await this.#look();
     await this.#part("metrics", () => this.#publish(view));
     const ended = new AbortController();
-    const meanwhile = this.#publishUntil(ended.signal);
+    const meanwhile = this.#watchUntil(ended.signal);
     try {
       await this.#part("backup", () => this.#backup(view));
       await this.#part("access", () => this.#access(view));
       await this.#part("budget", () => this.#budget(view));
+      this.#isPastUrgent = true;
       await this.#part("drill", () => this.#drill(view));
       await this.#part("thinning", () => this.#thinOut(view));
       await this.#part("journal", () => this.#markJournal(view));
@@ -179,15 +182,24 @@ class Run {
     this.#state = { ...this.#state, ...seen };
   }
 
-  /** A drill may take minutes, and missing metrics raise alarms. */
-  async #publishUntil(signal: AbortSignal): Promise<void> {
+  /** A drill may take minutes. Metrics cannot wait that long, and if this member leads meanwhile, nor can anything that locks clients out. */
+  async #watchUntil(signal: AbortSignal): Promise<void> {
     for (;;) {
       try {
         await sleep(publishMs, undefined, { signal });
       } catch {
         return;
       }
-      await this.#part("metrics", async () => this.#publish(await this.#look()));
+      // Read first: facts from before this run's own tasks must not be acted on again.
+      const mayAct = this.#isPastUrgent;
+      const view = await this.#part("metrics", () => this.#look());
+      if (view === undefined) continue;
+      await this.#part("metrics", () => this.#publish(view));
+      if (!mayAct) continue;
+      await this.#part("access", () => this.#access(view));
+      if (this.#budgetAction(view).kind === "cure") {
+        await this.#part("budget", () => this.#budget(view));
+      }
     }
   }
 

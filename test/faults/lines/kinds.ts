@@ -1,12 +1,17 @@
 import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { listed } from "../../../lab/cli/fault/byHand.ts";
 import { inside } from "../../../lab/cli/fault/inside.ts";
 import { kinds } from "../../../lab/cli/fault/kinds.ts";
 import type { Member } from "../../../lab/cli/fault/members.ts";
 import { wayOf } from "../../../lab/cli/fault/ways.ts";
+import { waitFor } from "../../lab/support.ts";
 import { makeFault, type Fault } from "../harness/kind.ts";
 import { line } from "../harness/line.ts";
 import { etcdctl } from "../harness/machine.ts";
+import { stallDrill } from "../harness/stalledDrill.ts";
 import { now } from "../writer/clock.ts";
 
 /** A fault that `make fault` has, as a line; the kinds' table says what to expect. */
@@ -93,6 +98,43 @@ export function kindLines(): void {
     });
   }
   leaseOverStall();
+  leaderInDrill();
+}
+
+function leaderInDrill(): void {
+  line({
+    name: "leader-in-drill",
+    what: "a member becomes the leader during a long restore drill, and a person turns access control on",
+    then: "its agent turns access control off without waiting for the drill to end",
+    withinSeconds: 60,
+    served: true,
+    act: async ({ cluster }) => {
+      const { leader, followers } = await cluster.roles();
+      const [next] = followers;
+      assert.ok(next?.machine?.root);
+      const { root } = next.machine;
+      const drill = stallDrill(root);
+      try {
+        await waitFor("the drill", 240, () => {
+          if (drill.hasBegun()) return Promise.resolve(true);
+          // Without the last run's state, a drill is due.
+          rmSync(join(root, "run/etcd-cluster/upkeep.json"), { force: true });
+          return Promise.resolve(undefined);
+        });
+        const at = now();
+        await etcdctl(leader, "move-leader", (await listed(leader, next.name))?.id ?? "");
+        await etcdctl(next, "auth", "enable");
+        await waitFor("access control to be off", 90, async () => {
+          await sleep(2000);
+          assert.match(await inside(next, ["etcdctl", "auth", "status"]), /Status: false/);
+          return true;
+        });
+        return { at };
+      } finally {
+        drill.release();
+      }
+    },
+  });
 }
 
 /** TTL of a lease that a client keeps alive; much shorter than the disk stall. */
