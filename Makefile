@@ -1,4 +1,4 @@
-# A menu. What stands behind it is in lab/cli and scripts/operator. With PROGRAM, the folder of a Pulumi program, the operators' targets work on
+# A menu. The code behind it is in lab/cli and scripts/operator. With PROGRAM, the folder of a Pulumi program, the operators' targets work on
 # that program's cluster instead of the lab's.
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
@@ -26,7 +26,7 @@ up: preflight ## everything: set-up, the lab, `pulumi up`; STACK=dev (three memb
 lab: preflight ## only the lab, empty: for other Pulumi projects, see docs/lab.md
 	@$(LAB) lab
 
-down: node_modules/.package-lock.json ## destroy the cluster and remove everything of the lab
+down: node_modules/.package-lock.json ## destroy the cluster and remove the whole lab
 	@$(LAB) down
 
 env: node_modules/.package-lock.json ## exports for a shell with plain pulumi: eval "$$(make -s env)"
@@ -95,10 +95,10 @@ test-quick: ## the part of it that needs no lab
 test-crash: ## `pulumi up` killed at fifteen points, and what is left afterwards
 	@bash scripts/build/test.sh crash
 
-test-faults: ## every fault under a writer that checks all it was promised; FAULT=<name> runs one, LABS=4 four at a time
+test-faults: ## every fault under a writer that checks etcd's guarantees; FAULT=<name> runs one, LABS=4 four at a time
 	@bash scripts/build/test.sh faults
 
-test-campaign: ## random faults and changes on one cluster, under the same writer and etcd's own judge, for MINUTES=90; SEED=<number> repeats one, or goes on
+test-campaign: ## random faults and changes on one cluster, under the same writer and etcd's own judge, for MINUTES=90; SEED=<number> repeats or resumes one
 	@bash scripts/build/test.sh campaign
 
 test-rolls: ## every change of a running cluster under load; ROLL=<name>[,<name>] runs some, LABS=2 two at a time
@@ -113,10 +113,10 @@ test-runbooks: ## docs/operations.md's commands, every block, in the page's orde
 test-security: ## machines, network and every recorded AWS call against the controls; UPDATE_GOLDEN=1 notes new kinds of calls
 	@bash scripts/build/test.sh security
 
-test-cost: ## what the agent takes of a machine, and of etcd's throughput; COST=<name>[,<name>] runs some
+test-cost: ## the agent's cost in memory, CPU and etcd's throughput; COST=<name>[,<name>] runs some
 	@bash scripts/build/test.sh cost
 
-test-journal: ## how much is lost with all disks, how long recovery takes, and what the log's upload takes; JOURNAL=<name>[,<name>] runs some
+test-journal: ## how much is lost with all disks, how long recovery takes, and what uploading the log costs; JOURNAL=<name>[,<name>] runs some
 	@bash scripts/build/test.sh journal
 
 test-elections: ## the write gap after 200 kills of the leader, and needless elections with shorter timeouts
@@ -131,13 +131,13 @@ test-examples: ## every example, from outside the checkout with the packed compo
 test-projects: ## the packed component in every kind of project, by every package manager; PROJECT=<name>[,<name>] runs some
 	@bash scripts/build/test.sh projects
 
-test-clients: ## the programs of docs/clients.md, installed as by their users, while etcd's leader dies; CLIENT=<name>[,<name>] runs some
+test-clients: ## the programs of docs/clients.md, installed as a user would, while etcd's leader dies; CLIENT=<name>[,<name>] runs some
 	@bash scripts/build/test.sh clients
 
 test-model: ## the agent in its simulated world, for tens of millions of steps; MODEL_RUNS=<number> MODEL_SEED=<first>
 	@bash scripts/build/test.sh model
 
-test-etcd: ## what depends on etcd's own ways, with every minor; SEQUENCES=<number> SEED=<first> for the simulated one
+test-etcd: ## what depends on etcd's behaviour, with every minor; SEQUENCES=<number> SEED=<first> for the simulated one
 	@bash scripts/build/test.sh etcd
 
 clean: node_modules/.package-lock.json ## remove the cache (toolchain, image)

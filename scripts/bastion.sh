@@ -32,7 +32,7 @@ print("header = \"X-Amz-Security-Token: %s\"" % c["Token"])
 '
 }
 
-# Fetches the key into $key.new; says whether what came is a private key.
+# Fetches the key into $key.new; succeeds only if it is a private key.
 fetch_key() {
   token=$(metadata_token) || return 1
   role=$(metadata_get iam/security-credentials/) || return 1
@@ -47,7 +47,7 @@ fetch_key() {
   ssh-keygen -y -P '' -f "$key.new" > "$key.pub.new" 2> /dev/null
 }
 
-# IAM and the way out may lag behind the machine. It never gives up: without sshd nobody could help it.
+# IAM and egress may lag behind the machine. It never gives up: without sshd you cannot log in.
 tries=0
 until fetch_key; do
   tries=$((tries + 1))
@@ -76,9 +76,9 @@ ChannelTimeout direct-tcpip=135s
 CONF
 chmod 0644 "$settings.new"
 mv "$settings.new" "$settings"
-# An address without a machine answers nothing: whoever asks for it through here is told after 7 s, not after two minutes.
+# An address without a machine never answers: a connection to it through here fails after 7 s, not after two minutes.
 echo 'net.ipv4.tcp_syn_retries = 2' > /etc/sysctl.d/10-etcd-cluster.conf
-sysctl -q -p /etc/sysctl.d/10-etcd-cluster.conf || say 'connections to nobody take two minutes to fail'
+sysctl -q -p /etc/sysctl.d/10-etcd-cluster.conf || say 'connections to dead hosts take two minutes to fail'
 
 systemctl unmask --runtime ssh.service ssh.socket
 systemctl start ssh.service

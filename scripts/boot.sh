@@ -1,7 +1,7 @@
 #!/bin/sh
 # First boot of a member's machine: fetches the approved desired state and what it names, each checked by its hash, and hands over to
 # the agent. cloud-init runs it at every boot; once it has succeeded, it does nothing. Credentials are in this shell and in pipes, never
-# in argv or files. A machine keeps the script that it was launched with, so every agent has to do with what older ones leave.
+# in argv or files. A machine keeps the script that it was launched with, so every agent must work with what older ones leave.
 set -eu
 umask 022
 
@@ -17,17 +17,17 @@ state=$root/etc/etcd-cluster
 case $region in cn-*) domain=amazonaws.com.cn ;; *) domain=amazonaws.com ;; esac
 storage=${ETCD_BOOT_STORAGE:-https://$bucket.s3.$region.$domain}
 
-# Seconds after which an attempt that does not succeed begins anew: another desired state may have been approved meanwhile.
+# Seconds after which a failing attempt starts over: another desired state may have been approved meanwhile.
 patience=${ETCD_BOOT_PATIENCE_SECONDS:-60}
 started=$(date +%s)
 
 say() { printf '== boot: %s (%d s)\n' "$*" "$(($(date +%s) - started))"; }
 
 [ ! -e "$state/booted" ] || exit 0
-# It never gives up: to EC2 the machine is healthy, so its group would not replace it, and without sshd nobody could help it.
+# It never gives up: to EC2 the machine is healthy, so its group would not replace it, and without sshd you cannot log in.
 if [ "${1:-}" != once ]; then
   until sh "$0" once; do
-    say 'not done; begins anew'
+    say 'not done; retrying'
     sleep "${ETCD_BOOT_PAUSE_SECONDS:-10}"
   done
   exit 0
@@ -56,7 +56,7 @@ fetch() {
   [ "$answer" = 200 ] || { say "$1: $answer"; return 1; }
 }
 
-# persist WHAT COMMAND...: repeats a command until it succeeds, at most until the attempt's patience ends.
+# persist WHAT COMMAND...: repeats a command until it succeeds or the attempt runs out of time.
 persist() {
   what=$1
   shift
@@ -64,7 +64,7 @@ persist() {
   until "$@"; do
     if [ $(($(date +%s) - started)) -ge "$patience" ]; then
       say "gave up: $what"
-      # The group replaces a machine that is stopped by one of the type that is wanted by then.
+      # The group replaces a stopped machine with one of the type that is configured by then.
       [ -z "${misplaced:-}" ] || systemctl poweroff
       exit 1
     fi
@@ -80,8 +80,8 @@ desired_state() {
   misplaced=
   pointed_at approved || return 1
   runs_here && return 0
-  # The machine before had another processor, and this one came before the member's turn.
-  say 'what is approved does not run on this processor: follows what Pulumi wants'
+  # The last machine had a different architecture; this one booted before the member's turn.
+  say 'the approved state does not run on this processor: using what Pulumi wants'
   pointed_at wanted || return 1
   runs_here && return 0
   say 'that does not run here either'
@@ -103,15 +103,15 @@ pointed_at() {
   # Until the member has started once, it follows what Pulumi wants.
   [ "$(cat "$state/approved.new")" != wanted ] || fetch "config/$member/wanted" "$state/approved.new" 20 || return 1
   wanted=$(cat "$state/approved.new")
-  printf '%s\n' "$wanted" | grep -Eqx '[0-9a-f]{64}' || { say 'the approved pointer is no hash'; return 1; }
+  printf '%s\n' "$wanted" | grep -Eqx '[0-9a-f]{64}' || { say 'the approved pointer is not a hash'; return 1; }
   document=$state/config/$wanted.json
   [ -e "$document" ] && matches "$wanted" "$document" && return 0
   fetch "config/$member/$wanted.json" "$document.new" 20 || return 1
-  matches "$wanted" "$document.new" || { say 'the desired state has another hash'; return 1; }
+  matches "$wanted" "$document.new" || { say 'the desired state has the wrong hash'; return 1; }
   mv "$document.new" "$document"
 }
 
-# One attempt to have an artifact, unpacked, at $base/store/<sha256>; it gets that name only when it is complete.
+# One attempt to fetch and unpack an artifact to $base/store/<sha256>; it gets that name only when it is complete.
 artifact() {
   place=$base/store/$1
   [ -d "$place" ] && return 0
@@ -119,7 +119,7 @@ artifact() {
   rm -rf "$work"
   mkdir -p "$work/content"
   fetch "artifacts/$1" "$work/archive" 300 || return 1
-  matches "$1" "$work/archive" || { say "artifact $1 has another hash"; return 1; }
+  matches "$1" "$work/archive" || { say "artifact $1 has the wrong hash"; return 1; }
   shift
   tar --no-same-owner -xf "$work/archive" -C "$work/content" "$@" || return 1
   mv -T "$work/content" "$place" && rm -rf "$work"
@@ -128,7 +128,7 @@ artifact() {
 # The processor that a program is for, from its header.
 processor() { od -An -tx1 -j18 -N2 "$1"; }
 
-# point LINK TARGET: makes a link lead to another place in one step.
+# point LINK TARGET: repoints a symlink atomically.
 point() { ln -sfn "$2" "$1.new" && mv -T "$1.new" "$1"; }
 
 exec 9> "$root/run/etcd-cluster-boot.lock"
@@ -153,13 +153,13 @@ print(*words)
 set -- $names
 say "desired state $wanted; etcd $4"
 
-# All at once: what each waits for is the network. Of Node only the runtime is needed, of etcd no documentation.
+# In parallel, because each waits for the network. Only the binaries of Node and etcd are unpacked.
 persist node artifact "$1" --strip-components=1 --wildcards '*/bin/node' & node=$!
 persist etcd artifact "$3" --strip-components=1 --wildcards '*/etcd' '*/etcdctl' '*/etcdutl' & etcd=$!
 persist agent artifact "$2"
 wait "$node"
 wait "$etcd"
-# An agent that cannot start could not be told of a better archive either.
+# An agent that cannot start could not fetch a corrected archive either.
 if [ "$(processor "$base/store/$1/bin/node")" != "$(processor /bin/sh)" ]; then
   say "the Node of artifact $1 is for another processor"
   exit 1
@@ -172,7 +172,7 @@ mkdir -p "$root/usr/local/bin"
 for program in etcdctl etcdutl; do point "$root/usr/local/bin/$program" "$base/etcd/current/$program"; done
 say 'artifacts are in place'
 
-# The number is fixed, because the files on the volume outlive the machine.
+# The uid is fixed, because the files on the volume outlive the machine.
 getent passwd etcd > /dev/null ||
   useradd --uid 2379 --user-group --home-dir /var/lib/etcd --no-create-home --shell /usr/sbin/nologin etcd
 cat > "$state/boot.env" << ENV
@@ -183,7 +183,7 @@ REGION=$region
 ENV
 cat > "$root/usr/local/bin/etcd-agent.new" << 'WRAPPER'
 #!/bin/sh
-# The system's certificate authorities are the ones that count here. DEP0123: gRPC dials members by address, which TLS may.
+# Use the system's certificate authorities. DEP0123: gRPC dials members by address, which is fine for TLS.
 export NODE_USE_SYSTEM_CA=1 NODE_COMPILE_CACHE=/var/cache/etcd-cluster/compiled
 exec /opt/etcd-cluster/node/bin/node --disable-warning=DEP0123 /opt/etcd-cluster/agent/agent.js "$@"
 WRAPPER
@@ -200,6 +200,6 @@ systemctl daemon-reload
 systemctl enable --quiet agent-boot.service
 systemctl start --no-block agent-boot.service
 say 'the agent takes over'
-# A power cut must not leave the store with names and no content; nobody waits for this.
+# A power cut must not leave the store with empty files; nothing waits for this.
 sync -f "$base"
 touch "$state/booted"

@@ -5,7 +5,7 @@ config:
     # 198.18.0.0/15 is reserved for benchmarks (RFC 2544) and never routed on the internet, so it admits no address there;
     # in the lab it is the link between the host and the VPC.
     - 198.18.0.0/15
-  # The second one: at least three members, because it is restored while one is left that may not decide alone.
+  # The second one: at least three members, because the restore needs one running member that has no quorum.
   restore-into-new-cluster:clusterName: orders-new
   restore-into-new-cluster:size: 3
   restore-into-new-cluster:vpcCidr: 10.61.0.0/16

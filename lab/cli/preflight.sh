@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# What the lab needs of its host: everything that is missing is said in one message, before anything is installed; then
-# what apt and npm can bring is installed. Bash, because it runs before there is a Node that could run anything else.
+# What the lab needs of its host: everything that is missing is listed in one message, before anything is installed; then
+# what apt and npm can provide is installed. Bash, because it runs before there is a Node that could run anything else.
 # Usage: preflight.sh [--check]     --check: look only, install nothing
 set -o errexit -o nounset -o pipefail
 
@@ -44,7 +44,7 @@ oldest_go() {
 }
 
 # Features are tried rather than looked up: a container may have one in its kernel and not be allowed to use it.
-# What has no tool yet is tried again after the installation.
+# A check whose program is missing is repeated after the installation.
 
 check_mounts() {
   local -r scratch=$(mktemp -d)
@@ -193,7 +193,7 @@ main() {
 set_up() {
   exec 9>>"$cache/.setup.lock"
   if ! flock --nonblock 9; then
-    # It has the lock first, and writes its number a moment later.
+    # The holder takes the lock first, and writes its pid a moment later.
     for _ in {1..20}; do
       [ ! -s "$cache/.setup.lock" ] || break
       sleep 0.1

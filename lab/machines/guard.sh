@@ -37,7 +37,7 @@ if [ ! -e "$disk" ]; then
   mkfs.ext4 -q -F -m 0 -O ^has_journal -E lazy_itable_init=1,nodiscard "$disk.new" || finish 1
   mv "$disk.new" "$disk"
 fi
-# The mounts of a former life go with its last process, which may take a moment.
+# The mounts of the previous boot go with its last process, which may take a moment.
 while [ -n "$(losetup --associated "$disk")" ]; do sleep 0.05; done
 mount -o loop,noinit_itable,noatime "$disk" "$FOLDER/disk" || finish 1
 mkdir -p "$FOLDER/disk/upper" "$FOLDER/disk/work"

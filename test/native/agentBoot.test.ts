@@ -264,7 +264,7 @@ describe("boot.sh", { timeout: 300_000 }, () => {
     try {
       const { exitCode, all } = await boot(2);
       assert.notEqual(exitCode, 0);
-      assert.match(all, /another hash/);
+      assert.match(all, /the wrong hash/);
       assert.equal(existsSync(at(`opt/etcd-cluster/store/${hashes.etcd}`)), false);
       assert.equal(existsSync(at("usr/local/bin/etcd-agent")), false);
       assert.equal(existsSync(at("stubs.log")), false);
@@ -280,7 +280,7 @@ describe("boot.sh", { timeout: 300_000 }, () => {
     objects.set(`/config/m1/${approved}.json`, JSON.stringify({ ...document, bucket: "evil" }));
     const { exitCode, all } = await boot(2);
     assert.notEqual(exitCode, 0);
-    assert.match(all, /another hash/);
+    assert.match(all, /the wrong hash/);
     assert.deepEqual(
       readdirSync(at("etc/etcd-cluster/config")).filter((name) => name.endsWith(".json")),
       [],
@@ -310,7 +310,7 @@ describe("boot.sh", { timeout: 300_000 }, () => {
     approve(document);
     const { exitCode, all } = await running;
     assert.equal(exitCode, 0, all);
-    assert.match(all, /begins anew/);
+    assert.match(all, /not done; retrying/);
     assert.match(stubs(), /systemctl start --no-block agent-boot\.service/);
   });
 

@@ -401,7 +401,7 @@ describe("upkeep", { timeout: 300_000 }, () => {
     const { exitCode, stderr } = await cluster.agent("m1", "backup", "--reason", "asked");
     cloud.stored = undefined;
     assert.equal(exitCode, 1);
-    assert.match(stderr, /the bucket has other bytes under backups\/m1\//);
+    assert.match(stderr, /the bucket has different data under backups\/m1\//);
     cloud.objects.delete(spoilt);
   });
 

@@ -117,7 +117,7 @@ describe("a volume that was detached by force", { timeout: 60_000 }, () => {
   it("is not confused with something that an operator has mounted there", async () => {
     execFileSync("mount", ["-t", "tmpfs", "tmpfs", mount]);
     const found = await agent.inspect(disk.id);
-    assert.match(found?.reason ?? "", /another device than vol-0000abcd is mounted/);
+    assert.match(found?.reason ?? "", /a device other than vol-0000abcd is mounted/);
     execFileSync("umount", [mount]);
   });
 });

@@ -29,7 +29,7 @@ import (
 )
 
 const (
-	leaseTTL     = 7200 // longer than any run: the model knows no expiry
+	leaseTTL     = 7200 // longer than any run: the model has no expiry
 	watchTimeout = 500 * time.Millisecond
 )
 
@@ -303,7 +303,7 @@ func (r *recorder) requests(ctx context.Context, c *client.RecordingClient, limi
 	}
 }
 
-// leased begins the names of the keys that only leases delete.
+// leased is the prefix of the keys that only leases delete.
 const leased = "leased"
 
 // keyPool holds the keys in use; a key given out for deletion is replaced.
@@ -358,7 +358,7 @@ func (r *recorder) shortWatches(ctx context.Context, c *client.RecordingClient, 
 }
 
 // watchAll is watchUntilRevision of etcd's client package: it follows one member
-// from the first revision until it has seen the last one, and returns how far it came.
+// from the first revision until it has seen the last one, and returns how far it got.
 func (r *recorder) watchAll(ctx context.Context, c *client.RecordingClient, seen int64, final <-chan struct{}, last *int64) int64 {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -378,7 +378,7 @@ func (r *recorder) watchAll(ctx context.Context, c *client.RecordingClient, seen
 		for open := true; open && !done(); {
 			select {
 			case <-tick.C:
-				// Not awaited: it blocks while the member is away.
+				// Not awaited: it blocks while the member is down.
 				progressCtx, stop := context.WithTimeout(ctx, 50*time.Millisecond)
 				c.RequestProgress(progressCtx)
 				stop()

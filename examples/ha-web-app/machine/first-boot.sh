@@ -34,12 +34,12 @@ fetch_key() {
   ssh-keygen -y -P '' -f "$key.new" > "$key.pub.new" 2> /dev/null
 }
 
-# persist WHAT COMMAND...: until it succeeds; roles and ways out may lag behind the machine. If it gave up, there would be no sshd to repair it through.
+# persist WHAT COMMAND...: until it succeeds; roles and egress may lag behind the machine. If it gave up, there would be no sshd to repair it through.
 persist() {
   what=$1
   shift
   until "$@"; do
-    echo "== first boot: still waits for $what"
+    echo "== first boot: still waiting for $what"
     sleep 5
   done
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-"""Brings this machine's configuration and keys to what the parameter store says, by the machine's own role.
+"""Updates this machine's configuration and keys from the parameter store, using the machine's own role.
 
-The table of files is /etc/patroni-machine.json. Nothing of their contents is printed. With --reload, those who use a file that changed
+The table of files is /etc/patroni-machine.json. Their contents are never printed. With --reload, services that use a file that changed
 are told.
 """
 
@@ -15,7 +15,7 @@ import boto3
 
 
 def write(file, owner, mode, content):
-    """Replaces a file as a whole, unless it says the same already."""
+    """Replaces a file as a whole, unless its content is unchanged."""
     try:
         with open(file, encoding="utf-8") as current:
             if current.read() == content:

@@ -58,13 +58,13 @@ mount_data() {
     fi
     mount -o noatime "$device" "$place"
   fi
-  # On another machine the same name may have had another number.
+  # On another machine the same user may have had a different uid.
   chown --recursive postgres:postgres "$place"
 }
 
 install_packages
 mount_data
 /usr/local/lib/patroni/secrets.py
-# What asks for this service waits until it is done; this command must not.
+# A unit that requires this service waits until it is done; this command must not.
 systemctl start --no-block patroni.service
 say 'Patroni takes over'

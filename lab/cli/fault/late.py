@@ -1,7 +1,7 @@
-"""Lets packets between two groups of addresses arrive late, or not at all; the kernel has no netem.
+"""Delays or drops packets between two groups of addresses; the kernel has no netem.
 
 Runs in a router's network namespace, until its input ends. Arguments: milliseconds, percent that are lost, and both groups, each with
-commas. What passes between them is led into a device that leads here; without the device, packets take their usual way again.
+commas. Traffic between them is routed here through a TUN device; without the device, packets take their usual route again.
 """
 import collections, fcntl, os, random, select, struct, subprocess, sys, time
 

@@ -11,11 +11,11 @@ what moto itself would do wrong, most of them about an instance's end, which in 
 * Listing the versions of a bucket does not copy every object's content, which takes seconds and fails when one goes meanwhile.
 * A delete marker can be removed after versioning was suspended. moto fails, and the bucket could never be emptied.
 * A deleted launch template takes its tags along; a search for orphans by tag would find it for ever.
-* A launch template's tags may change. moto tells those it was created with for ever, and so every preview found them changed.
-* A record may be created again after it was deleted. moto takes any record whose name sorts behind it for the same one.
+* A launch template's tags may change. moto returns those it was created with for ever, and so every preview found them changed.
+* A record may be created again after it was deleted. moto takes any record whose name sorts after it for the same one.
 * A hosted zone that is made with a VPC is private. moto wants to be told so.
 * A bucket may be created with tags. moto forgets them.
-* A bucket encrypts with S3's own keys when nothing else is said. moto says then that it does not encrypt.
+* A bucket encrypts with S3's own keys by default. moto reports that it does not encrypt.
 * The key that AWS makes for a service when none is named is AWS's, not the customer's.
 * What S3 itself copies to another bucket (X-Lab-Replica) keeps its version, its date and its ETag.
 * A terminated instance gives back the interfaces that outlive it. moto keeps them attached for ever.

@@ -145,6 +145,6 @@ async function upload(
   );
   const stored = await step("backup:compare", () => machine.bucket.hashOf(key));
   if (stored !== sha256) {
-    throw new Error(`the bucket has other bytes under ${key}: ${stored}`);
+    throw new Error(`the bucket has different data under ${key}: ${stored}`);
   }
 }

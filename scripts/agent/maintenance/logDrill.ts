@@ -112,7 +112,7 @@ async function compareWithLive(
 ): Promise<LogResult> {
   const now = await etcd.linearizableRead();
   if (now < revision)
-    return bad(`it leads to revision ${revision}, and the cluster is at ${now} only`);
+    return bad(`it leads to revision ${revision}, but the cluster is only at ${now}`);
   const copy = { key: "the log", revision };
   const live = await liveAt(etcd, copy);
   const dataDirectory = join(folder, "data");

@@ -59,7 +59,7 @@ function parseMeta(page: Buffer): Meta | string {
   }
   const meta = page.subarray(pageHeader, pageHeader + metaSize);
   if (meta.readUInt32LE(0) !== magic || meta.readUInt32LE(4) !== formatVersion) {
-    return "no meta page of bbolt";
+    return "not a bbolt meta page";
   }
   if (fnv1a(meta.subarray(0, 56)) !== meta.readBigUInt64LE(56)) {
     return "a meta page has a wrong checksum";
@@ -183,7 +183,7 @@ export class Bolt {
 
   #parse(bytes: Buffer, id: bigint, offset: number): Page {
     if (bytes.length < pageHeader || bytes.readBigUInt64LE(0) !== id) {
-      throw new MalformedDatabase(`page ${id} has another number in its place`);
+      throw new MalformedDatabase(`page ${id} has the wrong page number`);
     }
     const kind = bytes.readUInt16LE(8);
     const count = bytes.readUInt16LE(10);

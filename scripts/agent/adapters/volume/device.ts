@@ -109,7 +109,7 @@ export async function inspect(volumeId: string, doubtful = false): Promise<Disk 
   if (state === "other") {
     return {
       kind: "unknown",
-      reason: `another device than ${volumeId} is mounted on ${paths.mount}`,
+      reason: `a device other than ${volumeId} is mounted on ${paths.mount}`,
     };
   }
   if (state === "nothing") {

@@ -57,8 +57,8 @@ describe("a file that is not a whole database", () => {
 
   test.each([
     ["nothing", Buffer.alloc(0), "the file is too short"],
-    ["zeroes", Buffer.alloc(65536), "no meta page of bbolt"],
-    ["text", Buffer.from("database ".repeat(10000)), "no meta page of bbolt"],
+    ["zeroes", Buffer.alloc(65536), "not a bbolt meta page"],
+    ["text", Buffer.from("database ".repeat(10000)), "not a bbolt meta page"],
     [
       "half of it",
       original.subarray(0, original.length / 2),
@@ -79,7 +79,7 @@ describe("a file that is not a whole database", () => {
       // Behind the page's header, which bbolt does not look at.
       for (let place = 16; place < 80; place += 1) {
         const facts = await read(flipped(page * pageSize + place, 0x41));
-        expect(facts.damagedMeta).toMatch(/a meta page has a wrong checksum|no meta page of bbolt/);
+        expect(facts.damagedMeta).toMatch(/a meta page has a wrong checksum|not a bbolt meta page/);
         expect(facts.consistentIndex <= whole.consistentIndex).toBe(true);
       }
     }
