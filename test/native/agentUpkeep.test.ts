@@ -245,7 +245,7 @@ describe("upkeep", { timeout: 300_000 }, () => {
       await tried(/restored, its keys have the hash \d+ instead of \d+ \(live\)/);
       // And at a revision that ours has not reached.
       for (let at = 0; at < 50; at += 1) await other.etcdctl("m1", "put", "more", String(at));
-      await tried(/of this generation, which is at \d+ only/);
+      await tried(/from this generation, which has only reached \d+/);
     } finally {
       await other.stop();
     }
