@@ -94,6 +94,8 @@ export async function control(
     }
     case "GET /_lab/s3/uploads":
       return json(200, parts.uploads.held());
+    case "GET /_lab/s3/uploads/unanswered":
+      return json(200, parts.uploads.lost);
     case "POST /_lab/s3/uploads/unanswered":
     case "POST /_lab/s3/uploads/hold": {
       const asks = read(request, heldSchema);

@@ -14,6 +14,8 @@ export interface HeldUpload {
 export class Uploads {
   #text: string | undefined;
   #unanswered: string | undefined;
+  /** HTTP statuses of the answers that were lost since `loseAnswers`. */
+  lost: number[] = [];
   readonly #held = new Map<IncomingMessage, HeldUpload>();
 
   /** Stalls uploads to such paths from now on; undefined ends all faults of uploads, and cuts the stalled ones. */
@@ -28,11 +30,14 @@ export class Uploads {
   /** From now on, uploads to such paths are stored but never answered. */
   loseAnswers(text: string): void {
     this.#unanswered = text;
+    this.lost = [];
   }
 
   /** Whether a request's answer is to be lost. */
-  losesAnswer(incoming: IncomingMessage): boolean {
-    return isUploadTo(this.#unanswered, incoming);
+  losesAnswer(incoming: IncomingMessage, status: number): boolean {
+    const isLost = isUploadTo(this.#unanswered, incoming);
+    if (isLost) this.lost.push(status);
+    return isLost;
   }
 
   /** The uploads that are stalled now. */

@@ -14,7 +14,7 @@ export interface Interruptions {
   /** Takes a request over as soon as its headers arrive. */
   readonly stop: (incoming: IncomingMessage, address: string) => void;
   /** Whether the connection breaks after a request was carried out. */
-  readonly losesAnswer: (incoming: IncomingMessage) => boolean;
+  readonly losesAnswer: (incoming: IncomingMessage, status: number) => boolean;
 }
 
 /** Answers one request. */
@@ -62,7 +62,7 @@ async function serve(
       : {}),
     ...(fromMachine && typeof vpc === "string" ? { sourceVpc: vpc } : {}),
   });
-  if (interruptions?.losesAnswer(incoming) === true) {
+  if (interruptions?.losesAnswer(incoming, answer.status) === true) {
     outgoing.destroy();
     return;
   }

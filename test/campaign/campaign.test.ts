@@ -6,7 +6,7 @@ import { table } from "../../scripts/operator/lib/table.ts";
 import { faultsStack, Cluster } from "../faults/harness/cluster.ts";
 import { makeFault } from "../faults/harness/kind.ts";
 import { underWriter, type Made, type Stage } from "../faults/harness/line.ts";
-import { memberNow } from "../faults/harness/machine.ts";
+import { memberNow, untilAccessIsOff } from "../faults/harness/machine.ts";
 import { ownRevision } from "../faults/lines/recovery.ts";
 import { now } from "../faults/writer/clock.ts";
 import { Kept } from "../lab/kept.ts";
@@ -91,6 +91,7 @@ async function play(
           },
         ),
       );
+      if (fault.how === "auth") await untilAccessIsOff(await memberNow(cluster, fault.member));
       if (!["terminate", "announce"].includes(fault.kind) || fault.how === "rebalance") return;
       // It ends later.
       const old = before.find(({ name }) => name === fault.member)?.machine?.instanceId;

@@ -84,7 +84,7 @@ describe("upkeep", { timeout: 300_000 }, () => {
     assert.deepEqual({ ...record(), nonce: before_.nonce }, before_);
     const [key = "", ...others] = cloud.backups();
     assert.deepEqual(others, []);
-    const [first, access = "", ...more] = done;
+    const [access = "", first, ...more] = done;
     assert.deepEqual([first, ...more], [`backup ${key}`]);
     assert.match(access, /^addRole root; addUser root; .*agent-m7 has the role root$/);
     assert.match(key, new RegExp(`^backups/${leader}/g000001-t\\d{10}-i\\d{16}-r\\d{16}-`));

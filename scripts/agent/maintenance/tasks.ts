@@ -14,7 +14,7 @@ import { quotaOf } from "../adapters/machine/etcdEnvironment";
 import { withLock } from "../adapters/os/lock";
 import { reasonOf, say } from "../adapters/os/log";
 import { paths } from "../adapters/os/paths";
-import { dropWork } from "../adapters/volume/scratch";
+import { dropWork, mustHaveRoom } from "../adapters/volume/scratch";
 import { markJournal } from "../backup/journalStore";
 import { markExpendable } from "../backup/store";
 import { takeBackup } from "../backup/take";
@@ -31,8 +31,7 @@ import { budgetMembers, confirmedGeneration, lookAround, type UpkeepView } from 
 
 /** The tasks of upkeep, and the check whether one is due. */
 
-/** Milliseconds between two calls to CloudWatch while something takes long. */
-const publishMs = 60_000;
+const minuteMs = 60_000;
 
 /** Milliseconds for etcd's answers in a drill. */
 const drillAskMs = 120_000;
@@ -53,7 +52,7 @@ export interface Upkeep {
 const lookSeconds = 60;
 
 /**
- * What etcd-upkeep.service runs when something is due: metrics, a backup, users and roles, defragmentation, a restore drill. A task that
+ * What etcd-upkeep.service runs when something is due: metrics, users and roles, a backup, defragmentation, a restore drill. A task that
  * fails does not affect the others, and none stops or starts etcd.
  */
 export async function upkeep(): Promise<Upkeep> {
@@ -83,8 +82,6 @@ class Run {
   readonly #problems: Record<string, string> = {};
   #state: UpkeepState;
   #newest: Backup | undefined;
-  /** Whether this run's own turn at access control and NOSPACE is over. */
-  #isPastUrgent = false;
 
   constructor(machine: Machine, state: UpkeepState) {
     this.#machine = machine;
@@ -113,18 +110,22 @@ class Run {
     const view = await this.#look();
     await this.#part("metrics", () => this.#publish(view));
     const ended = new AbortController();
-    const meanwhile = this.#watchUntil(ended.signal);
+    // A task may take minutes, and missing metrics raise alarms.
+    const meanwhile = [this.#everyMinute("metrics", (now) => this.#publish(now), ended.signal)];
     try {
-      await this.#part("backup", () => this.#backup(view));
       await this.#part("access", () => this.#access(view));
-      await this.#part("budget", () => this.#budget(view));
-      this.#isPastUrgent = true;
+      await this.#part("backup", () => this.#backup(view));
+      if (this.#budgetAction(view).kind !== "idle") {
+        // After a long backup, another member may lead.
+        await this.#part("budget", async () => this.#budget(await this.#look()));
+      }
+      meanwhile.push(this.#everyMinute("budget", (now) => this.#urgent(now), ended.signal));
       await this.#part("drill", () => this.#drill(view));
       await this.#part("thinning", () => this.#thinOut(view));
       await this.#part("journal", () => this.#markJournal(view));
     } finally {
       ended.abort();
-      await meanwhile;
+      await Promise.all(meanwhile);
     }
     await writeUpkeepState({ ...this.#state, at: Date.now(), problems: this.#problems });
     return { member: this.#machine.member, done: this.#done, problems: this.#problems };
@@ -182,24 +183,25 @@ class Run {
     this.#state = { ...this.#state, ...seen };
   }
 
-  /** A drill may take minutes. Metrics cannot wait that long, and if this member leads meanwhile, nor can anything that locks clients out. */
-  async #watchUntil(signal: AbortSignal): Promise<void> {
-    for (;;) {
-      try {
-        await sleep(publishMs, undefined, { signal });
-      } catch {
-        return;
-      }
-      // Read first: facts from before this run's own tasks must not be acted on again.
-      const mayAct = this.#isPastUrgent;
-      const view = await this.#part("metrics", () => this.#look());
-      if (view === undefined) continue;
-      await this.#part("metrics", () => this.#publish(view));
-      if (!mayAct) continue;
-      await this.#part("access", () => this.#access(view));
-      if (this.#budgetAction(view).kind === "cure") {
-        await this.#part("budget", () => this.#budget(view));
-      }
+  /** Repeats a task with new facts, until the signal. */
+  async #everyMinute(
+    name: string,
+    task: (view: UpkeepView) => Promise<void>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    while (await sleep(minuteMs, true, { signal }).catch(() => false)) {
+      await this.#part(name, async () => task(await this.#look()));
+    }
+  }
+
+  /** A leader's tasks that cannot wait for the end of its drill, because clients are refused meanwhile. */
+  async #urgent(view: UpkeepView): Promise<void> {
+    await this.#part("access", () => this.#access(view));
+    if (this.#budgetAction(view).kind === "cure") {
+      const quotaBytes = quotaOf(view.config);
+      // One copy to defragment, and the three that the drill may still make.
+      await mustHaveRoom({ dbBytes: quotaBytes, quotaBytes, copies: 4 });
+      await this.#budget(view);
     }
   }
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { inside as execute } from "../../../lab/cli/fault/inside.ts";
 import { machineOf, type Member } from "../../../lab/cli/fault/members.ts";
 import { inside, waitFor, type Outcome } from "../../lab/support.ts";
@@ -148,4 +149,13 @@ export async function stopAgent(member: Member): Promise<void> {
 /** Starts a machine's agent again. */
 export async function startAgent(member: Member): Promise<void> {
   await on(member, ["systemctl", "start", "agent-boot.service"]);
+}
+
+/** Waits until the leader's agent has turned access control off. It checks once a minute, and then needs some seconds to start upkeep. */
+export async function untilAccessIsOff(member: Member): Promise<void> {
+  await waitFor("access control to be off", 90, async () => {
+    await sleep(2000);
+    assert.match((await on(member, ["etcdctl", "auth", "status"])).stdout, /Status: false/);
+    return true;
+  });
 }

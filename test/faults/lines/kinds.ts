@@ -10,7 +10,7 @@ import { wayOf } from "../../../lab/cli/fault/ways.ts";
 import { waitFor } from "../../lab/support.ts";
 import { makeFault, type Fault } from "../harness/kind.ts";
 import { line } from "../harness/line.ts";
-import { etcdctl } from "../harness/machine.ts";
+import { etcdctl, untilAccessIsOff } from "../harness/machine.ts";
 import { stallDrill } from "../harness/stalledDrill.ts";
 import { now } from "../writer/clock.ts";
 
@@ -90,6 +90,7 @@ export function kindLines(): void {
         await makeFault(cluster, fault, (said) => {
           note("said", said);
         });
+        if (fault.how === "auth") await untilAccessIsOff((await cluster.roles()).leader);
         return { at };
       },
       check: (_stage, { before, back }) => {
@@ -105,7 +106,7 @@ function leaderInDrill(): void {
   line({
     name: "leader-in-drill",
     what: "a member becomes the leader during a long restore drill, and a person turns access control on",
-    then: "its agent turns access control off without waiting for the drill to end",
+    then: "clients without a user are refused for up to a minute; its agent turns access control off without waiting for the drill to end",
     withinSeconds: 60,
     served: true,
     act: async ({ cluster }) => {
@@ -124,11 +125,8 @@ function leaderInDrill(): void {
         const at = now();
         await etcdctl(leader, "move-leader", (await listed(leader, next.name))?.id ?? "");
         await etcdctl(next, "auth", "enable");
-        await waitFor("access control to be off", 90, async () => {
-          await sleep(2000);
-          assert.match(await inside(next, ["etcdctl", "auth", "status"]), /Status: false/);
-          return true;
-        });
+        await untilAccessIsOff(next);
+        assert.equal((await cluster.roles()).leader.name, next.name);
         return { at };
       } finally {
         drill.release();

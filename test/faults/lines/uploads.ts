@@ -9,7 +9,7 @@ import {
   loseUploadAnswers,
 } from "../../../lab/cli/fault/actions.ts";
 import type { Member } from "../../../lab/cli/fault/members.ts";
-import { waitFor } from "../../lab/support.ts";
+import { control, waitFor } from "../../lab/support.ts";
 import { line, type Made, type Stage } from "../harness/line.ts";
 import { memberNow, on } from "../harness/machine.ts";
 import { now } from "../writer/clock.ts";
@@ -46,6 +46,11 @@ export function uploadLines(): void {
     act: async (stage) => {
       await loseUploadAnswers(uploads.source);
       return (await loseMajority(stage)).made;
+    },
+    check: async () => {
+      const lost = (await control("GET", "s3/uploads/unanswered")) as number[];
+      assert.notDeepEqual(lost, [], "no answer was lost");
+      assert.ok(!lost.includes(412), `an object was sent again: ${lost.join(", ")}`);
     },
   });
 }

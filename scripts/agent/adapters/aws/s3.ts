@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { GetObjectCommandOutput, PutObjectCommandInput } from "@aws-sdk/client-s3";
 
 import { transferMs, type AwsClients } from "./clients";
-import { httpStatus } from "./insist";
+import { httpStatus, insist } from "./insist";
 import { WrongContent, type ObjectStore, type PutCondition } from "./objectStore";
 
 /** The largest file for one put, and the size of the parts of a larger one. */
@@ -256,7 +256,7 @@ export class Bucket implements ObjectStore {
         if (!isPassing || wait > 4000) throw error;
         await sleep(wait);
         // Perhaps only the answer was lost. Sending gigabytes again to find out would prolong an outage.
-        if (await this.#isListed(key).catch(() => false)) return "refused";
+        if (await insist(() => this.#isListed(key)).catch(() => false)) return "refused";
       }
     }
   }

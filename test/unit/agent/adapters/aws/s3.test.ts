@@ -39,6 +39,7 @@ describe("a file that S3 refuses at first", () => {
   const uploadedWith = async (...statuses: number[]): Promise<Buffer[]> => {
     const sent: Buffer[] = [];
     const send = async ({ input }: { readonly input: { readonly Body: Readable } }) => {
+      if ("Prefix" in input) return { Contents: [] };
       sent.push(await buffer(input.Body));
       const httpStatusCode = statuses[sent.length - 1] ?? 200;
       if (httpStatusCode === 200) return {};
