@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { CloudWatch } from "@aws-sdk/client-cloudwatch";
 import { EC2 } from "@aws-sdk/client-ec2";
-import { customerKeys } from "./harness/account.ts";
+import { account, customerKeys } from "./harness/account.ts";
 import { example } from "./harness/example.ts";
 
 /** The cluster stands in the network that it was given, uses the key and the topic that it was given, and made none of its own. */
@@ -21,12 +21,7 @@ example("existing-vpc", async (stack) => {
       ["m3", "eu-central-1c", "10.77.18"],
     ],
   );
-  const { Vpcs } = await new EC2().describeVpcs();
-  const ours = (Vpcs ?? []).filter(({ IsDefault }) => IsDefault !== true);
-  assert.deepEqual(
-    ours.map(({ VpcId }) => VpcId),
-    [outputs["vpcId"]],
-  );
+  assert.deepEqual((await account())["networks"], [outputs["vpcId"]]);
 
   const { Volumes } = await new EC2().describeVolumes();
   const encrypted = (Volumes ?? []).filter(({ KmsKeyId }) => KmsKeyId === outputs["keyArn"]);
