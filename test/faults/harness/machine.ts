@@ -155,7 +155,7 @@ export async function startAgent(member: Member): Promise<void> {
 export async function untilAccessIsOff(member: Member): Promise<void> {
   await waitFor("access control to be off", 90, async () => {
     await sleep(2000);
-    assert.match((await on(member, ["etcdctl", "auth", "status"])).stdout, /Status: false/);
+    assert.match(await etcdctl(member, "auth", "status"), /Status: false/);
     return true;
   });
 }
