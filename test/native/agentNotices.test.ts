@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, before, describe, it } from "node:test";
+import { after, before, describe, it, type TestContext } from "node:test";
 import { bundled } from "./agentLibrary.ts";
 import { BootedAgent } from "./bootedAgent.ts";
 import { eventually, UpkeepCluster } from "./upkeepCluster.ts";
@@ -24,7 +24,7 @@ interface Desired {
 interface Rollout {
   thisMachine(): Promise<unknown>;
   desiredState(machine: unknown, sha256: string): Promise<Desired>;
-  converge(machine: unknown, desired: Desired, mode: "converge"): Promise<unknown>;
+  converge(machine: unknown, desired: Desired, mode: "converge" | "replace"): Promise<unknown>;
 }
 
 describe("the end of a machine", { timeout: 240_000 }, () => {
@@ -82,43 +82,69 @@ describe("the end of a machine", { timeout: 240_000 }, () => {
     );
   });
 
-  it("is called off when another member dies during the backup before an upgrade", async (t) => {
+  /** The leader's machine before a change. Its etcd runs, and `systemctl` only records its calls. Another member is back after the test. */
+  async function beforeChange(t: TestContext) {
     const leader = await cluster.leader();
     const other = leader === "m2" ? "m3" : "m2";
     const at = (path: string): string => join(cluster.root(leader), path);
     const approved = readFileSync(at("etc/etcd-cluster/approved"), "utf8");
     writeFileSync(at("etc/etcd-cluster/applied"), approved);
-    // etcd runs, and nothing can be restarted.
-    const systemctl = '#!/bin/sh\n[ "$1" = show ] && echo ActiveState=active\n';
+    const systemctl = `#!/bin/sh\necho "$*" >> "$0.calls"\n[ "$1" != show ] || echo ActiveState=active\n`;
     writeFileSync(at("systemctl"), systemctl, { mode: 0o755 });
+    writeFileSync(at("systemctl.calls"), "");
     const PATH = `${at("")}:${process.env["PATH"] ?? ""}`;
     t.mock.property(process, "env", { ...process.env, ...cluster.environment(leader), PATH });
     const files = ["scripts/agent/rollout/converge", "scripts/agent/adapters/machine/desiredState"];
     const rollout = bundled(files, at("")) as Rollout;
     const machine = await rollout.thisMachine();
-    const { config } = await rollout.desiredState(machine, approved.trim());
-    const { node, agent, etcd } = config.artifacts;
+    const desired = await rollout.desiredState(machine, approved.trim());
+    const { node, agent, etcd } = desired.config.artifacts;
     const stored = (path: string): string => at(`opt/etcd-cluster/store/${path}`);
+    rmSync(stored(""), { recursive: true, force: true });
     for (const each of [`${node.sha256}/bin`, agent.sha256])
       mkdirSync(stored(each), { recursive: true });
     symlinkSync(process.execPath, stored(`${node.sha256}/bin/node`));
     symlinkSync(at("opt/etcd-cluster/etcd/current"), stored(etcd.sha256));
-    etcd.version = (etcd.version ?? "").replace(/\d+$/, "99");
-
-    let killed: Promise<void> | undefined;
-    cluster.cloud.stored = (key) => {
-      if (key.startsWith("backups/")) killed ??= cluster.kill(other);
-    };
     t.after(async () => {
       cluster.cloud.stored = undefined;
       await cluster.kill(other);
       cluster.startEtcd(other);
       await cluster.serving(other);
     });
+    const calledOff = (outcome: unknown): void => {
+      assert.match(JSON.stringify(outcome), new RegExp(`^{"kind":"wait","needs":"[^"]*${other}`));
+      assert.equal(readFileSync(at("etc/etcd-cluster/approved"), "utf8"), approved);
+      assert.equal(existsSync(at("run/etcd-cluster/leave")), false);
+    };
+    const calls = (): string => readFileSync(at("systemctl.calls"), "utf8");
+    return { rollout, machine, desired, other, calledOff, calls };
+  }
+
+  it("is called off when another member dies during the backup before an upgrade", async (t) => {
+    const { rollout, machine, desired, other, calledOff } = await beforeChange(t);
+    const { config } = desired;
+    const { etcd } = config.artifacts;
+    etcd.version = (etcd.version ?? "").replace(/\d+$/, "99");
+    let killed: Promise<void> | undefined;
+    cluster.cloud.stored = (key) => {
+      if (key.startsWith("backups/")) killed ??= cluster.kill(other);
+    };
     const outcome = await rollout.converge(machine, { config, sha256: "3".repeat(64) }, "converge");
     assert.ok(killed, `no backup was taken: ${JSON.stringify(outcome)}`);
-    assert.match(JSON.stringify(outcome), new RegExp(`^{"kind":"wait","needs":"[^"]*${other}`));
-    assert.equal(readFileSync(at("etc/etcd-cluster/approved"), "utf8"), approved);
+    calledOff(outcome);
+  });
+
+  it("is called off when another member dies while this one leaves the balancer", async (t) => {
+    const { rollout, machine, desired, other, calledOff, calls } = await beforeChange(t);
+    const [outcome] = await Promise.all([
+      rollout.converge(machine, desired, "replace"),
+      eventually(() => {
+        assert.match(calls(), /^restart etcd-leaving/m);
+        return cluster.kill(other);
+      }),
+    ]);
+    calledOff(outcome);
+    assert.match(calls(), /^stop etcd-leaving.service\n$/m, "it is a target again");
   });
 
   it("announced to a spot machine: leadership goes at once, etcd stops shortly before", async () => {

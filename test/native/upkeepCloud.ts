@@ -4,7 +4,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { setTimeout as sleep } from "node:timers/promises";
 
 /**
- * As much of AWS as upkeep calls: a metadata service with credentials, one bucket with conditional puts, CloudWatch. In this process, so that a test
+ * As much of AWS as upkeep calls: a metadata service with credentials, one bucket with conditional puts, CloudWatch, EC2's dry runs. In this process, so that a test
  * can corrupt its contents; signatures and policies are tested elsewhere.
  */
 
@@ -105,6 +105,12 @@ export class UpkeepCloud {
     if (request.headers["x-amz-target"]?.toString().endsWith(".PutMetricData") === true) {
       this.calls.push(JSON.parse(body.toString()) as (typeof this.calls)[number]);
       response.writeHead(200, { "content-type": "application/x-amz-json-1.0" }).end("{}");
+      return;
+    }
+    if (url.pathname === "/" && body.includes("DryRun=true")) {
+      response
+        .writeHead(412)
+        .end("<Response><Errors><Error><Code>DryRunOperation</Code></Error></Errors></Response>");
       return;
     }
     if (this.storeIsDown || this.refusals > 0) {

@@ -23,6 +23,11 @@ export async function leaveBalancer({ roster }: Pick<ClusterRecord, "roster">): 
   await sleep(1000 * leavingSeconds);
 }
 
+/** Whether the balancer's checks fail on purpose now. */
+export async function hasLeftBalancer(): Promise<boolean> {
+  return (await run("systemctl", ["is-active", unit])).stdout.trim() === "active";
+}
+
 /** Lets the balancer's checks succeed again. */
 export async function rejoinBalancer(): Promise<void> {
   await run("systemctl", ["stop", unit]);

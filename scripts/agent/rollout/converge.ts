@@ -122,8 +122,11 @@ export async function converge(machine: Machine, desired: Desired, mode: Mode): 
   const look = async (): Promise<Waits | Go> =>
     follow(desired.config, turn(await turnFacts(desired.config, record, change, running)));
   const act = async (): Promise<Outcome> => {
-    const applying = apply(machine, desired, { record, change, running, look });
-    const outcome = await applying.finally(rejoinBalancer);
+    const outcome = await apply(machine, desired, { record, change, running, look }).finally(
+      async () => {
+        if ((await leaving()) === undefined) await rejoinBalancer();
+      },
+    );
     if (outcome.kind === "done") {
       await removeOldArtifacts(desired.config, old);
     }
@@ -215,10 +218,7 @@ async function apply(
     if (change.version.to.startsWith("3.7.")) await snapshotPastV2Requests(config.address);
   }
   if (running && stops(change)) {
-    // A machine that is to be replaced does this when it leaves.
-    if (change.machine === undefined) {
-      await leaveBalancer(record);
-    }
+    await leaveBalancer(record);
     // All this may have taken minutes, and another member may have failed since.
     await claimTurn(config);
     const still = await look();

@@ -11,7 +11,7 @@ import { must, run } from "../adapters/os/process";
 import { Refusal, until } from "../adapters/os/retry";
 import { etcdState, stopEtcd } from "../adapters/os/systemd";
 import { volumeInUse } from "../adapters/volume/device";
-import { leaveBalancer } from "./balancer";
+import { hasLeftBalancer, leaveBalancer } from "./balancer";
 import { claimTurn } from "./exclusive";
 import { handOver } from "./moveLeader";
 
@@ -101,7 +101,8 @@ export async function leave(
       },
     );
     if (view !== undefined) {
-      await leaveBalancer(view.record);
+      // In a turn it has left already, before the last look at the other members.
+      if (!(await hasLeftBalancer())) await leaveBalancer(view.record);
       await handOver(config, view.record);
     }
     // The lock may have expired by now. Without a quorum there is none, and the cluster may need this machine's replacement.
