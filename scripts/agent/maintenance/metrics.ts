@@ -64,10 +64,10 @@ export interface MetricFacts {
 }
 
 /** The record's phase as a number. */
-export const phaseNumbers = { open: 0, rollCall: 1 } as const;
+const phaseNumbers = { open: 0, rollCall: 1 } as const;
 
 /** Metrics that are also sent for the cluster as a whole. */
-export const clusterMetrics = [
+const clusterMetrics = [
   "hasLeader",
   "rosterSeen",
   "memberCount",
@@ -179,7 +179,7 @@ export async function publish(clients: AwsClients, facts: MetricFacts): Promise<
 }
 
 /** Name of what the agent waits for; refusing and failing have names too. */
-export function waitOf(agent: AgentState | undefined): string | undefined {
+function waitOf(agent: AgentState | undefined): string | undefined {
   switch (agent?.state) {
     case "waiting":
       return agent.wait ?? "unnamed";
@@ -206,7 +206,10 @@ export function metricFacts(
 ): MetricFacts {
   const { machine, config, record, own, alarms, newest, members, now } = view;
   const { status } = own;
-  const raised = (kind: string): boolean | undefined => alarms?.some((each) => each.kind === kind);
+  // Listing the alarms needs a quorum. Without one, the status names those that this member knows of.
+  const raised = (kind: string): boolean | undefined =>
+    alarms?.some((each) => each.kind === kind) ??
+    status?.errors.some((error) => error.includes(kind.toUpperCase()));
   const since = (time: number | undefined): number | undefined =>
     time === undefined ? undefined : Math.max(0, Math.round((now - time) / 1000));
   // A time in the future is from a clock that has been set back since. It must not keep an alarm quiet until then.
