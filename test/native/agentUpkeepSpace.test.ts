@@ -56,7 +56,7 @@ describe("a database that has reached its quota", { timeout: 300_000 }, () => {
     }
     assert.equal(resumed, false);
     const { done, problems } = await cluster.upkeep(leader);
-    assert.equal(problems["budget"], undefined);
+    assert.equal(problems["defragmentation"], undefined);
     assert.match(
       done.join("\n"),
       /compacted, defragmented m\d, m\d, m\d; etcd accepts writes again/,
@@ -83,7 +83,7 @@ describe("a database that has reached its quota", { timeout: 300_000 }, () => {
     let said: string | undefined;
     for (let round = 0; round < 4 && said === undefined; round += 1) {
       cluster.forget(leader);
-      said = (await cluster.upkeep(leader)).problems["budget"];
+      said = (await cluster.upkeep(leader)).problems["defragmentation"];
       if (said === undefined) await fill(200_000, (at) => `kept-${round}-${at}`);
     }
     assert.match(said ?? "", /is used up by live data, even after defragmentation: m\d, m\d, m\d$/);
@@ -92,7 +92,7 @@ describe("a database that has reached its quota", { timeout: 300_000 }, () => {
     await cluster.etcdctl("m1", "del", "--prefix", "kept-");
     cluster.forget(leader);
     const again = await cluster.upkeep(leader);
-    assert.equal(again.problems["budget"], undefined);
+    assert.equal(again.problems["defragmentation"], undefined);
     assert.equal(await cluster.etcdctl("m1", "alarm", "list"), "");
   });
 });

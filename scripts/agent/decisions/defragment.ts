@@ -19,7 +19,7 @@ const againMs = 3_600_000;
 const cureAgainMs = 5 * 60_000;
 
 /** A member, as its own etcd reports it. */
-export interface BudgetMember {
+export interface DefragMember {
   readonly name: string;
   readonly id: string;
   readonly isLeader: boolean;
@@ -31,10 +31,10 @@ export interface BudgetMember {
 }
 
 /** The facts behind the decision. */
-export interface BudgetFacts {
+export interface DefragFacts {
   readonly self: string;
   /** Members that answer. */
-  readonly members: readonly BudgetMember[];
+  readonly members: readonly DefragMember[];
   /** Number of members in the roster. */
   readonly expected: number;
   readonly alarms: readonly Alarm[];
@@ -45,7 +45,7 @@ export interface BudgetFacts {
 }
 
 /** What to do. */
-export type BudgetAction =
+export type DefragAction =
   | { readonly kind: "idle"; readonly reason: string }
   | { readonly kind: "defragment"; readonly member: string }
   /** The leader is next: it hands leadership over first. */
@@ -53,17 +53,17 @@ export type BudgetAction =
   /** Compact, defragment these one after the other, disarm the alarm. */
   | { readonly kind: "cure"; readonly members: readonly string[] };
 
-const idle = (reason: string): BudgetAction => ({ kind: "idle", reason });
+const idle = (reason: string): DefragAction => ({ kind: "idle", reason });
 
 /** Followers by name, then the leader. */
-function inTurn(members: readonly BudgetMember[]): BudgetMember[] {
+function inTurn(members: readonly DefragMember[]): DefragMember[] {
   return [...members].sort(
     (a, b) => Number(a.isLeader) - Number(b.isLeader) || byNumber(a.name, b.name),
   );
 }
 
 /** Decides what the leader's agent does next about the members' database space. */
-export function budgetAction(facts: BudgetFacts): BudgetAction {
+export function defragAction(facts: DefragFacts): DefragAction {
   const { self, members, alarms } = facts;
   if (members.find(({ name }) => name === self)?.isLeader !== true) {
     return idle("another member leads");
@@ -91,8 +91,8 @@ export function budgetAction(facts: BudgetFacts): BudgetAction {
 }
 
 function isWorthIt(
-  { name, dbBytes, inUseBytes }: BudgetMember,
-  { defragmentedAt, now }: BudgetFacts,
+  { name, dbBytes, inUseBytes }: DefragMember,
+  { defragmentedAt, now }: DefragFacts,
 ): boolean {
   const last = defragmentedAt[name];
   return (
@@ -103,7 +103,7 @@ function isWorthIt(
 }
 
 /** etcd accepts no writes now, so do not wait for a missing member. */
-function cure({ members, curedAt, now }: BudgetFacts): BudgetAction {
+function cure({ members, curedAt, now }: DefragFacts): DefragAction {
   if (curedAt !== undefined && now >= curedAt && now - curedAt < cureAgainMs) {
     return idle("the quota is used up, and compacting and defragmenting did not help");
   }
@@ -116,7 +116,7 @@ const fullShare = 0.95;
 
 /** Members whose database is still almost as large as the quota. */
 export function stillFull(
-  members: readonly Pick<BudgetMember, "name" | "dbBytes">[],
+  members: readonly Pick<DefragMember, "name" | "dbBytes">[],
   quotaBytes: number,
 ): string[] {
   return members.filter(({ dbBytes }) => dbBytes >= fullShare * quotaBytes).map(({ name }) => name);

@@ -1,4 +1,4 @@
-import { stillFull, type BudgetAction } from "../decisions/defragment";
+import { stillFull, type DefragAction } from "../decisions/defragment";
 import { until } from "../adapters/os/retry";
 import { throughEndpoint, type ClientTls, type EtcdEndpoint } from "../adapters/etcd/client";
 import { reasonOf, say } from "../adapters/os/log";
@@ -15,7 +15,7 @@ const askMs = 5000;
 const againSeconds = 60;
 
 /** A member to act on. */
-export interface BudgetTarget {
+export interface DefragTarget {
   readonly name: string;
   readonly id: string;
   readonly address: string;
@@ -23,16 +23,16 @@ export interface BudgetTarget {
 }
 
 /** What the actions need. */
-export interface BudgetContext {
+export interface DefragContext {
   readonly self: string;
-  readonly targets: readonly BudgetTarget[];
+  readonly targets: readonly DefragTarget[];
   readonly tls: ClientTls;
   readonly quotaBytes: number;
 }
 
 /** What was done. */
-export interface BudgetDone {
-  readonly action: BudgetAction["kind"];
+export interface DefragDone {
+  readonly action: DefragAction["kind"];
   /** Members that were defragmented. */
   readonly defragmented: readonly string[];
   /** In words, for `status`. */
@@ -40,10 +40,7 @@ export interface BudgetDone {
 }
 
 /** Acts; throws when that fails, and the next run decides again. */
-export async function keepBudget(
-  action: BudgetAction,
-  context: BudgetContext,
-): Promise<BudgetDone> {
+export async function runDefrag(action: DefragAction, context: DefragContext): Promise<DefragDone> {
   switch (action.kind) {
     case "idle":
       return { action: "idle", defragmented: [], said: action.reason };
@@ -65,7 +62,7 @@ export async function keepBudget(
   }
 }
 
-function targetOf({ targets }: BudgetContext, name: string): BudgetTarget {
+function targetOf({ targets }: DefragContext, name: string): DefragTarget {
   const target = targets.find((each) => each.name === name);
   if (target === undefined) {
     throw new Error(`${name} did not answer`);
@@ -74,7 +71,7 @@ function targetOf({ targets }: BudgetContext, name: string): BudgetTarget {
 }
 
 async function asked<T>(
-  { address }: BudgetTarget,
+  { address }: DefragTarget,
   tls: ClientTls,
   action: (etcd: EtcdEndpoint) => Promise<T>,
 ): Promise<T> {
@@ -82,7 +79,7 @@ async function asked<T>(
 }
 
 /** Defragments one member, and waits until it is healthy again. */
-async function defragment(target: BudgetTarget, tls: ClientTls): Promise<string> {
+async function defragment(target: DefragTarget, tls: ClientTls): Promise<string> {
   const started = performance.now();
   const after = await asked(target, tls, async (etcd) => {
     await etcd.defragment(defragmentMs(target.dbBytes));
@@ -98,7 +95,7 @@ async function defragment(target: BudgetTarget, tls: ClientTls): Promise<string>
 }
 
 /** The quota is used up: compacts, defragments, and disarms the alarm if that was enough. */
-async function cure(names: readonly string[], context: BudgetContext): Promise<BudgetDone> {
+async function cure(names: readonly string[], context: DefragContext): Promise<DefragDone> {
   const own = targetOf(context, context.self);
   say(`the quota is used up: compacting, then defragmenting ${names.join(", ")}`);
   await asked(own, context.tls, async (etcd) => {

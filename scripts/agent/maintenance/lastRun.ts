@@ -53,7 +53,7 @@ const schema = z.object({
 export type UpkeepState = z.infer<typeof schema>;
 
 /** The state before the first run, and in place of one that cannot be read. */
-export const noState: UpkeepState = {
+const noState: UpkeepState = {
   schema: 1,
   at: 0,
   problems: {},

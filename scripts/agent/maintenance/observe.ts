@@ -21,7 +21,7 @@ import type { Backup } from "../cluster/backupKey";
 import type { Alarm, MemberStatus } from "../cluster/memberList";
 import type { ClusterRecord, RosterMember } from "../cluster/record";
 import type { Marker } from "../cluster/volumeMarker";
-import type { BudgetMember } from "../decisions/defragment";
+import type { DefragMember } from "../decisions/defragment";
 
 /** Gathers what upkeep decides on. */
 
@@ -180,7 +180,7 @@ export function confirmedGeneration({ own, marker }: UpkeepView): number | undef
 }
 
 /** The members that answer, with the sizes of their databases. */
-export function budgetMembers({ members }: UpkeepView): BudgetMember[] {
+export function defragMembers({ members }: UpkeepView): DefragMember[] {
   return members.flatMap(({ name, status, healthy }) =>
     status === undefined
       ? []

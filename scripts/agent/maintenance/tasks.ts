@@ -21,13 +21,13 @@ import { takeBackup } from "../backup/take";
 import { parseBackupKey, type Backup } from "../cluster/backupKey";
 import { mayBeCorrupt } from "../decisions/alarms";
 import { backupDue, grownLog } from "../decisions/backupSchedule";
-import { budgetAction, type BudgetAction } from "../decisions/defragment";
+import { defragAction, type DefragAction } from "../decisions/defragment";
 import { drillDue, drillInWords, leaderDrillHours, type DrillResult } from "../decisions/drill";
 import { keepAccess } from "./accessControl";
-import { keepBudget } from "./defragment";
+import { runDefrag } from "./defragment";
 import { readUpkeepState, writeUpkeepState, type UpkeepState } from "./lastRun";
 import { metricFacts, publish } from "./metrics";
-import { budgetMembers, confirmedGeneration, lookAround, type UpkeepView } from "./observe";
+import { defragMembers, confirmedGeneration, lookAround, type UpkeepView } from "./observe";
 
 /** The tasks of upkeep, and the check whether one is due. */
 
@@ -98,7 +98,7 @@ class Run {
     const due =
       accessIsDue === true ||
       this.#backupReason(view) !== undefined ||
-      this.#budgetAction(view).kind !== "idle" ||
+      this.#defragAction(view).kind !== "idle" ||
       this.#drillIsDue(view);
     // Its failure is reported when upkeep runs it.
     const problems = due ? { ...this.#state.problems, ...this.#problems } : this.#problems;
@@ -110,16 +110,19 @@ class Run {
     const view = await this.#look();
     await this.#part("metrics", () => this.#publish(view));
     const ended = new AbortController();
-    // A task may take minutes, and missing metrics raise alarms.
+    // A task may take minutes. Missing metrics raise alarms, and wrong access control locks clients out.
     const meanwhile = [this.#everyMinute("metrics", (now) => this.#publish(now), ended.signal)];
     try {
       await this.#part("access", () => this.#access(view));
+      meanwhile.push(this.#everyMinute("access", (now) => this.#access(now), ended.signal));
       await this.#part("backup", () => this.#backup(view));
-      if (this.#budgetAction(view).kind !== "idle") {
+      if (this.#defragAction(view).kind !== "idle") {
         // After a long backup, another member may lead.
-        await this.#part("budget", async () => this.#budget(await this.#look()));
+        await this.#part("defragmentation", async () => this.#defragment(await this.#look()));
       }
-      meanwhile.push(this.#everyMinute("budget", (now) => this.#urgent(now), ended.signal));
+      meanwhile.push(
+        this.#everyMinute("defragmentation", (now) => this.#clearNoSpace(now), ended.signal),
+      );
       await this.#part("drill", () => this.#drill(view));
       await this.#part("thinning", () => this.#thinOut(view));
       await this.#part("journal", () => this.#markJournal(view));
@@ -194,14 +197,13 @@ class Run {
     }
   }
 
-  /** A leader's tasks that cannot wait for the end of its drill, because clients are refused meanwhile. */
-  async #urgent(view: UpkeepView): Promise<void> {
-    await this.#part("access", () => this.#access(view));
-    if (this.#budgetAction(view).kind === "cure") {
+  /** Cannot wait for the end of a drill, because etcd accepts no writes meanwhile. */
+  async #clearNoSpace(view: UpkeepView): Promise<void> {
+    if (this.#defragAction(view).kind === "cure") {
       const quotaBytes = quotaOf(view.config);
-      // One copy to defragment, and the three that the drill may still make.
-      await mustHaveRoom({ dbBytes: quotaBytes, quotaBytes, copies: 4 });
-      await this.#budget(view);
+      // Defragmentation writes a copy, and the drill may be using the room for it.
+      await mustHaveRoom({ dbBytes: quotaBytes, quotaBytes, copies: 1 });
+      await this.#defragment(view);
     }
   }
 
@@ -296,21 +298,21 @@ class Run {
     return tls === undefined ? undefined : throughEndpoint(config.address, accessAskMs, ask, tls);
   }
 
-  #budgetAction(view: UpkeepView): BudgetAction {
+  #defragAction(view: UpkeepView): DefragAction {
     const { alarms, now } = view;
     return alarms === undefined || confirmedGeneration(view) === undefined
       ? { kind: "idle", reason: "the alarms cannot be read, or this is not the cluster's data" }
-      : budgetAction({
+      : defragAction({
           ...{ self: this.#machine.member, alarms, now, expected: view.members.length },
-          members: budgetMembers(view),
+          members: defragMembers(view),
           defragmentedAt: this.#state.defragmentedAt,
           curedAt: this.#state.curedAt,
         });
   }
 
-  async #budget(view: UpkeepView): Promise<void> {
+  async #defragment(view: UpkeepView): Promise<void> {
     const { config } = view;
-    const action = this.#budgetAction(view);
+    const action = this.#defragAction(view);
     const tls = await tlsIfThere();
     if (action.kind === "idle" || tls === undefined) {
       return;
@@ -318,7 +320,7 @@ class Run {
     if (action.kind === "cure") {
       this.#state = { ...this.#state, curedAt: Date.now() };
     }
-    const done = await keepBudget(action, {
+    const done = await runDefrag(action, {
       self: this.#machine.member,
       tls,
       quotaBytes: quotaOf(config),

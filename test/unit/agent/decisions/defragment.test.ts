@@ -1,14 +1,14 @@
 import {
-  budgetAction,
+  defragAction,
   stillFull,
-  type BudgetFacts,
-  type BudgetMember,
+  type DefragFacts,
+  type DefragMember,
 } from "../../../../scripts/agent/decisions/defragment";
 
 const megabyte = 1_000_000;
 const now = 10_000_000;
 
-function member(name: string, changes: Partial<BudgetMember> = {}): BudgetMember {
+function member(name: string, changes: Partial<DefragMember> = {}): DefragMember {
   return {
     name,
     id: name,
@@ -21,9 +21,9 @@ function member(name: string, changes: Partial<BudgetMember> = {}): BudgetMember
   };
 }
 
-const idleMember = (name: string): BudgetMember => member(name, { inUseBytes: 200 * megabyte });
+const idleMember = (name: string): DefragMember => member(name, { inUseBytes: 200 * megabyte });
 
-function facts(changes: Partial<BudgetFacts> = {}): BudgetFacts {
+function facts(changes: Partial<DefragFacts> = {}): DefragFacts {
   return {
     self: "m1",
     members: [member("m1"), member("m2"), member("m3")],
@@ -40,18 +40,18 @@ const noSpace = { memberId: "m2", kind: "Nospace" };
 
 describe("defragmentation", () => {
   it("takes the followers first, by name", () => {
-    expect(budgetAction(facts())).toEqual({ kind: "defragment", member: "m2" });
+    expect(defragAction(facts())).toEqual({ kind: "defragment", member: "m2" });
     const done = { defragmentedAt: { m2: now - 1 } };
-    expect(budgetAction(facts(done))).toEqual({ kind: "defragment", member: "m3" });
+    expect(defragAction(facts(done))).toEqual({ kind: "defragment", member: "m3" });
   });
 
   it("lets the leader hand over before its own turn, which comes last", () => {
     const done = { defragmentedAt: { m2: now - 1, m3: now - 1 } };
-    expect(budgetAction(facts(done))).toEqual({ kind: "handOver", to: "m2" });
+    expect(defragAction(facts(done))).toEqual({ kind: "handOver", to: "m2" });
   });
 
   it("takes the only member as it is", () => {
-    expect(budgetAction(facts({ members: [member("m1")], expected: 1 }))).toEqual({
+    expect(defragAction(facts({ members: [member("m1")], expected: 1 }))).toEqual({
       kind: "defragment",
       member: "m1",
     });
@@ -59,20 +59,20 @@ describe("defragmentation", () => {
 
   it("puts m10 after m2", () => {
     const members = [member("m1"), member("m10"), member("m2")];
-    expect(budgetAction(facts({ members }))).toEqual({ kind: "defragment", member: "m2" });
+    expect(defragAction(facts({ members }))).toEqual({ kind: "defragment", member: "m2" });
   });
 
-  it.each<[string, Partial<BudgetMember>, boolean]>([
+  it.each<[string, Partial<DefragMember>, boolean]>([
     ["at 45 % free", { inUseBytes: 110 * megabyte }, true],
     ["below that", { inUseBytes: 110 * megabyte + 1 }, false],
     ["at 100 MB", { dbBytes: 100 * megabyte, inUseBytes: 0 }, true],
     ["below that", { dbBytes: 100 * megabyte - 1, inUseBytes: 0 }, false],
   ])("is worth it %s", (_, changes, worth) => {
     const members = [idleMember("m1"), member("m2", changes), idleMember("m3")];
-    expect(budgetAction(facts({ members })).kind).toBe(worth ? "defragment" : "idle");
+    expect(defragAction(facts({ members })).kind).toBe(worth ? "defragment" : "idle");
   });
 
-  it.each<[string, Partial<BudgetFacts>, RegExp]>([
+  it.each<[string, Partial<DefragFacts>, RegExp]>([
     ["on a follower", { self: "m2" }, /another member leads/],
     ["where its own etcd does not answer", { self: "m9" }, /another member leads/],
     [
@@ -97,7 +97,7 @@ describe("defragmentation", () => {
       /enough free space to give back/,
     ],
   ])("does not happen %s", (_, changes, reason) => {
-    expect(budgetAction(facts(changes))).toEqual({
+    expect(defragAction(facts(changes))).toEqual({
       kind: "idle",
       reason: expect.stringMatching(reason) as string,
     });
@@ -106,7 +106,7 @@ describe("defragmentation", () => {
   it("happens again after an hour, and when the clock went back", () => {
     const members = [idleMember("m1"), member("m2"), idleMember("m3")];
     for (const at of [now - 3_600_000, now + 1]) {
-      expect(budgetAction(facts({ members, defragmentedAt: { m2: at } })).kind).toBe("defragment");
+      expect(defragAction(facts({ members, defragmentedAt: { m2: at } })).kind).toBe("defragment");
     }
   });
 });
@@ -114,7 +114,7 @@ describe("defragmentation", () => {
 describe("NOSPACE", () => {
   it("is cleared by all members, the leader last", () => {
     const members = [idleMember("m1"), idleMember("m3"), idleMember("m2")];
-    expect(budgetAction(facts({ members, alarms: [noSpace] }))).toEqual({
+    expect(defragAction(facts({ members, alarms: [noSpace] }))).toEqual({
       kind: "cure",
       members: ["m2", "m3", "m1"],
     });
@@ -122,22 +122,22 @@ describe("NOSPACE", () => {
 
   it("does not wait for a member that is away", () => {
     const members = [member("m1"), member("m2", { healthy: false }), member("m3")];
-    expect(budgetAction(facts({ members, alarms: [noSpace] }))).toEqual({
+    expect(defragAction(facts({ members, alarms: [noSpace] }))).toEqual({
       kind: "cure",
       members: ["m3", "m1"],
     });
   });
 
-  it.each<[string, Partial<BudgetFacts>]>([
+  it.each<[string, Partial<DefragFacts>]>([
     ["by a follower", { self: "m2" }],
     ["while CORRUPT is raised as well", { alarms: [noSpace, { memberId: "m1", kind: "Corrupt" }] }],
     ["again at once when that did not help", { curedAt: now - 299_999 }],
   ])("is not cured %s", (_, changes) => {
-    expect(budgetAction(facts({ alarms: [noSpace], ...changes })).kind).toBe("idle");
+    expect(defragAction(facts({ alarms: [noSpace], ...changes })).kind).toBe("idle");
   });
 
   it("is tried again after a while", () => {
-    expect(budgetAction(facts({ alarms: [noSpace], curedAt: now - 300_000 })).kind).toBe("cure");
+    expect(defragAction(facts({ alarms: [noSpace], curedAt: now - 300_000 })).kind).toBe("cure");
   });
 
   it("is over only when every member that was asked has space", () => {
