@@ -263,6 +263,21 @@ describe("from a roll call to the next generation", { timeout: 180_000 }, () => 
     await rounds("m1", ["restore"]);
   });
 
+  it("a source is not prepared and uploaded again because S3 is busy when it is read back", async () => {
+    give(machine("m3"));
+    put(called());
+    await rounds("m3", ["hold", "attest"]);
+    await rounds("m1", ["attest"]);
+    await rounds("m2", ["attest"]);
+    let refusals = 5;
+    s3.refuse = (key) =>
+      key.startsWith("control/sources/") && s3.objects.has(key) && refusals-- > 0;
+    await rounds("m3", ["propose"]);
+    assert.ok(refusals < 0);
+    const sources = s3.puts.filter((key) => key.startsWith("control/sources/"));
+    assert.deepEqual(sources, [(record()["source"] as { key: string }).key]);
+  });
+
   it("a record that one member changed without a quorum is corrected, and the data stays", async () => {
     const m3 = machine("m3");
     give(m3);

@@ -3,6 +3,7 @@ import { rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 
 import { storage } from "../../../components/contract/storage";
+import { insist } from "../adapters/aws/insist";
 import { WrongContent } from "../adapters/aws/objectStore";
 import { restoreSnapshot } from "../adapters/etcd/snapshot";
 import { step } from "../adapters/os/failpoint";
@@ -170,7 +171,8 @@ async function stored(
   const named: NamedSource = { key: await put(context, file, sha256), sha256, rank };
   // Frees the space that the fetched file needs.
   await rm(file);
-  await proven(context, named, folder);
+  // A failure here would repeat the replay and the upload.
+  await insist(() => proven(context, named, folder));
   return named;
 }
 
@@ -182,12 +184,11 @@ async function put({ machine }: Context, file: string, sha256: string): Promise<
   const { bucket } = machine;
   const key = sourceKey(sha256);
   const upload = (to: string) => step("propose:upload", () => bucket.upload(to, file, { sha256 }));
-  if (
-    (await upload(key)) === "done" ||
-    // The size is checked first, because the object could be endless.
-    ((await bucket.head(key)).bytes === (await stat(file)).size &&
-      (await bucket.hashOf(key)) === sha256)
-  ) {
+  // The size is checked first, because the object could be endless.
+  const isThere = async (): Promise<boolean> =>
+    (await bucket.head(key)).bytes === (await stat(file)).size &&
+    (await bucket.hashOf(key)) === sha256;
+  if ((await upload(key)) === "done" || (await insist(isThere))) {
     return key;
   }
   const other = sourceKey(randomBytes(32).toString("hex"));
@@ -210,7 +211,7 @@ async function proven(
 }
 
 /** Test-restores the source before the new generation depends on it. */
-export async function tryRestore(
+async function tryRestore(
   file: string,
   folder: string,
   etcdFolder: string,
@@ -229,4 +230,4 @@ export async function tryRestore(
 }
 
 /** Key of a source. */
-export const sourceKey = (sha256: string): string => storage.source(sha256);
+const sourceKey = (sha256: string): string => storage.source(sha256);
