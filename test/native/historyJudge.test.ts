@@ -27,7 +27,7 @@ async function judged(context: TestContext, network: string, members?: readonly 
   return { cluster, judge, leader };
 }
 
-describe("etcd's own validators", { timeout: 600_000 }, () => {
+describe("etcd's own validators", { timeout: 600_000, concurrency: true }, () => {
   it("find nothing wrong while the leader is killed, and one falsified answer", async (context) => {
     const { cluster, judge, leader } = await judged(context, "127.90.0", ["m1", "m2", "m3"]);
     await cluster.kill(leader);
@@ -43,15 +43,24 @@ describe("etcd's own validators", { timeout: 600_000 }, () => {
     }
   });
 
-  // Without the commit index raised, the last acknowledged writes may be gone, which is a violation. Whether they are is chance.
-  it("find nothing wrong when only the leader is left, and its commit index was raised", async (context) => {
-    const { cluster, judge, leader } = await judged(context, "127.91.0");
-    await Promise.all(cluster.members.map(({ name }) => cluster.kill(name)));
-    await agentLibrary().raiseCommit(join(cluster.root(leader), "var/lib/etcd/data"));
-    cluster.startEtcd(leader, undefined, "--force-new-cluster");
-    await cluster.serving(leader);
-    await sleep(2000);
-    const verdict = await judge.verdict();
-    assert.equal(verdict.verdict, "ok", JSON.stringify(verdict));
-  });
+  // etcd writes its commit index late, so about every second crash leaves an acknowledged write beyond it.
+  for (const [network, raises, expected] of [
+    ["127.91.0", true, "ok"],
+    ["127.92.0", false, "violation"],
+  ] as const) {
+    const how = raises ? "with" : "without";
+    it(`the leader alone, recovered twelve times ${how} raising its commit index: ${expected}`, async (context) => {
+      const { cluster, judge, leader } = await judged(context, network);
+      for (let crash = 0; crash < 12; crash += 1) {
+        await Promise.all(cluster.members.map(({ name }) => cluster.kill(name)));
+        if (raises)
+          await agentLibrary().raiseCommit(join(cluster.root(leader), "var/lib/etcd/data"));
+        cluster.startEtcd(leader, undefined, "--force-new-cluster");
+        await cluster.serving(leader);
+        await sleep(1500);
+      }
+      const verdict = await judge.verdict();
+      assert.equal(verdict.verdict, expected, JSON.stringify(verdict));
+    });
+  }
 });

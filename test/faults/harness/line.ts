@@ -107,10 +107,10 @@ export async function underWriter(
 ): Promise<Result> {
   const prefix = `faults/${definition.name}/${Date.now()}/`;
   const writer = await lab.writer(prefix, definition.streams ?? 6);
-  // A next generation's revisions jump by a billion, and etcd's validators list them one by one.
-  const history = definition.clusters === 2 ? undefined : await lab.historyJudge();
+  let history: HistoryJudge | undefined;
+  const startJudge = async (): Promise<HistoryJudge> => (history ??= await lab.historyJudge());
   try {
-    return await runLine(definition, { cluster: lab, writer, context }, history, measured);
+    return await runLine(definition, { cluster: lab, writer, context }, startJudge, measured);
   } catch (error) {
     // The runner shows errors only at its end, which may be hours away.
     context.diagnostic(String(error));
@@ -153,7 +153,7 @@ function lastWords(writer: WriterProcess): string {
 async function runLine(
   definition: Line,
   around: Omit<Stage, "note">,
-  history: HistoryJudge | undefined,
+  startJudge: () => Promise<HistoryJudge>,
   measured: (figures: Result) => void,
 ): Promise<Result> {
   const { cluster, writer, context } = around;
@@ -164,6 +164,9 @@ async function runLine(
       notes[name] = value;
     },
   };
+  const { clusters = 1, served = false } = definition;
+  // Revisions jump by a billion to a next generation, and etcd's validators list them one by one. There the history begins after the jump.
+  if (clusters === 1) await startJudge();
   const { value: start } = await waitFor("a healthy cluster that takes writes", 120, () => {
     const lines = writer.journal.read();
     const look = lines.findLast((each) => each.kind === "health");
@@ -176,13 +179,14 @@ async function runLine(
   const back = await withinCapacity(definition.withinSeconds, stage, () =>
     redundant(writer.journal.read(), inEffectAt, made.broken ?? false),
   );
-  await resumed(writer, back.at);
+  const history = await startJudge();
+  await resumed(writer, clusters === 1 ? back.at : now());
   await writer.stop();
   const content = await writer.read();
   const lines = writer.journal.read();
   const verdict = judge(lines, content.stored, made.survived);
   // An unexpected second cluster fails below; its revisions would fill the judge's memory.
-  const judged = verdict.clusterIds.length === 1 ? await history?.verdict() : undefined;
+  const judged = verdict.clusterIds.length <= clusters ? await history.verdict() : undefined;
   if (judged !== undefined) {
     notes["etcd's validators"] = `${judged.verdict}, ${judged.operations} requests`;
     if (judged.verdict === "incomplete") context.diagnostic(JSON.stringify(judged));
@@ -206,7 +210,6 @@ async function runLine(
   measured(result);
   context.diagnostic(JSON.stringify({ ...result, notes }));
   context.diagnostic(wayBack(lines, made.at));
-  const { clusters = 1, served = false } = definition;
   assertWhole(verdict, clusters);
   assert.notEqual(judged?.verdict, "violation", JSON.stringify(judged));
   assert.ok(

@@ -20,7 +20,7 @@ export interface Result {
   readonly silenceSeconds: number;
   /** Seconds from the fault until all members were voters and healthy again. */
   readonly redundantSeconds: number | null;
-  /** What etcd's validators said of the history; absent where a new generation cuts it. */
+  /** What etcd's validators said of the history; after a new generation, of the part since it serves. */
   readonly judged?: string;
   /** What else the line measured. */
   readonly notes: Readonly<Record<string, string | number>>;

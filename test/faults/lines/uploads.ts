@@ -3,7 +3,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import {
   cutS3,
   cutUploads,
-  destroyVolumes,
   heldUploads,
   holdUploads,
   loseUploadAnswers,
@@ -12,8 +11,7 @@ import type { Member } from "../../../lab/cli/fault/members.ts";
 import { control, waitFor } from "../../lab/support.ts";
 import { line, type Made, type Stage } from "../harness/line.ts";
 import { memberNow, on } from "../harness/machine.ts";
-import { now } from "../writer/clock.ts";
-import { ownRevision, recoverySeconds } from "./recovery.ts";
+import { destroyAllBut, recoverySeconds } from "./recovery.ts";
 
 /** How long the network to S3 is gone in the middle of an upload. */
 const cutSeconds = 15;
@@ -56,27 +54,12 @@ export function uploadLines(): void {
 }
 
 /** Destroys all machines and volumes but one follower's. */
-async function loseMajority({
-  cluster,
-  writer,
-  note,
-}: Stage): Promise<{ survivor: Member; made: Made }> {
-  const { followers, all } = await cluster.roles();
+async function loseMajority(stage: Stage): Promise<{ survivor: Member; made: Made }> {
+  const { followers, all } = await stage.cluster.roles();
   const [survivor] = followers;
   assert.ok(survivor);
-  note("survivor", survivor.name);
-  const at = now();
-  await destroyVolumes(
-    all.filter((each) => each !== survivor),
-    cluster.region,
-  );
-  const inEffectAt = now();
-  const own = await ownRevision(writer, survivor.address);
-  const newest = (await cluster.bucketView().backups()).at(-1)?.revision ?? 0n;
-  return {
-    survivor,
-    made: { at, inEffectAt, broken: true, survived: own > newest ? own : newest },
-  };
+  const doomed = all.filter((each) => each !== survivor);
+  return { survivor, made: await destroyAllBut(stage, survivor, doomed) };
 }
 
 function halfWay(how: string, what: string, interrupt: (survivor: Member) => Promise<void>): void {
