@@ -25,7 +25,7 @@ import {
 
 /**
  * Random faults, one to three at a time, and changes by `pulumi up`, on one cluster, for MINUTES. SEED repeats a campaign, and goes on where
- * it ended: the tallies are in coverage/campaign/. ROUNDS ends it after that round.
+ * it ended: the tallies are in coverage/campaign/. ROUNDS ends it after that round, and FAULT names the only kinds to play.
  */
 const minutes = Number(process.env["MINUTES"] ?? "") || 90;
 const lastRound = Number(process.env["ROUNDS"] ?? "") || Infinity;
@@ -137,13 +137,14 @@ function tallyTable({ kinds, verdicts, broken, ...sums }: Tally): string {
 
 test(`campaign SEED=${seed}`, async (context) => {
   let tally = tallies.read()[seed] ?? noTally(seed);
+  const plan = rounds(seed, process.env["FAULT"]);
   const stack = await RollStack.up(faultsStack);
   context.after(async () => {
     say(`\n${tallyTable(tally)}`);
     await Cluster.down(faultsStack);
   });
   const end = now() + minutes * 60_000;
-  for (const round of rounds(seed)) {
+  for (const round of plan) {
     if (round.number <= tally.rounds) continue;
     if (now() > end || round.number > lastRound) break;
     say(inWords(round));

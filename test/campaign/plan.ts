@@ -1,6 +1,7 @@
 import { chance } from "../../lab/front/weather.ts";
 import { kinds } from "../../lab/cli/fault/kinds.ts";
 import type { Harm } from "../../lab/cli/fault/ways.ts";
+import { chosen } from "../lab/chosen.ts";
 import type { Fault } from "../faults/harness/kind.ts";
 
 /** Decides what the campaign does next, and what should happen then. No effects: the same seed gives the same rounds. */
@@ -12,7 +13,7 @@ interface Card {
   readonly harm: Harm;
   /** Number of members that it hits. */
   readonly members: number;
-  readonly silent: boolean;
+  readonly blocksWrites: boolean;
   readonly alone: boolean;
 }
 
@@ -21,8 +22,8 @@ export const change = { kind: "up", hows: ["quota", "machines"] } as const;
 
 /** All variants of a kind of `make fault`, each hitting this many members. */
 const cardsOf = (kind: string, members = 1): Card[] =>
-  Object.entries(kinds[kind]?.ways ?? {}).map(([how, { harm, silent, alone }]) => ({
-    ...{ kind, harm, members, silent: silent === true },
+  Object.entries(kinds[kind]?.ways ?? {}).map(([how, { harm, blocksWrites, alone }]) => ({
+    ...{ kind, harm, members, blocksWrites: blocksWrites === true },
     // If a majority loses its data, the next generation begins.
     alone: alone === true || (harm === "lost" && members > 1),
     ...(how === "" ? {} : { how }),
@@ -36,12 +37,16 @@ const cards: readonly Card[] = [
     how,
     harm: "away",
     members: 1,
-    silent: false,
+    blocksWrites: false,
     alone: false,
   })),
   ...["process", "machine", "power", "volume"].flatMap((kind) => cardsOf(kind, 3)),
-  ...cardsOf("volume", 2),
+  ...["machine", "volume"].flatMap((kind) => cardsOf(kind, 2)),
 ];
+
+/** A card's name for FAULT=: `zone`, `boot-slow`, or `machine-2` for two members at once. */
+const wordOf = ({ kind, how, members }: Card): string =>
+  [kind, how ?? [], members > 1 ? members : []].flat().join("-");
 
 /** Members of the campaign's cluster. */
 const names = ["m1", "m2", "m3"] as const;
@@ -93,14 +98,22 @@ function played(hand: readonly Card[], seed: number, number: number): Round {
     number,
     faults,
     next: hand.some(({ harm, members }) => harm === "lost" && members > 1),
-    served: taken <= 1 && !hand.some(({ silent }) => silent),
+    served: taken <= 1 && !hand.some(({ blocksWrites }) => blocksWrites),
   };
 }
 
-/** All rounds of a seed. Every card is played once before any is repeated. */
-export function* rounds(seed: number): Generator<Round, never> {
+/** All rounds of a seed. Every card is played once before any is repeated. `only` names the cards to play; empty means all. */
+export function rounds(seed: number, only = ""): Generator<Round, never> {
+  const words = chosen(cards.map(wordOf), only);
+  return dealt(
+    cards.filter((card) => words.includes(wordOf(card))),
+    seed,
+  );
+}
+
+function* dealt(all: readonly Card[], seed: number): Generator<Round, never> {
   for (let deck = 0, number = 1; ; deck += 1) {
-    let left = shuffled(cards, seed, "deck", deck);
+    let left = shuffled(all, seed, "deck", deck);
     while (left.length > 0) {
       const size = 1 + Math.floor(3 * chance(seed, "size", number));
       const hand: Card[] = [];
@@ -153,7 +166,7 @@ export function noTally(seed: number): Tally {
 /** The figures of a round that go into the tally. */
 export type Figures = Pick<Tally, "acknowledged" | "lost" | "onlyOnDestroyed"> & {
   readonly silenceSeconds: number;
-  /** What etcd's validators said; absent where a new generation cuts the history. */
+  /** What etcd's validators said; absent if an unexpected second cluster kept them from judging. */
   readonly judged?: string;
 };
 

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { kinds } from "../../lab/cli/fault/kinds.ts";
-import { counted, noTally, rounds, type Round } from "../campaign/plan.ts";
+import { counted, nameOf, noTally, rounds, type Round } from "../campaign/plan.ts";
 
 /** The first rounds of a seed. */
-function first(count: number, seed: number): Round[] {
-  const all = rounds(seed);
+function first(count: number, seed: number, only?: string): Round[] {
+  const all = rounds(seed, only);
   return Array.from({ length: count }, () => all.next().value);
 }
 
@@ -24,8 +24,15 @@ test("forty rounds contain every kind of fault and of change", () => {
   }
 });
 
+test("FAULT names the kinds to play, and an unknown one is refused", () => {
+  const faults = first(20, 7, "link,boot-slow,machine-2").flatMap((round) => round.faults);
+  const played = faults.map((each) => `${nameOf(each)} of ${each.member.split(",").length}`);
+  assert.deepEqual([...new Set(played)].sort(), ["boot slow of 1", "link of 1", "machine of 2"]);
+  assert.throws(() => rounds(7, "gremlin"), /there is no gremlin; there are process, /);
+});
+
 /** What hits no member so that it would be away. */
-const harmless = /^(s3|weather|nospace)$/;
+const harmless = /^(agent|s3|weather|nospace)$/;
 
 test("no member is hit twice in a round, and at most one loses its data, unless the whole round is about lost data", () => {
   for (const { faults, next } of seeds.flatMap((seed) => first(60, seed))) {

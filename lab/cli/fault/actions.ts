@@ -6,7 +6,8 @@ import type { Announcement } from "../../daemon/announcements.ts";
 import { failedHardware } from "../../front/rules/volumes.ts";
 import { processesOf, starve } from "../../host/cgroups.ts";
 import { adminCredentials, addresses, frontEndpoint } from "../../paths.ts";
-import { control, labMachines, machineOf, type Member } from "./members.ts";
+import { inside } from "./inside.ts";
+import { control, labMachines, locate, machineOf, type Member } from "./members.ts";
 import { faultAgent } from "../../front/weather.ts";
 
 /** What faults do. Each is in effect when its promise resolves, unless it says otherwise. */
@@ -56,6 +57,25 @@ function isAlive(pid: number): boolean {
   } catch {
     return false;
   }
+}
+
+/** kill -9 of these members' agents every few seconds, on the machines that they have then. Returns how to end that. */
+export function killAgents(members: readonly Member[]): () => Promise<void> {
+  const ended = new AbortController();
+  const kill = ["systemctl", "kill", "--signal=KILL", "agent-boot.service"];
+  const killing = (async () => {
+    do {
+      // A member may be between two machines.
+      const now = await locate(members).catch(() => []);
+      await Promise.allSettled(now.map((member) => inside(member, kill)));
+    } while (
+      await sleep(2000 + 6000 * Math.random(), true, { signal: ended.signal }).catch(() => false)
+    );
+  })();
+  return () => {
+    ended.abort();
+    return killing;
+  };
 }
 
 /** Has the kernel OOM-kill these members' etcd as soon as it asks for more memory. */
@@ -274,7 +294,7 @@ export async function healAll(zones: readonly string[]): Promise<void> {
 }
 
 /** Names under which `make fault` and the tests drop packets. */
-export const faultNames = ["s3", "peers", "gate", "lag", "boot"] as const;
+const faultNames = ["s3", "peers", "gate", "lag", "boot", "link"] as const;
 
 /** Address of a machine from which clients may reach the members: the bastion. */
 export async function bastionId(): Promise<string> {

@@ -8,6 +8,7 @@ import {
   destroyVolumes,
   failVolumes,
   healAll,
+  killAgents,
   killEtcd,
   killMachines,
   refuseS3,
@@ -23,8 +24,8 @@ import { expireCertificates } from "./certificates.ts";
 import { advanceClocks } from "./clock.ts";
 import { Damage, damage, plantValue } from "./damage.ts";
 import { cutPower, failWrites, fillDisks, Full, stallVolumes } from "./disks.ts";
-import { delayPeers } from "./late.ts";
-import type { Member } from "./members.ts";
+import { delay } from "./late.ts";
+import { leaderOf, type Member } from "./members.ts";
 import { takeOver } from "./hostile.ts";
 import { fill } from "./nospace.ts";
 import { chosen, each, one, type Way, type Ways } from "./ways.ts";
@@ -89,6 +90,14 @@ export const kinds: Readonly<Record<string, Kind>> = {
       });
     },
   },
+  agent: {
+    summary: "kill -9 of the member's agent, every few seconds for SECONDS",
+    ways: one("none", "etcd is not affected; systemd starts the agent again, and it continues"),
+    act: ({ members, log }) => {
+      log(`the agent of ${names(members)} is killed again and again`);
+      return Promise.resolve(killAgents(members));
+    },
+  },
   memory: {
     summary: "memory runs out, and the kernel kills etcd",
     ways: one("away", "as `process`"),
@@ -123,13 +132,26 @@ export const kinds: Readonly<Record<string, Kind>> = {
     },
   },
   boot: {
-    summary: "the machine dies, and the next one cannot reach a service for SECONDS while it boots",
-    ways: each(wordsOf(services), {
-      harm: "away",
-      expect: "as `machine`, as soon as the service can be reached",
-    }),
+    summary:
+      "the machine dies, and for SECONDS the next one cannot reach a service, or all of them are slow",
+    ways: {
+      ...each(wordsOf(services), {
+        harm: "away",
+        expect: "as `machine`, as soon as the service can be reached",
+      }),
+      // The lab delays packets for one fault at a time.
+      slow: { harm: "away", expect: "as `machine`, but the boot takes longer", alone: true },
+    },
     act: async ({ members, how, log }) => {
-      const service = chosen(wordsOf(services), how);
+      const service = chosen([...wordsOf(services), "slow"], how);
+      if (service === "slow") {
+        const end = await delay(members, Object.values(services), { milliseconds: 500, lost: 10 });
+        await killMachines(members);
+        log(
+          `killed the machine of ${names(members)}; AWS answers the next one 500 ms late, and a tenth of its packets are lost`,
+        );
+        return end;
+      }
       await cutService("boot", members, service);
       await killMachines(members);
       log(`killed the machine of ${names(members)}; ${service} is out of reach for the next one`);
@@ -263,7 +285,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
       "away",
       "the majority serves; the cut member has no quorum and changes nothing; it follows again when the zone is back",
       // Clients may be in that zone.
-      { silent: true },
+      { blocksWrites: true },
     ),
     act: async ({ members, log }) => {
       const zones = [...new Set(members.map(({ zone }) => zone))];
@@ -287,6 +309,20 @@ export const kinds: Readonly<Record<string, Kind>> = {
       return () => cutPeers("peers", [], all, false);
     },
   },
+  link: {
+    summary:
+      "the member cannot reach the leader for SECONDS, or as the leader one follower; it reaches everything else",
+    ways: one("away", "the majority serves; the follower catches up when the link is back"),
+    act: async ({ members, all, log }) => {
+      const leader = await leaderOf(all);
+      const others = all.filter(({ name }) => !members.some((each) => each.name === name));
+      const other = others.find(({ name }) => name === leader) ?? others[0];
+      if (other === undefined) throw new Error("this fault needs another member");
+      await cutPeers("link", members, [other], false);
+      log(`${names(members)} and ${other.name} cannot reach each other`);
+      return () => cutPeers("link", [], [], false);
+    },
+  },
   slow: {
     summary:
       "packets between the member and the others are delayed for SECONDS, and some are lost: HOW=<milliseconds>,<percent lost>",
@@ -298,10 +334,14 @@ export const kinds: Readonly<Record<string, Kind>> = {
       const [, milliseconds, lost] = /^(\d{1,4}),(\d{1,2})$/.exec(how) ?? [];
       if (lost === undefined)
         throw new Error(`HOW=${how}: expected milliseconds and percent, such as 100,20`);
-      const end = await delayPeers(members, all, {
-        milliseconds: Number(milliseconds),
-        lost: Number(lost),
-      });
+      const end = await delay(
+        members,
+        all.map(({ address }) => address),
+        {
+          milliseconds: Number(milliseconds),
+          lost: Number(lost),
+        },
+      );
       log(`packets of ${names(members)} are delayed by ${milliseconds} ms, and ${lost} % are lost`);
       return end;
     },
@@ -366,7 +406,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
     ways: one(
       "none",
       "etcd raises NOSPACE and refuses writes; the agents compact, defragment and disarm, and writes resume",
-      { silent: true, alone: true },
+      { blocksWrites: true, alone: true },
     ),
     act: async ({ members, log }) => {
       const [first] = members;
@@ -387,8 +427,9 @@ export const kinds: Readonly<Record<string, Kind>> = {
       },
       auth: {
         harm: "none",
-        ...{ silent: true, alone: true },
-        expect: "clients are refused until the leader's agent turns it off again, seconds later",
+        ...{ blocksWrites: true, alone: true },
+        expect:
+          "clients without a user are refused until the leader's agent turns it off again, within about a minute",
       },
     } satisfies Record<ByHand, Way>,
     act: async ({ members, all, how, log }) => {

@@ -1,7 +1,8 @@
 """Delays or drops packets between two groups of addresses; the kernel has no netem.
 
 Runs in a router's network namespace, until its input ends. Arguments: milliseconds, percent that are lost, and both groups, each with
-commas. Traffic between them is routed here through a TUN device; without the device, packets take their usual route again.
+commas. Traffic between them is routed here through a TUN device; without the device, packets take their usual route again. If the second group is the
+router's own addresses, only its answers are late.
 """
 import collections, fcntl, os, random, select, struct, subprocess, sys, time
 
@@ -21,8 +22,15 @@ table inet lab_late {{
     ip saddr {{ {some} }} ip daddr {{ {others} }} meta mark set 7
     ip saddr {{ {others} }} ip daddr {{ {some} }} meta mark set 7
   }}
+  chain answering {{
+    type route hook output priority -340; policy accept;
+    ip saddr {{ {others} }} ip daddr {{ {some} }} meta mark set 7
+  }}
 }}
 """)
+# The router's own answers come back through the device with its address.
+with open("/proc/sys/net/ipv4/conf/late/accept_local", "w") as setting:
+    setting.write("1")
 subprocess.run(["ip", "-batch", "-"], check=True, text=True, input="""link set late up
 route replace default dev late table 7
 rule add fwmark 7 lookup 7

@@ -11,14 +11,14 @@ export interface Lateness {
   readonly lost: number;
 }
 
-/** Delays packets between some members and the others, and loses some; returns how to end it. */
-export async function delayPeers(
+/** Delays packets between some members and those addresses that are not theirs, and loses some; returns how to end it. */
+export async function delay(
   members: readonly Member[],
-  all: readonly Member[],
+  addresses: readonly string[],
   lateness: Lateness,
 ): Promise<() => Promise<void>> {
   const own = members.map(({ address }) => address);
-  const others = all.map(({ address }) => address).filter((address) => !own.includes(address));
+  const others = addresses.filter((address) => !own.includes(address));
   const vpcId = (await labMachines()).find(({ address }) => address === own[0])?.vpcId;
   if (vpcId === undefined || others.length === 0) {
     throw new Error("a slow network needs a member with a machine, and others");

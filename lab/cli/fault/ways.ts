@@ -8,7 +8,7 @@ export interface Way {
   readonly expect: string;
   readonly harm: Harm;
   /** It may block all writes, although it hits one member only. */
-  readonly silent?: true;
+  readonly blocksWrites?: true;
   /** Together with another fault, it would hit more than three members can survive. */
   readonly alone?: true;
 }

@@ -62,13 +62,23 @@ const lines: readonly KindLine[] = [
     ];
   }),
   [
+    "boot-slow",
+    "a machine dies, and for 60 s DNS, the metadata service, EC2, SSM and S3 answer the next one 500 ms late and lose a tenth of the packets",
+    { kind: "boot", how: "slow", member: "follower", seconds: 60 },
+  ],
+  [
+    "agent-killed",
+    "the leader's agent is killed every few seconds for 20 s",
+    { kind: "agent", member: "leader", seconds: 20 },
+  ],
+  [
     "hand-add",
     "a person adds a member that does not exist, and takes it out again after 60 s",
     { kind: "hand", how: "add", member: "follower", seconds: 60 },
   ],
   [
     "hand-auth",
-    "a person turns access control on, and no client has a user",
+    "a person turns access control on; the test's clients have the operator's user",
     { kind: "hand", how: "auth", member: "follower", seconds: 30 },
   ],
 ];
@@ -76,13 +86,13 @@ const lines: readonly KindLine[] = [
 /** Faults after which every member keeps its id and its data. */
 export function kindLines(): void {
   for (const [name, what, fault] of lines) {
-    const { expect: then, silent } = wayOf(kinds[fault.kind]?.ways ?? {}, fault.how);
+    const { expect: then, blocksWrites } = wayOf(kinds[fault.kind]?.ways ?? {}, fault.how);
     line({
       ...{
         name,
         what,
         then,
-        served: silent !== true && !["all", "followers"].includes(fault.member),
+        served: blocksWrites !== true && !["all", "followers"].includes(fault.member),
       },
       withinSeconds: 240,
       act: async ({ cluster, note }) => {
@@ -98,8 +108,29 @@ export function kindLines(): void {
       },
     });
   }
+  removedByHand();
   leaseOverStall();
   leaderInDrill();
+}
+
+function removedByHand(): void {
+  const fault = { kind: "hand", how: "remove", member: "follower", seconds: 1 };
+  line({
+    name: "hand-remove",
+    what: "a person removes a follower from etcd's member list",
+    then: wayOf(kinds[fault.kind]?.ways ?? {}, fault.how).expect,
+    served: true,
+    withinSeconds: 120,
+    act: async ({ cluster }) => {
+      const at = now();
+      await makeFault(cluster, fault, () => undefined);
+      return { at, broken: true };
+    },
+    check: (_stage, { before, back }) => {
+      const renewed = Object.entries(back.ids).filter(([name, id]) => before.ids[name] !== id);
+      assert.equal(renewed.length, 1, JSON.stringify([before.ids, back.ids]));
+    },
+  });
 }
 
 function leaderInDrill(): void {

@@ -45,21 +45,31 @@ const cuts: readonly Cut[] = [
   {
     name: "no-leader",
     what: `a follower cannot reach the leader for ${cutSeconds} s, and everything else it can`,
-    member: async (cluster) => {
-      const [follower] = (await cluster.roles()).followers;
-      assert.ok(follower);
-      return follower;
-    },
-    cut: async (member, leader) => {
-      const [one, other] = [[member.address], [leader.address]];
-      await drop("peers", [
-        { from: one, to: other },
-        { from: other, to: one },
-      ]);
-      return () => drop("peers", []);
-    },
+    member: follower,
+    cut: (member, leader) => dropping([member, leader], [leader, member]),
+  },
+  {
+    name: "one-way",
+    what: `the leader's packets do not reach a follower for ${cutSeconds} s; the follower's reach the leader`,
+    member: follower,
+    cut: (member, leader) => dropping([leader, member]),
   },
 ];
+
+async function follower(cluster: Cluster): Promise<Member> {
+  const [first] = (await cluster.roles()).followers;
+  assert.ok(first);
+  return first;
+}
+
+/** Drops the packets from the first member of each pair to the second. */
+async function dropping(...pairs: readonly [Member, Member][]): Promise<() => Promise<void>> {
+  await drop(
+    "peers",
+    pairs.map(([from, to]) => ({ from: [from.address], to: [to.address] })),
+  );
+  return () => drop("peers", []);
+}
 
 /** Temporary partitions, with all machines running. */
 export function partitionLines(): void {
@@ -84,9 +94,10 @@ export function partitionLines(): void {
         backAt = now();
         return { at, inEffectAt, broken: true };
       },
-      check: (_context, { before, back }) => {
+      check: ({ note }, { before, back }) => {
         assert.deepEqual(back.ids, before.ids);
         const seconds = (back.at - backAt) / 1000;
+        note("healed after, s", seconds.toFixed(1));
         assert.ok(seconds <= healSeconds, `it follows again after ${seconds.toFixed(1)} s`);
       },
     });

@@ -40,13 +40,13 @@ function killedAgainAndAgain(): void {
       const [runner] = followers;
       assert.ok(runner);
       stage.note("member", leader.name);
-      const everybody = await desired(stage);
-      const staying = everybody.filter((each) => !each.startsWith(`${leader.name}=`));
+      const whole = await desired(stage);
+      const staying = whole.filter((each) => !each.startsWith(`${leader.name}=`));
       const at = now();
       const deaths = await resizeAgainAndAgain(runner, staying, aroundEach(shrinking));
       await untilAnnounced(stage.cluster, leader.name, "out", 60, ({ wait }) => wait === "roster");
       const inEffectAt = now();
-      deaths.push(...(await resizeAgainAndAgain(runner, everybody, aroundEach(growing))));
+      deaths.push(...(await resizeAgainAndAgain(runner, whole, aroundEach(growing))));
       stage.note("deaths", deaths.join(", "));
       assert.ok(deaths.length >= 6, `only ${deaths.length} deaths: nothing was shown`);
       return { at, inEffectAt, broken: true };
@@ -78,13 +78,13 @@ function thenEverythingElse(point: (typeof fatal)[number]): void {
       const [runner] = followers;
       assert.ok(runner);
       stage.note("member", leader.name);
-      const everybody = await desired(stage);
-      const staying = everybody.filter((each) => !each.startsWith(`${leader.name}=`));
+      const whole = await desired(stage);
+      const staying = whole.filter((each) => !each.startsWith(`${leader.name}=`));
       if (grows) {
         await resizeAgainAndAgain(runner, staying, []);
         await untilAnnounced(cluster, leader.name, "out", 60, ({ wait }) => wait === "roster");
       }
-      assert.ok(await diesAt(runner, grows ? everybody : staying, point), `${point}: not passed`);
+      assert.ok(await diesAt(runner, grows ? whole : staying, point), `${point}: not passed`);
       const doomed = await Promise.all(
         all.filter((each) => each !== runner).map(({ name }) => memberNow(cluster, name)),
       );
@@ -98,7 +98,7 @@ function thenEverythingElse(point: (typeof fatal)[number]): void {
       const record = await cluster.bucketView().record();
       assert.deepEqual([record.generation, record.phase], [generation + 1, "open"]);
       stage.note("roster of the next generation", rosterIn(record));
-      await wholeAgain(stage, runner.name, everybody);
+      await wholeAgain(stage, runner.name, whole);
       return made;
     },
   });
