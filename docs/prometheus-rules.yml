@@ -71,7 +71,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "Backups under this member's name cannot have come from its agent: an attacker may have its machine or its role. The other members ignore them."
-          description: "`make logs` of any other member names an object. If it was put there by hand, delete it. Otherwise evict the member (docs/operations.md#evict-a-member-that-was-taken-over). If all members have this alarm, an old cluster record was put back."
+          description: "`make logs` of any other member names an object. If it was put there by hand, delete it. Otherwise evict the member (docs/operations.md#evict-a-compromised-member). If all members have this alarm, an old cluster record was put back."
           runbook: "docs/operations.md#member-distrusted"
       - alert: EtcdWaiting
         expr: "max(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"}) > 0 or absent(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"})"
@@ -81,7 +81,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "A member's agent has been waiting, refusing or failing for 15 minutes."
-          description: "`make status` shows what it is waiting for. docs/membership.md lists every wait by name, and what ends it."
+          description: "`make status` shows which member, and why. Look the name of a wait up in docs/membership.md#waits-and-what-ends-them, and a refusal in docs/membership.md#what-a-refusal-needs. `failing` is an error that the agent keeps retrying: `make logs MEMBER=<name>` shows it."
           runbook: "docs/operations.md#waiting"
       - alert: EtcdFactsMissing
         expr: "max(etcdcluster_unknown_maximum{cluster=\"etcd\",member=\"\"}) > 0 or absent(etcdcluster_unknown_maximum{cluster=\"etcd\",member=\"\"})"
@@ -101,7 +101,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "etcd has raised its CORRUPT alarm: the members' data differs."
-          description: "After `make export` this alarm is expected: leave it. Otherwise, do not take a backup or move the leader. The agent sets the minority's data aside, and that member joins again. If `make etcdctl ARGS=\"alarm list\"` shows no member id, etcd cannot tell which member is wrong, so find it yourself: bring all members back, compare `make etcdctl ARGS=\"endpoint hashkv --cluster\"`, give the member that differs another volume (docs/membership.md, \"Another volume\"), and disarm the alarm while that member is stopped: `make etcdctl ARGS=\"alarm disarm\"`."
+          description: "After `make export` this alarm is expected: leave it. Otherwise, do not take a backup or move the leader. The agent sets the minority's data aside, and that member joins again. If `make etcdctl ARGS=\"alarm list\"` shows no member id, etcd cannot tell which member is wrong, so find it yourself: bring all members back, and compare `make etcdctl ARGS=\"endpoint hashkv --cluster\"`. Fence the member that differs, then run `make etcdctl ARGS=\"alarm disarm\"`, then give it a new volume (docs/membership.md, \"Another volume\")."
           runbook: "docs/operations.md#corrupt"
       - alert: EtcdDbNearQuota
         expr: "max(etcd_mvcc_db_total_size_in_bytes{job=\"etcd\"} / etcd_server_quota_backend_bytes{job=\"etcd\"}) > 0.8"
@@ -151,7 +151,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "Writes no longer reach the bucket. If all volumes were lost now, every write since the newest backup could be lost."
-          description: "`make logs MEMBER=<leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. If it cannot keep up, look at its network and for a client that writes too much."
+          description: "`make status` names the leader, and `make logs MEMBER=<leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. If it cannot keep up, look at its network and for a client that writes too much."
           runbook: "docs/operations.md#journal-old"
       - alert: EtcdBackupOld
         expr: "max(etcdcluster_backup_age_maximum{cluster=\"etcd\",member=\"\"}) > 15300 or absent(etcdcluster_backup_age_maximum{cluster=\"etcd\",member=\"\"})"
@@ -161,7 +161,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "The newest backup is too old. If all volumes were lost now, later writes could be recovered only from the journal, if it is on and complete."
-          description: "`make logs MEMBER=<leader>` shows what failed: usually access to the bucket, the role or the key. Until it is fixed, save a snapshot yourself: `make etcdctl ARGS=\"snapshot save <file>\"`."
+          description: "`make status` names the leader, and `make logs MEMBER=<leader>` shows what failed: usually access to the bucket, the role or the key. Until it is fixed, save a snapshot yourself: `make etcdctl ARGS=\"snapshot save <file>\"`."
           runbook: "docs/operations.md#backup-old"
       - alert: EtcdDrillFailed
         expr: "min(etcdcluster_drill_ok_minimum{cluster=\"etcd\",member=\"\"}) < 1 or absent(etcdcluster_drill_ok_minimum{cluster=\"etcd\",member=\"\"})"

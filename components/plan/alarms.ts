@@ -164,7 +164,7 @@ function memberAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
             meaning:
               "Backups under this member's name cannot have come from its agent: an attacker may have its machine or its role. The other members ignore them.",
             action:
-              "`make logs` of any other member names an object. If it was put there by hand, delete it. Otherwise evict the member (docs/operations.md#evict-a-member-that-was-taken-over). If all members have this alarm, an old cluster record was put back.",
+              "`make logs` of any other member names an object. If it was put there by hand, delete it. Otherwise evict the member (docs/operations.md#evict-a-compromised-member). If all members have this alarm, an old cluster record was put back.",
             ...{ metric: "distrusted", scope: "eachMember", statistic: "Maximum" },
             ...{ comparison: ">", threshold: 0, unit: "no or yes" },
             ...{ periodSeconds: minute, periods: 3 },
@@ -178,7 +178,7 @@ function memberAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
       severity: Severity.warning,
       meaning: "A member's agent has been waiting, refusing or failing for 15 minutes.",
       action:
-        "`make status` shows what it is waiting for. docs/membership.md lists every wait by name, and what ends it.",
+        "`make status` shows which member, and why. Look the name of a wait up in docs/membership.md#waits-and-what-ends-them, and a refusal in docs/membership.md#what-a-refusal-needs. `failing` is an error that the agent keeps retrying: `make logs MEMBER=<name>` shows it.",
       ...{ metric: "waiting", scope: "cluster", statistic: "Maximum", comparison: ">" },
       ...{ threshold: 0, unit: "no or yes", periodSeconds: minute, periods: 15 },
       source: "own choice: longer than a roll call and a restore with the default settings",
@@ -200,7 +200,7 @@ function memberAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
       severity: Severity.critical,
       meaning: "etcd has raised its CORRUPT alarm: the members' data differs.",
       action:
-        'After `make export` this alarm is expected: leave it. Otherwise, do not take a backup or move the leader. The agent sets the minority\'s data aside, and that member joins again. If `make etcdctl ARGS="alarm list"` shows no member id, etcd cannot tell which member is wrong, so find it yourself: bring all members back, compare `make etcdctl ARGS="endpoint hashkv --cluster"`, give the member that differs another volume (docs/membership.md, "Another volume"), and disarm the alarm while that member is stopped: `make etcdctl ARGS="alarm disarm"`.',
+        'After `make export` this alarm is expected: leave it. Otherwise, do not take a backup or move the leader. The agent sets the minority\'s data aside, and that member joins again. If `make etcdctl ARGS="alarm list"` shows no member id, etcd cannot tell which member is wrong, so find it yourself: bring all members back, and compare `make etcdctl ARGS="endpoint hashkv --cluster"`. Fence the member that differs, then run `make etcdctl ARGS="alarm disarm"`, then give it a new volume (docs/membership.md, "Another volume").',
       ...{ metric: "corrupt", scope: "cluster", statistic: "Maximum", comparison: ">" },
       ...{ threshold: 0, unit: "no or yes", periodSeconds: minute, periods: 1 },
       source: "none is right",
@@ -290,7 +290,7 @@ function copyAlarms({ clusterName, monitoring, backup }: AlarmBasis): Alarm[] {
             meaning:
               "Writes no longer reach the bucket. If all volumes were lost now, every write since the newest backup could be lost.",
             action:
-              "`make logs MEMBER=<leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. If it cannot keep up, look at its network and for a client that writes too much.",
+              "`make status` names the leader, and `make logs MEMBER=<leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. If it cannot keep up, look at its network and for a client that writes too much.",
             ...{ metric: "journalAge", scope: "cluster", statistic: "Maximum", comparison: ">" },
             ...{ threshold: journalAge, unit: "s", periodSeconds: minute, periods: 5 },
             source: "`backup.journalSeconds` and a minute; five looks, because S3 may be away",
@@ -303,7 +303,7 @@ function copyAlarms({ clusterName, monitoring, backup }: AlarmBasis): Alarm[] {
       meaning:
         "The newest backup is too old. If all volumes were lost now, later writes could be recovered only from the journal, if it is on and complete.",
       action:
-        '`make logs MEMBER=<leader>` shows what failed: usually access to the bucket, the role or the key. Until it is fixed, save a snapshot yourself: `make etcdctl ARGS="snapshot save <file>"`.',
+        '`make status` names the leader, and `make logs MEMBER=<leader>` shows what failed: usually access to the bucket, the role or the key. Until it is fixed, save a snapshot yourself: `make etcdctl ARGS="snapshot save <file>"`.',
       ...{ metric: "backupAge", scope: "cluster", statistic: "Maximum", comparison: ">" },
       ...{ threshold: backupAge, unit: "s", periodSeconds: minute, periods: 5 },
       source: "`monitoring.backupAgeMinutes`; by default two turns and 15 minutes",

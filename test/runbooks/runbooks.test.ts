@@ -55,7 +55,7 @@ const wanted = [
   "Replace a member's machine on purpose",
   "Larger or faster volumes",
   "After a volume was lost",
-  "Evict a member that was taken over",
+  "Evict a compromised member",
   "Grow",
   "Shrink",
   "Restore to a point",

@@ -35,7 +35,7 @@ export interface Line {
 }
 
 /** Calls per minute of a healthy member, counted in the lab's call log, except those to KMS, which AWS makes for S3. */
-export const callsPerMinute = { s3Writes: 4, s3Reads: 12, metrics: 1, kms: 1 } as const;
+const callsPerMinute = { s3Writes: 4, s3Reads: 12, metrics: 1, kms: 1 } as const;
 
 /** What a member sends and receives through NAT in a month, and what the machines' files take in the bucket. Not measured. */
 export const assumed = { natGB: 1, artifactsGB: 0.1, dnsQueries: 1_000_000 } as const;
@@ -149,7 +149,7 @@ function storage(counted: Counted, usage: Usage, agents: AgentWork): Line[] {
     ),
     // One for each second, and for each minute a lasting one that is later marked for expiry.
     line(
-      "its puts and marks",
+      "its put and tag requests",
       prices.s3Write,
       [(60 * usage.secondsWritten) / 100 + 2, ""],
       minutes,

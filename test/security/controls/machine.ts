@@ -76,7 +76,7 @@ const cis: readonly Control<Facts>[] = [
       ETCD_TRUSTED_CA_FILE: `${pki}/client-ca.crt`,
     }),
     mutants: {
-      anybody: withSetting("ETCD_CLIENT_CERT_AUTH", "false"),
+      "no certificate needed": withSetting("ETCD_CLIENT_CERT_AUTH", "false"),
       "peers too": withSetting("ETCD_TRUSTED_CA_FILE", `${pki}/peer-ca.crt`),
     },
   },
@@ -114,7 +114,7 @@ const cis: readonly Control<Facts>[] = [
       ETCD_PEER_TRUSTED_CA_FILE: `${pki}/peer-ca.crt`,
     }),
     mutants: {
-      anybody: withSetting("ETCD_PEER_CLIENT_CERT_AUTH", "false"),
+      "no certificate needed": withSetting("ETCD_PEER_CLIENT_CERT_AUTH", "false"),
       "clients too": withSetting("ETCD_PEER_TRUSTED_CA_FILE", `${pki}/client-ca.crt`),
     },
   },
