@@ -45,7 +45,7 @@ export function denialsIn(text: string): Denial[] {
 }
 
 /** The statement that would allow a call. */
-export function missingStatement({ action, resource }: Denial): string {
+function missingStatement({ action, resource }: Denial): string {
   return JSON.stringify({ Effect: "Allow", Action: action, Resource: resource });
 }
 

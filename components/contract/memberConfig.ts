@@ -42,7 +42,7 @@ export const kmsKeyArn =
   /^arn:aws[a-z-]*:kms:[a-z0-9-]+:[0-9]{12}:key\/(?:[0-9a-f-]{1,64}|mrk-[0-9a-f]{32})$/;
 
 /** Variables that the agent adds from the cluster record. If a document set them, two clusters could form. */
-export const agentOwnedVariables = [
+const agentOwnedVariables = [
   "ETCD_INITIAL_CLUSTER",
   "ETCD_INITIAL_CLUSTER_STATE",
   "ETCD_INITIAL_CLUSTER_TOKEN",

@@ -10,7 +10,7 @@ import type { Problem } from "../contract/problems";
  */
 
 /** Whether a value becomes known only later: an output of Pulumi, or a promise. */
-export function isLater(value: unknown): boolean {
+function isLater(value: unknown): boolean {
   return (
     typeof value === "object" &&
     value !== null &&

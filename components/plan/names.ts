@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 /** Names of all AWS resources. They are explicit and derived from the cluster's name, so that operators can find an orphan by its name. */
 
 /** Longest name of a cluster. Load balancers and target groups have 32 characters at most, of which we append up to 7. */
-export const maxClusterNameLength = 24;
+const maxClusterNameLength = 24;
 
 /** What is wrong with a cluster's name; undefined if nothing is. The rules are AWS's own, for the names derived from it. */
 export function clusterNameProblem(name: string): string | undefined {

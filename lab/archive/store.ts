@@ -25,7 +25,7 @@ export function archivePath(target: string): string | undefined {
 }
 
 /** Whether the content of a path never changes: packages have their version in the name, `by-hash` has the content's own hash. */
-export function isImmutable(path: string): boolean {
+function isImmutable(path: string): boolean {
   return path.includes("/pool/") || path.includes("/by-hash/");
 }
 

@@ -21,7 +21,7 @@ import {
 /** The environment in which Pulumi and the AWS tools use the lab. */
 
 /** Region of the lab when a stack's config names none. */
-export const defaultRegion = "eu-central-1";
+const defaultRegion = "eu-central-1";
 
 /** Writes a file only when its content differs, so that a running Pulumi never reads half of it. */
 function writeExecutable(path: string, text: string): void {
@@ -105,7 +105,7 @@ function secondLab(): Record<string, string> {
 }
 
 /** All variables that a shell needs for plain `pulumi` against the lab, in this project and any other. */
-export function environmentOf(stack: string, engine: string): Record<string, string> {
+function environmentOf(stack: string, engine: string): Record<string, string> {
   const region = regionOf(stack);
   return {
     PATH: [labBin, engine, ...hostPath()].join(":"),

@@ -10,7 +10,7 @@ import { adminCredentials } from "../paths.ts";
 /** SDK clients that call moto directly. */
 
 /** Options every client of the lab needs: loopback endpoint, the fixed administrator, no retries that hide a fault. */
-export function clientOptions(endpoint: string, region: string) {
+function clientOptions(endpoint: string, region: string) {
   return {
     endpoint,
     region,

@@ -135,7 +135,7 @@ function payloadHash(request: RawRequest, signature: Signature): string {
 }
 
 /** The signature a request must carry if it was signed with this secret. */
-export function expectedSignature(
+function expectedSignature(
   request: RawRequest,
   signature: Signature,
   secretAccessKey: string,

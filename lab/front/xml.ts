@@ -15,7 +15,7 @@ export type XmlValue =
   | { readonly [name: string]: XmlValue };
 
 /** Renders a value as the content of an element. Undefined values are left out. */
-export function renderXml(value: XmlValue, listElement = "member"): string {
+function renderXml(value: XmlValue, listElement = "member"): string {
   if (value === undefined) return "";
   if (value instanceof Date) return value.toISOString();
   if (typeof value !== "object") return xmlText(String(value));

@@ -18,7 +18,7 @@ export interface ImageOptions {
 }
 
 /** The image's root folder for the current recipe, whether it has been built or not. */
-export function imageFolder(folder = join(cache, "image")): string {
+function imageFolder(folder = join(cache, "image")): string {
   return join(folder, imageKey());
 }
 

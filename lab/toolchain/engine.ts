@@ -14,7 +14,7 @@ import type { Log } from "./progress.ts";
 export const repository = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
 
 /** The Pulumi CLI this project is pinned to; an older one on PATH is not used. */
-export const pulumiVersion = "3.259.0";
+const pulumiVersion = "3.259.0";
 
 const tools = join(repository, "tools");
 const versionFlag = `-X github.com/pulumi/pulumi/sdk/v3/go/common/version.Version=v${pulumiVersion}`;

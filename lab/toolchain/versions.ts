@@ -1,7 +1,7 @@
 /** Parses and compares version numbers. */
 
 /** A dotted version as numbers; anything after a `-` or `+` is ignored. */
-export function parseVersion(text: string): number[] {
+function parseVersion(text: string): number[] {
   const [release = ""] = text.split(/[-+]/);
   return release.split(".").map((part) => Number.parseInt(part, 10));
 }

@@ -29,7 +29,7 @@ export interface Facts {
 }
 
 /** vCPUs of the cluster at its largest: both types have two. */
-export const vcpusNeeded = 2 * (sizes.last + 1);
+const vcpusNeeded = 2 * (sizes.last + 1);
 
 /** Minutes until everything is removed again, even if that does not succeed at once. */
 const minutesNeeded = minutesOfAll + 30;

@@ -141,7 +141,7 @@ describe("when all volumes are lost", { timeout: 180_000 }, () => {
 
   for (const [what, seek] of [
     ["some that are in use", 4096],
-    ["some that nobody misses", 16],
+    ["some that are not in use", 16],
   ] as const) {
     it(`nor is one of which the volume gives back other bytes than were written: ${what}`, async () => {
       const flips = `printf broken | dd of="$3" bs=1 seek=${seek} conv=notrunc 2> /dev/null`;

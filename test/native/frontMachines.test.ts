@@ -290,7 +290,7 @@ describe("the metadata service", () => {
       (await ask("GET", "/latest/meta-data/instance-id", own, other.address)).status,
       404,
     );
-    // The same address in another VPC is another machine's, or nobody's.
+    // The same address in another VPC is another machine's, or unused.
     for (const [vpc, status] of [
       [site.vpcId, 200],
       ["vpc-00000000000000000", 404],

@@ -206,7 +206,7 @@ await forEachMinor((version, programs) => {
     lags.push(await inBucket(1, (await statusOf(etcd, leader)).raftAppliedIndex));
     t.diagnostic(`in the bucket after ${lags.map(Math.round).join(", ")} ms`);
 
-    // Nobody writes: nothing is put.
+    // Without writes, nothing is put.
     const quiet = s3.puts.length;
     await sleep(2500);
     assert.equal(s3.puts.length, quiet);

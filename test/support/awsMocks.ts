@@ -10,12 +10,12 @@ function digits(name: string, count: number): string {
 }
 
 /** A certificate's form without its content: tests of wiring need to tell whose it is, not to check signatures. */
-export function fakePem(kind: string, name: string): string {
+function fakePem(kind: string, name: string): string {
   return `-----BEGIN ${kind}-----\n${Buffer.from(name).toString("base64")}\n-----END ${kind}-----\n`;
 }
 
 /** Address of a member's mocked interface; others get a public subnet's. */
-export function mockAddress(name: string): string {
+function mockAddress(name: string): string {
   const member = /-m(\d)$/.exec(name)?.[1];
   return member === undefined ? "10.42.128.9" : `10.42.0.1${member}`;
 }

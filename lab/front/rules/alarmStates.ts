@@ -42,7 +42,7 @@ const byName = (dimensions: Metric["Dimensions"] = []): Record<string, string> =
   Object.fromEntries(dimensions.map(({ Name, Value }) => [Name, Value]));
 
 /** What an alarm's state depends on. */
-export function watchedAlarm(alarm: DescribedAlarm): WatchedAlarm {
+function watchedAlarm(alarm: DescribedAlarm): WatchedAlarm {
   const { Metrics = [], MetricName, Statistic, Period } = alarm;
   return {
     name: alarm.AlarmName,

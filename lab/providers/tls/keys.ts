@@ -24,7 +24,7 @@ export interface SigningKey {
 }
 
 /** The algorithm of a key. */
-export function algorithmOf(key: KeyObject): KeyAlgorithm {
+function algorithmOf(key: KeyObject): KeyAlgorithm {
   switch (key.asymmetricKeyType) {
     case "rsa":
       return "RSA";

@@ -5,7 +5,7 @@ import { list, object, text, type InputsOf } from "../shared/schema.ts";
 /** The subject and alternative names of certificates. */
 
 /** Arguments of a subject. */
-export const subjectFields = {
+const subjectFields = {
   commonName: text(),
   country: text(),
   emailAddress: text(),

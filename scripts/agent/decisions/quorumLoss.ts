@@ -10,7 +10,7 @@ import { copies, type Copy } from "./restoreSources";
  */
 
 /** A roll call is closed after this many seconds without news, because the member that has to act may have lost its data since. */
-export const stallSeconds = 600;
+const stallSeconds = 600;
 
 const wait = (name: Extract<Action, { kind: "wait" }>["name"], needs: string): Action => ({
   kind: "wait",

@@ -90,7 +90,7 @@ export function turn(facts: TurnFacts): Turn {
     // If certificates have expired, no member is healthy or reachable, and only new certificates end that.
     return { kind: "apply", outage: false };
   }
-  return recordIsOpen(facts) ?? everybodyIsWell(facts) ?? versionMayFollow(facts) ?? apply(facts);
+  return recordIsOpen(facts) ?? allAreHealthy(facts) ?? versionMayFollow(facts) ?? apply(facts);
 }
 
 /** Whether the change takes the member out of the quorum. */
@@ -118,7 +118,7 @@ function recordIsOpen({ record, generation, member }: TurnFacts): Turn | undefin
     : refuse(`${leaving.name} is being removed; that has to finish first`);
 }
 
-function everybodyIsWell(facts: TurnFacts): Turn | undefined {
+function allAreHealthy(facts: TurnFacts): Turn | undefined {
   const { record, list, voices, member } = facts;
   if ("failure" in list) {
     return wait(`a quorum to confirm the member list: ${list.failure}`);

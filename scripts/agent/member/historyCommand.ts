@@ -85,7 +85,7 @@ const textOf = (bytes: string): string => Buffer.from(bytes, "latin1").toString(
  * Where to start reading the log since a time: at the newest backup before it, and again after each gap and in each generation. Backups
  * without a log are left out.
  */
-export async function startsOf(
+async function startsOf(
   bucket: Bucket,
   cluster: Cluster,
   newestFirst: readonly Backup[],

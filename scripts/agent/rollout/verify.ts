@@ -42,7 +42,7 @@ export interface Verified {
 const callMs = 4000;
 
 /** One round of all checks. Throws the first problem, as `member: reason`. */
-export async function verifyOnce(target: VerifyTarget): Promise<Verified> {
+async function verifyOnce(target: VerifyTarget): Promise<Verified> {
   const endpoints = new Map(
     target.roster.map(({ name, address }) => [name, new EtcdEndpoint(address, target.tls, callMs)]),
   );

@@ -71,7 +71,7 @@ async function otherManagers(scratch: string): Promise<string> {
 }
 
 /** What Pulumi's template writes into package.json, in the versions of this checkout; only the types of Node are the template's own. */
-export function templateVersions({
+function templateVersions({
   typescript,
   tsNode,
 }: Pick<Packages, "typescript" | "tsNode">): Versions {

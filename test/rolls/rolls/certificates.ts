@@ -34,7 +34,7 @@ export async function shownBy(stage: Stage, name: string): Promise<Shown> {
 }
 
 /** Reads them from every member. */
-export async function allShown(stage: Stage): Promise<Map<string, Shown>> {
+async function allShown(stage: Stage): Promise<Map<string, Shown>> {
   const all = new Map<string, Shown>();
   for (const name of names) all.set(name, await shownBy(stage, name));
   return all;

@@ -10,7 +10,7 @@ test("stack files are found", () => {
   expect(files).toContain("minimal/Pulumi.dev.yaml");
 });
 
-// `pulumi stack init` writes one into the file of whoever runs it, and can be used with that person's passphrase only.
+// `pulumi stack init` writes one into the stack's file, and it works with one passphrase only.
 test.each(files)("%s has no secrets provider, and no encrypted value", (file) => {
   const text = readFileSync(join(folder, file), "utf8");
   expect(text).not.toMatch(/^(encryptionsalt|encryptedkey|secretsprovider):|\bsecure:/m);

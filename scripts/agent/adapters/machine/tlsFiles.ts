@@ -30,10 +30,7 @@ type PublicCertificates = Pick<
 export type PkiContents = Readonly<Record<keyof typeof pkiFiles, Buffer>>;
 
 /** The content of the files. Throws when a key does not belong to its certificate, because etcd could not accept connections with them. */
-export function pkiContents(
-  { certificates, parameters }: MemberConfig,
-  keys: PrivateKeys,
-): PkiContents {
+function pkiContents({ certificates, parameters }: MemberConfig, keys: PrivateKeys): PkiContents {
   const pairs = [
     ["server", "serverKey"],
     ["peer", "peerKey"],
@@ -60,7 +57,7 @@ export function pkiContents(
 }
 
 /** The certificates in a text, PEM. */
-export function certificatesIn(text: string): readonly string[] {
+function certificatesIn(text: string): readonly string[] {
   return text.match(/-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g) ?? [];
 }
 

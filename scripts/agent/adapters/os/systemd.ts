@@ -28,7 +28,7 @@ const states: readonly string[] = [
 ] satisfies ServiceState[];
 
 /** Reads the state of etcd.service from systemd. */
-export async function etcdService(): Promise<Service> {
+async function etcdService(): Promise<Service> {
   const { stdout } = await run("systemctl", [
     "show",
     "--property=ActiveState,NRestarts,MainPID",

@@ -83,7 +83,7 @@ export function foldersSetAside(names: readonly string[]): SetAside[] {
 }
 
 /** Whether a folder contains a write-ahead log of etcd. */
-export async function hasWriteAheadLog(folder: string): Promise<boolean> {
+async function hasWriteAheadLog(folder: string): Promise<boolean> {
   try {
     return (await readdir(folder)).some((name) => name.endsWith(".wal"));
   } catch {

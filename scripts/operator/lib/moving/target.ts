@@ -10,7 +10,7 @@ import { Leases } from "./leases.ts";
  */
 
 /** The mark's key, one of those that no move copies. */
-export const markKey = Buffer.from("etcd-cluster/move");
+const markKey = Buffer.from("etcd-cluster/move");
 
 /** The move has to start over and compare all keys again. */
 export class BeginAgain extends Error {}

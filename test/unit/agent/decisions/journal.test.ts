@@ -18,7 +18,7 @@ const backup: BackupFact = {
   ...{ key: "backups/m1/1.db", sha256: sha("1"), rank: at(10), journal: pieces },
 };
 
-/** The copy that is chosen when m3 holds a log up to an entry, or nobody anything. */
+/** The copy that is chosen when m3 holds a log up to an entry, or no member has a log. */
 function chosen(onDisk: number | undefined, changes: Partial<Facts["roll"]> = {}) {
   const attestations = (["m1", "m2", "m3"] as const).map((member) => {
     const holds = member === "m3" && onDisk !== undefined;

@@ -63,7 +63,7 @@ describe("a roll call stalls", () => {
     jest.useRealTimers();
   });
 
-  it("when nobody says anything new, and not while the holder of the newest copy is at work", async () => {
+  it("when no member reports anything new, and not while the holder of the newest copy is at work", async () => {
     expect(await stalledAfter(0)).toBe(0);
     expect(await stalledAfter(5)).toBe(5);
     await work(13);

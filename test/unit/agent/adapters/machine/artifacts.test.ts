@@ -68,7 +68,7 @@ describe("old releases", () => {
     expect(await foreign(arm64, arm64, "arm64")).toBeUndefined();
     expect(await foreign(amd64, arm64, "arm64")).toBe("node");
     expect(await foreign(amd64, arm64)).toBe("etcd");
-    // Somebody's script around it.
+    // A wrapper script.
     expect(await foreign(amd64, Buffer.from("#!/bin/sh\nexec etcd.real"))).toBeUndefined();
   });
 
