@@ -1,5 +1,6 @@
 import { setFlagsFromString } from "node:v8";
 
+import { leavingSeconds } from "../../components/contract/balancerCheck";
 import { reasonOf, say } from "./adapters/os/log";
 import { bounded, until } from "./adapters/os/retry";
 
@@ -129,7 +130,8 @@ async function command(name: string | undefined, args: readonly string[]): Promi
     case "replace": {
       const limit = Number(options(args, { "timeout-seconds": seconds })["timeout-seconds"]);
       const { replace } = await import("./rollout/updateMember.ts");
-      return bounded(limit + graceSeconds, "replace", replace(limit));
+      // A turn that is granted at the last moment still has to leave the balancer.
+      return bounded(limit + leavingSeconds + graceSeconds, "replace", replace(limit));
     }
     case "resize": {
       const wish = options(args, { members, "timeout-seconds": seconds });

@@ -27,7 +27,7 @@ const leavesSchema = z.object({
 /** Asks the member's machine to replace itself; returns its id. */
 async function askToGo(way: Way, { name }: Member): Promise<string> {
   const argv = ["replace", "--timeout-seconds", String(turnSeconds)];
-  const answer = answerOf(await way.agent(name, argv, turnSeconds + 30), leavesSchema);
+  const answer = answerOf(await way.agent(name, argv, turnSeconds + 60), leavesSchema);
   if (typeof answer === "string") throw new Error(`${name}: ${answer}`);
   return answer.leaves.instanceId;
 }

@@ -37,7 +37,11 @@ const withinSeconds = 420;
 // A seed names AWS's weather too.
 process.env["WEATHER"] ||= String(seed);
 
-const tallies = new Kept<Tally>("campaign", (tally) => String(tally.seed));
+/** With other kinds, a seed is another campaign. */
+const only = process.env["FAULT"] ?? "";
+const tallyName = only === "" ? String(seed) : `${seed}-${only}`;
+
+const tallies = new Kept<Tally>("campaign", () => tallyName);
 
 const say = (line: string): void => {
   process.stdout.write(`   ${line}\n`);
@@ -136,8 +140,8 @@ function tallyTable({ kinds, verdicts, broken, ...sums }: Tally): string {
 }
 
 test(`campaign SEED=${seed}`, async (context) => {
-  let tally = tallies.read()[seed] ?? noTally(seed);
-  const plan = rounds(seed, process.env["FAULT"]);
+  let tally = tallies.read()[tallyName] ?? noTally(seed);
+  const plan = rounds(seed, only);
   const stack = await RollStack.up(faultsStack);
   context.after(async () => {
     say(`\n${tallyTable(tally)}`);

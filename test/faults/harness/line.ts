@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Suite } from "../../lab/suite.ts";
 import { waitFor } from "../../lab/support.ts";
 import { now } from "../writer/clock.ts";
@@ -67,6 +68,9 @@ export interface Outcome {
 
 /** Longest time without an acknowledged write while a majority is there: an election or two on a busy host. */
 const electionsSeconds = 10;
+
+/** Milliseconds for which etcd's validators record a new generation. */
+const newGenerationMs = 10_000;
 
 /** All lines, in one lab. */
 export const faults = new Suite<Cluster, Result>({
@@ -180,7 +184,8 @@ async function runLine(
     redundant(writer.journal.read(), inEffectAt, made.broken ?? false),
   );
   const history = await startJudge();
-  await resumed(writer, clusters === 1 ? back.at : now());
+  if (clusters === 2) await sleep(newGenerationMs);
+  await resumed(writer, back.at);
   await writer.stop();
   const content = await writer.read();
   const lines = writer.journal.read();
