@@ -82,6 +82,9 @@ export async function upload(
   return gone(put(world, machine.member, key, sha256, "absent"));
 }
 
+/** The simulated S3 is either there or away for a long time, so asking again would change nothing. */
+export const insist = <T>(ask: () => Promise<T>): Promise<T> => ask();
+
 /** Only the hash tells two files apart here. */
 export const head = (): Promise<{ bytes: number }> => done({ bytes: 0 });
 

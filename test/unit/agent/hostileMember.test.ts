@@ -92,7 +92,7 @@ describe("with keys under backups/m2/", () => {
   });
 
   it("m2 does not keep m1 from seeing that its own backups are old", () => {
-    const own = { status: { id: "a", leader: "a" } };
+    const own = { status: { id: "a", leader: "a", errors: [] } };
     const newest = backup({ member: "m2", takenAt: now });
     const view = {
       machine: {},
