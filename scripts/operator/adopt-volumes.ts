@@ -12,7 +12,7 @@ import { clusterTag, memberTag } from "./lib/inventory.ts";
 import { main, options } from "./lib/main.ts";
 import { useRegionOf } from "./lib/region.ts";
 import { answerOf, Way } from "./lib/ssh.ts";
-import { pulumi, stackSchema, type Stack } from "./lib/stack.ts";
+import { pulumi, stackFrom, type Stack } from "./lib/stack.ts";
 import { outputsFromState } from "./lib/stateOutputs.ts";
 
 /** Puts volumes that members created themselves into Pulumi's state. */
@@ -122,7 +122,7 @@ function stackOf(cluster: Checkpoint): Stack {
   const [members] = resourcesOf(cluster)
     .map(({ outputs }) => remembered(outputs))
     .filter(({ length }) => length > 0);
-  return stackSchema.parse({
+  return stackFrom({
     ...outputsFromState(cluster),
     ...(members === undefined ? {} : { members }),
   });

@@ -255,3 +255,13 @@ test("accept: a machine that a member names is terminated only if it is the clus
   );
   assert.deepEqual(ended, []);
 });
+
+test("adopt-volumes: a stack whose first `up` was refused has no cluster yet", async (t) => {
+  t.after(() => {
+    writeFileSync(file("state"), JSON.stringify(state));
+  });
+  writeFileSync(file("state"), JSON.stringify({ deployment: { resources: [cluster] } }));
+  const { exitCode, stderr } = await operator("adopt-volumes", "--apply");
+  assert.match(stderr, /^adopt-volumes: the stack has no cluster yet \(missing: [\w, ]+\): run/);
+  assert.equal(exitCode, 1);
+});

@@ -75,7 +75,12 @@ async function selectedStack(): Promise<Stack> {
   const complete = stackSchema.safeParse(outputs);
   if (complete.success) return complete.data;
   const exported: unknown = JSON.parse(await pulumi("stack", "export", "--show-secrets"));
-  const derived = stackSchema.safeParse(outputsFromState(exported));
+  return stackFrom(outputsFromState(exported));
+}
+
+/** The stack with these outputs; throws an error that names the missing ones. */
+export function stackFrom(outputs: unknown): Stack {
+  const derived = stackSchema.safeParse(outputs);
   if (derived.success) return derived.data;
   // Only the names of missing outputs: zod's own message might quote a value.
   const missing = [...new Set(derived.error.issues.map(({ path }) => String(path[0])))].join(", ");
