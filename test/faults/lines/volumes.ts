@@ -2,8 +2,10 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
   cutPeers,
+  deleteVolume,
   destroyVolumes,
   drop,
+  ec2,
   failVolumes,
   tearVolumes,
 } from "../../../lab/cli/fault/actions.ts";
@@ -94,6 +96,7 @@ function torn(): void {
 }
 
 function failed(): void {
+  let volumeId = "";
   line({
     name: "volume-failed",
     what: "the hardware of a follower's volume fails, and its machine lives",
@@ -105,14 +108,16 @@ function failed(): void {
       assert.ok(follower);
       note("member", follower.name);
       const at = now();
-      await failVolumes([follower], cluster.region);
+      [volumeId = ""] = await failVolumes([follower], cluster.region);
       const inEffectAt = now();
       await refusesRestore(cluster, follower.name, 60);
       return { at, inEffectAt, broken: true };
     },
-    check: (_stage, { before, back, result }) => {
+    check: async ({ cluster }, { before, back, result }) => {
       const member = String(result.notes["member"]);
       assert.notEqual(back.ids[member], before.ids[member], "an id whose data is gone returned");
+      // The agent deletes no volume. This one would outlive the stack, and a later line's new cluster would be refused.
+      await deleteVolume(ec2(cluster.region), volumeId);
     },
   });
 }
