@@ -19,8 +19,11 @@ export type Reaction = {
   readonly because: string;
 };
 
-/** Milliseconds before a spot instance ends at which its member leaves: the balancer's, and 20 s to stop etcd and detach the volume. */
-const stopBeforeMs = 20_000 + 1000 * leavingSeconds;
+/**
+ * Milliseconds before a spot instance ends at which its member leaves: 10 s until the next look at the notices and the main loop's next
+ * round, the balancer's wait, and 20 s to stop etcd and detach the volume.
+ */
+const stopBeforeMs = 10_000 + 1000 * leavingSeconds + 20_000;
 
 /**
  * Decides what to do. A spot instance serves until shortly before its end: leaving earlier would not bring the replacement sooner, and if

@@ -11,10 +11,10 @@ describe("AWS announces", () => {
     expect(kindOf({})).toBe("stay");
   });
 
-  it("a spot machine's end: it hands leadership over, keeps serving, and leaves the balancer 36 s before", () => {
+  it("a spot machine's end: it hands leadership over, keeps serving, and leaves the balancer 46 s before", () => {
     expect(kindOf({ interruptedAt: now + 120_000 })).toBe("endsSoon");
-    expect(kindOf({ interruptedAt: now + 36_001 })).toBe("endsSoon");
-    expect(kindOf({ interruptedAt: now + 36_000 })).toBe("leave");
+    expect(kindOf({ interruptedAt: now + 46_001 })).toBe("endsSoon");
+    expect(kindOf({ interruptedAt: now + 46_000 })).toBe("leave");
     expect(kindOf({ interruptedAt: now - 1 })).toBe("leave");
   });
 
