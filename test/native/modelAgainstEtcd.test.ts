@@ -100,7 +100,9 @@ describe("the model's etcd behaves like a real one", { concurrency: true }, () =
       const tracks = Array.from({ length: abreast }, (_, number) => runs.track(number));
       await Promise.all(tracks);
       const { sequences: done, steps } = runs.count;
-      t.diagnostic(`${done} sequences of ${steps} steps from seed ${seed} on: no difference`);
+      t.diagnostic(
+        `${done} sequences of ${steps} steps from seed ${seed} on: no difference that repeats, ${runs.onlyOnce.length} that did not`,
+      );
       for (const difference of runs.onlyOnce) t.diagnostic(`only once: ${difference}`);
     });
   }
