@@ -1,3 +1,5 @@
+/** Reads the stack's settings, and turns them into the component's arguments. */
+
 import { readFileSync } from "node:fs";
 
 import * as pulumi from "@pulumi/pulumi";

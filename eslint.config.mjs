@@ -1,3 +1,5 @@
+/** The lint rules. */
+
 import tseslint from "typescript-eslint";
 
 /** typescript-eslint's strictest type-checked rules over everything; the two projects are explained in their tsconfig files. */

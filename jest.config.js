@@ -1,3 +1,5 @@
+/** Jest's settings for the unit tests and the simulation. */
+
 /** Types are checked once by tsc; here SWC only strips them, which keeps a run small and quick. */
 const parser = { syntax: "typescript" };
 const strip = { jsc: { target: "es2023", parser }, module: { type: "commonjs" } };

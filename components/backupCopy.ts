@@ -1,3 +1,5 @@
+/** Copies the bucket to a second region. */
+
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "./aws";

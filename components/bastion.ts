@@ -1,3 +1,5 @@
+/** Creates the bastion. */
+
 import * as pulumi from "@pulumi/pulumi";
 import * as tls from "@pulumi/tls";
 

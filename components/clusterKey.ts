@@ -1,3 +1,5 @@
+/** Creates the cluster's KMS keys. */
+
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "./aws";
@@ -7,8 +9,6 @@ import { kmsKeyProblem } from "./plan/kmsKey";
 import type { PolicyDocument, Scope } from "./plan/policyDocument";
 import { refuse } from "./refusal";
 import { foundation } from "./replacements";
-
-/** Creates the cluster's KMS keys. */
 
 /** What a key needs. */
 export interface KeyArgs {

@@ -1,3 +1,5 @@
+/** Collects what a client needs to connect. */
+
 import * as pulumi from "@pulumi/pulumi";
 
 import type { IssuedCertificate } from "./tlsAuthority";

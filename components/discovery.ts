@@ -1,3 +1,5 @@
+/** Creates the cluster's DNS names. */
+
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "./aws";

@@ -1,3 +1,5 @@
+/** Downloads the archives that the machines install, and checks their hashes. */
+
 import { createHash, randomUUID } from "node:crypto";
 import { createReadStream, createWriteStream } from "node:fs";
 import { mkdir, rename, rm } from "node:fs/promises";
@@ -9,8 +11,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import type { Problem } from "./contract/problems";
 import { withoutKeys, type ArtifactSource } from "./plan/artifacts";
-
-/** Downloads the archives that the machines install, and checks their hashes. */
 
 /** Milliseconds between attempts to download a file. */
 const pauses = [1000, 3000];

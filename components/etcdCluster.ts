@@ -1,3 +1,5 @@
+/** The component that users import: it checks the arguments, and puts all parts together. */
+
 import * as pulumi from "@pulumi/pulumi";
 import * as tls from "@pulumi/tls";
 

@@ -1,3 +1,5 @@
+/** The component's arguments, with the texts from which their reference is generated. */
+
 import type * as pulumi from "@pulumi/pulumi";
 
 import type { ExistingNetworkArgs } from "./network";

@@ -1,3 +1,5 @@
+/** Creates the members, and updates them one at a time. */
+
 import * as command from "@pulumi/command";
 import * as pulumi from "@pulumi/pulumi";
 

@@ -1,3 +1,5 @@
+/** Creates the security groups and their rules. */
+
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "./aws";

@@ -1,6 +1,6 @@
-import type * as pulumi from "@pulumi/pulumi";
-
 /** How SSH logs in to the bastion and the machines. */
+
+import type * as pulumi from "@pulumi/pulumi";
 
 /** User in Debian's images. */
 export const machineUser = "admin";

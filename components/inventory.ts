@@ -1,3 +1,5 @@
+/** Finds what already exists of a cluster in the account. */
+
 import type * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "./aws";

@@ -1,3 +1,5 @@
+/** Creates the clients' load balancer. */
+
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "./aws";

@@ -1,3 +1,5 @@
+/** The settings that the bucket and its copy have in common. */
+
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "./aws";

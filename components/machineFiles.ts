@@ -1,10 +1,10 @@
+/** Finds the scripts, the agent and the archives that the machines need. */
+
 import { existsSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 
 import { downloadPath } from "./downloads";
 import { sha256, type Artifact, type ArtifactSource } from "./plan/artifacts";
-
-/** Finds the scripts, the agent and the archives that the machines need. */
 
 /** Whether this is the compiled package, which contains all files for the machines, or a checkout, where they are in their own folders. */
 const compiled = basename(__dirname) === "dist";

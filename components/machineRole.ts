@@ -1,3 +1,5 @@
+/** Creates IAM roles and instance profiles. */
+
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "./aws";
@@ -5,8 +7,6 @@ import { canonicalJson } from "./contract/canonicalJson";
 import { machineTrustPolicy } from "./plan/iamDocuments";
 import type { ResolvedOptions } from "./plan/options";
 import type { PolicyDocument } from "./plan/policyDocument";
-
-/** Creates IAM roles and instance profiles. */
 
 /** What a role needs. */
 export interface RoleArgs {

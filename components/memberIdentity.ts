@@ -1,3 +1,5 @@
+/** Creates a member's address, volume, role and keys. */
+
 import * as pulumi from "@pulumi/pulumi";
 import * as tls from "@pulumi/tls";
 

@@ -1,3 +1,5 @@
+/** Creates a member's desired state, launch template and auto scaling group. */
+
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "./aws";

@@ -1,6 +1,6 @@
-import * as pulumi from "@pulumi/pulumi";
-
 /** Keeps values in the stack's state from one run to the next. */
+
+import * as pulumi from "@pulumi/pulumi";
 
 /**
  * A value that one run leaves in the stack's state for the next; nothing of it exists in AWS. The engine returns what a component

@@ -1,3 +1,5 @@
+/** Creates the alarms, their topic and the dashboard. */
+
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "./aws";

@@ -1,3 +1,5 @@
+/** Creates the VPC, or uses an existing one. */
+
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "./aws";

@@ -1,3 +1,5 @@
+/** Orders resources within one run. */
+
 import * as pulumi from "@pulumi/pulumi";
 
 /**

@@ -1,9 +1,9 @@
+/** Checks the cluster's region against the AWS provider's. */
+
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "./aws";
 import type { Problem } from "./contract/problems";
-
-/** Checks the cluster's region against the AWS provider's. */
 
 /**
  * The region of a component's AWS provider, if it is known without a call to AWS: for the default provider, it is in the config or the

@@ -1,8 +1,8 @@
+/** Stops the program with a readable error. */
+
 import * as pulumi from "@pulumi/pulumi";
 
 import { describeProblems, type Problem } from "./contract/problems";
-
-/** Stops the program with a readable error. */
 
 /** Ends the program with all problems as its message, if there are any. For problems that are found only while the program runs. */
 export function refuse(problems: readonly Problem[]): void {

@@ -1,10 +1,10 @@
+/** Refuses to replace resources that hold a running cluster's data or identity. */
+
 import * as pulumi from "@pulumi/pulumi";
 
 import type { Problem } from "./contract/problems";
 import { idOf } from "./memory";
 import { refuse, stop } from "./refusal";
-
-/** Refuses to replace resources that hold a running cluster's data or identity. */
 
 /**
  * Resources that hold the data or the identity of the whole cluster, by type and the end of the name. They are never replaced while the

@@ -1,3 +1,5 @@
+/** Checks the SSH agent of the shell that runs Pulumi. */
+
 import { connect } from "node:net";
 
 import type { Problem } from "./contract/problems";

@@ -1,8 +1,8 @@
+/** Computes the tags of machines, volumes and bucket objects. */
+
 import * as pulumi from "@pulumi/pulumi";
 
 import { identityTags, mostObjectTags } from "./contract/tags";
-
-/** Computes the tags of machines, volumes and bucket objects. */
 
 /** Tags that a program gives. */
 export type GivenTags = Record<string, pulumi.Input<string>>;

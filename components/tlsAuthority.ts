@@ -1,9 +1,9 @@
+/** Creates the cluster's certificate authorities, and issues certificates. */
+
 import * as pulumi from "@pulumi/pulumi";
 import * as tls from "@pulumi/tls";
 
 import { authoritiesOf, type Authorities } from "./contract/authorities";
-
-/** Creates the cluster's certificate authorities, and issues certificates. */
 
 /** What a TlsAuthority needs. */
 export interface TlsAuthorityArgs {

@@ -1,3 +1,5 @@
+/** Compares the configuration with the existing cluster, and refuses forbidden changes. */
+
 import * as pulumi from "@pulumi/pulumi";
 import { z } from "zod";
 
@@ -33,8 +35,6 @@ import {
 import { volumeProblems, type LostVolume } from "./plan/volumes";
 import { regionProblems } from "./providerRegion";
 import { refuse } from "./refusal";
-
-/** Compares the configuration with the existing cluster, and refuses forbidden changes. */
 
 /** The configured values that are compared with the existing cluster. */
 export interface Asked {

@@ -1,7 +1,7 @@
+/** The lab's folders, ports and credentials. */
+
 import { homedir } from "node:os";
 import { join } from "node:path";
-
-/** The lab's folders, ports and credentials. */
 
 /** Folder of everything a running lab writes: Pulumi's state, sockets, machines, volumes. `make down` empties it. */
 export const labState =

@@ -1,10 +1,10 @@
-import type { Problem } from "./problems";
-import { memberNames } from "./storage";
-
 /**
  * etcd's own access control. A user is the common name of a client certificate; there are no passwords. Agents and operators have full
  * access, and every other user has the configured permissions.
  */
+
+import type { Problem } from "./problems";
+import { memberNames } from "./storage";
 
 /** Access to keys. */
 export const KeyAccess = {

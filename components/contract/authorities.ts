@@ -1,5 +1,3 @@
-import type { Problem } from "./problems";
-
 /**
  * The certificate authorities of a cluster as one value: their numbers, the signing one first. Replacing one takes three steps, and each
  * value has only one successor:
@@ -11,6 +9,8 @@ import type { Problem } from "./problems";
  * | `2+1` | 2 | 2 and 1 | re-issue: members get certificates of 2; clients take theirs |
  * | `2` | 2 | 2 | drop the old one: certificates signed by 1 are rejected |
  */
+
+import type { Problem } from "./problems";
 
 /** Value of a new cluster. */
 export const firstAuthorities = "1";

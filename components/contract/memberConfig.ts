@@ -1,15 +1,15 @@
+/**
+ * A member's desired state: the document by which Pulumi tells the agent everything about the member's machine. It is immutable, named by
+ * its own hash (`config/<member>/<sha256>.json`), and holds no secret. An unknown field is an error, so that an older agent refuses the
+ * document instead of ignoring the field.
+ */
+
 import { createHash } from "node:crypto";
 import { z } from "zod";
 
 import { KeyAccess, userName, type Access } from "./accessControl";
 import { parseAuthorities } from "./authorities";
 import { canonicalJson } from "./canonicalJson";
-
-/**
- * A member's desired state: the document by which Pulumi tells the agent everything about the member's machine. It is immutable, named by
- * its own hash (`config/<member>/<sha256>.json`), and holds no secret. An unknown field is an error, so that an older agent refuses the
- * document instead of ignoring the field.
- */
 
 const accessSchema: z.ZodType<Access> = z.strictObject({
   enabled: z.boolean(),

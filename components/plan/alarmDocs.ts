@@ -1,8 +1,8 @@
+/** Makes the runbooks' list of alarms from the table; scripts/build/alarms.mjs puts it into docs/operations.md. */
+
 import { alarms, type Alarm, type AlarmBasis } from "./alarms";
 import { resolveOptions } from "./options";
 import { prometheusRules } from "./prometheusRules";
-
-/** Makes the runbooks' list of alarms from the table; scripts/build/alarms.mjs puts it into docs/operations.md. */
 
 /** Comments around the list in docs/operations.md. */
 export const marks = {

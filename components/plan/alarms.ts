@@ -1,13 +1,13 @@
-import { quorum } from "./layout";
-import type { ResolvedMonitoring } from "./monitoring";
-import * as prometheus from "./prometheusExpressions";
-
 /**
  * The table of alarms. CloudWatch's alarms, the dashboard's lines, Prometheus's rules and the runbooks' list are all generated from it.
  *
  * Alarms about the cluster as a whole use metrics that every member sends, so that one dead machine does not raise them. Missing data
  * raises every alarm.
  */
+
+import { quorum } from "./layout";
+import type { ResolvedMonitoring } from "./monitoring";
+import * as prometheus from "./prometheusExpressions";
 
 /** What the table depends on. */
 export interface AlarmBasis {

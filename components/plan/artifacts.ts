@@ -1,8 +1,8 @@
+/** Decides which etcd and Node archives the machines install, and from where. */
+
 import { createHash } from "node:crypto";
 
 import { publishedSums } from "./releases";
-
-/** Decides which etcd and Node archives the machines install, and from where. */
 
 /** A file that machines download from the bucket and verify by its hash: either a local file or a download. */
 export interface ArtifactSource {

@@ -1,9 +1,9 @@
+/** What happens when a setting of a running cluster changes. The reference pages and the refusals are generated from this table. */
+
 import type { z } from "zod";
 
 import type { Problem } from "../contract/problems";
 import type { forms } from "./forms";
-
-/** What happens when a setting of a running cluster changes. The reference pages and the refusals are generated from this table. */
 
 /** What happens when a setting of a running cluster is changed. */
 export type Change =

@@ -1,3 +1,5 @@
+/** Checks the AWS provider's default tags. */
+
 import type { Problem } from "../contract/problems";
 import { identityTags } from "../contract/tags";
 

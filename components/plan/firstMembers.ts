@@ -1,6 +1,6 @@
-import type { MemberConfig } from "../contract/memberConfig";
-
 /** Lists the members with which a cluster begins. */
+
+import type { MemberConfig } from "../contract/memberConfig";
 
 /** One of the members with which a cluster begins. */
 export type FirstMember = MemberConfig["initialMembers"][number];

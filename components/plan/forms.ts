@@ -1,13 +1,13 @@
+/**
+ * The form of every argument: what can be checked of a value in itself. This is needed where TypeScript does not check: for the stack's
+ * config, and for programs that are not type-checked. Everything else is checked in validate.ts.
+ */
+
 import { z } from "zod";
 
 import { KeyAccess } from "../contract/accessControl";
 import { Egress, RecoveryMode } from "./options";
 import type { Problem } from "../contract/problems";
-
-/**
- * The form of every argument: what can be checked of a value in itself. This is needed where TypeScript does not check: for the stack's
- * config, and for programs that are not type-checked. Everything else is checked in validate.ts.
- */
 
 /** Whether a value becomes known only later: an output of Pulumi, or a promise. */
 function isLater(value: unknown): boolean {

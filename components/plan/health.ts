@@ -1,6 +1,6 @@
-import { z } from "zod";
-
 /** Parses the output of a member's `verify`. */
+
+import { z } from "zod";
 
 /** Whether a member is the leader. */
 export const MemberRole = {

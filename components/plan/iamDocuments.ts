@@ -1,12 +1,12 @@
-import { expiryTag, storage, thinnedTag } from "../contract/storage";
-import { identityTags, metricNamespace } from "../contract/tags";
-import { keyForAlarms } from "./alarmPolicies";
-import { policy, via, type PolicyDocument, type Scope, type Statement } from "./policyDocument";
-
 /**
  * IAM documents as plain data. A machine's role lists every action without wildcards, and restricts each to one resource where AWS supports
  * that. Nothing allows deleting objects from the bucket.
  */
+
+import { expiryTag, storage, thinnedTag } from "../contract/storage";
+import { identityTags, metricNamespace } from "../contract/tags";
+import { keyForAlarms } from "./alarmPolicies";
+import { policy, via, type PolicyDocument, type Scope, type Statement } from "./policyDocument";
 
 /** The resources of a member's role. */
 export interface MemberScope extends Scope {

@@ -1,3 +1,5 @@
+/** Checks the setting `kmsKeyArn`. */
+
 import { kmsKeyArn } from "../contract/memberConfig";
 import type { Problem } from "../contract/problems";
 

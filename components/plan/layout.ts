@@ -1,6 +1,6 @@
-import { contains, formatCidr, parseAddress, parseCidr, subBlock } from "./ipv4";
-
 /** Decides the subnets and the members' zones. */
+
+import { contains, formatCidr, parseAddress, parseCidr, subBlock } from "./ipv4";
 
 /** The subnets of one zone. */
 export interface ZoneSubnets {

@@ -1,6 +1,6 @@
-import { createHash } from "node:crypto";
-
 /** Names of all AWS resources. They are explicit and derived from the cluster's name, so that operators can find an orphan by its name. */
+
+import { createHash } from "node:crypto";
 
 /** Longest name of a cluster. Load balancers and target groups have 32 characters at most, of which we append up to 7. */
 const maxClusterNameLength = 24;

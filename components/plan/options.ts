@@ -1,3 +1,5 @@
+/** The cluster's options and their defaults. */
+
 import { resolveAccess, type Access, type AccessControlOptions } from "../contract/accessControl";
 import { firstAuthorities } from "../contract/authorities";
 import type { ArtifactSource } from "./artifacts";
@@ -5,8 +7,6 @@ import { etcdLimits } from "./etcdEnvironment";
 import { resolveMonitoring, type MonitoringOptions, type ResolvedMonitoring } from "./monitoring";
 import { physicalNames } from "./names";
 import { defaultZones } from "./regions";
-
-/** The cluster's options and their defaults. */
 
 /** How machines in private subnets reach the AWS API. */
 export const Egress = {

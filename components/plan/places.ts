@@ -1,3 +1,8 @@
+/**
+ * Decides where members are placed. A member's volume is in its zone and its interface in its subnet, so its place is remembered and never
+ * computed again: in another place it would be a new, empty member.
+ */
+
 import { z } from "zod";
 
 import type { Problem } from "../contract/problems";
@@ -13,11 +18,6 @@ import {
   type Places,
 } from "./layout";
 import { physicalNames } from "./names";
-
-/**
- * Decides where members are placed. A member's volume is in its zone and its interface in its subnet, so its place is remembered and never
- * computed again: in another place it would be a new, empty member.
- */
 
 /** Members in a component's outputs of an earlier run. */
 export const rememberedMembers = z.object({

@@ -1,9 +1,11 @@
-import { metricNamespace } from "../contract/tags";
-
 /**
+ * Writes the alarms' conditions in PromQL.
+ *
  * Metrics that only the agents have reach Prometheus through its CloudWatch exporter (prometheus/cloudwatch_exporter), which calls the
  * metric `backupAge` in the namespace `EtcdCluster` `etcdcluster_backup_age_maximum`.
  */
+
+import { metricNamespace } from "../contract/tags";
 
 /** The exporter's name for a metric. */
 export function exported(metric: string, statistic: string): string {

@@ -1,3 +1,5 @@
+/** Generates the alerting rules for Prometheus. */
+
 import { alarms, type AlarmBasis } from "./alarms";
 
 /**

@@ -1,3 +1,8 @@
+/**
+ * Rules about changes of a running cluster; `validate` has those about a configuration in itself. The machines check the same rules again,
+ * against what really runs. These are for the preview.
+ */
+
 import { z } from "zod";
 
 import { authoritiesStepProblem } from "../contract/authorities";
@@ -5,11 +10,6 @@ import { defaultEtcdVersion, etcdFloorProblem, etcdStep } from "../contract/etcd
 import { architectureOf } from "./artifacts";
 import { sizes } from "./layout";
 import type { Problem } from "../contract/problems";
-
-/**
- * Rules about changes of a running cluster; `validate` has those about a configuration in itself. The machines check the same rules again,
- * against what really runs. These are for the preview.
- */
 
 /** Properties of a cluster that cannot change freely. */
 export interface Shape {

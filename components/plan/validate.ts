@@ -1,3 +1,5 @@
+/** The limits of the cluster's settings. */
+
 import { accessProblems } from "../contract/accessControl";
 import { authoritiesProblem } from "../contract/authorities";
 import { etcdVersionProblem } from "../contract/etcdVersions";

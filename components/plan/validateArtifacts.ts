@@ -1,3 +1,5 @@
+/** Checks the setting `artifacts`. */
+
 import type { Problem } from "../contract/problems";
 import { defaultEtcdVersion, etcdVersionProblem } from "../contract/etcdVersions";
 import {

@@ -1,3 +1,5 @@
+/** The limits of the network's settings. */
+
 import { formatCidr, overlaps, parseAddress, parseCidr, type Cidr } from "./ipv4";
 import {
   blockOfAddress,

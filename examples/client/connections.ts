@@ -1,3 +1,5 @@
+/** Connects to one member at a time, and fails over to the next. */
+
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";

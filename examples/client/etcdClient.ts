@@ -1,3 +1,5 @@
+/** An etcd client that keeps working when members fail. */
+
 import { randomUUID } from "node:crypto";
 import {
   castGrpcError,

@@ -1,3 +1,5 @@
+/** Leader election among the copies of an application. */
+
 import { castGrpcError, EtcdLeaseInvalidError, type ICompare } from "etcd3";
 import { pause, type Connections } from "./connections.ts";
 import { bytes, found, lastChanged, type EtcdClient } from "./etcdClient.ts";

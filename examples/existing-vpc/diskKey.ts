@@ -1,3 +1,5 @@
+/** Stands in for a KMS key that your account already has. */
+
 import * as aws from "@pulumi/aws";
 import * as pulumi from "@pulumi/pulumi";
 

@@ -1,3 +1,5 @@
+/** A cluster in an existing VPC, with an existing key and alarm topic. */
+
 import * as aws from "@pulumi/aws";
 import { Config } from "@pulumi/pulumi";
 import { EtcdCluster } from "etcd-cluster";

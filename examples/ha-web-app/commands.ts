@@ -1,3 +1,5 @@
+/** The remote commands that deploy the app. */
+
 /** Where a release is copied to, seen from the home of Debian's user. */
 export const uploadPath = "/home/admin/web-app.tar.gz";
 

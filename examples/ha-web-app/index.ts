@@ -1,3 +1,5 @@
+/** A highly available web app on PostgreSQL and etcd. */
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 

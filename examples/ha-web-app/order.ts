@@ -1,3 +1,5 @@
+/** The deployment request that Pulumi sends to a web machine. */
+
 /** What a machine is asked for; machine/deploy/order.ts checks that it is this when it arrives. */
 export interface Order {
   settings: {

@@ -1,3 +1,5 @@
+/** Builds a web machine's user data. */
+
 /** What a web machine is started with. It holds no secret, and nothing of a release: a release does not replace machines. */
 export function userData(script: string, values: Readonly<Record<string, string>>): string {
   const filled = script.replace(/@([A-Z]+)@/g, (_, name: string) => {

@@ -1,3 +1,5 @@
+/** Creates one web machine. */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 

@@ -1,3 +1,5 @@
+/** Creates the web machines and their load balancer, and deploys the app. */
+
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 

@@ -1,3 +1,5 @@
+/** An external etcd for Kubernetes. */
+
 import { Config } from "@pulumi/pulumi";
 import { EtcdCluster } from "etcd-cluster";
 

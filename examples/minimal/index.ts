@@ -1,3 +1,5 @@
+/** The smallest program that creates a cluster. */
+
 import { Config } from "@pulumi/pulumi";
 import { EtcdCluster } from "etcd-cluster";
 

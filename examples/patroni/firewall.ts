@@ -1,3 +1,5 @@
+/** Creates the PostgreSQL machines' security group and rules. */
+
 import * as aws from "@pulumi/aws";
 import * as pulumi from "@pulumi/pulumi";
 

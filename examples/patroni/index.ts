@@ -1,3 +1,5 @@
+/** PostgreSQL with automatic failover by Patroni, on an etcd cluster. */
+
 import * as pulumi from "@pulumi/pulumi";
 import { EtcdCluster } from "etcd-cluster";
 

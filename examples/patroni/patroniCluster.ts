@@ -1,3 +1,5 @@
+/** The component that puts the Patroni cluster together. */
+
 import * as aws from "@pulumi/aws";
 import * as command from "@pulumi/command";
 import * as pulumi from "@pulumi/pulumi";

@@ -1,3 +1,5 @@
+/** Creates one PostgreSQL machine. */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as aws from "@pulumi/aws";

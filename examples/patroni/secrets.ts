@@ -1,3 +1,5 @@
+/** Creates the Patroni cluster's certificates and passwords. */
+
 import { createHmac } from "node:crypto";
 import * as pulumi from "@pulumi/pulumi";
 import * as tls from "@pulumi/tls";

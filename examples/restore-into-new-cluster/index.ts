@@ -1,3 +1,5 @@
+/** One program for two stacks: the original cluster, and the one that is restored from it. */
+
 import { Config } from "@pulumi/pulumi";
 import { EtcdCluster } from "etcd-cluster";
 

@@ -1,3 +1,5 @@
+/** A cluster of one member, with what `ssh` needs to reach it. */
+
 import { all, Config } from "@pulumi/pulumi";
 import { Egress, EtcdCluster } from "etcd-cluster";
 

@@ -1,3 +1,5 @@
+/** The HTTP server of the lab's Debian archive. */
+
 import { open } from "node:fs/promises";
 import type { Answer, RawRequest } from "../front/call.ts";
 import { archivePath, type ArchiveStore } from "./store.ts";

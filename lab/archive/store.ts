@@ -1,11 +1,11 @@
+/** Caches Debian's archive for the lab's machines. */
+
 import { createWriteStream, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import http, { type IncomingMessage } from "node:http";
 import https from "node:https";
 import { dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import type { Upstream } from "./upstream.ts";
-
-/** Caches Debian's archive for the lab's machines. */
 
 /** Milliseconds for which the archive may be silent. */
 const silenceMs = 30_000;

@@ -1,3 +1,5 @@
+/** Finds out where to download Debian's packages. */
+
 import { aptMirror } from "../image/mirror.ts";
 
 /** Where Debian's archive is downloaded from. URLs have no slash at the end. */

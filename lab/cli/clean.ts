@@ -1,3 +1,5 @@
+/** Removes the lab's cache. */
+
 import { execFileSync } from "node:child_process";
 import { existsSync, rmSync } from "node:fs";
 import { cache } from "../paths.ts";

@@ -1,10 +1,10 @@
+/** Starts and finds the lab's daemon. */
+
 import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, openSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { frontEndpoint, labFile, runFolder } from "../paths.ts";
 import { repository } from "../toolchain/engine.ts";
-
-/** Starts and finds the lab's daemon. */
 
 /** The daemon's output from before it has its own log. */
 const output = join(runFolder, "daemon.out.log");

@@ -1,3 +1,5 @@
+/** `make down`: destroys the stacks and removes everything of the lab. */
+
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { execa } from "execa";
@@ -13,8 +15,6 @@ import { takeLock } from "./lock.ts";
 import { removeSideLabs } from "./sideLabs.ts";
 import { ownProject, stateFile } from "./stackConfig.ts";
 import { Stages } from "./stages.ts";
-
-/** `make down`: destroys the stacks and removes everything of the lab. */
 
 /** Names of this project's stacks in the lab's backend. Those of other projects have their programs elsewhere, and go with the lab. */
 function stacksInState(): string[] {

@@ -1,3 +1,5 @@
+/** The environment in which Pulumi and the AWS tools use the lab. */
+
 import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { execa } from "execa";
@@ -17,8 +19,6 @@ import {
   stackFolder,
   stateFile,
 } from "./stackConfig.ts";
-
-/** The environment in which Pulumi and the AWS tools use the lab. */
 
 /** Region of the lab when a stack's config names none. */
 const defaultRegion = "eu-central-1";

@@ -1,10 +1,10 @@
+/** `make fault`: reads its variables and causes the fault. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Log } from "../toolchain/progress.ts";
 import { kinds, type Kind } from "./fault/kinds.ts";
 import { leaderOf, locate, select, stackMembers } from "./fault/members.ts";
 import { wayOf } from "./fault/ways.ts";
-
-/** `make fault`: reads its variables and causes the fault. */
 
 /** The variables of `make fault`. */
 export interface FaultWish {

@@ -1,8 +1,8 @@
+/** Finds and ends Pulumi processes that an earlier run has left behind. */
+
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { cache, labState } from "../paths.ts";
-
-/** Finds and ends Pulumi processes that an earlier run has left behind. */
 
 /** A process as /proc shows it. */
 export interface ProcessFacts {

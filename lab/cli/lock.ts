@@ -1,8 +1,8 @@
+/** A lock that lets one command at a time change the lab. */
+
 import { linkSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { labState } from "../paths.ts";
-
-/** A lock that lets one command at a time change the lab. */
 
 /** The lock's holder: the process, what it does, and when it started (its pid may have been reused since). */
 interface Holder {

@@ -1,10 +1,10 @@
+/** The lab's command line, which the Makefile calls. */
+
 import { existsSync } from "node:fs";
 import { labFile } from "../paths.ts";
 import { exportsOf, ensureEnvironment } from "./environment.ts";
 import { standardError as log } from "../toolchain/progress.ts";
 import { AlreadySaid, statusJson, statusTable } from "./status.ts";
-
-/** The lab's command line, which the Makefile calls. */
 
 const [command = "", ...rest] = process.argv.slice(2);
 /** Empty unless the user names one. */

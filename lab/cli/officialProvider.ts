@@ -1,3 +1,5 @@
+/** Lets the official aws provider work with the lab. */
+
 import { existsSync, readFileSync } from "node:fs";
 import { callerName, type LoggedCall } from "../front/callLog.ts";
 import { isService } from "../front/call.ts";
@@ -6,8 +8,6 @@ import { frontEndpoint, officialCredentials } from "../paths.ts";
 import { cacheEntry, contentKey } from "../toolchain/cacheEntry.ts";
 import type { Log } from "../toolchain/progress.ts";
 import { fetchedProvider, fetchProvider } from "../toolchain/released.ts";
-
-/** Lets the official aws provider work with the lab. */
 
 /**
  * Variables for the official aws provider: credentials by which the front knows it, and the front as its proxy, because S3 Control puts the account's

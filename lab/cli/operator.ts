@@ -1,10 +1,10 @@
+/** Runs the operator's scripts for the Makefile. */
+
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { execa } from "execa";
 import { builtEtcd, defaultEtcd } from "../toolchain/artifacts.ts";
 import { repository } from "../toolchain/engine.ts";
-
-/** Runs the operator's scripts for the Makefile. */
 
 /**
  * Splits a line of arguments as a shell would, quotes included, without running one: `ARGS` is data.

@@ -1,9 +1,9 @@
+/** The labs that tests start beside this one with `LABS=`, numbered from 1 to 9. */
+
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
 import { labState } from "../paths.ts";
-
-/** The labs that tests start beside this one with `LABS=`, numbered from 1 to 9. */
 
 /** The variables that set one of them apart. */
 export function sideLab(number: number): Record<"ETCD_LAB_NAME" | "ETCD_LAB_STATE", string> {

@@ -1,11 +1,11 @@
+/** Prepares a stack's config for the lab. */
+
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { parse, stringify } from "yaml";
 import { labState } from "../paths.ts";
 import { defaultEtcd, ensureEtcd, ensureNodeArchive, isBuildable } from "../toolchain/artifacts.ts";
 import { standardError, type Log } from "../toolchain/progress.ts";
-
-/** Prepares a stack's config for the lab. */
 
 /** Archives that machines of the lab install; without etcd's the program fetches the publisher's. */
 interface Artifacts {

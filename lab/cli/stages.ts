@@ -1,3 +1,5 @@
+/** Shows the progress of the lab's commands. */
+
 import { duration } from "../../scripts/operator/lib/table.ts";
 import type { Log } from "../toolchain/progress.ts";
 

@@ -1,9 +1,9 @@
+/** Runs the operators' scripts in the lab's environment, and reads the cluster's status. */
+
 import { execa } from "execa";
 import { join } from "node:path";
 import { frontEndpoint } from "../paths.ts";
 import { repository } from "../toolchain/engine.ts";
-
-/** Runs the operators' scripts in the lab's environment, and reads the cluster's status. */
 
 /** A failure whose reason is on the terminal already. */
 export class AlreadySaid extends Error {}

@@ -1,3 +1,5 @@
+/** `make up`: builds what is missing, starts the lab and runs `pulumi up`. */
+
 import { join } from "node:path";
 import { execa } from "execa";
 import { progress } from "../../scripts/operator/lib/progress.ts";
@@ -14,8 +16,6 @@ import { takeLock } from "./lock.ts";
 import { unknownCalls } from "./officialProvider.ts";
 import { Stages } from "./stages.ts";
 import { statusTable } from "./status.ts";
-
-/** `make up`: builds what is missing, starts the lab and runs `pulumi up`. */
 
 /** The next commands for a user. */
 function nextCommands(stack: string): string {

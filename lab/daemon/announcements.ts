@@ -1,6 +1,6 @@
-import { randomBytes } from "node:crypto";
-
 /** Emulates AWS's spot and maintenance notices. */
+
+import { randomBytes } from "node:crypto";
 
 /** What AWS can announce about a machine. */
 export const Announcement = {

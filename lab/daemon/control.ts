@@ -1,3 +1,5 @@
+/** The daemon's own API, for faults and for `make down`. */
+
 import { z } from "zod";
 import type { Account } from "../front/account.ts";
 import type { Answer, RawRequest } from "../front/call.ts";
@@ -9,8 +11,6 @@ import { Announcement, type Announcements } from "./announcements.ts";
 import type { Loop } from "./loop.ts";
 import type { Refusals } from "./refusals.ts";
 import type { Uploads } from "./uploads.ts";
-
-/** The daemon's own API, for faults and for `make down`. */
 
 /** What can be done to machines from outside, where there are machines. */
 export interface MachineFaults {

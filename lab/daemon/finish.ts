@@ -1,3 +1,5 @@
+/** Completes the termination of instances. */
+
 import { TerminateInstancesCommand, type EC2 } from "@aws-sdk/client-ec2";
 import { labHeader } from "../front/records.ts";
 

@@ -1,3 +1,5 @@
+/** The machines' metadata service. */
+
 import { randomBytes } from "node:crypto";
 import type { Answer, RawRequest } from "../front/call.ts";
 import { listing, lookUp, metadataTree, type InstanceFacts } from "./metadata.ts";

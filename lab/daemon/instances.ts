@@ -1,3 +1,5 @@
+/** What the metadata service tells each machine about itself. */
+
 import { parsePolicy } from "../front/iam/evaluate.ts";
 import type { GroupEngine } from "../front/autoscaling/engine.ts";
 import type { CredentialStore, TemporaryCredentials } from "../front/credentials.ts";
@@ -5,8 +7,6 @@ import type { Records } from "../front/records.ts";
 import type { Announced } from "./announcements.ts";
 import type { InstanceFacts } from "./metadata.ts";
 import type { Snapshot } from "./snapshot.ts";
-
-/** What the metadata service tells each machine about itself. */
 
 /** Credentials are renewed when they have less than this left, as on AWS. */
 const renewBeforeMs = 10 * 60 * 1000;

@@ -1,3 +1,5 @@
+/** Puts the lab's services together, and starts and stops them. */
+
 import { mkdirSync, writeFileSync } from "node:fs";
 import type { Server } from "node:http";
 import { join } from "node:path";
@@ -15,8 +17,6 @@ import { Loop } from "./loop.ts";
 import type { Reality } from "./reality.ts";
 import { Refusals } from "./refusals.ts";
 import { Uploads } from "./uploads.ts";
-
-/** Puts the lab's services together, and starts and stops them. */
 
 /** Where and how a lab runs. Tests give their own ports and folders. */
 export interface LabOptions {

@@ -1,3 +1,5 @@
+/** Keeps the lab's machines in line with the records of its AWS API. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Call } from "../front/call.ts";
 import type { GroupEngine } from "../front/autoscaling/engine.ts";
@@ -10,8 +12,6 @@ import { finishTermination } from "./finish.ts";
 import type { Reality } from "./reality.ts";
 import { readEc2, readElb, readRoute53, type Snapshot } from "./snapshot.ts";
 import { computeWorld } from "./world.ts";
-
-/** Keeps the lab's machines in line with the records of its AWS API. */
 
 /** What the loop works with. */
 export interface LoopParts {

@@ -1,3 +1,12 @@
+/**
+ * The lab's one long process, in the foreground: moto, the AWS API in front of it, the metadata service, and the loop that turns records into
+ * machines. It is ready when LAB_STATE/run/lab.json exists. SIGTERM, SIGINT and POST /_lab/shutdown end it; ending it ends the lab, machines and
+ * volumes included.
+ *
+ * ETCD_LAB_RECORDS_ONLY=1 leaves the machines out: everything that only calls the API can be tried in seconds, without root. ETCD_LAB_REGION, or else
+ * AWS_REGION, names the region whose machines become real.
+ */
+
 import { appendFileSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
@@ -16,15 +25,6 @@ import { ensureMoto } from "../toolchain/moto.ts";
 import type { MachineFaults } from "./control.ts";
 import { Lab } from "./lab.ts";
 import { PaperReality, type Reality } from "./reality.ts";
-
-/**
- * The lab's one long process, in the foreground: moto, the AWS API in front of it, the metadata service, and the loop that turns records into
- * machines. It is ready when LAB_STATE/run/lab.json exists. SIGTERM, SIGINT and POST /_lab/shutdown end it; ending it ends the lab, machines and
- * volumes included.
- *
- * ETCD_LAB_RECORDS_ONLY=1 leaves the machines out: everything that only calls the API can be tried in seconds, without root. ETCD_LAB_REGION, or else
- * AWS_REGION, names the region whose machines become real.
- */
 
 mkdirSync(runFolder, { recursive: true });
 const logFile = join(runFolder, "daemon.log");

@@ -1,8 +1,8 @@
+/** Builds the documents that the metadata service serves. */
+
 import type { Instance } from "@aws-sdk/client-ec2";
 import { accountId } from "../paths.ts";
 import type { Announced } from "./announcements.ts";
-
-/** Builds the documents that the metadata service serves. */
 
 /** What the metadata service knows about one instance. */
 export interface InstanceFacts {

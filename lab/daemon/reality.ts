@@ -1,3 +1,5 @@
+/** A stand-in for machines and networks. */
+
 import type { Observed, World } from "../world.ts";
 
 /** Creates what a world describes. `machines/reconcile.ts` does it with machines; the one here only pretends to. */

@@ -1,3 +1,5 @@
+/** Injects S3 errors. */
+
 import type { Answer, RawRequest } from "../front/call.ts";
 import { AwsError, renderError } from "../front/errors.ts";
 import { readSignature } from "../front/signature.ts";

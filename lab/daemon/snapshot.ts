@@ -1,3 +1,5 @@
+/** Reads the records of EC2, the balancers and Route 53 from moto. */
+
 import {
   type Address,
   type Instance,
@@ -18,8 +20,6 @@ import {
 } from "@aws-sdk/client-elastic-load-balancing-v2";
 import { type ResourceRecordSet } from "@aws-sdk/client-route-53";
 import type { Records } from "../front/records.ts";
-
-/** Reads the records of EC2, the balancers and Route 53 from moto. */
 
 /** EC2's records of a region. */
 export interface Ec2Snapshot {

@@ -1,3 +1,5 @@
+/** Injects broken uploads. */
+
 import type { IncomingMessage } from "node:http";
 
 /** A put that was stopped half-way. */

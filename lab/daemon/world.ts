@@ -1,3 +1,5 @@
+/** Computes from moto's records which networks, machines and volumes should exist. */
+
 import type { Instance, IpPermission, RouteTable, Subnet as Ec2Subnet } from "@aws-sdk/client-ec2";
 import type {
   Balancer,

@@ -1,3 +1,5 @@
+/** Wires up the lab's AWS API. */
+
 import { EC2 } from "@aws-sdk/client-ec2";
 import { usualAccount, type Account } from "./account.ts";
 import { autoscalingRules } from "./autoscaling/api.ts";

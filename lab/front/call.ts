@@ -1,9 +1,9 @@
+/** A parsed call of the AWS API. */
+
 import type { IncomingHttpHeaders } from "node:http";
 import type { Readable } from "node:stream";
 import { accountId } from "../paths.ts";
 import type { Params } from "./params.ts";
-
-/** A parsed call of the AWS API. */
 
 /** The format of a service's requests and answers. */
 export type Protocol = "ec2" | "query" | "json" | "s3" | "rest-xml";

@@ -1,8 +1,8 @@
+/** Records the calls of the AWS API. */
+
 import { appendFileSync } from "node:fs";
 import type { Call, Caller } from "./call.ts";
 import type { AccessRequest } from "./iam/evaluate.ts";
-
-/** Records the calls of the AWS API. */
 
 /** One recorded call. */
 export interface LoggedCall {

@@ -1,7 +1,7 @@
+/** Converts CloudWatch calls between CBOR and JSON. */
+
 import { cbor, dateToTag } from "@smithy/core/cbor";
 import type { Answer, RawRequest } from "./call.ts";
-
-/** Converts CloudWatch calls between CBOR and JSON. */
 
 /** Whether a request is in CBOR, which newer SDKs speak to CloudWatch. The front and moto speak the JSON of the same model. */
 export function speaksCbor({ headers }: RawRequest): boolean {

@@ -1,3 +1,5 @@
+/** Decodes S3's chunked uploads. */
+
 /** A body in S3's own chunked form (aws-chunked), taken apart. */
 export interface Dechunked {
   readonly body: Buffer;

@@ -1,6 +1,6 @@
-import { AwsError } from "./errors.ts";
-
 /** Parses and compares CIDR blocks. */
+
+import { AwsError } from "./errors.ts";
 
 /** A range of IPv4 addresses as numbers. */
 export interface Range {

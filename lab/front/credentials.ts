@@ -1,8 +1,8 @@
+/** The credentials that the lab accepts. */
+
 import { randomBytes } from "node:crypto";
 import { adminCredentials, officialCredentials } from "../paths.ts";
 import type { Caller } from "./call.ts";
-
-/** The credentials that the lab accepts. */
 
 /** Temporary credentials as the metadata service hands them out. */
 export interface TemporaryCredentials {

@@ -1,7 +1,7 @@
+/** AWS errors in each protocol's format. */
+
 import { randomUUID } from "node:crypto";
 import type { Answer, Protocol } from "./call.ts";
-
-/** AWS errors in each protocol's format. */
 
 /** An error with AWS's own code and message, so that SDKs and programs react as they would on AWS. */
 export class AwsError extends Error {

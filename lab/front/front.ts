@@ -1,3 +1,5 @@
+/** The lab's AWS API: checks each call by AWS's rules, and passes it on to moto. */
+
 import { isWrite, isKnown } from "./operations.ts";
 import { protocols, type Answer, type Call, type RawRequest } from "./call.ts";
 import { callerName, resourcesOf, type CallLog } from "./callLog.ts";
@@ -15,8 +17,6 @@ import type { Regions } from "./regions.ts";
 import { checkTags } from "./rules/text.ts";
 import type { Weather } from "./weather.ts";
 import type { Rule, RuleContext, Rules } from "./rule.ts";
-
-/** The lab's AWS API: checks each call by AWS's rules, and passes it on to moto. */
 
 /** The parts of a front. */
 export interface FrontParts {

@@ -1,3 +1,5 @@
+/** Identifies a request's caller, service and operation. */
+
 import { isService, protocols, type Call, type Protocol, type RawRequest } from "./call.ts";
 import { fromCbor, speaksCbor } from "./cbor.ts";
 import type { CredentialStore } from "./credentials.ts";
@@ -6,8 +8,6 @@ import { Params } from "./params.ts";
 import { readRoute53 } from "./route53Operation.ts";
 import { readS3 } from "./s3Operation.ts";
 import { header, readSignature, signatureProblem } from "./signature.ts";
-
-/** Identifies a request's caller, service and operation. */
 
 /** An error together with the protocol for its format, because a request may be refused before it is parsed. */
 export class Refusal extends Error {

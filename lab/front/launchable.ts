@@ -1,10 +1,10 @@
+/** EC2's checks before a launch, which auto scaling makes before it accepts a group. */
+
 import { type DescribeImagesCommandOutput } from "@aws-sdk/client-ec2";
 import { AwsError } from "./errors.ts";
 import { processorOf } from "./instanceTypes.ts";
 import type { Records } from "./records.ts";
 import type { RuleContext } from "./rule.ts";
-
-/** EC2's checks before a launch, which auto scaling makes before it accepts a group. */
 
 /** Whether the image still exists (its owner may remove it at any time), and is for the type's processor. */
 export async function checkImage(

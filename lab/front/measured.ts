@@ -1,7 +1,7 @@
+/** The times that an acceptance run on AWS has measured (`acceptance.json`), as far as the lab can imitate them. */
+
 import { readFileSync } from "node:fs";
 import { z } from "zod";
-
-/** The times that an acceptance run on AWS has measured (`acceptance.json`), as far as the lab can imitate them. */
 
 /** Times of AWS. */
 export interface Measured {

@@ -1,3 +1,5 @@
+/** Starts moto and passes calls on to it. */
+
 import { execFileSync, spawn, type ChildProcess } from "node:child_process";
 import { openSync, closeSync } from "node:fs";
 import { Agent, request as httpRequest, type OutgoingHttpHeaders } from "node:http";
@@ -8,8 +10,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { protocols, type Answer, type Call } from "./call.ts";
 import { readS3 } from "./s3Operation.ts";
 import { splitTarget } from "./signature.ts";
-
-/** Starts moto and passes calls on to it. */
 
 const here = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
 

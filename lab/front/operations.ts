@@ -1,6 +1,6 @@
-import type { Service } from "./call.ts";
-
 /** The list of supported AWS operations. */
+
+import type { Service } from "./call.ts";
 
 /**
  * Every operation that the lab supports. Any other is refused with an error that names it, so that nothing seems to work only because moto

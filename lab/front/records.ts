@@ -1,3 +1,5 @@
+/** SDK clients that call moto directly. */
+
 import { EC2 } from "@aws-sdk/client-ec2";
 import { ElasticLoadBalancingV2 } from "@aws-sdk/client-elastic-load-balancing-v2";
 import { IAM } from "@aws-sdk/client-iam";
@@ -6,8 +8,6 @@ import { Route53 } from "@aws-sdk/client-route-53";
 import { S3 } from "@aws-sdk/client-s3";
 import { SSM } from "@aws-sdk/client-ssm";
 import { adminCredentials } from "../paths.ts";
-
-/** SDK clients that call moto directly. */
 
 /** Options every client of the lab needs: loopback endpoint, the fixed administrator, no retries that hide a fault. */
 function clientOptions(endpoint: string, region: string) {

@@ -1,3 +1,5 @@
+/** Tracks which region is up. */
+
 import type { Call } from "./call.ts";
 import { AwsError } from "./errors.ts";
 import { regionOf, type Records } from "./records.ts";

@@ -1,3 +1,5 @@
+/** S3's replication: a while after an object was stored, S3 copies it to another bucket, if the role that it was given may do that. */
+
 import { CopyObjectCommand } from "@aws-sdk/client-s3";
 import { setTimeout as sleep } from "node:timers/promises";
 import { accountId } from "../paths.ts";
@@ -9,8 +11,6 @@ import { keyNeed, type Needed } from "./iam/requests.ts";
 import { Params } from "./params.ts";
 import { labHeader, regionOf, type Records } from "./records.ts";
 import type { Weather } from "./weather.ts";
-
-/** S3's replication: a while after an object was stored, S3 copies it to another bucket, if the role that it was given may do that. */
 
 /** Which objects are copied, and where to. */
 export interface ReplicationRule {

@@ -1,3 +1,5 @@
+/** Works out which Route 53 operation a request is. */
+
 import { XMLParser } from "fast-xml-parser";
 import type { RawRequest } from "./call.ts";
 import { Params } from "./params.ts";

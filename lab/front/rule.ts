@@ -1,11 +1,11 @@
+/** Defines rules, which check or correct one operation each. */
+
 import type { Account } from "./account.ts";
 import type { Answer, Call } from "./call.ts";
 import { AwsError } from "./errors.ts";
 import type { Propagation } from "./iam/propagation.ts";
 import type { Params } from "./params.ts";
 import type { Records } from "./records.ts";
-
-/** Defines rules, which check or correct one operation each. */
 
 /** What rules may use. */
 export interface RuleContext {

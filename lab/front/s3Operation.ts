@@ -1,3 +1,5 @@
+/** Works out which S3 operation a request is. */
+
 import { Params } from "./params.ts";
 import type { RawRequest } from "./call.ts";
 import { header, splitTarget } from "./signature.ts";

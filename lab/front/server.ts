@@ -1,9 +1,9 @@
+/** The HTTP server of the lab's AWS API. */
+
 import { chmodSync, rmSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { pipeline } from "node:stream/promises";
 import type { Answer, RawRequest } from "./call.ts";
-
-/** The HTTP server of the lab's AWS API. */
 
 /** Largest request the lab reads: an artifact in one put. */
 const maxBodyBytes = 512 * 1024 * 1024;

@@ -1,7 +1,7 @@
+/** Reads and computes the signatures of requests (SigV4). */
+
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import type { RawRequest } from "./call.ts";
-
-/** Reads and computes the signatures of requests (SigV4). */
 
 /** What a request says about its own signature (SigV4, header or presigned query). */
 export interface Signature {

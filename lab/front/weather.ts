@@ -1,12 +1,12 @@
-import { createHash } from "node:crypto";
-import type { Answer, Call, Service } from "./call.ts";
-import { AwsError } from "./errors.ts";
-import type { Measured } from "./measured.ts";
-
 /**
  * Imitates the AWS API on a bad day: it throttles calls, returns errors for calls that have succeeded, gives machines outdated answers
  * for a moment, and is slow to let go of machines and volumes. Off unless a seed is set.
  */
+
+import { createHash } from "node:crypto";
+import type { Answer, Call, Service } from "./call.ts";
+import { AwsError } from "./errors.ts";
+import type { Measured } from "./measured.ts";
 
 /** Length of a stretch in which a service either works or refuses many calls. SDKs retry for a second or two. */
 const stretchMs = 3000;

@@ -1,8 +1,8 @@
+/** Renders XML answers. */
+
 import { randomUUID } from "node:crypto";
 import type { Answer } from "./call.ts";
 import { xmlAnswer, xmlText } from "./errors.ts";
-
-/** Renders XML answers. */
 
 /** What can be written as XML: text, nested elements, and lists, which become repeated `member` elements. */
 export type XmlValue =

@@ -1,3 +1,5 @@
+/** Finds, limits and kills the lab's processes through cgroups. */
+
 import {
   existsSync,
   mkdirSync,
@@ -10,8 +12,6 @@ import {
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { labMarks } from "./marks.ts";
-
-/** Finds, limits and kills the lab's processes through cgroups. */
 
 /**
  * Control groups: every machine and every helper has one of its own in every hierarchy, which is how its

@@ -1,3 +1,5 @@
+/** The names by which a lab recognises its own things on the host. */
+
 import { createHash } from "node:crypto";
 
 /**

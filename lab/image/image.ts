@@ -1,11 +1,11 @@
+/** Builds the machines' Debian image. */
+
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { execa } from "execa";
 import { cache } from "../paths.ts";
 import { aptMirror } from "./mirror.ts";
 import { architecture, files, imageKey, packages, sealScript, suite } from "./recipe.ts";
-
-/** Builds the machines' Debian image. */
 
 /** Debian's archive keys as Debian 12 and 13 ship them; both hold the keys of trixie. */
 const keyring = "/usr/share/keyrings/debian-archive-keyring.gpg";

@@ -1,3 +1,5 @@
+/** Builds this lab's layer over the machine image. */
+
 import { createHash } from "node:crypto";
 import {
   existsSync,

@@ -1,6 +1,6 @@
-import { execa } from "execa";
-
 /** Finds the host's Debian mirror and proxy. */
+
+import { execa } from "execa";
 
 /** Where the host itself gets Debian from, and through which proxy. */
 export interface Mirror {

@@ -1,3 +1,5 @@
+/** Removes the lab's machines, mounts and networks from the host. */
+
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -8,8 +10,6 @@ import { enterGroup, groups, killGroup, removeGroup } from "../host/cgroups.ts";
 import { labLoops } from "./disks.ts";
 import { inventory, type Inventory } from "./inventory.ts";
 import { removePropagation } from "./machines.ts";
-
-/** Removes the lab's machines, mounts and networks from the host. */
 
 /** The group in which the daemon and what it starts live, apart from machines and helpers. */
 export const daemonGroup = "daemon";

@@ -1,3 +1,5 @@
+/** The lab's volumes: files behind loop devices. */
+
 import { randomBytes } from "node:crypto";
 import {
   closeSync,
@@ -21,8 +23,6 @@ import { basename, join } from "node:path";
 import { execa } from "execa";
 import type { Disk, ObservedDisk } from "../world.ts";
 import { labMarks } from "../host/marks.ts";
-
-/** The lab's volumes: files behind loop devices. */
 
 /** A loop device that is in use. */
 export interface Loop {

@@ -1,3 +1,5 @@
+/** Finds what a lab has created on the host. */
+
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { existingFolders, processesOf } from "../host/cgroups.ts";

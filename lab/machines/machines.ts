@@ -1,3 +1,5 @@
+/** Starts and stops the lab's machines. */
+
 import {
   closeSync,
   existsSync,
@@ -26,8 +28,6 @@ import {
   signal,
 } from "../host/cgroups.ts";
 import { labMarks } from "../host/marks.ts";
-
-/** Starts and stops the lab's machines. */
 
 const guardScript = fileURLToPath(new URL("guard.sh", import.meta.url));
 

@@ -1,3 +1,5 @@
+/** Brings the lab's machines, disks and networks in line with the records. */
+
 import { existsSync, mkdirSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { ensureLayer } from "../image/layer.ts";
@@ -10,8 +12,6 @@ import type { Disk, Machine, Observed, ObservedMachine, Vpc, World } from "../wo
 import { clean, daemonGroup, removeFiles } from "./clean.ts";
 import { Disks } from "./disks.ts";
 import { linkName, machineNamespace, Machines } from "./machines.ts";
-
-/** Brings the lab's machines, disks and networks in line with the records. */
 
 /** Where the lab of a reconciler lives, and what its routers forward to. */
 export interface ReconcilerPaths {

@@ -1,11 +1,11 @@
+/** The certificate authority of the lab's AWS endpoints. */
+
 import "reflect-metadata";
 import { webcrypto } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as x509 from "@peculiar/x509";
 import { debianNames } from "./names.ts";
-
-/** The certificate authority of the lab's AWS endpoints. */
 
 const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 const lifetimeDays = 3650;

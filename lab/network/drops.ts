@@ -1,3 +1,5 @@
+/** Generates the nftables rules of network faults. */
+
 import { isIPv4 } from "node:net";
 
 /** Packets that a fault drops: from any of these addresses to any of those. */

@@ -1,9 +1,9 @@
+/** Starts and finds a VPC's resolver and proxy processes. */
+
 import { spawn } from "node:child_process";
 import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createGroup, groupFolders, inGroup } from "../host/cgroups.ts";
-
-/** Starts and finds a VPC's resolver and proxy processes. */
 
 /** A long-running program of the lab that outlives the daemon: a resolver or a proxy. */
 export interface HelperOptions {

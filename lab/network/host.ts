@@ -1,10 +1,10 @@
+/** The network between the host and the lab's VPCs. */
+
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
 import { execa } from "execa";
 import { labMarks } from "../host/marks.ts";
 import { addresses } from "../paths.ts";
 import { bounds, overlap, toAddress } from "./ranges.ts";
-
-/** The network between the host and the lab's VPCs. */
 
 /** Range of the links between the host and the routers, four addresses each (RFC 2544: used by no network). */
 const linkRange = "198.18.0.0/16";

@@ -1,9 +1,9 @@
+/** Plans the network interfaces of the lab's machines. */
+
 import { addresses } from "../paths.ts";
 import type { Interface, Vpc } from "../world.ts";
 import { bounds, gateway } from "./ranges.ts";
 import { vethName } from "./rules.ts";
-
-/** Plans the network interfaces of the lab's machines. */
 
 /** A network interface that a machine has now. */
 export interface Plugged {

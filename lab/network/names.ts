@@ -1,7 +1,7 @@
+/** The settings of each VPC's DNS resolver. */
+
 import { addresses } from "../paths.ts";
 import type { NameRecord, Vpc } from "../world.ts";
-
-/** The settings of each VPC's DNS resolver. */
 
 /** What the resolver of a VPC is started with: its settings, and the file of plain addresses it can re-read. */
 export interface NameFiles {

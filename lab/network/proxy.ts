@@ -1,8 +1,8 @@
+/** Configures each VPC's proxy, and reads target health from it. */
+
 import { createHash } from "node:crypto";
 import { addresses } from "../paths.ts";
 import type { Balancer, HealthCheck, Listener, TargetHealth, Vpc } from "../world.ts";
-
-/** Configures each VPC's proxy, and reads target health from it. */
 
 /** Files and sockets the proxy of a VPC works with. */
 export interface ProxyPlaces {

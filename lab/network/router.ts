@@ -1,3 +1,5 @@
+/** The router of each VPC. */
+
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { createConnection } from "node:net";
 import { join } from "node:path";
@@ -14,8 +16,6 @@ import { renderNames } from "./names.ts";
 import { readTargets, renderProxy, type ProxyPlaces } from "./proxy.ts";
 import { renderRules, uplink } from "./rules.ts";
 import { renderServerStates } from "./serverStates.ts";
-
-/** The router of each VPC. */
 
 /** Kernel settings of a router namespace, each with the reason it is not the default. */
 const routerSettings: readonly string[] = [

@@ -1,8 +1,8 @@
+/** Turns a VPC's security groups and routes into nftables rules. */
+
 import { addresses } from "../paths.ts";
 import type { Interface, Rule, SecurityGroup, Vpc } from "../world.ts";
 import { overlap } from "./ranges.ts";
-
-/** Turns a VPC's security groups and routes into nftables rules. */
 
 /**
  * A VPC's packet filter as one nftables table of its router namespace. Every packet between two machines is

@@ -1,3 +1,5 @@
+/** Carries the targets' health over a reload of HAProxy. */
+
 import type { Vpc } from "../world.ts";
 import { sectionName } from "./proxy.ts";
 

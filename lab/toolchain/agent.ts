@@ -1,3 +1,5 @@
+/** Builds the agent. */
+
 import { join } from "node:path";
 import { execa } from "execa";
 import { repository } from "./engine.ts";

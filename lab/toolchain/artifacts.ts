@@ -1,11 +1,11 @@
+/** Builds the etcd and Node archives, and the Go programs that tests use. */
+
 import { chmodSync, copyFileSync, existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
 import { cacheEntry, cachePath, contentKey } from "./cacheEntry.ts";
 import { goBuild, moduleFiles, repository } from "./engine.ts";
 import type { Log } from "./progress.ts";
-
-/** Builds the etcd and Node archives, and the Go programs that tests use. */
 
 /** The etcd versions that the lab can build, by the module under tools/ that pins each. */
 export const etcdModules = {

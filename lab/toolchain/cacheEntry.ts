@@ -1,3 +1,5 @@
+/** The build cache, keyed by content. */
+
 import { createHash } from "node:crypto";
 import {
   chmodSync,
@@ -13,8 +15,6 @@ import { cache } from "../paths.ts";
 import { progress } from "../../scripts/operator/lib/progress.ts";
 import { duration } from "../../scripts/operator/lib/table.ts";
 import type { Log } from "./progress.ts";
-
-/** The build cache, keyed by content. */
 
 /** Hash of everything that decides what a cache entry contains: file contents and plain strings. */
 export function contentKey(parts: readonly ({ file: string } | string)[]): string {

@@ -1,3 +1,5 @@
+/** Finds, downloads or builds the Pulumi CLI. */
+
 import { copyFileSync, existsSync, readFileSync, realpathSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -7,8 +9,6 @@ import { hostPath } from "./hostPath.ts";
 import { fetchProvider, fetchPulumi, pulumiRelease } from "./released.ts";
 import { atLeast } from "./versions.ts";
 import type { Log } from "./progress.ts";
-
-/** Finds, downloads or builds the Pulumi CLI. */
 
 /** The checkout that this file belongs to. */
 export const repository = join(dirname(fileURLToPath(import.meta.url)), "..", "..");

@@ -1,3 +1,5 @@
+/** Finds the host's own programs. */
+
 import { cache, labBin } from "../paths.ts";
 
 /** The folders of PATH without the lab's own, so that the shell of `make env` finds the same tools as any other. */

@@ -1,3 +1,5 @@
+/** Installs moto. */
+
 import { join } from "node:path";
 import { execa } from "execa";
 import { cacheEntry, contentKey } from "./cacheEntry.ts";

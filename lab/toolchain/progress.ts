@@ -1,3 +1,5 @@
+/** Where the toolchain reports its progress. */
+
 import { progress } from "../../scripts/operator/lib/progress.ts";
 
 /** Logs progress. Work that may take longer than two seconds also runs in `progress.during`. */

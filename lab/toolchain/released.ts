@@ -1,10 +1,10 @@
+/** Downloads official releases of Pulumi and its providers. */
+
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
 import type { Log } from "./progress.ts";
-
-/** Downloads official releases of Pulumi and its providers. */
 
 /** A release of the Pulumi CLI: the publisher's address of the archive, and its SHA-256 (two sources for x64, one for arm64). */
 export interface Release {

@@ -1,3 +1,5 @@
+/** `make accept`: builds, breaks and destroys a cluster in an AWS account, and writes a report. */
+
 import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -20,8 +22,6 @@ import { lacksPassphrase, obstacles, unknowns, zonesFor, type Facts } from "./ob
 import { hasPassed, jsonOf, markdownOf } from "./report.ts";
 import { firstSettings, nameOf, sizes, types } from "./settings.ts";
 import { minutesOfAll, stepNames, steps } from "./steps.ts";
-
-/** `make accept`: builds, breaks and destroys a cluster in an AWS account, and writes a report. */
 
 const usage = `accept.ts [--yes] [--admin-cidr 203.0.113.7/32] [--anyway] | --clean [--run accept-0123abcd]
 Proves this project on the AWS account of this shell: builds a cluster of its own, breaks, changes and destroys it, and writes what it has

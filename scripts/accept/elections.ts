@@ -1,3 +1,5 @@
+/** Finds elections in etcd's logs. */
+
 /**
  * When a leader was elected after a moment, in seconds since 1970, by the journal of a member's etcd (`--output=short-unix`); undefined
  * when none was. Pure.

@@ -1,10 +1,10 @@
+/** What a run costs, by the prices of docs/costs.md. Pure. */
+
 import { bill } from "../build/costs/bill.ts";
 import type { Counted } from "../build/costs/count.ts";
 import { hoursPerMonth } from "../build/costs/prices.ts";
 import { sizes, types } from "./settings.ts";
 import { minutesOfAll } from "./steps.ts";
-
-/** What a run costs, by the prices of docs/costs.md. Pure. */
 
 const members = Array.from({ length: sizes.last }, () => types.member);
 

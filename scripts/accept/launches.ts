@@ -1,7 +1,7 @@
+/** What a group did after its machine was terminated, from its activities. Pure. */
+
 import type { Activity } from "@aws-sdk/client-auto-scaling";
 import type { Answers } from "./questions.ts";
-
-/** What a group did after its machine was terminated, from its activities. Pure. */
 
 const seconds = (from: Date, to: Date): number => (to.getTime() - from.getTime()) / 1000;
 

@@ -1,3 +1,5 @@
+/** Collects a run's results for the report. */
+
 import type { Answer, Answers, QuestionName } from "./questions.ts";
 import type { Outcome } from "./report.ts";
 import type { StepName } from "./steps.ts";

@@ -1,7 +1,7 @@
+/** Finds, before a run starts, what in an account would make it fail after it has started to cost money. Pure. */
+
 import { sizes, types } from "./settings.ts";
 import { minutesOfAll } from "./steps.ts";
-
-/** Finds, before a run starts, what in an account would make it fail after it has started to cost money. Pure. */
 
 /** A quota in a region, and how much of it is in use. */
 export interface Quota {

@@ -1,8 +1,8 @@
+/** Runs whose settings still exist: they are running, or were killed and have left a cluster. Pure. */
+
 import { parse } from "yaml";
 import { z } from "zod";
 import { fileOf, type Process } from "./settings.ts";
-
-/** Runs whose settings still exist: they are running, or were killed and have left a cluster. Pure. */
 
 /** A run, by its settings. */
 export interface PastRun {

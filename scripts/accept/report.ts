@@ -1,9 +1,9 @@
+/** The report of an acceptance run, for people and for programs. Pure. */
+
 import { duration } from "../operator/lib/table.ts";
 import { questions, verdictOn, type Answer, type Answers, type QuestionName } from "./questions.ts";
 import { stepNames, steps, type StepName } from "./steps.ts";
 import { withoutSecrets } from "./withoutSecrets.ts";
-
-/** The report of an acceptance run, for people and for programs. Pure. */
 
 /** How a step went. */
 export interface Outcome {

@@ -1,3 +1,5 @@
+/** Redacts the report, so that it can be shared. */
+
 import { isIPv6 } from "node:net";
 
 /** Patterns that must not be in a report that people send away, and their replacements. The order matters. Pure. */

@@ -1,15 +1,15 @@
-import { setFlagsFromString } from "node:v8";
-
-import { leavingSeconds } from "../../components/contract/balancerCheck";
-import { reasonOf, say } from "./adapters/os/log";
-import { bounded, until } from "./adapters/os/retry";
-
 /**
  * etcd-agent, the program that runs beside etcd on every member's machine. Every command but `boot` ends within its time limit, prints one
  * line of JSON on stdout, and reports progress on stderr. No command prints a secret.
  *
  * Each command's code is loaded only when needed, because `boot` runs for as long as the machine does and has to stay small.
  */
+
+import { setFlagsFromString } from "node:v8";
+
+import { leavingSeconds } from "../../components/contract/balancerCheck";
+import { reasonOf, say } from "./adapters/os/log";
+import { bounded, until } from "./adapters/os/retry";
 
 const usage = `etcd-agent boot
 etcd-agent repair|converge|bootstrap --config SHA256 --timeout-seconds N

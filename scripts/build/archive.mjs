@@ -1,3 +1,5 @@
+/** Builds reproducible archives. */
+
 import { gzipSync } from "node:zlib";
 
 const block = 512;

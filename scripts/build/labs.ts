@@ -1,6 +1,6 @@
-import { sideLab } from "../../lab/cli/sideLabs.ts";
-
 /** Several labs on one host, for tests that spend most of their time waiting. */
+
+import { sideLab } from "../../lab/cli/sideLabs.ts";
 
 /** One of several labs. */
 export interface SideLab {

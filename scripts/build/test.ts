@@ -1,3 +1,5 @@
+/** Runs the steps of `make test` and the other test targets, and sums up the results. */
+
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
@@ -7,8 +9,6 @@ import { compileCache } from "../../lab/paths.ts";
 import { chosen } from "../../test/lab/chosen.ts";
 import { countOf, inAnotherLab, jestCount, tapCount, type Count } from "./counts.ts";
 import { prepareSideLabs, sideLabs } from "./labs.ts";
-
-/** Runs the steps of `make test` and the other test targets, and sums up the results. */
 
 const repository = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
 

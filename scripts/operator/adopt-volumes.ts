@@ -1,3 +1,5 @@
+/** Puts volumes that members created themselves into Pulumi's state. */
+
 import { EC2, type Volume } from "@aws-sdk/client-ec2";
 import { z } from "zod";
 import {
@@ -14,8 +16,6 @@ import { useRegionOf } from "./lib/region.ts";
 import { answerOf, Way } from "./lib/ssh.ts";
 import { pulumi, stackFrom, type Stack } from "./lib/stack.ts";
 import { outputsFromState } from "./lib/stateOutputs.ts";
-
-/** Puts volumes that members created themselves into Pulumi's state. */
 
 const usage = `adopt-volumes.ts [--apply]
 A member that lost its data volume creates another one, which Pulumi does not know of. This reads from every member which volume it uses, puts

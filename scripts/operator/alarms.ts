@@ -1,10 +1,10 @@
+/** Lists the cluster's alarms, and what to do about the raised ones. */
+
 import { CloudWatch, paginateDescribeAlarms, type MetricAlarm } from "@aws-sdk/client-cloudwatch";
 import { clusterOf } from "./lib/fencing.ts";
 import { main, options } from "./lib/main.ts";
 import { readStack } from "./lib/stack.ts";
 import { ago, table } from "./lib/table.ts";
-
-/** Lists the cluster's alarms, and what to do about the raised ones. */
 
 const usage = `alarms.ts
 Lists the cluster's alarms in CloudWatch, and below them what to do about those that are raised.`;

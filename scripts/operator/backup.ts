@@ -1,10 +1,10 @@
+/** Takes a backup now. */
+
 import { z } from "zod";
 import { main, options } from "./lib/main.ts";
 import { answerOf, Way, type RemoteOutcome } from "./lib/ssh.ts";
 import { memberNamed, readStack, type Stack } from "./lib/stack.ts";
 import { askAgent } from "./status.ts";
-
-/** Takes a backup now. */
 
 const usage = `backup.ts [--member m1] [--reason asked] [--json]
 Takes a backup now, on the leader unless a member is named, and prints its key. The backup is verified before and after the upload.`;

@@ -1,11 +1,11 @@
+/** Deletes the volumes, bucket and key that a destroyed cluster left behind. */
+
 import { EC2, paginateDescribeVolumes } from "@aws-sdk/client-ec2";
 import { KMS, paginateListAliases } from "@aws-sdk/client-kms";
 import { paginateListBuckets, S3 } from "@aws-sdk/client-s3";
 import { keysOf } from "./lib/find.ts";
 import { clusterTag, taggedThings } from "./lib/inventory.ts";
 import { main, options, UsageError } from "./lib/main.ts";
-
-/** Deletes the volumes, bucket and key that a destroyed cluster left behind. */
 
 const usage = `delete-kept.ts --cluster NAME [--region REGION] [--apply]
 Permanently deletes what deletionProtection kept of a destroyed cluster in this account and region: its members' volumes, its bucket with

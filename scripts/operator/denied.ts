@@ -1,9 +1,9 @@
+/** Explains the denied calls in the output of `pulumi up`. */
+
 import { text } from "node:stream/consumers";
 import { STS } from "@aws-sdk/client-sts";
 import { z } from "zod";
 import { main, options } from "./lib/main.ts";
-
-/** Explains the denied calls in the output of `pulumi up`. */
 
 const usage = `denied.ts < OUTPUT
 Lists what the account's policies have denied in the output of \`pulumi up\`: each action once, with the statement that is missing or that

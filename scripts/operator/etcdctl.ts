@@ -1,10 +1,10 @@
+/** Runs etcdctl on a member's machine. */
+
 import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { pkiFiles } from "./lib/machine.ts";
 import { main, options, splitOwn } from "./lib/main.ts";
 import { remoteCommand, Way } from "./lib/ssh.ts";
 import { memberNamed, readStack } from "./lib/stack.ts";
-
-/** Runs etcdctl on a member's machine. */
 
 const usage = `etcdctl.ts [--member m1] [--] ETCDCTL-ARGUMENTS
 Runs etcdctl on a member (the first one that can be reached, unless you name one) with that member's agent certificate, against all members

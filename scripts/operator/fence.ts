@@ -1,10 +1,10 @@
+/** Fences members by terminating their machines, or releases them. */
+
 import { AutoScaling } from "@aws-sdk/client-auto-scaling";
 import { clusterOf, fencingProblem } from "./lib/fencing.ts";
 import { main, options, secondsOf, UsageError } from "./lib/main.ts";
 import { memberNamed, readStack, type Member, type Stack } from "./lib/stack.ts";
 import { untilDone, type Look } from "./lib/waiting.ts";
-
-/** Fences members by terminating their machines, or releases them. */
 
 const usage = `fence.ts --members m2,m3 [--confirm CLUSTER | --release] [--timeout-seconds 600]
 Fences members: sets their auto scaling groups to zero, and waits until each machine is terminated and its volume detached, as

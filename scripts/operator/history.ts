@@ -1,3 +1,5 @@
+/** Lists changes of keys from the log in the bucket. */
+
 import { z } from "zod";
 import { askBesideEtcd, durationOf } from "./lib/journal.ts";
 import { main, options } from "./lib/main.ts";
@@ -5,8 +7,6 @@ import { Way } from "./lib/ssh.ts";
 import { readStack, type Member } from "./lib/stack.ts";
 import { table } from "./lib/table.ts";
 import { askAgent } from "./status.ts";
-
-/** Lists changes of keys from the log in the bucket. */
 
 const usage = `history.ts [--prefix /app] [--since 1h] [--values]
 Lists who changed which key when, oldest first, from the log in the bucket (backup.journalSeconds). A member replays that log beside its

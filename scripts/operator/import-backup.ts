@@ -1,3 +1,5 @@
+/** Imports another cluster's data as a backup of this one. */
+
 import { paginateListObjectsV2, S3, S3ServiceException } from "@aws-sdk/client-s3";
 import { Upload } from "@aws-sdk/lib-storage";
 import { z } from "zod";
@@ -8,8 +10,6 @@ import { main, options, UsageError } from "./lib/main.ts";
 import { progress } from "./lib/progress.ts";
 import { Way } from "./lib/ssh.ts";
 import { pulumi, readStack } from "./lib/stack.ts";
-
-/** Imports another cluster's data as a backup of this one. */
 
 const usage = `import-backup.ts --from BUCKET [--key backups/m1/….db] [--uid UUID --confirm CLUSTER]
 Makes a backup of this stack's cluster from another cluster's bucket, or from that bucket's copy in another region: from the newest backup and

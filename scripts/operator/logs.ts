@@ -1,9 +1,9 @@
+/** Shows a member's systemd journal. */
+
 import { units } from "./lib/machine.ts";
 import { main, options, UsageError } from "./lib/main.ts";
 import { remoteCommand, Way } from "./lib/ssh.ts";
 import { memberNamed, readStack } from "./lib/stack.ts";
-
-/** Shows a member's systemd journal. */
 
 const usage = `logs.ts --member m1 [--lines N] [--since WHEN] [--follow]
 Shows a member's journal: etcd, the agent, the volume, the first boot.`;

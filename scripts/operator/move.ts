@@ -1,3 +1,5 @@
+/** Moves all keys from another etcd into this cluster, or the other way. */
+
 import { readFileSync } from "node:fs";
 import { z } from "zod";
 import { ChangingLine } from "./lib/line.ts";
@@ -9,8 +11,6 @@ import { move, prove, type Report } from "./lib/moving/move.ts";
 import { withSnapshot } from "./lib/moving/snapshot.ts";
 import { Way } from "./lib/ssh.ts";
 import { pulumi, readStack } from "./lib/stack.ts";
-
-/** Moves all keys from another etcd into this cluster, or the other way. */
 
 const usage = `move.ts --from URL[,URL] | --from FILE | --to URL[,URL] [--switch] [--revisions-go-back]
 Moves all keys of another etcd into this stack's cluster, or with --to all of this cluster's into another one, while clients keep using the

@@ -1,7 +1,7 @@
+/** The screen of `watch.ts`: the cluster as last seen, and what has changed since. Pure. */
+
 import { bytes, table } from "./lib/table.ts";
 import { agentInWords, newestOf, notesOn, type MemberRow } from "./status.ts";
-
-/** The screen of `watch.ts`: the cluster as last seen, and what has changed since. Pure. */
 
 /** A member as last seen. */
 export interface Seen {

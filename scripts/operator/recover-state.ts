@@ -1,3 +1,5 @@
+/** Repairs Pulumi's state after a killed `pulumi up`. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { realpathSync } from "node:fs";
 import { EC2 } from "@aws-sdk/client-ec2";
@@ -22,8 +24,6 @@ import { endPlugins, pulumiProcesses } from "./lib/processes.ts";
 import { useRegionOf } from "./lib/region.ts";
 import { removers, type Removal } from "./lib/remove.ts";
 import { pulumi } from "./lib/stack.ts";
-
-/** Repairs Pulumi's state after a killed `pulumi up`. */
 
 const usage = `recover-state.ts [--dry-run | --apply] [--take-back]
 Cleans up after a \`pulumi up\` that was killed: releases its lock, finds in AWS what it had started to create, and adopts that into the

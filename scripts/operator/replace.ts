@@ -1,3 +1,5 @@
+/** Replaces a member's machine. */
+
 import { z } from "zod";
 import { main, options, secondsOf, UsageError } from "./lib/main.ts";
 import { answerOf, Way } from "./lib/ssh.ts";
@@ -5,8 +7,6 @@ import { memberNamed, readStack, type Member } from "./lib/stack.ts";
 import { untilDone, type Look } from "./lib/waiting.ts";
 import { askAgent } from "./status.ts";
 import { askToVerify } from "./verify.ts";
-
-/** Replaces a member's machine. */
 
 const usage = `replace.ts --member m2 [--timeout-seconds 900]
 Replaces a member's machine, if all other members are healthy and there is no alarm and no learner. The old machine hands leadership over,

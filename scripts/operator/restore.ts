@@ -1,3 +1,5 @@
+/** Restores the cluster from a copy of its data, as the next generation. */
+
 import { z } from "zod";
 import { memberBesideLeader } from "./history.ts";
 import { fencingProblem } from "./lib/fencing.ts";
@@ -7,8 +9,6 @@ import { main, options, secondsOf, UsageError } from "./lib/main.ts";
 import { answerOf, Way } from "./lib/ssh.ts";
 import { memberNamed, readStack, type Stack } from "./lib/stack.ts";
 import { table } from "./lib/table.ts";
-
-/** Restores the cluster from a copy of its data, as the next generation. */
 
 const usage = `restore.ts [--copy NAME | --before-revision N | --at TIME] [--fenced m2,m3] [--timeout-seconds 120] [--confirm CLUSTER]
 Restores the cluster, as its next generation, from the newest copy of its data or the one that --copy names. Without --confirm

@@ -1,8 +1,8 @@
+/** Opens a shell or runs a command on a member's machine or the bastion. */
+
 import { main, options, splitOwn } from "./lib/main.ts";
 import { bastion, remoteCommand, Way } from "./lib/ssh.ts";
 import { memberNamed, readStack } from "./lib/stack.ts";
-
-/** Opens a shell or runs a command on a member's machine or the bastion. */
 
 const usage = `ssh.ts --member m1 [COMMAND ARGUMENTS]
 Opens a shell on a member's machine (or on the bastion: --member bastion), or runs one command there. No remote shell interprets the

@@ -1,3 +1,5 @@
+/** Shows the status of every member. */
+
 import type { Activity, AutoScalingGroup } from "@aws-sdk/client-auto-scaling";
 import { z } from "zod";
 import { word } from "./lib/machineText.ts";
@@ -5,8 +7,6 @@ import { main, options } from "./lib/main.ts";
 import { answerOf, sshFailed, Way, type RemoteOutcome } from "./lib/ssh.ts";
 import { readStack, type Member } from "./lib/stack.ts";
 import { ago, bytes, table } from "./lib/table.ts";
-
-/** Shows the status of every member. */
 
 const usage = `status.ts [--json]
 Shows one row per member: its machine, what etcd reports there, and what the agent is waiting for.`;

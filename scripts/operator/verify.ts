@@ -1,3 +1,5 @@
+/** Checks that all members are healthy and agree. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
 import { word } from "./lib/machineText.ts";
@@ -5,8 +7,6 @@ import { main, options, secondsOf } from "./lib/main.ts";
 import { answerOf, explain, sshFailed, Way, type RemoteOutcome } from "./lib/ssh.ts";
 import { readStack } from "./lib/stack.ts";
 import { bytes, table } from "./lib/table.ts";
-
-/** Checks that all members are healthy and agree. */
 
 const usage = `verify.ts [--timeout-seconds 20]
 Checks every member at once: member list, one cluster, one leader, no learner, no alarm, a linearizable read and a

@@ -1,3 +1,5 @@
+/** Shows the cluster's state live. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { alarmsOf } from "./alarms.ts";
 import { clusterOf } from "./lib/fencing.ts";
@@ -16,8 +18,6 @@ import {
   type Sight,
 } from "./picture.ts";
 import { machineOf, rowOf } from "./status.ts";
-
-/** Shows the cluster's state live. */
 
 const usage = `watch.ts
 Shows members, alarms, backups and what changes, until Ctrl-C. Without a terminal it prints one line for each change, with its time.`;

@@ -1,10 +1,11 @@
-import * as debuggable from "@pulumi/pulumi/runtime/debuggable";
-
 /**
  * Makes the program a third faster; ts-node loads it, see tsconfig.json.
  *
  * Pulumi's SDK takes a stack trace for every promise, some 17,000 in one run, to name those that never end. Here it names them without one.
  */
+
+import * as debuggable from "@pulumi/pulumi/runtime/debuggable";
+
 const sdk = debuggable as unknown as {
   debuggablePromise: <Value>(promise: Promise<Value>, context: string) => Promise<Value>;
 };

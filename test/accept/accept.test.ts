@@ -1,3 +1,5 @@
+/** Runs `make accept` in the lab, to its end and interrupted. */
+
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { randomInt } from "node:crypto";

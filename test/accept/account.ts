@@ -1,3 +1,5 @@
+/** Lists the lab's account, to find what a run has left. */
+
 import { AutoScaling } from "@aws-sdk/client-auto-scaling";
 import { CloudWatch } from "@aws-sdk/client-cloudwatch";
 import * as ec2 from "@aws-sdk/client-ec2";

@@ -1,3 +1,5 @@
+/** Runs random faults and changes on one cluster under load. */
+
 import assert from "node:assert/strict";
 import { randomInt } from "node:crypto";
 import { test } from "node:test";

@@ -1,10 +1,10 @@
+/** Decides what the campaign does next, and what should happen then. No effects: the same seed gives the same rounds. */
+
 import { chance } from "../../lab/front/weather.ts";
 import { kinds } from "../../lab/cli/fault/kinds.ts";
 import type { Harm } from "../../lab/cli/fault/ways.ts";
 import { chosen } from "../lab/chosen.ts";
 import type { Fault } from "../faults/harness/kind.ts";
-
-/** Decides what the campaign does next, and what should happen then. No effects: the same seed gives the same rounds. */
 
 /** One possible event, as in the table of `make fault`. */
 interface Card {

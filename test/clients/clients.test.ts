@@ -1,3 +1,5 @@
+/** Installs and runs the programs of docs/clients.md, and kills the member that each one uses. CLIENT selects some. */
+
 import assert from "node:assert/strict";
 import { copyFileSync, writeFileSync } from "node:fs";
 import { Resolver } from "node:dns/promises";
@@ -10,8 +12,6 @@ import { install } from "./installed.ts";
 import { recipes } from "./page.ts";
 import { Program } from "./program.ts";
 import { World } from "./world.ts";
-
-/** The recipes of docs/clients.md, each installed as by its user, while the member that it asks dies; CLIENT names some. */
 
 /** The longest that a client may be without an answer, in seconds: an election, and an attempt or two at members that cannot answer. */
 const patience = 15;

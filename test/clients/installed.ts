@@ -1,3 +1,5 @@
+/** Installs the client libraries. */
+
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";

@@ -1,3 +1,5 @@
+/** Extracts the programs from docs/clients.md. */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { repository } from "../../lab/toolchain/engine.ts";

@@ -1,3 +1,5 @@
+/** Runs a client program. */
+
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";

@@ -1,3 +1,5 @@
+/** Starts the cluster that the client programs use. */
+
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,3 +1,8 @@
+/**
+ * Measures the agent's memory, its CPU time when idle, and its effect on etcd's throughput. COST selects some; COST_KEEP=1 uses a lab that
+ * is already running, and leaves it running.
+ */
+
 import assert from "node:assert/strict";
 import { after, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -5,11 +10,6 @@ import { Cluster, type TestStack } from "../faults/harness/cluster.ts";
 import { freezeAgents, lookedAt, residentMiB, upkeepRuns, used } from "./harness/agent.ts";
 import { Benchmark } from "./harness/benchmark.ts";
 import { orders, throughputOf, type Pair } from "./harness/figures.ts";
-
-/**
- * What the agent takes: of the machine's memory, of its processors when nothing happens, and of etcd's throughput. `COST=` names some of
- * them; `COST_KEEP=1` takes a lab of this stack that runs already, and leaves it.
- */
 
 /** The bounds of what stays resident, MiB, and of all that the agent does in idle time, share of one core. */
 const mostMiB = 120;

@@ -1,3 +1,5 @@
+/** Kills `pulumi up` at many points, and checks that the next run ends with one cluster and no orphans. */
+
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { closeSync, mkdtempSync, openSync, readFileSync, readSync, rmSync } from "node:fs";

@@ -1,3 +1,5 @@
+/** Measures what the election timeout costs and what it prevents; docs/architecture.md has the figures. `KILLS` is 200 by default. */
+
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
@@ -7,8 +9,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
 import { defaultEtcd, ensureEtcd, etcdPrograms } from "../../lab/toolchain/artifacts.ts";
 import { EtcdProcesses, type Member } from "../native/etcdProcesses.ts";
-
-/** Measures what the election timeout costs and what it prevents; docs/architecture.md has the figures. `KILLS` is 200 by default. */
 
 const kills = Number(process.env["KILLS"] || 200);
 

@@ -1,3 +1,5 @@
+/** Tests examples/existing-vpc. */
+
 import assert from "node:assert/strict";
 import { CloudWatch } from "@aws-sdk/client-cloudwatch";
 import { EC2 } from "@aws-sdk/client-ec2";

@@ -1,3 +1,8 @@
+/**
+ * Tests examples/ha-web-app under constant requests: a good release, a broken one, the loss of a zone, and the loss of the database's
+ * primary. The allowed failures are computed from the program's own intervals.
+ */
+
 import assert from "node:assert/strict";
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,11 +17,6 @@ import { exampleFolder } from "./harness/project.ts";
 import type { ExampleStack } from "./harness/stack.ts";
 import type { Sent } from "./webApp/requests.ts";
 import { faults, succeeded, Traffic } from "./webApp/traffic.ts";
-
-/**
- * A web app on two zones under requests that never pause: while another release is rolled out, while one is that does not work, without a
- * zone, and without the database's primary. What may fail is computed from the intervals that the program declares.
- */
 
 const outputsSchema = z.object({
   appVersion: z.string(),

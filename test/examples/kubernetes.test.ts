@@ -1,3 +1,5 @@
+/** Tests examples/kubernetes. */
+
 import assert from "node:assert/strict";
 import { statSync } from "node:fs";
 import { join } from "node:path";

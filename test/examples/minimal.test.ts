@@ -1,3 +1,5 @@
+/** Tests examples/minimal. */
+
 import assert from "node:assert/strict";
 import { example } from "./harness/example.ts";
 

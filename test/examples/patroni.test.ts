@@ -1,3 +1,5 @@
+/** Tests examples/patroni. */
+
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TestContext } from "node:test";

@@ -1,3 +1,5 @@
+/** Tests examples/restore-into-new-cluster. */
+
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { S3 } from "@aws-sdk/client-s3";

@@ -1,3 +1,5 @@
+/** Tests that two clusters in one program stay apart. */
+
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { labMachines } from "../../lab/cli/fault/members.ts";

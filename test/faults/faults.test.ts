@@ -1,3 +1,5 @@
+/** Runs all fault lines: each is one fault under load, with checks afterwards. */
+
 import { faults } from "./harness/line.ts";
 import { announcementLines } from "./lines/announcements.ts";
 import { damageLines } from "./lines/damage.ts";

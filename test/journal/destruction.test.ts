@@ -1,3 +1,8 @@
+/**
+ * Measures how many writes are lost with all disks. Three etcds with their agents are killed at a random moment under load, and the data is
+ * recovered from the bucket alone. RUNS (30) says how often.
+ */
+
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -14,12 +19,6 @@ import { agent, type Backup, type Base, type Rank } from "../native/journalSuppo
 import { UpkeepCluster } from "../native/upkeepCluster.ts";
 import { requestsLeft } from "./harness/left.ts";
 import { Writer } from "./harness/writer.ts";
-
-/**
- * Three etcds with their delivered agents, and clients that write. At a random moment all etcds are killed, and what the bucket has then is all
- * that is left: the agent's functions make the next generation's data from it. Disks and agents are kept for the next run only. `RUNS` is how
- * often (30).
- */
 
 const runs = Number(process.env["RUNS"] ?? 30);
 const clients = 6;

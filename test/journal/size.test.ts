@@ -1,3 +1,8 @@
+/**
+ * Measures how long a machine with 2 GiB of memory needs to recover from a small backup and a long log, compared with copying the same
+ * bytes. `GIB=0.1,1,4` are the log's sizes.
+ */
+
 import assert from "node:assert/strict";
 import { fork } from "node:child_process";
 import { once } from "node:events";
@@ -19,11 +24,6 @@ import { EtcdProcesses } from "../native/etcdProcesses.ts";
 import { FakeS3 } from "../native/fakeS3.ts";
 import { agent, longLog, putBackup } from "../native/journalSupport.ts";
 import type { Done } from "./harness/machine.ts";
-
-/**
- * All disks of a cluster of one are gone, and the bucket has a small backup and a long log: how long a new machine with 2 GiB of memory takes
- * until it serves again, against copying the same bytes. `GIB=0.1,1,4` are the log's sizes.
- */
 
 process.env["ETCD_LAB_NAME"] = "jrnl";
 

@@ -1,3 +1,8 @@
+/**
+ * Measures what the journal costs a saturated leader in throughput and latency, by running and freezing its agent in turn. PAIRS (60) says
+ * how often.
+ */
+
 import assert from "node:assert/strict";
 import { statSync } from "node:fs";
 import { join } from "node:path";
@@ -13,11 +18,6 @@ import {
 } from "../cost/harness/figures.ts";
 import { BootedAgent } from "../native/bootedAgent.ts";
 import { eventually, UpkeepCluster } from "../native/upkeepCluster.ts";
-
-/**
- * What the upload takes of etcd's throughput and latency: an etcd that leads, under as many writes as it takes, with its delivered agent and
- * with the same agent frozen, in turn. `PAIRS` is how often (60).
- */
 
 const pairs = Number(process.env["PAIRS"] ?? 60);
 const runSeconds = 5;

@@ -1,3 +1,5 @@
+/** Selects the cases that a test target runs. */
+
 import assert from "node:assert/strict";
 
 /**

@@ -1,3 +1,5 @@
+/** Tests a cluster in the lab from `make up` to `make down`. */
+
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { copyFileSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";

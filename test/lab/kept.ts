@@ -1,3 +1,5 @@
+/** Stores measured figures in coverage/. */
+
 import { globSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { repository } from "./support.ts";

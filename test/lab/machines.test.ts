@@ -1,3 +1,5 @@
+/** Tests the lab's machines, volumes and network. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";

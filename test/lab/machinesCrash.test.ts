@@ -1,3 +1,5 @@
+/** Tests that a killed lab can be cleaned up. */
+
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";

@@ -1,3 +1,5 @@
+/** Runs many cases in one lab. */
+
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { after, test, type TestContext } from "node:test";

@@ -1,3 +1,5 @@
+/** Runs commands in tests that use the lab. */
+
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";

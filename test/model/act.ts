@@ -1,3 +1,5 @@
+/** Carries out the agent's actions in the simulation. */
+
 import type { Context } from "../../scripts/agent/recovery/context";
 import { runAction } from "../../scripts/agent/member/runAction";
 import { perform } from "./coroutines";

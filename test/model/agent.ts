@@ -1,3 +1,5 @@
+/** The agent's processes: the loop that lives as long as the machine, a bootstrap beside it, and a backup. */
+
 import { storage } from "../../components/contract/storage";
 import { act } from "./act";
 import { Abandoned } from "./etcd";
@@ -7,8 +9,6 @@ import { Violation } from "./ledger";
 import { positionAt, writesOf } from "./log";
 import { mayUpload, put, read } from "./store";
 import type { Machine, Memory, Process, Program, World } from "./world";
-
-/** The agent's processes: the loop that lives as long as the machine, a bootstrap beside it, and a backup. */
 
 /** Rounds after which a bootstrap gives up. */
 const bootstrapRounds = 12;

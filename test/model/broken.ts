@@ -1,3 +1,5 @@
+/** Ways to break the rules: false facts, other decisions, or effects in another order. */
+
 import type { Attestation, Holding } from "../../scripts/agent/cluster/memberReports";
 import type { Action, Facts } from "../../scripts/agent/decisions/facts";
 import type { Disk } from "../../scripts/agent/cluster/volumeMarker";
@@ -5,8 +7,6 @@ import type { ClusterRecord } from "../../scripts/agent/cluster/record";
 import type { ResizeFacts } from "../../scripts/agent/decisions/resize";
 import { done } from "./coroutines";
 import { realRules, type Order, type Rules } from "./rules";
-
-/** Ways to break the rules: false facts, other decisions, or effects in another order. */
 
 /** Effects that do not keep one of their promises. */
 export const order = (changes: Partial<Order>): Rules => ({

@@ -1,3 +1,5 @@
+/** Faulty versions of the agent's effects, for the broken variants. */
+
 import { peerUrlOf, type ListedMember } from "../../scripts/agent/cluster/memberList";
 import type { ClusterRecord } from "../../scripts/agent/cluster/record";
 import { acting, done } from "./coroutines";
@@ -8,8 +10,6 @@ import type { Rules } from "./rules";
 import { volume } from "./simulated/disk";
 import { membersOf } from "./simulated/etcd";
 import type { Machine } from "./world";
-
-/** What broken variants do in place of the agent's effects. */
 
 type Effects = Rules["effects"];
 

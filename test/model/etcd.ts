@@ -1,3 +1,5 @@
+/** A running etcd process, and raft among them: elections, replication, changes of the configuration that take effect when applied. */
+
 import { quorumOf } from "../../scripts/agent/cluster/record";
 import type { Folder } from "./disk";
 import {
@@ -9,8 +11,6 @@ import {
   type Wal,
 } from "./log";
 import type { Random } from "./random";
-
-/** A running etcd process, and raft among them: elections, replication, changes of the configuration that take effect when applied. */
 
 /** A running etcd process. */
 export class Etcd {

@@ -1,3 +1,8 @@
+/**
+ * The model's etcds without agents, which test/native/modelAgainstEtcd.test.ts compares with real ones. Each call returns etcd's error message, or
+ * nothing.
+ */
+
 import { Abandoned, campaign, leaderOf, replicate, sync, type Etcd } from "./etcd";
 import { idOf } from "./firstLog";
 import { Ledger } from "./ledger";
@@ -6,11 +11,6 @@ import { changeMembers, isStarted, setAlarm, write } from "./requests";
 import { realRules } from "./rules";
 import { scenarioOf } from "./scenario";
 import { World, type Machine } from "./world";
-
-/**
- * The model's etcds without agents, which test/native/modelAgainstEtcd.test.ts compares with real ones. Each call returns etcd's error message, or
- * nothing.
- */
 
 /** Token of the first members. */
 const token = "test";

@@ -1,3 +1,5 @@
+/** Simulates the runbook that evicts a compromised member (docs/operations.md). */
+
 import { compareRanks, type Rank } from "../../scripts/agent/cluster/logPosition";
 import type { ClusterRecord } from "../../scripts/agent/cluster/record";
 import { storage } from "../../components/contract/storage";
@@ -6,8 +8,6 @@ import { Violation } from "./ledger";
 import { nameOf, positionAt, writesOf } from "./log";
 import { readMembers } from "./requests";
 import type { World } from "./world";
-
-/** What an operator does about a compromised member: the runbook in docs/operations.md. */
 
 /** Takes its machine, volume and backups away, and its keys with them. */
 export function evict(world: World): void {

@@ -1,11 +1,11 @@
+/** Explains a violation: a smaller run that shows it, its whole trace, and how to repeat it. */
+
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import type { Rules } from "./rules";
 import { run, type Outcome } from "./run";
 import type { Rates, Scenario } from "./scenario";
-
-/** Explains a violation: a smaller run that shows it, its whole trace, and how to repeat it. */
 
 /** Lines of a trace that are printed; the whole is in a file. */
 const printed = 80;

@@ -1,3 +1,5 @@
+/** Picks the next step of a run: an agent's move, a raft message, or a fault. */
+
 import { storage } from "../../components/contract/storage";
 import { startProcess } from "./agent";
 import { campaign, replicate, sync } from "./etcd";
@@ -6,8 +8,6 @@ import { copyOf, positionAt } from "./log";
 import { resize, restore } from "./operator";
 import type { Rates } from "./scenario";
 import type { Machine, Member, World } from "./world";
-
-/** What happens in a step: an agent's next move, raft's next message, or something that goes wrong. */
 
 type Event = (world: World) => void;
 

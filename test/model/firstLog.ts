@@ -1,10 +1,10 @@
-import { nobody, urlOf, type Wal } from "./log";
-import type { Member, Settings, World } from "./world";
-
 /**
- * What etcd does when its data directory is empty: it bootstraps, or asks its peers who it is. It uses etcd's error messages, so that
+ * Simulates etcd's start on an empty data directory: it bootstraps, or asks its peers for its id. It uses etcd's error messages, so that
  * test/native/modelAgainstEtcd.test.ts can compare them with real ones.
  */
+
+import { nobody, urlOf, type Wal } from "./log";
+import type { Member, Settings, World } from "./world";
 
 /** The owner of a peer address. Every member has two: its name, and its name followed by "'". */
 const ownerOf = (url: string): string => url.replace("'", "");

@@ -1,3 +1,5 @@
+/** Gathers an agent's facts one read at a time; the world moves on in between. */
+
 import type { Attestation, Report } from "../../scripts/agent/cluster/memberReports";
 import type { Action, Facts, Live, Roll } from "../../scripts/agent/decisions/facts";
 import type { Disk } from "../../scripts/agent/cluster/volumeMarker";
@@ -13,8 +15,6 @@ import { configurationAt, nameOf, positionAt, type Configuration } from "./log";
 import { isLearner, readMembers } from "./requests";
 import { read, readRecord, type Steps } from "./store";
 import type { Machine, Memory, World } from "./world";
-
-/** Gathers an agent's facts one read at a time; the world moves on in between. */
 
 /** An agent process, and what it remembers. */
 export interface Agent {

@@ -1,3 +1,5 @@
+/** Simulates a compromised member's attacks. */
+
 import type { Rank } from "../../scripts/agent/cluster/logPosition";
 import type { Attestation, Holding, Report } from "../../scripts/agent/cluster/memberReports";
 import type { BackupFact } from "../../scripts/agent/decisions/facts";

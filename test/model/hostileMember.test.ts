@@ -1,3 +1,5 @@
+/** Tests the simulated cluster with a compromised member. */
+
 import { believing, deciding, order } from "./broken";
 import { explain } from "./explain";
 import { runOf } from "./hostileMember";

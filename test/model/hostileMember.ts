@@ -1,8 +1,8 @@
+/** Runs in which one member is taken over at a random moment, among the other faults. */
+
 import type { Rules } from "./rules";
 import { run, type Outcome } from "./run";
 import { scenarioOf } from "./scenario";
-
-/** Runs in which one member is taken over at a random moment, among the other faults. */
 
 const steps = Number(process.env["MODEL_STEPS"] ?? 4000);
 

@@ -1,3 +1,5 @@
+/** Tests recovery from the journal in the simulated cluster. */
+
 import type { BackupFact } from "../../scripts/agent/decisions/facts";
 import { believing } from "./broken";
 import { explain } from "./explain";

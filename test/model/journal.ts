@@ -1,3 +1,5 @@
+/** The log in the bucket: how a leader uploads it, and what a restore gets back. */
+
 import { storage } from "../../components/contract/storage";
 import { unbrokenLog } from "../../scripts/agent/cluster/journal";
 import { journalKey, type JournalObject } from "../../scripts/agent/cluster/journalKey";
@@ -7,8 +9,6 @@ import { Abandoned, type Etcd } from "./etcd";
 import { positionAt, writesOf } from "./log";
 import { mayUpload, put, read } from "./store";
 import type { Machine, Process, Program, World } from "./world";
-
-/** The log in the bucket: how a leader uploads it, and what a restore gets back. */
 
 /** The writes in one object, by entry. */
 export type Piece = ReadonlyMap<number, readonly number[]>;

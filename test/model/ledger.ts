@@ -1,3 +1,5 @@
+/** The invariants, checked at every step, and the writes that the cluster has promised to keep. */
+
 import type { Attestation, Report } from "../../scripts/agent/cluster/memberReports";
 import type { ClusterRecord } from "../../scripts/agent/cluster/record";
 import { storage } from "../../components/contract/storage";
@@ -7,8 +9,6 @@ import { idOf } from "./firstLog";
 import { assembled } from "./journal";
 import { changed, nameOf, type Configuration, type Entry, type Wal } from "./log";
 import type { World } from "./world";
-
-/** The invariants, checked at every step, and the writes that the cluster has promised to keep. */
 
 /** A promise that was broken. */
 export class Violation extends Error {

@@ -1,6 +1,6 @@
-import type { Holding } from "../../scripts/agent/cluster/memberReports";
+/** Simulates etcd's raft log and the configurations in it, as far as recovery depends on them. */
 
-/** What etcd keeps on a disk: a raft log with configurations in it, as far as recovery depends on them. */
+import type { Holding } from "../../scripts/agent/cluster/memberReports";
 
 /** One entry. Entries are compared by identity: two that are equal by content are still two histories. */
 export interface Entry {

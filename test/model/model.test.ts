@@ -1,3 +1,5 @@
+/** Checks the invariants over many random runs of the simulated cluster. */
+
 import { explain } from "./explain";
 import { realRules } from "./rules";
 import { run, runSeed, type Outcome } from "./run";

@@ -1,3 +1,5 @@
+/** Tests stale copies of volumes in the simulated cluster. */
+
 import { explain } from "./explain";
 import { realRules, type Rules } from "./rules";
 import { run, type Outcome } from "./run";

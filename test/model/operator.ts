@@ -1,3 +1,5 @@
+/** Simulates an operator who grows, shrinks, fences and restores the cluster. */
+
 import type { Attestation } from "../../scripts/agent/cluster/memberReports";
 import type { ClusterRecord, NamedSource } from "../../scripts/agent/cluster/record";
 import type { ResizeFacts, View } from "../../scripts/agent/decisions/resize";
@@ -9,8 +11,6 @@ import { nameOf, writesOf } from "./log";
 import { changeMembers, readMembers } from "./requests";
 import { putRecord, readRecord, type Steps } from "./store";
 import type { Member, Program, World } from "./world";
-
-/** What people and their programs do from outside: growing, shrinking, and the restore with its fencing. */
 
 /** The operator's own connection to the bucket; as unreliable as a member's. */
 const outside = (world: World): Member => {

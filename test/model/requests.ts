@@ -1,11 +1,11 @@
-import { quorumOf } from "../../scripts/agent/cluster/record";
-import { Abandoned, leaderOf, peer, type Etcd, type Network } from "./etcd";
-import { nameOf, urlOf, type AlarmKind, type Change, type Configuration, type Entry } from "./log";
-
 /**
  * The errors of etcd's API, with etcd's messages, so that test/native/modelAgainstEtcd.test.ts can compare them with real ones. The member that is
  * called first checks against its own applied state.
  */
+
+import { quorumOf } from "../../scripts/agent/cluster/record";
+import { Abandoned, leaderOf, peer, type Etcd, type Network } from "./etcd";
+import { nameOf, urlOf, type AlarmKind, type Change, type Configuration, type Entry } from "./log";
 
 /** Seconds for which a member must have been connected to count when members change. */
 const healthySeconds = 5;

@@ -1,3 +1,5 @@
+/** One run: faults for a while, then none. Afterwards the cluster must serve, or say what it waits for. */
+
 import { stepProcess } from "./agent";
 import { campaign, leaderOf, replicate, sync } from "./etcd";
 import { evict, release, restoreOthers } from "./eviction";
@@ -10,8 +12,6 @@ import { readMembers } from "./requests";
 import type { Rules } from "./rules";
 import { scenarioOf, type Profile, type Scenario } from "./scenario";
 import { World } from "./world";
-
-/** One run: faults for a while, then none. Afterwards the cluster must serve, or say what it waits for. */
 
 /** How a run went. */
 export interface Outcome {

@@ -1,6 +1,6 @@
-import { Random } from "./random";
+/** Chooses which faults a run has, and how often. Each run leaves some out, so that rare combinations come up more often. */
 
-/** What may go wrong in a run, and how often. Each run leaves out some of it: rare combinations come up more often that way. */
+import { Random } from "./random";
 
 /** How often per thousand steps each of these happens. */
 export interface Rates {

@@ -1,3 +1,5 @@
+/** An agent's calls to the bucket: any call may fail, and a failed put may still take effect, now or later. */
+
 import type {
   ClusterRecord,
   RecordContent,
@@ -9,8 +11,6 @@ import type { Condition } from "./bucket";
 import { Abandoned } from "./etcd";
 import { readMembers } from "./requests";
 import type { Machine, Member, World } from "./world";
-
-/** An agent's calls to the bucket: any call may fail, and a failed put may still take effect, now or later. */
 
 /** A step by step program with a result. */
 export type Steps<T> = Generator<string, T, void>;

@@ -1,3 +1,5 @@
+/** Tests that the simulation detects every rule that is broken on purpose. */
+
 import { realRules } from "./rules";
 import { runSeed } from "./run";
 import { variants } from "./variants";

@@ -1,9 +1,9 @@
+/** Deliberately broken variants, each without one clause of the protocol. The model must catch every one of them. */
+
 import type { Rules } from "./rules";
 import type { Profile } from "./scenario";
 import { variantsOfRolls } from "./variantsOfRolls";
 import { variantsOfStarts } from "./variantsOfStarts";
-
-/** Deliberately broken variants, each without one clause of the protocol. The model must catch every one of them. */
 
 /** One of them. */
 export interface Variant {

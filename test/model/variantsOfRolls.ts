@@ -1,3 +1,5 @@
+/** Rules of the roll call, broken on purpose. */
+
 import {
   believing,
   deciding,

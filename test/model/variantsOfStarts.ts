@@ -1,3 +1,5 @@
+/** Rules for starting etcd, broken on purpose. */
+
 import {
   believing,
   changing,

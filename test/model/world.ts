@@ -1,3 +1,5 @@
+/** The state of a run: bucket, members, machines, volumes and processes. */
+
 import type { Attestation } from "../../scripts/agent/cluster/memberReports";
 import type { Action, BackupFact } from "../../scripts/agent/decisions/facts";
 import type { JournalObject } from "../../scripts/agent/cluster/journalKey";
@@ -14,8 +16,6 @@ import { configurationAt, tear, type Configuration, type Entry } from "./log";
 import { Random } from "./random";
 import type { Rules } from "./rules";
 import type { Scenario } from "./scenario";
-
-/** Everything that exists in a run: the bucket, members, machines, volumes, and the processes on the machines. */
 
 /** A step by step program: what it yields says what it is about to do. */
 export type Program = Generator<string, void, void>;

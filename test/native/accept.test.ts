@@ -1,3 +1,5 @@
+/** Tests how `make accept` handles processes and signals. Its AWS calls are tested in the lab. */
+
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -17,8 +19,6 @@ import { startOf, thisProcess } from "../../scripts/accept/acts/process.ts";
 import { namedIn, removeStrays } from "../../scripts/accept/acts/search.ts";
 import { project, Stack } from "../../scripts/accept/acts/stack.ts";
 import { firstSettings } from "../../scripts/accept/settings.ts";
-
-/** What `make accept` does with processes; what it does with AWS is tried in the lab. */
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-accept-"));
 after(() => {

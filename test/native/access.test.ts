@@ -1,9 +1,9 @@
+/** Tests access control with three real etcds: clients get only their rights, and the agent keeps working. */
+
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { UpkeepCluster, type Access } from "./upkeepCluster.ts";
-
-/** Access control from the delivered bundle, with three real etcds: who may do what, and that all the agent does goes on. */
 
 const cluster = new UpkeepCluster("127.84.0", 3, 2 ** 28);
 

@@ -1,3 +1,5 @@
+/** Runs boot.sh against a fake metadata service and bucket. */
+
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import {
@@ -18,8 +20,6 @@ import { after, before, beforeEach, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
-
-/** boot.sh for real: dash, curl and python3 against a metadata service and a bucket that answer what the test wants. */
 
 const repository = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
 const base = mkdtempSync(join(tmpdir(), "etcd-boot-"));

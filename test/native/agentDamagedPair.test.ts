@@ -1,11 +1,11 @@
+/** Tests that two of five real etcds join again after they lose their data at the same time. */
+
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { bundled } from "./agentLibrary.ts";
 import { eventually, UpkeepCluster } from "./upkeepCluster.ts";
-
-/** Two of five members lose their data at once; real etcds. */
 
 const cluster = new UpkeepCluster("127.89.0", 5, 2 ** 28);
 const roster = cluster.members;

@@ -1,3 +1,5 @@
+/** Tests how the leader's agent reacts to interference from a client or a compromised member. */
+
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -5,8 +7,6 @@ import { after, before, describe, it } from "node:test";
 import { Etcd3 } from "etcd3";
 import { BootedAgent } from "./bootedAgent.ts";
 import { eventually, UpkeepCluster } from "./upkeepCluster.ts";
-
-/** What the agent beside a leader does about what a client of etcd, or a member that was taken over, puts into the world. */
 
 const cluster = new UpkeepCluster("127.85.0", 3, 2 ** 28);
 

@@ -1,3 +1,5 @@
+/** Tests a roll call in which every volume is blank: the next generation has to begin with a real etcd's backup and the log after it. */
+
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,11 +11,6 @@ import { AgentMachine, called, installStubs, type ClusterRecord } from "./agentM
 import { EtcdProcesses } from "./etcdProcesses.ts";
 import { FakeS3 } from "./fakeS3.ts";
 import { agent, putBackup, statusOf, type JournalObject, type Status } from "./journalSupport.ts";
-
-/**
- * A roll call in which every volume is blank: the agents' real decisions and effects, and a bucket with a backup of a real etcd and the log
- * that came after it. The next generation begins with both.
- */
 
 const base = mkdtempSync(join(tmpdir(), "etcd-agent-journal-"));
 const bump = 1_000_000_000n;

@@ -1,3 +1,5 @@
+/** Tests that the bundled agent uploads the journal while its member leads. */
+
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
@@ -5,8 +7,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { BootedAgent } from "./bootedAgent.ts";
 import { agent as library, type JournalObject } from "./journalSupport.ts";
 import { eventually, UpkeepCluster } from "./upkeepCluster.ts";
-
-/** `etcd-agent boot` from the delivered bundle, beside an etcd that leads, where `backup.journalSeconds` is set. */
 
 const cluster = new UpkeepCluster("127.92.0", 1, 2 ** 28, { journalSeconds: 1 });
 describe("etcd-agent boot, with a journal", { timeout: 240_000 }, () => {

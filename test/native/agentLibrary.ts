@@ -1,14 +1,14 @@
+/**
+ * Parts of the agent, bundled like the real agent, for tests that run them with real etcds. The agent's sources are CommonJS with imports
+ * that Node cannot run directly; the functions that the tests use are declared here.
+ */
+
 import { createRequire } from "node:module";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildSync } from "esbuild";
-
-/**
- * Parts of the agent, bundled like the real agent, for tests that run them with real etcds. The agent's sources are CommonJS with imports
- * that Node cannot run directly; the functions that the tests use are declared here.
- */
 
 /** What a log says. */
 export interface LogFacts {

@@ -1,3 +1,5 @@
+/** Tests the file locks between the agent's processes. */
+
 import assert from "node:assert/strict";
 import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { once } from "node:events";

@@ -1,11 +1,11 @@
+/** Tests the restore drill of the journal, with the bundled agent and a real etcd. */
+
 import assert from "node:assert/strict";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { agent, longLog } from "./journalSupport.ts";
 import { UpkeepCluster } from "./upkeepCluster.ts";
-
-/** Upkeep and the log after a backup, from the delivered bundle with a real etcd. */
 
 const cluster = new UpkeepCluster("127.78.19", 1, 2 ** 28, {
   journalSeconds: 1,

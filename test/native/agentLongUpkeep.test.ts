@@ -1,3 +1,5 @@
+/** Tests that a long drill or backup does not delay repairs that clients are waiting for. */
+
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -8,8 +10,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { stallDrill } from "../faults/harness/stalledDrill.ts";
 import { waitFor } from "../lab/support.ts";
 import { UpkeepCluster } from "./upkeepCluster.ts";
-
-/** Drills and backups of a large database take minutes. What keeps clients from writing cannot wait for them. */
 
 async function untilClientsWrite(cluster: UpkeepCluster): Promise<void> {
   await waitFor("a write by a client without a user", 80, async () => {

@@ -1,3 +1,8 @@
+/**
+ * Tests which backup is restored when all volumes are lost. The new volumes are not formatted yet, and the root disks are too small for a
+ * trial restore.
+ */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -11,11 +16,6 @@ import { agentLibrary, bundled } from "./agentLibrary.ts";
 import { AgentMachine, called, installStubs, type ClusterRecord } from "./agentMachine.ts";
 import { EtcdProcesses } from "./etcdProcesses.ts";
 import { FakeS3 } from "./fakeS3.ts";
-
-/**
- * All volumes are lost, and there are backups: which one the next generation begins with, on new volumes that are not formatted yet,
- * beside root disks on which there is no room for a trial.
- */
 
 const base = mkdtempSync(join(tmpdir(), "etcd-lost-"));
 const { backupKey } = bundled(["scripts/agent/cluster/backupKey"]) as {

@@ -1,3 +1,8 @@
+/**
+ * A machine's agent in its own root folder. Its decisions and effects are real; the programs that would change this host are replaced. The
+ * agent's sources are CommonJS with imports that Node cannot run directly; the functions that the tests use are declared here.
+ */
+
 import { execFileSync } from "node:child_process";
 import { createRequire } from "node:module";
 import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -6,11 +11,6 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { S3 } from "@aws-sdk/client-s3";
 import { buildSync } from "esbuild";
-
-/**
- * A machine's agent in its own root folder. Its decisions and effects are real; the programs that would change this host are replaced. The
- * agent's sources are CommonJS with imports that Node cannot run directly; the functions that the tests use are declared here.
- */
 
 const repository = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
 

@@ -1,3 +1,5 @@
+/** Tests how the leader's agent reacts when AWS reclaims its machine, and that members stop one at a time. */
+
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -5,8 +7,6 @@ import { after, before, describe, it, type TestContext } from "node:test";
 import { bundled } from "./agentLibrary.ts";
 import { BootedAgent } from "./bootedAgent.ts";
 import { eventually, UpkeepCluster } from "./upkeepCluster.ts";
-
-/** What the agent beside a leader does when AWS takes its machine back; and that members stop one at a time. */
 
 const cluster = new UpkeepCluster("127.83.0", 3, 2 ** 28);
 

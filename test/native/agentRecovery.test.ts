@@ -1,3 +1,8 @@
+/**
+ * Tests a whole roll call with the agent's real code, a real etcd's data and a local bucket. Two of three volumes are blank; what the third
+ * one's log holds must be in the next generation.
+ */
+
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import {
@@ -23,11 +28,6 @@ import {
 } from "./agentMachine.ts";
 import { EtcdProcesses } from "./etcdProcesses.ts";
 import { FakeS3 } from "./fakeS3.ts";
-
-/**
- * A roll call from its beginning to the next generation's data: the agents' real decisions and effects, the data of a real etcd, and a
- * bucket on loopback. Two of three volumes are blank; what the third one's log holds must be in the next generation.
- */
 
 const base = mkdtempSync(join(tmpdir(), "etcd-recovery-"));
 const bump = 1_000_000_000;

@@ -1,8 +1,8 @@
+/** Certificates for etcds and agents under test. One authority signs everything; a second one stands for a stranger. */
+
 import "reflect-metadata";
 import { webcrypto } from "node:crypto";
 import * as x509 from "@peculiar/x509";
-
-/** Certificates for etcds and agents under test. One authority signs everything; a second one stands for a stranger. */
 
 const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 

@@ -1,3 +1,8 @@
+/**
+ * Tests that recovery from one surviving member keeps every acknowledged write in its log, whatever its role was. `make test-etcd` runs it
+ * with every minor.
+ */
+
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
@@ -22,11 +27,6 @@ import { type EtcdVersion } from "../../lab/toolchain/artifacts.ts";
 import { agentLibrary, type Recovered } from "./agentLibrary.ts";
 import { EtcdProcesses, type Member } from "./etcdProcesses.ts";
 import { forEachMinor } from "./etcdPrograms.ts";
-
-/**
- * What is recovered from the data of one member, with real etcds on loopback: everything that was ever acknowledged and is in its log,
- * whatever the member was. `make test-etcd` runs it with every minor.
- */
 
 const agent = agentLibrary();
 const base = mkdtempSync(join(tmpdir(), "etcd-survivor-"));

@@ -1,3 +1,5 @@
+/** Tests backups, restore drills and metrics, with the bundled agent and three real etcds. */
+
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -6,8 +8,6 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { eventually, UpkeepCluster } from "./upkeepCluster.ts";
-
-/** Upkeep from the delivered bundle, with three real etcds: backups, restore drills, metrics. */
 
 const cluster = new UpkeepCluster("127.78.0", 3, 2 ** 28, { keepLast: 3 });
 const { cloud } = cluster;

@@ -1,9 +1,9 @@
+/** Tests compaction and defragmentation with three real etcds that reach their quota under load. */
+
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { UpkeepCluster } from "./upkeepCluster.ts";
-
-/** Compaction and defragmentation with three real etcds whose quota is used up under load. */
 
 const quotaBytes = 2 ** 26;
 const cluster = new UpkeepCluster("127.80.0", 3, quotaBytes);

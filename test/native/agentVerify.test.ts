@@ -1,3 +1,5 @@
+/** Tests the bundled agent's `verify` against three real etcds with mutual TLS. */
+
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,8 +8,6 @@ import { execa } from "execa";
 import { defaultEtcd } from "../../lab/toolchain/artifacts.ts";
 import { testAuthority } from "./agentSupport.ts";
 import { eventually, UpkeepCluster } from "./upkeepCluster.ts";
-
-/** The agent as it is delivered, `verify`, against three real etcds on loopback with mutual TLS. */
 
 const cluster = new UpkeepCluster("127.77.0", 3, 2 ** 28);
 

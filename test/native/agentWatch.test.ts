@@ -1,11 +1,11 @@
+/** Tests the agent's main loop beside a healthy etcd: its calls, child processes, metrics and resource use. */
+
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
 import { BootedAgent } from "./bootedAgent.ts";
 import { eventually, UpkeepCluster } from "./upkeepCluster.ts";
-
-/** `etcd-agent boot` from the delivered bundle, beside an etcd that is well: what it asks, starts, tells and takes. */
 
 const cluster = new UpkeepCluster("127.81.0", 1, 2 ** 28);
 describe("etcd-agent boot, once the member is up", { timeout: 240_000 }, () => {

@@ -1,8 +1,8 @@
+/** Tests the metrics of a member without a quorum. Missing metrics raise alarms, and a lost quorum must not look like corrupt data. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { UpkeepCluster } from "./upkeepCluster.ts";
-
-/** Missing metrics raise CloudWatch's alarms, so a lost quorum must not look like corrupt data. */
 
 test("a member without a quorum still reports which of etcd's alarms are raised", async (context) => {
   const cluster = new UpkeepCluster("127.80.9", 3, 2 ** 23);

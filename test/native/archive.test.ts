@@ -1,3 +1,5 @@
+/** Tests the lab's Debian archive. */
+
 import assert from "node:assert/strict";
 import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { createServer, request, type RequestListener, type Server } from "node:http";

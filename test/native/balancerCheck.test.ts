@@ -1,3 +1,5 @@
+/** Tests that a learner never passes the balancer's health check (components/loadBalancer.ts). */
+
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,8 +9,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { etcdModules, type EtcdVersion } from "../../lab/toolchain/artifacts.ts";
 import { EtcdProcesses, type Member } from "./etcdProcesses.ts";
 import { programsOf } from "./etcdPrograms.ts";
-
-/** The balancer sends clients to the members whose /readyz says 200 (components/loadBalancer.ts): a learner's never does. */
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-balancer-"));
 after(() => {

@@ -1,3 +1,5 @@
+/** Tests what clients of the lab's balancer see when one of two members stops. */
+
 import assert from "node:assert/strict";
 import { execFileSync, spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
@@ -11,8 +13,6 @@ import { renderProxy } from "../../lab/network/proxy.ts";
 import { renderServerStates } from "../../lab/network/serverStates.ts";
 import type { Vpc } from "../../lab/world.ts";
 import { testAuthority } from "./agentSupport.ts";
-
-/** The lab's balancer before two members, each a namespace of its own: what its clients see when one of them stops. */
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-balancer-"));
 const router = `balancer-${process.pid}`;

@@ -1,3 +1,5 @@
+/** Runs the agent's main loop without a machine. */
+
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";

@@ -1,3 +1,5 @@
+/** Tests how the campaign draws its rounds. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { kinds } from "../../lab/cli/fault/kinds.ts";

@@ -1,9 +1,9 @@
+/** Certificates like the component's: a root signs authorities, and these sign the rest; and whether etcd accepts them. */
+
 import { connect } from "node:tls";
 // First: it makes the library usable.
 import { common, leafExtensions, newKey, type Key } from "./agentSupport.ts";
 import * as x509 from "@peculiar/x509";
-
-/** Certificates like the component's: a root signs authorities, and these sign the rest; and whether etcd accepts them. */
 
 async function asAuthority(key: Key): Promise<x509.Extension[]> {
   return [

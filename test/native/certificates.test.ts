@@ -1,3 +1,8 @@
+/**
+ * Tests the behaviour of etcd that certificate rotation relies on: it reads trusted authorities at start, and its own certificate and the
+ * revocation list at every handshake. `make test-etcd` runs it with every minor.
+ */
+
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -19,11 +24,6 @@ import {
 } from "./certificateTree.ts";
 import { newKey, type Key } from "./agentSupport.ts";
 import { forEachMinor } from "./etcdPrograms.ts";
-
-/**
- * What the exchange of certificates rests on, asked of real etcds: whom they trust is read when they start; what they show, and what is
- * revoked, at every handshake. `make test-etcd` runs it with every minor.
- */
 
 const repository = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
 const ports = { client: 2379, peer: 2380 } as const;

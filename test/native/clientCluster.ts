@@ -1,3 +1,5 @@
+/** Three etcds that admit every client certificate, each behind a wire that can be cut, and clients of the recipe. */
+
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,8 +8,6 @@ import { ensureEtcd, etcdPrograms, defaultEtcd } from "../../lab/toolchain/artif
 import type { TestAuthority } from "./agentSupport.ts";
 import { EtcdProcesses, type Member } from "./etcdProcesses.ts";
 import { Wire } from "./wire.ts";
-
-/** Three etcds that admit every client certificate, each behind a wire that can be cut, and clients of the recipe. */
 
 const recipeNetwork = "127.85";
 const port = 2379;

@@ -1,3 +1,5 @@
+/** Tests the table of client errors in docs/operations.md: a real etcd gives the error, and the named setting fixes it. */
+
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -15,8 +17,6 @@ import { testAuthority } from "./agentSupport.ts";
 import { EtcdProcesses, type Member } from "./etcdProcesses.ts";
 import { programsOf } from "./etcdPrograms.ts";
 import { etcdEnvironment } from "./settingsLibrary.ts";
-
-/** What clients are told by a real etcd leads to a setting in docs/operations.md, and with that setting they are served. */
 
 const programs = (await programsOf(defaultEtcd)) ?? "";
 const page = readFileSync(join(repository, "docs", "operations.md"), "utf8");

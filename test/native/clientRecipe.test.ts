@@ -1,3 +1,5 @@
+/** Tests examples/client against real etcds that die, hang, or answer late. */
+
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
@@ -8,8 +10,6 @@ import { lead } from "../../examples/client/leader.ts";
 import { testAuthority, type TestAuthority } from "./agentSupport.ts";
 import { ClientCluster, quick, quietAddress, type Files, type Wired } from "./clientCluster.ts";
 import { Wire } from "./wire.ts";
-
-/** examples/client against real etcds whose members die, hang, answer too late or not at all. */
 
 const cluster = new ClientCluster();
 let authority: TestAuthority;

@@ -1,8 +1,8 @@
+/** Runs the shell blocks of CONTRIBUTING.md, which need no lab. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { run, shellBlocks, source } from "../lab/support.ts";
-
-/** CONTRIBUTING.md's shell blocks, each as a reader would paste it. They need no lab. */
 
 const blocks = shellBlocks(source("CONTRIBUTING.md"));
 

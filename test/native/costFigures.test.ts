@@ -1,3 +1,5 @@
+/** Tests the statistics of `make test-cost`. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { median, orders, p99, requestsPerSecond, throughputOf } from "../cost/harness/figures.ts";

@@ -1,3 +1,5 @@
+/** Tests how the lab's daemon starts and stops. */
+
 import assert from "node:assert/strict";
 import { spawn, type ChildProcess } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";

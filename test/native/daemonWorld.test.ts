@@ -1,3 +1,5 @@
+/** Tests how the lab derives networks and machines from moto's records. */
+
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import type { Snapshot } from "../../lab/daemon/snapshot.ts";

@@ -1,3 +1,5 @@
+/** Tests how the lab finds, downloads or builds Pulumi, with a fake download server and a fake compiler. */
+
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import {
@@ -15,8 +17,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-
-/** Where the lab's Pulumi comes from, with a server on loopback in the publisher's place, and a compiler that only says that it was called. */
 
 const scratch = mkdtempSync(join(tmpdir(), "etcd-engine-"));
 // Before the modules read it.

@@ -1,3 +1,5 @@
+/** Tests the lab's three providers with the real engine, over the life of a small stack. */
+
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
@@ -11,8 +13,6 @@ import { image } from "./frontFixtures.ts";
 import { clientsOf, eventually, region, startTestLab, type TestLab } from "./frontSupport.ts";
 import { startSshd, type Sshd } from "./providerSshd.ts";
 import { RealEngine } from "./realEngine.ts";
-
-/** The three providers as plugins of the real engine, over the life of a small stack. */
 
 let lab: TestLab;
 let sshd: Sshd;

@@ -1,3 +1,5 @@
+/** etcd processes on loopback, without TLS, for tests that read their data directories. */
+
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, openSync, closeSync } from "node:fs";
@@ -5,8 +7,6 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
-
-/** etcd processes on loopback, without TLS, for tests that read their data directories. */
 
 /** One member: what is needed to start it again. */
 export interface Member {

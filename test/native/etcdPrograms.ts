@@ -1,3 +1,5 @@
+/** Provides etcd's programs in each supported minor version. */
+
 import { describe } from "node:test";
 import {
   defaultEtcd,

@@ -1,11 +1,11 @@
+/** One random sequence of changes, starts, kills and alarms, applied to the model's etcds (test/model) and to real ones at the same time. */
+
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import fc from "fast-check";
 import type { EtcdVersion } from "../../lab/toolchain/artifacts.ts";
 import { bundled } from "./agentLibrary.ts";
 import type { AlarmKind, Change, RealEtcds, Shown } from "./realEtcds.ts";
-
-/** One random sequence of changes, starts, kills and alarms, applied to the model's etcds (test/model) and to real ones at the same time. */
 
 /** Seconds for which etcd wants members to be connected. Between these two, its answer is unpredictable. */
 const healthy = { notBefore: 4, certainlyAfter: 6 };

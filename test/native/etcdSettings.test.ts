@@ -1,3 +1,5 @@
+/** Tests that every minor version of etcd accepts all settings that the program generates for it. */
+
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,8 +13,6 @@ import {
   type EtcdVersion,
 } from "../../lab/toolchain/artifacts.ts";
 import { etcdEnvironment } from "./settingsLibrary.ts";
-
-/** What the program renders for each minor, asked of that minor's own etcd: none of it may be unknown there. */
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-settings-"));
 process.on("exit", () => {

@@ -1,3 +1,5 @@
+/** A small S3 server for the agent's tests. */
+
 import { createHash, randomUUID } from "node:crypto";
 import { createReadStream, createWriteStream, statSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";

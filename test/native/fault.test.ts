@@ -1,3 +1,5 @@
+/** Tests the arguments and help of `make fault`. */
+
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

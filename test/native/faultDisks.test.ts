@@ -1,3 +1,5 @@
+/** Tests the disk faults of `make fault` on a real device. */
+
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -9,8 +11,6 @@ import { failWrites, fillDisks, loseUnsynced, stallVolumes } from "../../lab/cli
 import type { Member } from "../../lab/cli/fault/members.ts";
 import { Disks, nvmeNode } from "../../lab/machines/disks.ts";
 import { waitFor } from "../lab/support.ts";
-
-/** What `make fault` does to disks, on a real file system on a real device. */
 
 process.env["ETCD_LAB_NAME"] = "fdsk";
 const base = mkdtempSync(join(tmpdir(), "etcd-fault-disks-"));

@@ -1,10 +1,10 @@
+/** Tests the forged objects of `make fault KIND=hostile`. */
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { lies, type Seen } from "../../lab/cli/fault/hostileLies.ts";
 import { parsePolicy, verdict } from "../../lab/front/iam/evaluate.ts";
-
-/** What the attacker of `make fault KIND=hostile` writes into the bucket. */
 
 const sha256 = "ab".repeat(32);
 const record = {

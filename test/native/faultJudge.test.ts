@@ -1,3 +1,5 @@
+/** Tests that each of the fault tests' checks detects a violation. */
+
 import assert from "node:assert/strict";
 import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,8 +11,6 @@ import { judge, redundant, resumption } from "../faults/writer/judge.ts";
 import type { Acknowledged, Health, Line, Unknown } from "../faults/writer/lines.ts";
 import { Tail } from "../faults/writer/tail.ts";
 import { chosen } from "../lab/chosen.ts";
-
-/** The judge of the fault tests is what every figure of theirs rests on: each rule of it sees its violation here. */
 
 function ack(key: string, revision: number, more: Partial<Acknowledged> = {}): Acknowledged {
   const base = { kind: "ack", key, value: `v-${key}`, revision: String(revision) } as const;

@@ -1,3 +1,5 @@
+/** Tests the fault that makes a machine run out of memory. */
+
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";

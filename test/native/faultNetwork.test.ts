@@ -1,10 +1,10 @@
+/** Tests the network faults of `make fault`, between two machines and their router. */
+
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { test } from "node:test";
 import { delayPackets } from "../../lab/cli/fault/late.ts";
-
-/** A slow network as `make fault` makes it, between two machines and the router that the lab's packets pass through. */
 
 const router = `fault-router-${process.pid}`;
 const ends = { a: "10.99.1.2", b: "10.99.2.2" } as const;

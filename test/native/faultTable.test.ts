@@ -1,3 +1,5 @@
+/** Tests how docs/reference/faults.md is updated. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { withTable } from "../faults/harness/operations.ts";

@@ -1,3 +1,5 @@
+/** Tests the lab's AWS API: authentication, and the rules that moto lacks. */
+
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { Readable } from "node:stream";

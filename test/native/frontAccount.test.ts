@@ -1,3 +1,5 @@
+/** Tests the quotas and offerings of the lab's account. */
+
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { type Activity } from "@aws-sdk/client-auto-scaling";

@@ -1,3 +1,5 @@
+/** Tests that the lab evaluates alarms by CloudWatch's rules. */
+
 import assert from "node:assert/strict";
 import { after, before, describe as group, test } from "node:test";
 
@@ -5,8 +7,6 @@ import { type CloudWatch, type MetricAlarm } from "@aws-sdk/client-cloudwatch";
 
 import { describe, isAbout } from "../../scripts/operator/alarms.ts";
 import { clientsOf, startTestLab, type TestLab } from "./frontSupport.ts";
-
-/** Alarms have states in the lab: what was published is looked at through them, by CloudWatch's rules. */
 
 let lab: TestLab;
 let cloudWatch: CloudWatch;

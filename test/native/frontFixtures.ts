@@ -1,3 +1,5 @@
+/** Creates the resources that tests of the lab's AWS API start from. */
+
 import { type RequestLaunchTemplateData } from "@aws-sdk/client-ec2";
 import type { Clients } from "./frontSupport.ts";
 import { region } from "./frontSupport.ts";

@@ -1,3 +1,5 @@
+/** Tests the lab's auto scaling, metadata service and instance roles. */
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { request } from "node:http";

@@ -1,3 +1,5 @@
+/** Tests that the lab validates requests against AWS's API models. */
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

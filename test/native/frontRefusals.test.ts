@@ -1,3 +1,5 @@
+/** Tests that the lab refuses what AWS refuses in networks, IAM and S3. */
+
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import {

@@ -1,3 +1,5 @@
+/** Tests the pure functions behind the lab's AWS API. */
+
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import fc from "fast-check";

@@ -1,3 +1,5 @@
+/** Starts the lab's AWS API without machines. */
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";

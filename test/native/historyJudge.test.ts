@@ -1,3 +1,5 @@
+/** Tests that etcd's validators reject falsified histories and lost writes. */
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,8 +8,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { HistoryJudge } from "../faults/harness/historyJudge.ts";
 import { agentLibrary } from "./agentLibrary.ts";
 import { UpkeepCluster } from "./upkeepCluster.ts";
-
-/** The judge that the fault tests have must be able to say no. */
 
 /** A cluster, its leader, and clients of these members, or of the leader, under the judge for some seconds. */
 async function judged(context: TestContext, network: string, members?: readonly string[]) {

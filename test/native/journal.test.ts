@@ -1,3 +1,8 @@
+/**
+ * Tests with real etcds that a backup and the journal restore keys, leases, users and the revision exactly. `make test-etcd` runs it with
+ * every minor.
+ */
+
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -19,11 +24,6 @@ import {
   type JournalObject,
 } from "./journalSupport.ts";
 import { eventually } from "./upkeepCluster.ts";
-
-/**
- * The log in the bucket, with real etcds on loopback: all disks are destroyed, and a backup and the log behind it bring back the keys, leases,
- * users and the revision exactly. `make test-etcd` runs it with every minor.
- */
 
 const base = mkdtempSync(join(tmpdir(), "etcd-journal-"));
 after(() => {

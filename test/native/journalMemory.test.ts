@@ -1,3 +1,5 @@
+/** Tests that recovery needs no more memory for a longer log, although etcd loads all that it has to apply. */
+
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,8 +9,6 @@ import { ensureEtcd, etcdPrograms } from "../../lab/toolchain/artifacts.ts";
 import { EtcdProcesses } from "./etcdProcesses.ts";
 import { FakeS3 } from "./fakeS3.ts";
 import { agent, longLog, putBackup } from "./journalSupport.ts";
-
-/** A recovery must not need more memory for a longer log: etcd loads into memory what it is given to apply. */
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-journal-memory-"));
 const mebibyte = 2 ** 20;

@@ -1,3 +1,5 @@
+/** The agent's journal code and shared fixtures, for tests with real etcds. */
+
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -6,8 +8,6 @@ import type { S3 } from "@aws-sdk/client-s3";
 import { bundled, type AgentLibrary, type Recovered } from "./agentLibrary.ts";
 import type { EtcdProcesses, Member } from "./etcdProcesses.ts";
 import type { FakeS3 } from "./fakeS3.ts";
-
-/** The agent's journal code and shared fixtures, for tests with real etcds. */
 
 /** How new a copy is. */
 export interface Rank {

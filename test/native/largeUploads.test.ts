@@ -1,3 +1,5 @@
+/** Tests multipart uploads under a member's role and the bucket's policy. */
+
 import assert from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -8,8 +10,6 @@ import { type S3 } from "@aws-sdk/client-s3";
 import { bundled } from "./agentLibrary.ts";
 import { makeRole } from "./frontFixtures.ts";
 import { clientsOf, region, startTestLab, type Clients, type TestLab } from "./frontSupport.ts";
-
-/** What is too large for one put goes up in parts, with a member's role and the bucket's policy in force. */
 
 interface Program {
   readonly Bucket: new (

@@ -1,3 +1,5 @@
+/** Tests which leftovers on the host the lab treats as its own. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isOfPulumi, type ProcessFacts } from "../../lab/cli/leftovers.ts";

@@ -1,3 +1,5 @@
+/** Tests that the lab's disks and interfaces look like EC2's. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

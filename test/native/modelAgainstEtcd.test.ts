@@ -1,3 +1,9 @@
+/**
+ * Compares the simulated etcd of test/model with the real one. Both get the same random member changes, starts with right and wrong lists,
+ * kills, lost data and alarms. Any difference in what they accept, in their errors or in the member list is a bug in the model. `make
+ * test-etcd` runs SEQUENCES for each minor, from SEED on.
+ */
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,12 +13,6 @@ import { etcdModules, type EtcdVersion } from "../../lab/toolchain/artifacts.ts"
 import { programsOf } from "./etcdPrograms.ts";
 import { anyStep, Sequence, type Step } from "./etcdSequence.ts";
 import { RealEtcds } from "./realEtcds.ts";
-
-/**
- * The model of test/model is worth as much as its etcd is like the real one. Here both are asked for the same: random changes of members,
- * starts with right and wrong lists, kills, lost data, alarms. What one grants and the other refuses, or refuses in other words, is a fault
- * of the model, and so is another list of members afterwards. `make test-etcd` runs more of them: SEQUENCES for each minor, from SEED on.
- */
 
 /** Without a number as many as begin within some seconds: `make test` has no more for this. */
 const wanted = process.env["SEQUENCES"];

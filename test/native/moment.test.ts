@@ -1,3 +1,9 @@
+/**
+ * Tests point-in-time restores with real etcds. The journal has random requests, many without effect, a change of leader, and an upgrade if
+ * the next minor is tested too. What is restored has to equal what clients saw at that revision. MOMENTS (5) says how many revisions and
+ * times are tried.
+ */
+
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -16,12 +22,6 @@ import {
   type Backup,
   type JournalObject,
 } from "./journalSupport.ts";
-
-/**
- * Back to a moment, with real etcds on loopback: random requests in the journal, of which many change nothing, with a change of leader. The
- * state that clients saw at each revision is compared with what is restored. `MOMENTS` is how many revisions, and how many times, are chosen
- * (5). Where the next minor of etcd is tested too, there is an upgrade to it in the middle.
- */
 
 type Bucket = InstanceType<typeof agent.Bucket>;
 

@@ -1,3 +1,5 @@
+/** Tests moves between real etcds under load. KEYS=100000 moves more. */
+
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,8 +20,6 @@ import { withSnapshot } from "../../scripts/operator/lib/moving/snapshot.ts";
 import { Watch, type Commit } from "../../scripts/operator/lib/moving/watch.ts";
 import { EtcdProcesses, type Member } from "./etcdProcesses.ts";
 import { allMinors, programsOf } from "./etcdPrograms.ts";
-
-/** Real etcds move into one another while they are written to. KEYS=100000 moves more. */
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-move-"));
 const started: EtcdProcesses[] = [];

@@ -1,3 +1,5 @@
+/** Tests how a move finds differences and groups them into transactions. */
+
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
@@ -10,8 +12,6 @@ import {
 } from "../../scripts/operator/lib/moving/changes.ts";
 import { introduction, obstacle, type Facts } from "../../scripts/operator/lib/moving/facts.ts";
 import { accessOf } from "../../scripts/operator/move.ts";
-
-/** What a move decides: what differs, and what goes into which transaction. */
 
 type State = Map<string, string>;
 

@@ -1,3 +1,5 @@
+/** Runs move.ts with real etcds, a fake `pulumi`, and a fake `ssh` that forwards ports. */
+
 import assert from "node:assert/strict";
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,8 +13,6 @@ import { testAuthority, type Pem } from "./agentSupport.ts";
 import { EtcdProcesses, type Member } from "./etcdProcesses.ts";
 import { programsOf } from "./etcdPrograms.ts";
 import { outputs } from "./operatorStack.ts";
-
-/** move.ts as a person runs it, with real etcds; `pulumi` and `ssh` are stand-ins, of which the second forwards ports. */
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-move-command-"));
 const script = fileURLToPath(new URL("../../scripts/operator/move.ts", import.meta.url));

@@ -1,3 +1,5 @@
+/** Tests the lab's network namespaces across a machine's restart. */
+
 import assert from "node:assert/strict";
 import { statSync } from "node:fs";
 import { test } from "node:test";

@@ -1,3 +1,5 @@
+/** Tests the configuration of the lab's packet filter, DNS and load balancer. */
+
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";

@@ -1,3 +1,5 @@
+/** Tests that the lab answers every call of the official aws provider (officialProviderCalls.txt), in the protocols of its SDK. */
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,8 +10,6 @@ import { parse } from "yaml";
 import { unknownCalls } from "../../lab/cli/officialProvider.ts";
 import { accountId, officialCredentials } from "../../lab/paths.ts";
 import { clientsOf, eventually, region, startTestLab, type TestLab } from "./frontSupport.ts";
-
-/** Everything that the official aws provider would ask (officialProviderCalls.txt) of the lab's front, in the protocols that its SDK speaks. */
 
 /** Services of the table: the package of their SDK, and the protocol that the provider's SDK, which is Go's, speaks to them. */
 const services: Readonly<Record<string, readonly [string, string]>> = {

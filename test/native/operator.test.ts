@@ -1,3 +1,5 @@
+/** Tests the code that the operators' scripts share. */
+
 import assert from "node:assert/strict";
 import {
   existsSync,

@@ -1,8 +1,8 @@
+/** Tests what `make delete-kept` may delete. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { atWork, bucketsOf } from "../../scripts/operator/delete-kept.ts";
-
-/** Which of a cluster's things may be deleted after it was destroyed. */
 
 test("volumes that no machine has are all that a destroyed cluster leaves in EC2", () => {
   assert.deepEqual(atWork(["vol-1", "vol-2"], []), []);

@@ -1,3 +1,8 @@
+/**
+ * Tests the operators' scripts against a compromised machine, with a fake ssh, pulumi and AWS. Its answers must not run on the workstation,
+ * get into Pulumi's state, or forge output on the terminal.
+ */
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -13,11 +18,6 @@ import type { Context } from "../../scripts/accept/acts/context.ts";
 import { loseMachine } from "../../scripts/accept/acts/machines.ts";
 import type { Checkpoint } from "../../scripts/operator/lib/deployment.ts";
 import { exported, outputs } from "./operatorStack.ts";
-
-/**
- * An attacker controls a member's machine. These tests give its answers to the operator's scripts, with a simulated ssh, pulumi and AWS:
- * nothing of it may run on the workstation, get into Pulumi's state, or pass for something else on the terminal.
- */
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-hostile-"));
 const file = (name: string): string => join(folder, name);

@@ -1,3 +1,5 @@
+/** Tests which data of another cluster may be imported, and that all of its log arrives. */
+
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
@@ -11,8 +13,6 @@ import { called } from "./agentMachine.ts";
 import { EtcdProcesses } from "./etcdProcesses.ts";
 import { FakeS3 } from "./fakeS3.ts";
 import { agent, longLog, putBackup } from "./journalSupport.ts";
-
-/** Another cluster's data: what may be imported, and that everything up to the end of its log arrives. */
 
 const theirs = "11111111-1111-4111-8111-111111111111";
 const ours = "22222222-2222-4222-8222-222222222222";

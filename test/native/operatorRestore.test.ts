@@ -1,3 +1,5 @@
+/** Tests `make fence`, `make restore` and `make adopt`. */
+
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { adopted, adoptions, clustersOf } from "../../scripts/operator/adopt-volumes.ts";

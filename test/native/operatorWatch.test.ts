@@ -1,3 +1,5 @@
+/** Tests `make status WATCH=1`. */
+
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

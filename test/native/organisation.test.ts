@@ -1,3 +1,5 @@
+/** Tests an account whose organisation requires tags and a permissions boundary. */
+
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,8 +10,6 @@ import { denyingStatements } from "../../scripts/operator/denied.ts";
 import { bundled } from "./agentLibrary.ts";
 import { makeInterface, makeRole, makeSite, makeTemplate, templateData } from "./frontFixtures.ts";
 import { clientsOf, region, startTestLab, type Clients, type TestLab } from "./frontSupport.ts";
-
-/** An account whose organisation demands tags, and a boundary for its roles. */
 
 const bucket = "organisation-123456789012";
 const tagged = { "aws:RequestTag/CostCenter": "true" };

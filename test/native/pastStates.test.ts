@@ -1,3 +1,5 @@
+/** Previews the current program over clusters that earlier versions created. */
+
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -18,8 +20,6 @@ import {
   type PastCluster,
   type PastState,
 } from "./stateFixture.ts";
-
-/** What the program of today would do to clusters that earlier versions of it made. */
 
 let lab: TestLab;
 let engine: RealEngine;

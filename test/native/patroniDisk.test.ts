@@ -1,3 +1,5 @@
+/** Tests which volumes the Patroni example formats. */
+
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -5,8 +7,6 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { noise } from "../../lab/machines/disks.ts";
 import { must, run, source } from "../lab/support.ts";
-
-/** Which volumes the Patroni example formats. */
 
 const [check = ""] =
   /^is_blank\(\) \{$.*?^\}$/ms.exec(source("examples/patroni/machine/setup.sh")) ?? [];

@@ -1,3 +1,5 @@
+/** PostgreSQL on loopback: a primary and a replica, which takes over when it is told to. */
+
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
@@ -5,8 +7,6 @@ import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { execa } from "execa";
 import type { Pem } from "./agentSupport.ts";
-
-/** PostgreSQL on loopback: a primary and a replica, which takes over when it is told to. */
 
 const packages = "/usr/lib/postgresql";
 

@@ -1,3 +1,5 @@
+/** Tests the operators' progress line. */
+
 import assert from "node:assert/strict";
 import { beforeEach, mock, test } from "node:test";
 import type { Output } from "../../scripts/operator/lib/line.ts";

@@ -1,3 +1,5 @@
+/** Tests the parts of the lab's aws provider that work without an API, as in a first preview. */
+
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 
@@ -5,8 +7,6 @@ import { aws } from "../../lab/providers/aws/provider.ts";
 import { Asset, Secret, unknown, Unknown, type Values } from "../../lab/providers/shared/value.ts";
 import { freePort } from "./providerSshd.ts";
 import { ProviderClient } from "./providerClient.ts";
-
-/** The aws provider without a lab: everything that a preview of a new stack needs. */
 
 const types = {
   vpc: "aws:ec2/vpc:Vpc",

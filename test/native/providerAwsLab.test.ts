@@ -1,3 +1,5 @@
+/** Tests that the lab's aws provider creates, reads, updates, imports and deletes each resource type. */
+
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -11,8 +13,6 @@ import { aws } from "../../lab/providers/aws/provider.ts";
 import { Asset, Secret, type Value, type Values } from "../../lab/providers/shared/value.ts";
 import { clientsOf, region, startTestLab, type TestLab } from "./frontSupport.ts";
 import { halfMade, ProviderClient, type Kept } from "./providerClient.ts";
-
-/** The aws provider against the lab's API: everything that is created is read back, found unchanged, updated, imported, deleted. */
 
 let lab: TestLab;
 let provider: ProviderClient;

@@ -1,3 +1,5 @@
+/** Tests alarms, dashboards and topics in the lab's aws provider and API. */
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, describe, test } from "node:test";
@@ -9,8 +11,6 @@ import { adminCredentials } from "../../lab/paths.ts";
 import { finders } from "../../scripts/operator/lib/find.ts";
 import { region, startTestLab, type TestLab } from "./frontSupport.ts";
 import { ProviderClient, type Kept } from "./providerClient.ts";
-
-/** Alarms, dashboards and topics against the lab's API: as in providerAwsLab.test.ts, and what the front refuses. */
 
 let lab: TestLab;
 let provider: ProviderClient;

@@ -1,3 +1,5 @@
+/** Calls the lab's providers without Pulumi's engine. */
+
 import type { ClientUnaryCall, ServiceError } from "@grpc/grpc-js";
 
 import { serve } from "../../lab/providers/shared/main.ts";

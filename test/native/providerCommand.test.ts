@@ -1,3 +1,5 @@
+/** Tests the lab's command provider against a real sshd. */
+
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";

@@ -1,3 +1,5 @@
+/** Tests remote.CopyToRemote against a real sshd. */
+
 import assert from "node:assert/strict";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,8 +10,6 @@ import { command } from "../../lab/providers/command/provider.ts";
 import { Asset, type Values } from "../../lab/providers/shared/value.ts";
 import { ProviderClient } from "./providerClient.ts";
 import { startEngine, startSshd, type Sshd } from "./providerSshd.ts";
-
-/** remote.CopyToRemote against a real sshd. */
 
 const type = "command:remote:CopyToRemote";
 

@@ -1,3 +1,5 @@
+/** Starts SSH servers for tests. */
+
 import { execFileSync, spawn } from "node:child_process";
 import {
   appendFileSync,

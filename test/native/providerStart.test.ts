@@ -1,3 +1,5 @@
+/** Tests that the lab's providers keep their compile cache. */
+
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";

@@ -1,3 +1,5 @@
+/** Tests the lab's tls provider. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { createHash, createPrivateKey, createPublicKey, X509Certificate } from "node:crypto";

@@ -1,3 +1,5 @@
+/** Runs scripts/reach.mjs as Pulumi does. */
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
@@ -8,8 +10,6 @@ import { command } from "../../lab/providers/command/provider.ts";
 import { messageOf } from "../../lab/providers/shared/errors.ts";
 import { ProviderClient } from "./providerClient.ts";
 import { freePort, silentPort } from "./providerSshd.ts";
-
-/** scripts/reach.mjs as Pulumi starts it, on the machine that runs `pulumi up`. */
 
 const script = readFileSync(join(import.meta.dirname, "..", "..", "scripts", "reach.mjs"), "utf8");
 

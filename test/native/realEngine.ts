@@ -1,3 +1,5 @@
+/** Runs Pulumi in tests that need no machines. */
+
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

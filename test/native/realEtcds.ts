@@ -1,9 +1,9 @@
+/** Real etcds, which are asked for the same things as the model's (test/model/etcdsAlone.ts) and answer in the same form. */
+
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { EtcdProcesses, type Member } from "./etcdProcesses.ts";
-
-/** Real etcds, which are asked for the same things as the model's (test/model/etcdsAlone.ts) and answer in the same form. */
 
 /** Membership changes, named as in the model. */
 export type Change = "addLearner" | "addVoter" | "promote" | "remove" | "update";

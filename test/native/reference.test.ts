@@ -1,3 +1,5 @@
+/** Tests that the generated reference is up to date. */
+
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";

@@ -1,3 +1,5 @@
+/** Tests scripts/build/releases.mjs against a fake download server. */
+
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -7,8 +9,6 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { repository } from "../../lab/toolchain/engine.ts";
-
-/** scripts/build/releases.mjs against a server in the publishers' place. */
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-releases-"));
 const table = join(folder, "releases.ts");

@@ -1,3 +1,5 @@
+/** Tests S3 replication in the lab, with the program's own policies. */
+
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 
@@ -7,8 +9,6 @@ import type { Values } from "../../lab/providers/shared/value.ts";
 import { bundled } from "./agentLibrary.ts";
 import { clientsOf, eventually, region, startTestLab, type TestLab } from "./frontSupport.ts";
 import { ProviderClient, type Kept } from "./providerClient.ts";
-
-/** S3's replication in the lab, set up by its provider, with the program's own policies. */
 
 interface Program {
   copyTrustPolicy(): object;

@@ -1,10 +1,10 @@
+/** Tests that each of the roll tests' checks detects a violation. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Line, Voters } from "../faults/writer/lines.ts";
 import { figuresOf, tooFewUp } from "../rolls/harness/figures.ts";
 import { changesOf, disagreement } from "../rolls/harness/preview.ts";
-
-/** What every roll rests on: each rule sees its violation here. */
 
 const urn = (type: string, name: string): string =>
   `urn:pulumi:rolls::etcd-cluster::etcd-cluster:index:EtcdCluster$${type}::${name}`;

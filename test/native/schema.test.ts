@@ -1,3 +1,5 @@
+/** Tests the schema that Pulumi infers for other languages. */
+
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";

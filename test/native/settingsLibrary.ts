@@ -1,3 +1,5 @@
+/** Makes the program's etcd settings available to native tests. */
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";

@@ -1,3 +1,8 @@
+/**
+ * Tests sshd's settings on members and bastion. `pulumi up` and the scripts connect to all members at once, and by default sshd starts to
+ * drop connections when more than ten have not logged in yet.
+ */
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
@@ -5,11 +10,6 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import { startSshd } from "./providerSshd.ts";
-
-/**
- * What sshd is set to on members and on the bastion. A `pulumi up` opens a connection per member at the same time, and so does everyone
- * who runs a script; sshd's own defaults begin to turn away the eleventh that has not logged in yet.
- */
 
 const scripts = join(import.meta.dirname, "..", "..", "scripts");
 const between = (file: string, first: string, last: string): string => {

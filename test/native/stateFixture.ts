@@ -1,3 +1,5 @@
+/** Records and reads the Pulumi states of earlier versions. */
+
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 

@@ -1,3 +1,5 @@
+/** Tests how the test runner counts results, and shares work among labs. */
+
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { countOf, jestCount, tapCount, type Count } from "../../scripts/build/counts.ts";

@@ -1,3 +1,5 @@
+/** Tests the lab's cache of tools, and the shell of `make env`. */
+
 import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";
 import {

@@ -1,3 +1,5 @@
+/** Tests a volume that is force-detached from a running machine and attached again, on a real device. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import {
@@ -15,8 +17,6 @@ import { after, before, describe, it } from "node:test";
 import { Disks, loops } from "../../lab/machines/disks.ts";
 import { bundled } from "./agentLibrary.ts";
 import { installStubs } from "./agentMachine.ts";
-
-/** A volume that is taken from a living machine by force and given back, with a real file system on a real device. */
 
 interface Device {
   inspect(

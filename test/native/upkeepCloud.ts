@@ -1,12 +1,12 @@
+/**
+ * Fakes the AWS services that upkeep calls: the metadata service, one bucket with conditional puts, CloudWatch and EC2's dry runs. In this
+ * process, so that a test can corrupt its contents; signatures and policies are tested elsewhere.
+ */
+
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
-
-/**
- * As much of AWS as upkeep calls: a metadata service with credentials, one bucket with conditional puts, CloudWatch, EC2's dry runs. In this process, so that a test
- * can corrupt its contents; signatures and policies are tested elsewhere.
- */
 
 /** An object. */
 export interface StoredObject {

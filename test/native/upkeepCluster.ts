@@ -1,3 +1,5 @@
+/** Real etcds on loopback with mutual TLS, each in a folder that looks like a machine, and the delivered agent. */
+
 import { spawn, type ChildProcess } from "node:child_process";
 import { createHash, randomUUID } from "node:crypto";
 import { once } from "node:events";
@@ -18,8 +20,6 @@ import { execa } from "execa";
 import { defaultEtcd, ensureEtcd, etcdPrograms } from "../../lab/toolchain/artifacts.ts";
 import { testAuthority, type TestAuthority } from "./agentSupport.ts";
 import { UpkeepCloud } from "./upkeepCloud.ts";
-
-/** Real etcds on loopback with mutual TLS, each in a folder that looks like a machine, and the delivered agent. */
 
 const repository = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
 const version = defaultEtcd;

@@ -1,3 +1,5 @@
+/** Runs scripts/wait.py for groups that cannot launch a machine. */
+
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:http";
@@ -18,8 +20,6 @@ import {
   type Clients,
   type TestLab,
 } from "./frontSupport.ts";
-
-/** scripts/wait.py for real, about groups that AWS gives no machine. */
 
 const script = readFileSync(join(import.meta.dirname, "..", "..", "scripts", "wait.py"), "utf8");
 const hostKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIExample";

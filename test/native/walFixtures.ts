@@ -1,3 +1,8 @@
+/**
+ * Regenerates test/fixtures/wal: logs that etcd of each minor really wrote, each with what etcd's own dump tool prints of it and with the members
+ * that etcd itself listed in the end. Run it by hand: node test/native/walFixtures.ts
+ */
+
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -11,11 +16,6 @@ import {
   type EtcdVersion,
 } from "../../lab/toolchain/artifacts.ts";
 import { EtcdProcesses, type Member } from "./etcdProcesses.ts";
-
-/**
- * Regenerates test/fixtures/wal: logs that etcd of each minor really wrote, each with what etcd's own dump tool prints of it and with the members
- * that etcd itself listed in the end. Run it by hand: node test/native/walFixtures.ts
- */
 
 const fixtures = join(dirname(fileURLToPath(import.meta.url)), "..", "fixtures", "wal");
 const log = (line: string): void => {

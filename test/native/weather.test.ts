@@ -1,3 +1,5 @@
+/** Tests that the lab's API faults repeat for the same seed, and occur only where AWS has them. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Answer, Call, Caller } from "../../lab/front/call.ts";
@@ -5,8 +7,6 @@ import { AwsError } from "../../lab/front/errors.ts";
 import { measuredIn } from "../../lab/front/measured.ts";
 import { Params } from "../../lab/front/params.ts";
 import { Weather } from "../../lab/front/weather.ts";
-
-/** The lab's bad moments of AWS's API: the same ones for the same seed, and only where AWS has them. */
 
 const machine: Caller = { kind: "role", roleName: "m1", instanceId: "i-1", region: "eu-central-1" };
 

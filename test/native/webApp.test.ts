@@ -1,3 +1,5 @@
+/** Tests two copies of examples/ha-web-app's app with real etcd and PostgreSQL. */
+
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -16,8 +18,6 @@ import { EtcdProcesses, type Member } from "./etcdProcesses.ts";
 import { programsOf } from "./etcdPrograms.ts";
 import { eventually } from "./frontSupport.ts";
 import { PostgresProcesses, postgresPrograms } from "./postgresProcesses.ts";
-
-/** The web app of examples/ha-web-app, twice, with real etcd and real PostgreSQL. */
 
 const network = "127.86.0";
 const etcdAddress = `${network}.1`;

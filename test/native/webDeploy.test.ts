@@ -1,3 +1,5 @@
+/** Tests the steps of the web app's deployment, on a machine that may fail at any point. */
+
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 
@@ -7,8 +9,6 @@ import {
   type TargetState,
 } from "../../examples/ha-web-app/machine/deploy/plan.ts";
 import { Failed, roll, type Hands } from "../../examples/ha-web-app/machine/deploy/roll.ts";
-
-/** The web app's deployment: what is decided, and in which order it is done on a machine that may fail at any point. */
 
 const self = "10.0.0.1";
 const other = "10.0.0.2";

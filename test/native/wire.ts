@@ -1,3 +1,5 @@
+/** Injects network faults between local processes. */
+
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 

@@ -1,3 +1,5 @@
+/** The kinds of Pulumi projects in which the package is tested. */
+
 import assert from "node:assert/strict";
 
 import type { Packages } from "./harness/installation.ts";

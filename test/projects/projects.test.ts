@@ -1,3 +1,5 @@
+/** Tests the npm package in every common kind of Pulumi project. */
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,8 +9,6 @@ import { chosen } from "../lab/chosen.ts";
 import { pack } from "./harness/packed.ts";
 import { Workshop } from "./harness/workshop.ts";
 import { kinds } from "./kinds.ts";
-
-/** The packed component in every kind of project that people have. */
 
 const scratch = mkdtempSync(join(tmpdir(), "etcd-projects-"));
 let workshop: Workshop;

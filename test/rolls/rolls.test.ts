@@ -1,3 +1,5 @@
+/** Runs all rolling changes. */
+
 import { rolls } from "./harness/roll.ts";
 import { accessRolls } from "./rolls/accessControl.ts";
 import { caRolls } from "./rolls/caRotation.ts";

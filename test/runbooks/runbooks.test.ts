@@ -1,3 +1,8 @@
+/**
+ * Runs the shell blocks of docs/operations.md, in the page's order, on one cluster. RUNBOOK selects runbooks by their anchors, separated by
+ * commas; the first one always runs, because it builds the cluster.
+ */
+
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -5,11 +10,6 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { chosen } from "../lab/chosen.ts";
 import { labEnvironment, make, repository, run, shellBlocks, source } from "../lab/support.ts";
-
-/**
- * docs/operations.md as it stands: every runbook's shell blocks, in the page's order, on one cluster. RUNBOOK names some by their anchors on
- * the page, with commas between them; the first one always runs, because it builds the cluster.
- */
 
 const config = join(repository, "Pulumi.dev.yaml");
 const tracked = readFileSync(config, "utf8");

@@ -1,9 +1,9 @@
-import { listOf, type PolicyDocument, type PolicyStatement } from "#security/simulator";
-
 /**
  * Every way of loosening one clause of a policy: dropping a condition, widening a value to everything or to its siblings, dropping or narrowing a
  * denial. A mutant that survives all questions shows a clause without effect, or a missing question.
  */
+
+import { listOf, type PolicyDocument, type PolicyStatement } from "#security/simulator";
 
 /** A policy with one clause loosened. */
 export interface PolicyMutant {

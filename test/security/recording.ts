@@ -1,11 +1,11 @@
-import { readFileSync, writeFileSync } from "node:fs";
-
-import type { AccessRequest } from "#security/simulator";
-
 /**
  * The calls that machines made in a lab, and the distinct kinds among them: names, ids and hashes replaced by placeholders, so that they can be
  * checked against the policies of any cluster.
  */
+
+import { readFileSync, writeFileSync } from "node:fs";
+
+import type { AccessRequest } from "#security/simulator";
 
 /** What the front records of a call (lab/front/callLog.ts), as far as it is read here. */
 export interface RecordedCall {

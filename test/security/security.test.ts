@@ -1,3 +1,5 @@
+/** Checks the security controls on a cluster in the lab. */
+
 import assert from "node:assert/strict";
 import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,9 +1,9 @@
-import { runSimulation, type SimulationResourceResult } from "@cloud-copilot/iam-simulate";
-
 /**
  * Evaluates a request against policies with a simulator that is independent of the lab's evaluator (lab/front/iam). It also checks the action,
  * resource and conditions against AWS's own lists. The library is a development dependency of the tests only.
  */
+
+import { runSimulation, type SimulationResourceResult } from "@cloud-copilot/iam-simulate";
 
 /** One thing that a machine wants to do to one resource, as the lab's front records it; context keys in lower case. */
 export interface AccessRequest {

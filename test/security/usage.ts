@@ -1,6 +1,6 @@
-import { listOf, type AccessRequest, type PolicyDocument } from "#security/simulator";
+/** Finds the actions, resources and conditions of a policy that given calls need. */
 
-/** Which parts of a policy some calls need: for each statement the action, the resource and the value of a condition. */
+import { listOf, type AccessRequest, type PolicyDocument } from "#security/simulator";
 
 /** A call, and the statements that allow it. */
 export interface AllowedCall {

@@ -1,3 +1,5 @@
+/** The values that `make test-settings` gives each setting. */
+
 import type { Setting } from "../../components/plan/changes.ts";
 import { boundary, builtArchive, rebuiltArchive, topic, type Made } from "./harness/made.ts";
 

@@ -1,3 +1,5 @@
+/** Changes every setting of a running cluster, and compares the effect with the reference. */
+
 import assert from "node:assert/strict";
 import { after, before, test, type TestContext } from "node:test";
 import { changes, type Setting } from "../../components/plan/changes.ts";

@@ -1,8 +1,8 @@
+/** Mocks the aws, tls and command providers, for exactly the resource types that the component may use. */
+
 import { createHash } from "node:crypto";
 
 import type { Answers, Outputs } from "./recordingMocks";
-
-/** What AWS, tls and command would answer to the cluster's resources; exactly the types that the component may use. */
 
 /** Hexadecimal digits that depend on a name only. */
 function digits(name: string, count: number): string {

@@ -1,3 +1,5 @@
+/** Runs the component under mocks. */
+
 import { EtcdCluster, type EtcdClusterArgs } from "../../components/index";
 import { answers, outputs } from "./awsMocks";
 import { record, type Recording } from "./recordingMocks";

@@ -1,7 +1,7 @@
+/** Parses pages for tests. Regular expressions are enough, because prettier has normalised the Markdown. */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-
-/** As much of Markdown as tests of pages need. Plain regular expressions: the pages are formatted by prettier, so that forms are few. */
 
 /** One page. */
 export interface Page {

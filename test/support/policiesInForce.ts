@@ -1,3 +1,5 @@
+/** Collects the policies of a test cluster. */
+
 import {
   bastionRolePolicy,
   bucketPolicy,

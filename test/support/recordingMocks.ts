@@ -1,12 +1,12 @@
-import { runInThisContext } from "node:vm";
-
-import * as pulumi from "@pulumi/pulumi";
-import { MockMonitor, type MockResourceArgs } from "@pulumi/pulumi/runtime/mocks";
-
 /**
  * Mocks that record everything a program registers, its options included, and that refuse what they do not know: a resource type or
  * an invoke without an entry here fails the test instead of getting an answer that AWS might not give.
  */
+
+import { runInThisContext } from "node:vm";
+
+import * as pulumi from "@pulumi/pulumi";
+import { MockMonitor, type MockResourceArgs } from "@pulumi/pulumi/runtime/mocks";
 
 const jests = runInThisContext("Error") as ErrorConstructor;
 

@@ -1,3 +1,5 @@
+/** Catches unhandled promise rejections. */
+
 import { runInThisContext } from "node:vm";
 
 /**

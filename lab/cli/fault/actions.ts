@@ -1,3 +1,5 @@
+/** What faults do. Each is in effect when its promise resolves, unless it says otherwise. */
+
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { EC2 } from "@aws-sdk/client-ec2";
@@ -9,8 +11,6 @@ import { adminCredentials, addresses, frontEndpoint } from "../../paths.ts";
 import { inside } from "./inside.ts";
 import { control, labMachines, locate, machineOf, type Member } from "./members.ts";
 import { faultAgent } from "../../front/weather.ts";
-
-/** What faults do. Each is in effect when its promise resolves, unless it says otherwise. */
 
 /** A client of the lab's EC2 as its administrator. */
 export function ec2(region: string): EC2 {

@@ -1,7 +1,7 @@
+/** Faults that an operator causes with etcdctl. */
+
 import { inside } from "./inside.ts";
 import type { Member } from "./members.ts";
-
-/** Faults that an operator causes with etcdctl. */
 
 /** What an operator may do to etcd with etcdctl, behind the agents' backs. */
 export const ByHand = {

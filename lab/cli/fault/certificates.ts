@@ -1,3 +1,5 @@
+/** Certificates that have expired. The lab cannot wait for a year, so their authority signs them again with a past expiry date. */
+
 import "reflect-metadata";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -6,8 +8,6 @@ import { execa } from "execa";
 import { signingKey } from "../../providers/tls/keys.ts";
 import { killEtcd } from "./actions.ts";
 import { folderIn, type Member } from "./members.ts";
-
-/** Certificates that have expired. The lab cannot wait for a year, so their authority signs them again with a past expiry date. */
 
 /**
  * Lets members' certificates expire, and ends their etcd, because connections that are open are not checked again. Returns how to put the

@@ -1,11 +1,11 @@
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
-import { inside } from "./inside.ts";
-import { folderIn, type Member } from "./members.ts";
-
 /**
  * A clock that is a day ahead. Machines share the host's clock, so only the agent's processes get another one. etcd counts elections and
  * leases by the monotonic clock, which a wrong date does not move.
  */
+
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { inside } from "./inside.ts";
+import { folderIn, type Member } from "./members.ts";
 
 const launcher = "/usr/local/bin/etcd-agent";
 const preload = "/etc/lab-clock.cjs";

@@ -1,3 +1,5 @@
+/** Faults that damage etcd's files. */
+
 import {
   closeSync,
   fstatSync,
@@ -13,8 +15,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { etcdPid } from "./actions.ts";
 import { inside } from "./inside.ts";
 import { folderIn, type Member } from "./members.ts";
-
-/** Faults that damage etcd's files. */
 
 /** Ways in which a disk can damage etcd's files. */
 export const Damage = {

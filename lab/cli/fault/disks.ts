@@ -1,9 +1,9 @@
+/** Disk faults that keep the synced data: stalls, write errors, full disks, power cuts. */
+
 import { execa } from "execa";
 import { killMachines } from "./actions.ts";
 import { lastingly } from "./inside.ts";
 import { folderIn, machineOf, type Member } from "./members.ts";
-
-/** Disk faults that keep the synced data: stalls, write errors, full disks, power cuts. */
 
 /** The disks of a machine that can be filled, each with a folder for the file. */
 export const Full = { data: "var/lib/etcd/lost+found", root: "var/tmp" } as const;

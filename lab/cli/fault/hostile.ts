@@ -1,3 +1,8 @@
+/**
+ * A compromised member: its agent no longer runs, and a program uses the machine's role and the agent's certificate for everything that
+ * they allow.
+ */
+
 import { randomInt } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -9,11 +14,6 @@ import { deleteVolume, destroyVolumes, ec2 } from "./actions.ts";
 import { lies, type Lie } from "./hostileLies.ts";
 import { inside } from "./inside.ts";
 import { folderIn, type Member } from "./members.ts";
-
-/**
- * A compromised member: its agent no longer runs, and a program uses the machine's role and the agent's certificate for everything that
- * they allow.
- */
 
 const credentialsScript = `set -eu
 md=http://169.254.169.254/latest

@@ -1,7 +1,7 @@
+/** What an attacker with a member's role writes into the bucket, to mislead the others. No effects. */
+
 import { createHash } from "node:crypto";
 import { z } from "zod";
-
-/** What an attacker with a member's role writes into the bucket, to mislead the others. No effects. */
 
 /** What can be seen with the role. */
 export interface Seen {

@@ -1,10 +1,10 @@
+/** Runs programs for faults inside a member's machine. */
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import { execa } from "execa";
 import { machineOf, type Member } from "./members.ts";
-
-/** Runs programs for faults inside a member's machine. */
 
 const pki = "/etc/etcd/pki";
 

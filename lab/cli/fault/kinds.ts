@@ -1,3 +1,5 @@
+/** All kinds of faults that `make fault` and the tests can cause. */
+
 import { randomInt } from "node:crypto";
 import { Announcement } from "../../daemon/announcements.ts";
 import {
@@ -29,8 +31,6 @@ import { leaderOf, type Member } from "./members.ts";
 import { takeOver } from "./hostile.ts";
 import { fill } from "./nospace.ts";
 import { chosen, each, one, type Way, type Ways } from "./ways.ts";
-
-/** All kinds of faults that `make fault` and the tests can cause. */
 
 /** The inputs of a fault. */
 export interface FaultCall {

@@ -1,9 +1,9 @@
+/** Faults of the network: delay and packet loss. */
+
 import { fileURLToPath } from "node:url";
 import { labMarks } from "../../host/marks.ts";
 import { lasting } from "./inside.ts";
 import { labMachines, type Member } from "./members.ts";
-
-/** Faults of the network: delay and packet loss. */
 
 /** The delay of packets, and how many of a hundred are lost. */
 export interface Lateness {

@@ -1,8 +1,8 @@
+/** Finds the members that a fault is meant for. */
+
 import { execa } from "execa";
 import { z } from "zod";
 import { frontEndpoint } from "../../paths.ts";
-
-/** Finds the members that a fault is meant for. */
 
 /** A member as its stack describes it, and its place at this moment. */
 export interface Member {

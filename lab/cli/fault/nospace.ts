@@ -1,3 +1,5 @@
+/** The fault `nospace`. */
+
 import { inside } from "./inside.ts";
 import type { Member } from "./members.ts";
 

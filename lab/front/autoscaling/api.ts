@@ -1,3 +1,5 @@
+/** Answers calls to EC2 Auto Scaling. */
+
 import { randomUUID } from "node:crypto";
 import { accountId } from "../../paths.ts";
 import type { Answer, Call } from "../call.ts";

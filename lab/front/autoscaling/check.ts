@@ -1,3 +1,5 @@
+/** Validates an auto scaling group as AWS does. */
+
 import { type LaunchTemplateVersion } from "@aws-sdk/client-ec2";
 import { AwsError } from "../errors.ts";
 import { checkImage, checkProfile } from "../launchable.ts";
@@ -5,8 +7,6 @@ import type { Params } from "../params.ts";
 import type { Records } from "../records.ts";
 import type { RuleContext } from "../rule.ts";
 import type { Group, TemplateReference } from "./model.ts";
-
-/** Validates an auto scaling group as AWS does. */
 
 function invalid(message: string): AwsError {
   return new AwsError("ValidationError", message);

@@ -1,6 +1,6 @@
-import type { Group } from "./model.ts";
-
 /** Decides when a group launches or terminates a machine. */
+
+import type { Group } from "./model.ts";
 
 /** EC2's state of a group's machine; a machine that EC2 no longer lists is `gone`. */
 export type InstanceState =

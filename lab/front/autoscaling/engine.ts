@@ -1,3 +1,5 @@
+/** Launches and terminates the instances of auto scaling groups. */
+
 import { randomUUID } from "node:crypto";
 import { type EC2 } from "@aws-sdk/client-ec2";
 import { backoffMs, decide, type InstanceState, type Step } from "./decide.ts";

@@ -1,3 +1,5 @@
+/** Turns a group's launch template into a RunInstances call. */
+
 import type {
   LaunchTemplateVersion,
   ResponseLaunchTemplateData,
@@ -6,8 +8,6 @@ import type {
   TagSpecification,
 } from "@aws-sdk/client-ec2";
 import type { Activity, Group } from "./model.ts";
-
-/** Turns a group's launch template into a RunInstances call. */
 
 /** The parts of a launch template that the lab can pass to RunInstances; a template with anything else is refused when it is created. */
 export const knownTemplateFields = [

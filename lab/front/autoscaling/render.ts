@@ -1,7 +1,7 @@
+/** Formats the answers of the auto scaling API. */
+
 import { accountId } from "../../paths.ts";
 import type { Activity, Group, GroupInstance } from "./model.ts";
-
-/** Formats the answers of the auto scaling API. */
 
 /** A group in the API's format. */
 export function renderGroup(group: Group) {

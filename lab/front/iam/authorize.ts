@@ -1,3 +1,5 @@
+/** Decides whether a caller's policies allow a call. */
+
 import { accountId } from "../../paths.ts";
 import type { Account } from "../account.ts";
 import { callerArn, protocols, type Call, type Caller } from "../call.ts";
@@ -13,8 +15,6 @@ import {
 import { encodeFailure } from "./failures.ts";
 import { requestsOf } from "./organisation.ts";
 import { neededFor, volumeKeyNeeds, type Lookup, type Needed } from "./requests.ts";
-
-/** Decides whether a caller's policies allow a call. */
 
 /** The auto scaling service's own role, as key policies name it. */
 const scalingRoleArn = `arn:aws:iam::${accountId}:role/aws-service-role/autoscaling.amazonaws.com/AWSServiceRoleForAutoScaling`;

@@ -1,7 +1,7 @@
+/** The encoded message in which EC2 explains a denial: only STS can read it. */
+
 import { AwsError } from "../errors.ts";
 import type { AccessRequest, Statement } from "./evaluate.ts";
-
-/** The encoded message in which EC2 explains a denial: only STS can read it. */
 
 const items = (values: readonly unknown[]) => ({ items: values });
 const valueItems = (values: readonly string[]) => items(values.map((value) => ({ value })));

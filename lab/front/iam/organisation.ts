@@ -1,11 +1,11 @@
+/** The inputs of a service control policy for the administrator's calls: the action, and the tags of what it creates. */
+
 import { type TagSpecification } from "@aws-sdk/client-ec2";
 import { accountId } from "../../paths.ts";
 import type { Call, Service } from "../call.ts";
 import type { Params } from "../params.ts";
 import type { Records } from "../records.ts";
 import type { AccessRequest } from "./evaluate.ts";
-
-/** The inputs of a service control policy for the administrator's calls: the action, and the tags of what it creates. */
 
 type Context = Record<string, readonly string[]>;
 type Tags = readonly (readonly [key: string, value: string])[];

@@ -1,3 +1,5 @@
+/** Looks up the policies that apply to a call. */
+
 import type { Records } from "../records.ts";
 import { parsePolicy, type Statement } from "./evaluate.ts";
 

@@ -1,3 +1,5 @@
+/** Imitates IAM's eventual consistency. */
+
 import type { Call } from "../call.ts";
 
 /** Milliseconds until other services see a new IAM resource. On AWS it is some ten seconds; programs must wait for either. */

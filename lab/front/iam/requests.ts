@@ -1,3 +1,5 @@
+/** Lists the actions and resources that each call needs to be allowed. */
+
 import { accountId } from "../../paths.ts";
 import type { Call } from "../call.ts";
 import { AwsError } from "../errors.ts";
@@ -6,8 +8,6 @@ import type { Records } from "../records.ts";
 import { header } from "../signature.ts";
 import type { AccessRequest } from "./evaluate.ts";
 import type { Policies } from "./policies.ts";
-
-/** Lists the actions and resources that each call needs to be allowed. */
 
 /** A permission that a call needs. For an action on a key, the key's policy counts as well. */
 export interface Needed extends AccessRequest {

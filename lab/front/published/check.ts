@@ -1,3 +1,5 @@
+/** Validates requests against AWS's API models. */
+
 import { protocols, type Call, type Protocol } from "../call.ts";
 import { AwsError } from "../errors.ts";
 import { documentOf, isBranch, type Node } from "./document.ts";

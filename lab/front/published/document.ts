@@ -1,8 +1,8 @@
+/** Parses a request into a tree that can be checked against its model. */
+
 import { XMLParser } from "fast-xml-parser";
 import { protocols, type Call } from "../call.ts";
 import { shapeOf, type Model, type Reference } from "./model.ts";
-
-/** Parses a request into a tree that can be checked against its model. */
 
 /** A request's content, nested like its model, with the wire names. */
 export type Node = string | number | boolean | null | undefined | readonly Node[] | Branch;

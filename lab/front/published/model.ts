@@ -1,9 +1,9 @@
+/** Loads AWS's published API models. */
+
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import type { Service } from "../call.ts";
-
-/** Loads AWS's published API models. */
 
 /** How a member, an element or a request refers to its shape, and its name on the wire. */
 export interface Reference {

@@ -1,11 +1,11 @@
+/** AWS's rules for private and elastic addresses. */
+
 import { labMarks } from "../../host/marks.ts";
 import { addresses } from "../../paths.ts";
 import { AwsError } from "../errors.ts";
 import { addressText, parseCidr } from "../cidr.ts";
 import type { Records } from "../records.ts";
 import type { Rules } from "../rule.ts";
-
-/** AWS's rules for private and elastic addresses. */
 
 /** AWS reserves the first four addresses of a subnet (network, router, resolver, and one spare), and the last. */
 const reservedAtStart = 4;

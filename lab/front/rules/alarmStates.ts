@@ -1,9 +1,9 @@
+/** States of alarms: moto stores alarms and data points, but evaluates no alarm. */
+
 import { Recorded, stateAt, type State, type WatchedAlarm } from "../alarmStates.ts";
 import type { Answer } from "../call.ts";
 import { AwsError } from "../errors.ts";
 import { refusing, type Rules } from "../rule.ts";
-
-/** States of alarms: moto stores alarms and data points, but evaluates no alarm. */
 
 /** Seconds of data points that are kept: CloudWatch's alarms look back a day at most. */
 const keepSeconds = 86_400;

@@ -1,3 +1,5 @@
+/** AWS's rules for network load balancers. */
+
 import type { Call } from "../call.ts";
 import { AwsError } from "../errors.ts";
 import type { Records } from "../records.ts";
@@ -5,8 +7,6 @@ import { onlyKnown, refusing, type Rules } from "../rule.ts";
 import { chooseAddress } from "./addresses.ts";
 import { checkGroupsIn } from "./securityGroups.ts";
 import { mustBeWithin, mustMatch } from "./text.ts";
-
-/** AWS's rules for network load balancers. */
 
 /** How AWS describes the interfaces a balancer holds in its subnets; what follows is the balancer's path in its ARN. */
 export const balancerInterfacePrefix = "ELB ";

@@ -1,11 +1,11 @@
+/** AWS's rules for vCPU quotas and the instance types on offer. */
+
 import { type LocationType } from "@aws-sdk/client-ec2";
 import type { Call } from "../call.ts";
 import { AwsError } from "../errors.ts";
 import { vcpusOf } from "../instanceTypes.ts";
 import type { RuleContext, Rules } from "../rule.ts";
 import { ec2Answer } from "../xml.ts";
-
-/** AWS's rules for vCPU quotas and the instance types on offer. */
 
 /** Refuses a machine for which the account has no vCPUs left in the region. */
 export async function checkVcpus(

@@ -1,3 +1,5 @@
+/** Answers calls to STS. */
+
 import { accountId } from "../../paths.ts";
 import { callerArn } from "../call.ts";
 import { decodeFailure } from "../iam/failures.ts";

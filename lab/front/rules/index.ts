@@ -1,3 +1,5 @@
+/** Lists the rules by which the lab corrects moto. */
+
 import type { Rules } from "../rule.ts";
 import { addressRules } from "./addresses.ts";
 import { balancerRules } from "./balancers.ts";

@@ -1,3 +1,5 @@
+/** EC2's rules for network interfaces. */
+
 import type { Call } from "../call.ts";
 import { AwsError } from "../errors.ts";
 import type { Records } from "../records.ts";

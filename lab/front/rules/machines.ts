@@ -1,3 +1,5 @@
+/** AWS's rules for instances and launch templates. */
+
 import { knownTemplateFields } from "../autoscaling/launch.ts";
 import type { Call } from "../call.ts";
 import { AwsError } from "../errors.ts";
@@ -11,8 +13,6 @@ import { checkOffered, checkVcpus } from "./capacity.ts";
 import { checkGroupsIn } from "./securityGroups.ts";
 import { checkTags, mustBeWithin, mustMatch } from "./text.ts";
 import { checkGp3, checkKey, checkType } from "./volumes.ts";
-
-/** AWS's rules for instances and launch templates. */
 
 /** Largest user data before encoding, as on AWS. */
 const maxUserDataBytes = 16 * 1024;

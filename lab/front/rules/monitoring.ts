@@ -1,11 +1,11 @@
+/** Alarms, dashboards and topics: moto stores them without checks. */
+
 import type { Call } from "../call.ts";
 import { AwsError } from "../errors.ts";
 import type { Params } from "../params.ts";
 import type { Records } from "../records.ts";
 import { refusing, type Rules } from "../rule.ts";
 import { checkTags, mustBeWithin, mustMatch } from "./text.ts";
-
-/** Alarms, dashboards and topics: moto stores them without checks. */
 
 const bad = "ValidationError";
 

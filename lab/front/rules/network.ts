@@ -1,3 +1,5 @@
+/** AWS's rules for VPCs, subnets, routes and security groups. */
+
 import type { Call } from "../call.ts";
 import { contains, overlap, parseCidr } from "../cidr.ts";
 import { AwsError } from "../errors.ts";
@@ -5,8 +7,6 @@ import type { Records } from "../records.ts";
 import { refusing, type Rules } from "../rule.ts";
 import { checkGroupsIn, vpcOf } from "./securityGroups.ts";
 import { mustMatch } from "./text.ts";
-
-/** AWS's rules for VPCs, subnets, routes and security groups. */
 
 const byVpc = (id: string) => ({ Filters: [{ Name: "vpc-id", Values: [id] }] });
 

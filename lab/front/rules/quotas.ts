@@ -1,3 +1,5 @@
+/** Answers calls to Service Quotas. */
+
 import type { Account } from "../account.ts";
 import { AwsError } from "../errors.ts";
 import type { Rules } from "../rule.ts";

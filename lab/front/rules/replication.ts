@@ -1,3 +1,5 @@
+/** What S3 demands of a bucket's replication. moto knows only a part of the configuration, so the front keeps it. */
+
 import { XMLParser } from "fast-xml-parser";
 import { z } from "zod";
 import type { Answer, Call } from "../call.ts";
@@ -5,8 +7,6 @@ import { AwsError } from "../errors.ts";
 import { regionOf, type Records } from "../records.ts";
 import type { Replication, ReplicationConfiguration } from "../replication.ts";
 import { refusing, type Rules } from "../rule.ts";
-
-/** What S3 demands of a bucket's replication. moto knows only a part of the configuration, so the front keeps it. */
 
 const status = z.enum(["Enabled", "Disabled"]);
 const bucketArn = "arn:aws:s3:::";

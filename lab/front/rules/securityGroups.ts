@@ -1,7 +1,7 @@
+/** Checks that security groups belong to the right VPC. */
+
 import { AwsError } from "../errors.ts";
 import type { Records } from "../records.ts";
-
-/** Checks that security groups belong to the right VPC. */
 
 /** The VPC of a subnet. */
 export async function vpcOf(records: Records, region: string, subnetId: string): Promise<string> {

@@ -1,3 +1,5 @@
+/** AWS's rules for parameters, buckets, objects and DNS records. */
+
 import { type VPCRegion } from "@aws-sdk/client-route-53";
 import type { Call } from "../call.ts";
 import { AwsError } from "../errors.ts";
@@ -5,8 +7,6 @@ import type { Records } from "../records.ts";
 import { refusing, type Rules } from "../rule.ts";
 import { header } from "../signature.ts";
 import { mustMatch } from "./text.ts";
-
-/** AWS's rules for parameters, buckets, objects and DNS records. */
 
 /** Largest object that S3 accepts in one put, bytes; larger ones are uploaded in parts. */
 const largestPut = 5 * 2 ** 30;

@@ -1,3 +1,5 @@
+/** Rules for the targets of load balancers. */
+
 import type { Answer, Call } from "../call.ts";
 import { contains, parseCidr } from "../cidr.ts";
 import { AwsError } from "../errors.ts";

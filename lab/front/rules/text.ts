@@ -1,8 +1,8 @@
+/** Checks of strings, numbers and tags that several rules share. */
+
 import type { Call } from "../call.ts";
 import { AwsError } from "../errors.ts";
 import type { Params } from "../params.ts";
-
-/** Checks of strings, numbers and tags that several rules share. */
 
 /** Throws unless a value matches; the message names parameter, value and rule. */
 export function mustMatch(

@@ -1,3 +1,5 @@
+/** AWS's rules for volumes. */
+
 import { type Instance } from "@aws-sdk/client-ec2";
 import type { Call } from "../call.ts";
 import { AwsError } from "../errors.ts";
@@ -5,8 +7,6 @@ import type { Params } from "../params.ts";
 import type { Records } from "../records.ts";
 import { refusing, type Rules } from "../rule.ts";
 import { mustBeWithin, mustMatch } from "./text.ts";
-
-/** AWS's rules for volumes. */
 
 /** gp3's limits; the lowest IOPS and throughput are the defaults. */
 const gp3 = {

@@ -1,3 +1,5 @@
+/** Manages auto scaling groups. */
+
 import type { AutoScalingGroup } from "@aws-sdk/client-auto-scaling";
 
 import { flag, list, number, object, set, text, type InputsOf } from "../shared/schema.ts";

@@ -1,3 +1,5 @@
+/** The code that all AWS resource types share. */
+
 import { InitFailed, messageOf } from "../shared/errors.ts";
 import {
   define,
@@ -11,8 +13,6 @@ import { map, text, type Fields, type InputsOf } from "../shared/schema.ts";
 import { equal, isMap, unknown, Unknown, type Value, type Values } from "../shared/value.ts";
 import type { Aws } from "./environment.ts";
 import { codeOf, unlessMissing, whileBusy } from "./waiting.ts";
-
-/** The code that all AWS resource types share. */
 
 /** Outputs as AWS's clients give them; undefined means that there is no such thing. */
 export type Loose = Readonly<Record<string, Value | undefined>>;

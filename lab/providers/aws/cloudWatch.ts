@@ -1,3 +1,5 @@
+/** CloudWatch alarms and dashboards. */
+
 import type {
   ComparisonOperator,
   MetricDataQuery,
@@ -12,8 +14,6 @@ import type { Values } from "../shared/value.ts";
 import { awsResource, fromTagList, single, textOf, toTagList } from "./awsResource.ts";
 import { arn } from "./environment.ts";
 import { sameJson } from "./json.ts";
-
-/** CloudWatch alarms and dashboards. */
 
 const metricFields = {
   metricName: text({ required: true }),

@@ -1,3 +1,5 @@
+/** The provider's configuration and AWS clients. */
+
 import type { AutoScaling } from "@aws-sdk/client-auto-scaling";
 import type { CloudWatch } from "@aws-sdk/client-cloudwatch";
 import type { EC2 } from "@aws-sdk/client-ec2";
@@ -14,8 +16,6 @@ import { UserError } from "../shared/errors.ts";
 import { list, map, object, text, type InputsOf } from "../shared/schema.ts";
 import { flag, number } from "../shared/schema.ts";
 import type { Values } from "../shared/value.ts";
-
-/** The provider's configuration and AWS clients. */
 
 /** The provider's settings that matter here. Those that only tune access to the real AWS are accepted and ignored. */
 export const configFields = {

@@ -1,3 +1,5 @@
+/** IAM roles, their policies, and instance profiles. */
+
 import { flag, number, text } from "../shared/schema.ts";
 import {
   awsResource,
@@ -9,8 +11,6 @@ import {
 } from "./awsResource.ts";
 import type { Aws } from "./environment.ts";
 import { propagationSeconds, unlessMissing } from "./waiting.ts";
-
-/** IAM roles, their policies, and instance profiles. */
 
 const missing = ["NoSuchEntity", "NoSuchEntityException"];
 

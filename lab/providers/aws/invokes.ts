@@ -1,3 +1,5 @@
+/** The aws provider's look-ups. */
+
 import { connect } from "node:net";
 
 import type { LocationType } from "@aws-sdk/client-ec2";

@@ -1,3 +1,5 @@
+/** Compares JSON documents regardless of their formatting. */
+
 import { isDeepStrictEqual } from "node:util";
 
 /** The JSON text from AWS, or the given text if AWS has only reformatted it. */

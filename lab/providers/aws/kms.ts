@@ -1,9 +1,9 @@
+/** KMS keys and aliases. */
+
 import { flag, number, text } from "../shared/schema.ts";
 import { awsResource, retagging, completing, given, textOf, type Tags } from "./awsResource.ts";
 import type { Aws } from "./environment.ts";
 import { propagationSeconds, whileBusy } from "./waiting.ts";
-
-/** KMS keys and aliases. */
 
 const missing = ["NotFoundException"];
 const unknownYet = ["MalformedPolicyDocumentException"];

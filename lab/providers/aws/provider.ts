@@ -1,3 +1,5 @@
+/** Lists the resource types of the lab's aws provider. */
+
 import awsPackage from "@pulumi/aws/package.json" with { type: "json" };
 
 import type { ProviderDefinition } from "../shared/resource.ts";

@@ -1,3 +1,5 @@
+/** Hosted zones and DNS records. */
+
 import type { ResourceRecordSet, RRType, VPCRegion } from "@aws-sdk/client-route-53";
 
 import { flag, number, object, set, text, type InputsOf } from "../shared/schema.ts";
@@ -13,8 +15,6 @@ import {
 import type { Aws } from "./environment.ts";
 import { codeOf, until } from "./waiting.ts";
 import type { Context } from "../shared/resource.ts";
-
-/** Hosted zones and DNS records. */
 
 /** aws.route53.Zone */
 export const zone = awsResource({

@@ -1,8 +1,8 @@
+/** SNS topics and subscriptions. */
+
 import { text, type InputsOf } from "../shared/schema.ts";
 import { awsResource, retagging, fromTagList, given, textOf, toTagList } from "./awsResource.ts";
 import { sameJson } from "./json.ts";
-
-/** SNS topics and subscriptions. */
 
 const topicFields = {
   name: text({ replaces: true }),

@@ -1,3 +1,5 @@
+/** Manages SSM parameters. */
+
 import type { ParameterTier, ParameterType } from "@aws-sdk/client-ssm";
 
 import { text, type InputsOf } from "../shared/schema.ts";

@@ -1,9 +1,9 @@
+/** Retries AWS calls and polls for their results. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 
 import type { Context } from "../shared/resource.ts";
 import type { Aws } from "./environment.ts";
-
-/** Retries AWS calls and polls for their results. */
 
 /** Code of an AWS error, for instance `DependencyViolation`. */
 export function codeOf(error: unknown): string {

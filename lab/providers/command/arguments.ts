@@ -1,3 +1,5 @@
+/** The arguments of remote commands and their connections. */
+
 import {
   anything,
   flag,
@@ -8,8 +10,6 @@ import {
   text,
   type InputsOf,
 } from "../shared/schema.ts";
-
-/** The arguments of remote commands and their connections. */
 
 const endpointFields = {
   host: text({ required: true }),

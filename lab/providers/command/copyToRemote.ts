@@ -1,3 +1,5 @@
+/** Copies files to machines. */
+
 import { randomBytes } from "node:crypto";
 import { dirname } from "node:path/posix";
 

@@ -1,3 +1,5 @@
+/** Opens SSH connections, directly or through a proxy. */
+
 import { createPrivateKey, createPublicKey } from "node:crypto";
 import { connect, type Socket } from "node:net";
 import type { Duplex } from "node:stream";

@@ -1,6 +1,6 @@
-import type { Client } from "ssh2";
-
 /** Detects environment variables that an SSH server refuses. */
+
+import type { Client } from "ssh2";
 
 /** Internals of the SSH library, which sends variables without asking whether the server accepted them. */
 interface Internals {

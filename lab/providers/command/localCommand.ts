@@ -1,3 +1,5 @@
+/** Runs local commands as resources. */
+
 import { randomBytes } from "node:crypto";
 
 import { execa } from "execa";

@@ -1,3 +1,5 @@
+/** Lists the resource types of the lab's command provider. */
+
 import commandPackage from "@pulumi/command/package.json" with { type: "json" };
 
 import type { ProviderDefinition } from "../shared/resource.ts";

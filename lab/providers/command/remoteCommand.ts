@@ -1,3 +1,5 @@
+/** Runs remote commands as resources. */
+
 import { randomBytes } from "node:crypto";
 
 import { define, type AnyResource, type Context } from "../shared/resource.ts";

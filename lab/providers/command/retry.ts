@@ -1,3 +1,5 @@
+/** Retries failed SSH connections. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { messageOf } from "../shared/errors.ts";

@@ -1,3 +1,5 @@
+/** Runs a command over SSH, and collects its output. */
+
 import type { Client, ClientChannel } from "ssh2";
 
 import type { CommandInputs } from "./arguments.ts";

@@ -1,7 +1,7 @@
+/** Compares a resource's old and new arguments. */
+
 import type { AnyField, Fields } from "./schema.ts";
 import { equal, hasUnknown, isList, isMap, reveal, type Value, type Values } from "./value.ts";
-
-/** Compares a resource's old and new arguments. */
 
 /** One changed place in the arguments. */
 export interface Change {

@@ -1,3 +1,5 @@
+/** Shows a provider's messages in Pulumi's output. */
+
 import { engine, engineGrpc, grpc } from "./proto.ts";
 
 /** Where handlers' messages go: Pulumi's own output. */

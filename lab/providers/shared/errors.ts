@@ -1,8 +1,8 @@
+/** The providers' errors, and their gRPC form. */
+
 import { any, grpc, provider, status } from "./proto.ts";
 import type { Values } from "./value.ts";
 import { toWire } from "./wire.ts";
-
-/** The providers' errors, and their gRPC form. */
 
 /** The resource exists but did not become usable: Pulumi keeps it, with its outputs, and reports the reasons. */
 export class InitFailed extends Error {

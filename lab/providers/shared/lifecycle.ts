@@ -1,11 +1,11 @@
+/** Checks, diffs, creates, updates and reads a resource of any type. */
+
 import { InitFailed, messageOf } from "./errors.ts";
 import { withName, wasNamed, withoutBookkeeping } from "./names.ts";
 import { changedArguments, compare, type Change } from "./diff.ts";
 import type { AnyResource, Context, Created } from "./resource.ts";
 import { check, type Problem } from "./schema.ts";
 import { equal, markSecrets, revealAll, Secret, unknown, type Values } from "./value.ts";
-
-/** Checks, diffs, creates, updates and reads a resource of any type. */
 
 /** The result of checking a resource's arguments. */
 export interface CheckOutcome {

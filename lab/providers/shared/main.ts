@@ -1,3 +1,5 @@
+/** Runs a provider as a Pulumi plugin. */
+
 import { flushCompileCache } from "node:module";
 
 import { connectEngine } from "./engineLog.ts";
@@ -5,8 +7,6 @@ import { messageOf } from "./errors.ts";
 import { grpc, providerGrpc } from "./proto.ts";
 import type { ProviderDefinition } from "./resource.ts";
 import { ProviderService } from "./service.ts";
-
-/** Runs a provider as a Pulumi plugin. */
 
 /** Pulumi's own limit for one message. */
 const maxMessageBytes = 400 * 1024 * 1024;

@@ -1,10 +1,10 @@
+/** Auto-names resources as the real providers do. */
+
 import { createHash, randomBytes } from "node:crypto";
 
 import { UserError } from "./errors.ts";
 import type { Autoname } from "./resource.ts";
 import type { Value, Values } from "./value.ts";
-
-/** Auto-names resources as the real providers do. */
 
 /** The input in which the real bridge remembers which arguments it has filled in itself. */
 const defaultsKey = "__defaults";

@@ -1,6 +1,6 @@
-import { randomBytes, type JsonWebKey, type KeyObject } from "node:crypto";
-
 /** Encodes keys in OpenSSH's formats. */
+
+import { randomBytes, type JsonWebKey, type KeyObject } from "node:crypto";
 
 const curves: Readonly<Record<string, string>> = {
   "P-256": "nistp256",

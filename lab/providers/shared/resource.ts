@@ -1,7 +1,7 @@
+/** The interfaces for defining providers, resource types and invokes. */
+
 import type { Fields, InputsOf, Problem } from "./schema.ts";
 import type { Values } from "./value.ts";
-
-/** The interfaces for defining providers, resource types and invokes. */
 
 /** What a handler may use while it works. `E` is what the provider's configuration became, for instance its API clients. */
 export interface Context<E> {

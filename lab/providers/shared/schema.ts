@@ -1,3 +1,5 @@
+/** Declares and checks the arguments of resources. */
+
 import {
   Archive,
   Asset,
@@ -8,8 +10,6 @@ import {
   type Value,
   type Values,
 } from "./value.ts";
-
-/** Declares and checks the arguments of resources. */
 
 /** The options that every argument has. */
 interface Common {

@@ -1,3 +1,5 @@
+/** Implements Pulumi's gRPC protocol for resource providers. */
+
 import type { sendUnaryData, ServerUnaryCall, UntypedServiceImplementation } from "@grpc/grpc-js";
 
 import { changedArguments, compare, type Change } from "./diff.ts";

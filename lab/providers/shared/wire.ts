@@ -1,7 +1,7 @@
+/** Converts property values to and from Pulumi's wire format. */
+
 import { struct } from "./proto.ts";
 import { Archive, Asset, isList, isMap, Secret, Unknown, unknown, type Value } from "./value.ts";
-
-/** Converts property values to and from Pulumi's wire format. */
 
 /** What the protocol's Struct message turns into. (Its own declarations call the inner maps `{}`.) */
 type JavaScriptValue =

@@ -1,3 +1,5 @@
+/** Creates certificate requests. */
+
 import * as x509 from "@peculiar/x509";
 
 import { define, type AnyResource } from "../shared/resource.ts";

@@ -1,3 +1,5 @@
+/** The code that self-signed and locally signed certificates share. */
+
 import { randomBytes } from "node:crypto";
 
 import * as x509 from "@peculiar/x509";
@@ -9,8 +11,6 @@ import type { SigningKey } from "./keys.ts";
 import type { names } from "./subject.ts";
 import { instant, nanosecondsNow } from "./time.ts";
 import { extendedUsages, keyUsageFlags, validateUses } from "./uses.ts";
-
-/** The code that self-signed and locally signed certificates share. */
 
 /** Arguments that both kinds of certificate have. */
 export const certificateFields = {

@@ -1,3 +1,5 @@
+/** Reads private keys for signing. */
+
 import {
   createHash,
   createPrivateKey,
@@ -7,8 +9,6 @@ import {
 } from "node:crypto";
 
 import { UserError } from "../shared/errors.ts";
-
-/** Reads private keys for signing. */
 
 /** Algorithms by the names of the real provider. */
 export type KeyAlgorithm = "RSA" | "ECDSA" | "ED25519";

@@ -1,3 +1,5 @@
+/** Signs certificate requests. */
+
 import * as x509 from "@peculiar/x509";
 
 import { UserError } from "../shared/errors.ts";

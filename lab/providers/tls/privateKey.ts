@@ -1,3 +1,5 @@
+/** Generates private keys. */
+
 import { createHash, createPublicKey, generateKeyPair, type KeyObject } from "node:crypto";
 import { promisify } from "node:util";
 

@@ -1,3 +1,5 @@
+/** Lists the resource types of the lab's tls provider. */
+
 // The certificate library declares its classes with decorators, which need this before anything else.
 import "reflect-metadata";
 

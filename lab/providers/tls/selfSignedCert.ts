@@ -1,3 +1,5 @@
+/** Creates self-signed certificates. */
+
 import * as x509 from "@peculiar/x509";
 
 import { UserError } from "../shared/errors.ts";

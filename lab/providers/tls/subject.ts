@@ -1,8 +1,8 @@
+/** The subject and alternative names of certificates. */
+
 import type { JsonName } from "@peculiar/x509";
 
 import { list, object, text, type InputsOf } from "../shared/schema.ts";
-
-/** The subject and alternative names of certificates. */
 
 /** Arguments of a subject. */
 const subjectFields = {

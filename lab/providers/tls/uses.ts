@@ -1,9 +1,9 @@
+/** Maps a certificate's allowed uses to X.509 extensions. */
+
 import { ExtendedKeyUsage, KeyUsageFlags } from "@peculiar/x509";
 
 import type { Problem } from "../shared/schema.ts";
 import { isList, type Values } from "../shared/value.ts";
-
-/** Maps a certificate's allowed uses to X.509 extensions. */
 
 const keyUsages: Readonly<Record<string, KeyUsageFlags>> = {
   digital_signature: KeyUsageFlags.digitalSignature,

@@ -1,7 +1,7 @@
+/** Runs other programs so that Ctrl-C reaches this one first, which then ends them one after the other and cleans up. */
+
 import { appendFileSync } from "node:fs";
 import { execa } from "execa";
-
-/** Runs other programs so that Ctrl-C reaches this one first, which then ends them one after the other and cleans up. */
 
 /** The result of a program. */
 export interface Ending {

@@ -1,3 +1,5 @@
+/** Removes a run's cluster, whatever state it is in. */
+
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { STSServiceException } from "@aws-sdk/client-sts";
@@ -9,8 +11,6 @@ import { asError, type Context } from "./context.ts";
 import { callerOf } from "./look.ts";
 import { leftOf, namedIn, removeStrays } from "./search.ts";
 import { project } from "./stack.ts";
-
-/** Removes a run's cluster, whatever state it is in. */
 
 /** Seconds for AWS to end machines, release their volumes, and forget deleted resources. */
 const patience = 600;

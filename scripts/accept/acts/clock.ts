@@ -1,6 +1,6 @@
-import { setTimeout as sleep } from "node:timers/promises";
-
 /** Measures how long AWS takes. */
+
+import { setTimeout as sleep } from "node:timers/promises";
 
 /** Seconds since a start. */
 export function stopwatch(): () => number {

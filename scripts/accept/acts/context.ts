@@ -1,10 +1,10 @@
+/** The context and the functions that all steps of a run share. */
+
 import { AutoScaling } from "@aws-sdk/client-auto-scaling";
 import { EC2 } from "@aws-sdk/client-ec2";
 import { z } from "zod";
 import type { Answer, QuestionName } from "../questions.ts";
 import type { Stack } from "./stack.ts";
-
-/** The context and the functions that all steps of a run share. */
 
 /** What every step of a run works with. */
 export interface Context {

@@ -1,10 +1,10 @@
+/** Steps about the data that clients have written. */
+
 import { z } from "zod";
 import { electedAfter } from "../elections.ts";
 import { until } from "./clock.ts";
 import { membersOf, rolesIn, verify, type Context } from "./context.ts";
 import type { Stack } from "./stack.ts";
-
-/** Steps about the data that clients have written. */
 
 const prefix = "acceptance/";
 

@@ -1,10 +1,10 @@
+/** Attaches a new encrypted volume to the bastion, reads it, and takes it away: what does it read as, and how long does each step take? */
+
 import { type Filter } from "@aws-sdk/client-ec2";
 import { clusterTag, memberTag } from "../../operator/lib/inventory.ts";
 import { secondsUntil, stopwatch } from "./clock.ts";
 import { membersOf, type Context } from "./context.ts";
 import { deleteVolume } from "./machines.ts";
-
-/** Attaches a new encrypted volume to the bastion, reads it, and takes it away: what does it read as, and how long does each step take? */
 
 /** The longest time that AWS may take for one of them, in seconds. */
 const limit = 600;

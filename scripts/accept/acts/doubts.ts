@@ -1,3 +1,5 @@
+/** Steps that try out uncertain behaviour of AWS. */
+
 import { CloudWatch } from "@aws-sdk/client-cloudwatch";
 import type { QuestionName } from "../questions.ts";
 import { trialAlarmOf, types } from "../settings.ts";

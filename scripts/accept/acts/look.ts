@@ -1,11 +1,11 @@
+/** Reads the facts about the account before anything is built. */
+
 import { type EC2, type Image } from "@aws-sdk/client-ec2";
 import { IAM } from "@aws-sdk/client-iam";
 import { STS } from "@aws-sdk/client-sts";
 import { actionsNeeded, roleOf, type Facts } from "../obstacles.ts";
 import { types } from "../settings.ts";
 import { quotaOf } from "./quotas.ts";
-
-/** Reads the facts about the account before anything is built. */
 
 /** Debian's account for images, as in components/etcdCluster.ts. */
 const debian = { owner: "136693071363", name: "debian-13-amd64-*" } as const;

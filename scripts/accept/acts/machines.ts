@@ -1,10 +1,10 @@
+/** Terminates machines, and measures what AWS does then. */
+
 import { clusterTag } from "../../operator/lib/inventory.ts";
 import { launchesSince } from "../launches.ts";
 import type { QuestionName } from "../questions.ts";
 import { secondsUntil, stopwatch, until } from "./clock.ts";
 import { membersOf, rolesIn, verify, type Context, type Member } from "./context.ts";
-
-/** Terminates machines, and measures what AWS does then. */
 
 /** The longest time that AWS may take for something, in seconds. */
 const limit = 1800;

@@ -1,3 +1,5 @@
+/** Finds this machine's public address. */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";

@@ -1,3 +1,5 @@
+/** Cleans up after earlier runs. */
+
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { pastRunIn, whyLeftAlone } from "../pastRuns.ts";

@@ -1,9 +1,9 @@
+/** Distinguishes processes, also after a reboot, and from processes with the same number on another machine or container. */
+
 import { execFileSync } from "node:child_process";
 import { readFileSync, readlinkSync } from "node:fs";
 import { hostname } from "node:os";
 import type { Process } from "../settings.ts";
-
-/** Distinguishes processes, also after a reboot, and from processes with the same number on another machine or container. */
 
 const isLinux = process.platform === "linux";
 

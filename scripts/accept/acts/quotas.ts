@@ -1,3 +1,5 @@
+/** Reads the account's quotas. */
+
 import { Sha256 } from "@aws-crypto/sha256-js";
 import type { EC2 } from "@aws-sdk/client-ec2";
 import { SignatureV4 } from "@smithy/signature-v4";

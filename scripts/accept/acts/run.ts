@@ -1,3 +1,5 @@
+/** Carries out an acceptance run. */
+
 import { AutoScaling } from "@aws-sdk/client-auto-scaling";
 import { EC2 } from "@aws-sdk/client-ec2";
 import { leftInWords, remedies, type Left } from "../left.ts";

@@ -1,3 +1,5 @@
+/** Searches for what is left of a cluster: everything in EC2 by its tag, the rest by the names in Pulumi's state. */
+
 import { CloudWatch } from "@aws-sdk/client-cloudwatch";
 import {
   pendingOperations,
@@ -10,8 +12,6 @@ import { taggedThings } from "../../operator/lib/inventory.ts";
 import { typeOfId, type Left } from "../left.ts";
 import { trialAlarmOf } from "../settings.ts";
 import type { Context } from "./context.ts";
-
-/** Searches for what is left of a cluster: everything in EC2 by its tag, the rest by the names in Pulumi's state. */
 
 const alarm = "aws:cloudwatch/metricAlarm:MetricAlarm";
 

@@ -1,3 +1,5 @@
+/** Runs Pulumi and the operator's scripts on a run's stack. */
+
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -6,8 +8,6 @@ import { parse, stringify } from "yaml";
 import { changedBy, reasonIn } from "../pulumiSaid.ts";
 import { fileOf, type Settings } from "../settings.ts";
 import { run, type Ending } from "./children.ts";
-
-/** Runs Pulumi and the operator's scripts on a run's stack. */
 
 /** The folder of the program. */
 export const project = join(dirname(fileURLToPath(import.meta.url)), "..", "..", "..");

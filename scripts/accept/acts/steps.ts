@@ -1,3 +1,5 @@
+/** What each step of steps.ts does. All but the last two, which are the clean-up. */
+
 import { changes, versions } from "../settings.ts";
 import type { StepName } from "../steps.ts";
 import { membersOf, verify, type Context } from "./context.ts";
@@ -5,8 +7,6 @@ import { restoreBackup, stopLeader } from "./data.ts";
 import { tryDoubts } from "./doubts.ts";
 import { loseMachine, loseVolume } from "./machines.ts";
 import type { Applied } from "./stack.ts";
-
-/** What each step of steps.ts does. All but the last two, which are the clean-up. */
 
 /** Carries a step out; returns what was harder than in the lab, if something was. */
 type Act = (context: Context) => Promise<string | undefined>;

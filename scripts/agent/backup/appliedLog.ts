@@ -1,3 +1,5 @@
+/** Has etcd apply a long log in portions. */
+
 import { readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 

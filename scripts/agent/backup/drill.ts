@@ -1,3 +1,5 @@
+/** The restore drill: tests the newest backup by restoring it. */
+
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -23,8 +25,6 @@ import {
   recordedExpectation,
   tried,
 } from "./store";
-
-/** The restore drill: tests the newest backup by restoring it. */
 
 /** What a drill works with. */
 export interface Drill {

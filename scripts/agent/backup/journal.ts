@@ -1,3 +1,8 @@
+/**
+ * The journal: while a member leads, it uploads the committed entries of its log within a second of their commit. It only asks etcd for its
+ * status and reads its files, so a failure here does not affect etcd.
+ */
+
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { insist } from "../adapters/aws/insist";
@@ -10,11 +15,6 @@ import type { MemberStatus } from "../cluster/memberList";
 import { Pack, stamped, type Stamped } from "./journalPack";
 import { leadersCopy, leadersOf, type Copy } from "./journalStore";
 import { listBackups } from "./store";
-
-/**
- * The journal: while a member leads, it uploads the committed entries of its log within a second of their commit. It only asks etcd for its
- * status and reads its files, so a failure here does not affect etcd.
- */
 
 /** What the journal needs. */
 export interface JournalTask {

@@ -1,10 +1,10 @@
+/** Packs the journal's pieces into fewer objects for its lasting copy, where each costs two requests: it is put, and later marked for expiry. */
+
 import { createHash } from "node:crypto";
 
 import { entriesOf, pieceBytes, type Piece } from "../adapters/datadir/wal/entries";
 import { Frames } from "../adapters/datadir/wal/frame";
 import { recordTypes } from "../adapters/datadir/wal/protobuf";
-
-/** Packs the journal's pieces into fewer objects for its lasting copy, where each costs two requests: it is put, and later marked for expiry. */
 
 /** A piece, with the other fields of its key. */
 export interface Stamped extends Piece {

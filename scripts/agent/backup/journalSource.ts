@@ -1,3 +1,5 @@
+/** Downloads a backup and the journal after it. */
+
 import { mkdir, readFile, rename, rm, stat, truncate } from "node:fs/promises";
 import { join } from "node:path";
 

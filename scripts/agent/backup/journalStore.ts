@@ -1,3 +1,5 @@
+/** Lists the journal's keys in the bucket. A compromised member may write anything under its own prefix. */
+
 import { createHash } from "node:crypto";
 
 import { memberNames, storage, thinnedTag } from "../../../components/contract/storage";
@@ -16,8 +18,6 @@ import {
 import { compareRanks, type Rank } from "../cluster/logPosition";
 import type { ClusterRecord } from "../cluster/record";
 import type { BackupFact, Birth } from "../decisions/facts";
-
-/** Lists the journal's keys in the bucket. A compromised member may write anything under its own prefix. */
 
 type Keys = Pick<Bucket, "keys">;
 

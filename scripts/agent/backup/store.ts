@@ -1,3 +1,8 @@
+/**
+ * Backups in the bucket: lists them, verifies them, and marks old ones for expiry. A member can write anything under its own name, and must
+ * not be able to hide the others' backups.
+ */
+
 import { z } from "zod";
 
 import { memberNames, storage } from "../../../components/contract/storage";
@@ -10,11 +15,6 @@ import { newestFirst, parseBackupKey, type Backup } from "../cluster/backupKey";
 import type { KeysAtRevision } from "../cluster/memberList";
 import type { BackupFact } from "../decisions/facts";
 import { expendable, type Thinning } from "../decisions/thinning";
-
-/**
- * Backups in the bucket: lists them, verifies them, and marks old ones for expiry. A member can write anything under its own name, and must
- * not be able to hide the others' backups.
- */
 
 /** All backups up to a generation, newest first. */
 export async function listBackups(bucket: Bucket, generation: number): Promise<Backup[]> {

@@ -1,3 +1,5 @@
+/** Takes a backup and uploads it. */
+
 import { join } from "node:path";
 
 import { renewRecord } from "../adapters/aws/recordStore";
@@ -16,8 +18,6 @@ import { mustHaveRoom, withWorkFolder } from "../adapters/volume/scratch";
 import { backupKey, parseBackupKey, type Backup } from "../cluster/backupKey";
 import type { KeyHash } from "../cluster/memberList";
 import type { Marker } from "../cluster/volumeMarker";
-
-/** Takes a backup and uploads it. */
 
 /** Why a backup is taken; stored with it, for operators. */
 export const reasonPattern = /^[a-z][A-Za-z]{0,31}$/;

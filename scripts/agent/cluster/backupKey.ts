@@ -1,11 +1,11 @@
-import { storage } from "../../../components/contract/storage";
-import { compareRanks, type Rank } from "./logPosition";
-
 /**
  * Keys of backups. A key says which member took the backup, how new it is, when it was taken, and its hash:
  * `backups/m1/g000001-t0000000002-i0000000000000042-r0000000000000017-20260102T030405Z-<sha256>.db`. Numbers have leading zeros, so that
  * the bucket lists a member's backups oldest first.
  */
+
+import { storage } from "../../../components/contract/storage";
+import { compareRanks, type Rank } from "./logPosition";
 
 /** A backup, as its key describes it. */
 export interface Backup {

@@ -1,8 +1,8 @@
+/** Finds overlaps and gaps in the journal from the keys alone, without a download. */
+
 import type { JournalObject } from "./journalKey";
 import type { Leaders } from "./leaders";
 import { compareRanks, type Rank } from "./logPosition";
-
-/** Finds overlaps and gaps in the journal from the keys alone, without a download. */
 
 /** The longest unbroken log after a position. */
 export interface UnbrokenLog {

@@ -1,7 +1,3 @@
-import { storage } from "../../../components/contract/storage";
-import { padded } from "./backupKey";
-import type { Rank } from "./logPosition";
-
 /**
  * Keys of the journal, which is etcd's log in immutable objects. The key says what an object holds:
  * `journal/m1/g000001-t0000000002-i0000000000000057-n00000016-20260102T030405678Z-<sha256>.log` holds the 16 entries up to 57, all of
@@ -10,6 +6,10 @@ import type { Rank } from "./logPosition";
  * Every entry is there twice: within a second in an object under `journal/m1/recent/`, which expires by age, and then in one that holds a
  * minute and stays until a later backup is proven. Marking each second's object for expiry would cost as much as putting it.
  */
+
+import { storage } from "../../../components/contract/storage";
+import { padded } from "./backupKey";
+import type { Rank } from "./logPosition";
 
 /** An object of the journal, as its key describes it. */
 export interface JournalObject {

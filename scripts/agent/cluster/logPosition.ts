@@ -1,9 +1,9 @@
-import { z } from "zod";
-
 /**
  * Ranks copies of the data by generation, then by raft's own up-to-date rule (term, then index). The revision would not do: an isolated old
  * leader may have a higher revision than newer, acknowledged writes.
  */
+
+import { z } from "zod";
 
 const count = z.int().min(0);
 

@@ -1,9 +1,9 @@
-import { ports } from "../../../components/contract/ports";
-
 /**
  * etcd's member list, and which member each entry belongs to. An entry has no name until its member has started, so entries are matched by
  * peer address.
  */
+
+import { ports } from "../../../components/contract/ports";
 
 /** A member's status as it reports it. Ids are hexadecimal, as etcdctl prints them. */
 export interface MemberStatus {

@@ -1,11 +1,11 @@
-import { z } from "zod";
-
-import { rankSchema } from "./logPosition";
-
 /**
  * What members report through the bucket: reports while there is no quorum, and attestations in a roll call. Each is valid in one epoch
  * only; wall clocks are never compared.
  */
+
+import { z } from "zod";
+
+import { rankSchema } from "./logPosition";
 
 const name = z.string().regex(/^m[1-9][0-9]?$/);
 const volumeId = z.string().regex(/^vol-[0-9a-f]{8,17}$/);

@@ -1,12 +1,12 @@
-import { z } from "zod";
-
-import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { rankSchema } from "./logPosition";
-
 /**
  * The cluster record: one object in the bucket with the current generation and its members. It is changed only by conditional put, so that
  * of two agents that write at once, one fails and reads again.
  */
+
+import { z } from "zod";
+
+import type { MemberConfig } from "../../../components/contract/memberConfig";
+import { rankSchema } from "./logPosition";
 
 const name = z.string().regex(/^m[1-9][0-9]?$/);
 

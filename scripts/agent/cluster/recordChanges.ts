@@ -1,3 +1,5 @@
+/** Every change of the cluster record, each as a pure function from record to record. */
+
 import { randomUUID } from "node:crypto";
 
 import type { MemberConfig } from "../../../components/contract/memberConfig";
@@ -10,8 +12,6 @@ import {
   type RecordContent,
   type Starting,
 } from "./record";
-
-/** Every change of the cluster record, each as a pure function from record to record. */
 
 const tokenOf = (prefix: string, clusterUid: string, generation: number): string =>
   `${prefix}-${clusterUid}-${generation}`;

@@ -1,6 +1,6 @@
-import { z } from "zod";
-
 /** Describes what is on a member's volume, including its marker and intent. */
+
+import { z } from "zod";
 
 /**
  * The marker that says which cluster and member the data on a volume belongs to. It is inside etcd's data directory, so that it moves

@@ -1,11 +1,11 @@
+/** Compares etcd's users and roles with the desired ones and lists the calls that are missing. Pure. */
+
 import {
   administrators,
   root,
   type Access,
   type KeyAccess,
 } from "../../../components/contract/accessControl";
-
-/** Compares etcd's users and roles with the desired ones and lists the calls that are missing. Pure. */
 
 /** A permission for the keys from `key` up to, but not including, `end`, as etcd keeps it; bytes in hexadecimal. */
 export interface Permission {

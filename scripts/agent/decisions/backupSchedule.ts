@@ -1,9 +1,9 @@
+/** Decides when a backup is due. */
+
 import { z } from "zod";
 
 import type { Backup } from "../cluster/backupKey";
 import type { MemberStatus } from "../cluster/memberList";
-
-/** Decides when a backup is due. */
 
 /** Schema of how much log has followed a backup. It comes from etcd's own count, which costs no request to the bucket. */
 export const logGrowthSchema = z.strictObject({

@@ -1,5 +1,3 @@
-import { byNumber, type Alarm } from "../cluster/memberList";
-
 /**
  * Decides when to defragment a member, and what to do about a NOSPACE alarm. etcd compacts every hour and stops accepting writes at its
  * quota (both are in its settings). Only defragmentation returns the free space inside the file, and a member serves no requests during it.
@@ -7,6 +5,8 @@ import { byNumber, type Alarm } from "../cluster/memberList";
  * Only the leader's agent acts, on one member at a time. If leadership moves, the new leader's agent sees that the member being
  * defragmented is not healthy, and waits.
  */
+
+import { byNumber, type Alarm } from "../cluster/memberList";
 
 /** A database is defragmented from this size and this share of free space on: OpenShift's figures (cluster-etcd-operator). */
 const worthBytes = 100_000_000;

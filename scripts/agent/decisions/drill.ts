@@ -1,9 +1,9 @@
+/** Decides when a restore drill is due, and judges its result. Pure. */
+
 import { z } from "zod";
 
 import type { Backup } from "../cluster/backupKey";
 import type { KeysAtRevision } from "../cluster/memberList";
-
-/** Decides when a restore drill is due, and judges its result. Pure. */
 
 const milliseconds = z.int().min(0);
 

@@ -1,10 +1,10 @@
+/** The facts and actions of the agent's decisions. */
+
 import type { Attestation, Report } from "../cluster/memberReports";
 import type { Disk } from "../cluster/volumeMarker";
 import type { JournalObject } from "../cluster/journalKey";
 import type { Rank } from "../cluster/logPosition";
 import type { ClusterRecord, RecordView } from "../cluster/record";
-
-/** The facts and actions of the agent's decisions. */
 
 /** Everything that a decision may depend on. Gathered again before each decision, under the machine's lock. */
 export interface Facts {

@@ -1,3 +1,5 @@
+/** Judges a cluster's health from what its members report. Pure, so tests can break one rule at a time. */
+
 import {
   peerUrlOf,
   type Alarm,
@@ -6,8 +8,6 @@ import {
   type MemberStatus,
 } from "../cluster/memberList";
 import type { RosterMember } from "../cluster/record";
-
-/** Judges a cluster's health from what its members report. Pure, so tests can break one rule at a time. */
 
 /** The results of one round of calls to all members. */
 export interface Observation {

@@ -1,13 +1,13 @@
+/**
+ * Decides what the agent does next, from durable facts alone: the table in docs/membership.md. Pure, so every row can be tested. A row
+ * without an action is a wait, whose text says what ends it.
+ */
+
 import { formatRefusal, type ClusterRecord } from "../cluster/record";
 import type { Disk, Marker } from "../cluster/volumeMarker";
 import type { Action, Facts } from "./facts";
 import { contradiction } from "./recordBelief";
 import { afterAttesting, hasReported, withoutQuorum } from "./quorumLoss";
-
-/**
- * Decides what the agent does next, from durable facts alone: the table in docs/membership.md. Pure, so every row can be tested. A row
- * without an action is a wait, whose text says what ends it.
- */
 
 type WaitName = Extract<Action, { kind: "wait" }>["name"];
 type Blank = Extract<Disk, { kind: "blank" }>;

@@ -1,3 +1,5 @@
+/** Decides which member takes over leadership. */
+
 import { byNumber } from "../cluster/memberList";
 
 /**

@@ -1,11 +1,11 @@
-import { peerUrlOf } from "../cluster/memberList";
-import { mostEpochs, type ClusterRecord } from "../cluster/record";
-import type { Marker } from "../cluster/volumeMarker";
-
 /**
  * Checks the cluster record against the running cluster. Every member can write the record, so a compromised one could write anything
  * there. But while a cluster has a quorum, its generation does not end and none of its members disappears.
  */
+
+import { peerUrlOf } from "../cluster/memberList";
+import { mostEpochs, type ClusterRecord } from "../cluster/record";
+import type { Marker } from "../cluster/volumeMarker";
 
 /**
  * Why a record cannot be right for a member whose own etcd has a quorum; undefined when it can.

@@ -1,10 +1,10 @@
-import { byNumber, type NamedEntry } from "../cluster/memberList";
-import type { ClusterRecord, Starting } from "../cluster/record";
-
 /**
  * Decides the next step of adding or removing members, one at a time. A member enters the roster before etcd knows it, and leaves the
  * roster only after every remaining voter has applied its removal.
  */
+
+import { byNumber, type NamedEntry } from "../cluster/memberList";
+import type { ClusterRecord, Starting } from "../cluster/record";
 
 /** A member that the cluster should have. */
 export interface DesiredMember extends Starting {

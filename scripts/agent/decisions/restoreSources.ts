@@ -1,9 +1,9 @@
+/** Ranks the copies of the data from which the next generation may begin. */
+
 import { unbrokenLog } from "../cluster/journal";
 import { compareRanks, type Rank } from "../cluster/logPosition";
 import { quorumOf, type ClusterRecord } from "../cluster/record";
 import type { BackupFact, Facts, Source } from "./facts";
-
-/** Ranks the copies of the data from which the next generation may begin. */
 
 /** A copy of the data from which the next generation may begin. */
 export interface Copy {

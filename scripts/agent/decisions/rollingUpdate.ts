@@ -1,13 +1,13 @@
-import { etcdStep } from "../../../components/contract/etcdVersions";
-import type { ClusterVersion, FirstStep } from "../cluster/clusterVersion";
-import type { NamedEntry } from "../cluster/memberList";
-import { quorumOf, type ClusterRecord } from "../cluster/record";
-
 /**
  * Decides whether a member may change now. Members change one at a time, and only while all are healthy, because most changes take the
  * member out of the quorum for a moment. Two changes are allowed at any time, because they may be the repair: to a member that is down, and
  * of certificates.
  */
+
+import { etcdStep } from "../../../components/contract/etcdVersions";
+import type { ClusterVersion, FirstStep } from "../cluster/clusterVersion";
+import type { NamedEntry } from "../cluster/memberList";
+import { quorumOf, type ClusterRecord } from "../cluster/record";
 
 /** What a new desired state changes. */
 export interface Change {

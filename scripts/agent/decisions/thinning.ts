@@ -1,10 +1,10 @@
+/** Decides which of its own backups a member lets expire. Pure. */
+
 import { z } from "zod";
 
 import { expiryTag, thinnedTag } from "../../../components/contract/storage";
 import { newestFirst, type Backup } from "../cluster/backupKey";
 import { compareRanks, rankSchema } from "../cluster/logPosition";
-
-/** Decides which of its own backups a member lets expire. Pure. */
 
 const dayMs = 24 * 3_600_000;
 

@@ -1,3 +1,5 @@
+/** Applies the setting `accessControl` to etcd. */
+
 import { KeyAccess, type Access } from "../../../components/contract/accessControl";
 import type { AuthCalls } from "../adapters/etcd/client";
 import {

@@ -1,9 +1,9 @@
+/** Defragments members, and clears a NOSPACE alarm, as decisions/defragment.ts has decided. */
+
 import { stillFull, type DefragAction } from "../decisions/defragment";
 import { until } from "../adapters/os/retry";
 import { throughEndpoint, type ClientTls, type EtcdEndpoint } from "../adapters/etcd/client";
 import { reasonOf, say } from "../adapters/os/log";
-
-/** Defragments members, and clears a NOSPACE alarm, as decisions/defragment.ts has decided. */
 
 /** Milliseconds for a defragmentation: a base, and an amount per GiB; some 100 MB/s are usual. */
 const defragmentMs = (dbBytes: number): number => 60_000 + 60_000 * (dbBytes / 2 ** 30);

@@ -1,3 +1,8 @@
+/**
+ * The results of the last upkeep run, under /run, for `status` and to save work in the next run. Safety does not depend on them, and a
+ * reboot removes them.
+ */
+
 import { z } from "zod";
 
 import { readIfThere, writeDurably } from "../adapters/os/files";
@@ -6,11 +11,6 @@ import { paths } from "../adapters/os/paths";
 import { logGrowthSchema } from "../decisions/backupSchedule";
 import { drillResultSchema } from "../decisions/drill";
 import { thinningSchema } from "../decisions/thinning";
-
-/**
- * The results of the last upkeep run, under /run, for `status` and to save work in the next run. Safety does not depend on them, and a
- * reboot removes them.
- */
 
 const time = z.int().min(0);
 const text = z.string().max(2000);

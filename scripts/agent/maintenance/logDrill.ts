@@ -1,3 +1,5 @@
+/** The second half of a restore drill: the log after the backup, restored as if all volumes were lost. */
+
 import { join } from "node:path";
 
 import { askRestored } from "../adapters/etcd/restoredEtcd";
@@ -17,8 +19,6 @@ import {
   type LogResult,
 } from "../decisions/drill";
 import { recoverFromJournal } from "../recovery/fromJournal";
-
-/** The second half of a restore drill: the log after the backup, restored as if all volumes were lost. */
 
 /** Half of what a recovery applies at once, because the live etcd needs the memory too. */
 const portionBytes = 64 * 2 ** 20;

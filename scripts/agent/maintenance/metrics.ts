@@ -1,3 +1,8 @@
+/**
+ * The metrics that a member sends to CloudWatch every minute, with the dimensions Cluster and Member. Metrics about the whole cluster are
+ * also sent without Member, so that alarms on them work as long as one member sends.
+ */
+
 import type { MetricDatum } from "@aws-sdk/client-cloudwatch";
 
 import { metricNamespace } from "../../../components/contract/tags";
@@ -8,11 +13,6 @@ import { quotaOf } from "../adapters/machine/etcdEnvironment";
 import { clockSlackMs } from "../decisions/backupSchedule";
 import { drillOk, type DrillResult } from "../decisions/drill";
 import type { UpkeepView } from "./observe";
-
-/**
- * The metrics that a member sends to CloudWatch every minute, with the dimensions Cluster and Member. Metrics about the whole cluster are
- * also sent without Member, so that alarms on them work as long as one member sends.
- */
 
 /** The values to send. An unknown value is not sent, and alarms treat missing data as bad. */
 export interface MetricFacts {

@@ -1,3 +1,5 @@
+/** Gathers what upkeep decides on. */
+
 import { stat } from "node:fs/promises";
 
 import type { MemberConfig } from "../../../components/contract/memberConfig";
@@ -22,8 +24,6 @@ import type { Alarm, MemberStatus } from "../cluster/memberList";
 import type { ClusterRecord, RosterMember } from "../cluster/record";
 import type { Marker } from "../cluster/volumeMarker";
 import type { DefragMember } from "../decisions/defragment";
-
-/** Gathers what upkeep decides on. */
 
 /** Milliseconds for one call to a member. */
 const askMs = 3000;

@@ -1,3 +1,5 @@
+/** The tasks of upkeep, and the check whether one is due. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { canonicalJson } from "../../../components/contract/canonicalJson";
@@ -28,8 +30,6 @@ import { runDefrag } from "./defragment";
 import { readUpkeepState, writeUpkeepState, type UpkeepState } from "./lastRun";
 import { metricFacts, publish } from "./metrics";
 import { defragMembers, confirmedGeneration, lookAround, type UpkeepView } from "./observe";
-
-/** The tasks of upkeep, and the check whether one is due. */
 
 const minuteMs = 60_000;
 

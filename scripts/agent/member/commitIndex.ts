@@ -1,3 +1,9 @@
+/**
+ * Records how far this member's log has come, on the volume and in the bucket. A volume alone cannot show that it was restored from an
+ * older snapshot, because its log, marker and commit index still match each other. If etcd started on such a volume, the member would vote
+ * without entries that it has acknowledged.
+ */
+
 import type { ObjectStore } from "../adapters/aws/objectStore";
 import { putReport } from "../adapters/aws/reportStore";
 import { readIfThere, writeDurably } from "../adapters/os/files";
@@ -8,12 +14,6 @@ import type { Reached, Report } from "../cluster/memberReports";
 import type { ClusterRecord } from "../cluster/record";
 import type { Memory } from "../recovery/context";
 import { ownReport } from "../recovery/rollCall";
-
-/**
- * Records how far this member's log has come, on the volume and in the bucket. A volume alone cannot show that it was restored from an
- * older snapshot, because its log, marker and commit index still match each other. If etcd started on such a volume, the member would vote
- * without entries that it has acknowledged.
- */
 
 /** Milliseconds after which a committed entry is assumed to be on this member's disk. */
 const settledMs = 4000;

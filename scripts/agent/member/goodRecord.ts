@@ -1,3 +1,5 @@
+/** Remembers a known good cluster record, and restores it. */
+
 import { readGoodRecord, writeGoodRecord } from "../adapters/machine/goodRecord";
 import type { ClusterRecord, RecordView } from "../cluster/record";
 import type { Disk } from "../cluster/volumeMarker";

@@ -1,3 +1,5 @@
+/** The commands `history` and `moment`. They read the log in the bucket on this machine, but put no load on its etcd. */
+
 import type { MemberConfig } from "../../../components/contract/memberConfig";
 import { mustReadRecord } from "../adapters/aws/recordStore";
 import { approvedState, thisMachine } from "../adapters/machine/desiredState";
@@ -16,8 +18,6 @@ import { compareRanks, type Rank } from "../cluster/logPosition";
 import type { Workshop } from "../recovery/fromJournal";
 import { historyAfter, leadersLog, type Cluster } from "../recovery/history";
 import { findMoment, isTakenBefore, type Moment, type MomentWish } from "../recovery/moment";
-
-/** The commands `history` and `moment`. They read the log in the bucket on this machine, but put no load on its etcd. */
 
 /** Which changes to list. */
 export interface HistoryWish {

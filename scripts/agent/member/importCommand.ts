@@ -1,3 +1,5 @@
+/** The command `import`: makes a backup of this cluster from what an operator has copied of another cluster's bucket. */
+
 import { memberNames, storage } from "../../../components/contract/storage";
 import { mustReadRecord } from "../adapters/aws/recordStore";
 import { readDatabase } from "../adapters/datadir/database";
@@ -7,8 +9,6 @@ import { backupOf } from "../backup/take";
 import { newestBackup } from "../backup/store";
 import { newestCopy } from "../recovery/newestCopy";
 import { replayed } from "./historyCommand";
-
-/** The command `import`: makes a backup of this cluster from what an operator has copied of another cluster's bucket. */
 
 /** What `import` prints. */
 export interface ImportAnswer {

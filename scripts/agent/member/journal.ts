@@ -1,3 +1,5 @@
+/** Reports this member's leader, and runs the journal while it leads. */
+
 import { utimes, writeFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -12,8 +14,6 @@ import type { JournalTask } from "../backup/journal";
 import { leaderKey } from "../cluster/leaders";
 import { namedEntries, type MemberStatus } from "../cluster/memberList";
 import type { ClusterRecord } from "../cluster/record";
-
-/** Reports this member's leader, and runs the journal while it leads. */
 
 /** Milliseconds between checks whether this member leads. */
 const lookMs = 1000;

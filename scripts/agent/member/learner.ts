@@ -1,13 +1,13 @@
+/**
+ * How a member without data joins again: its old entry is removed from etcd's member list, and it is added as a learner, which has no vote
+ * until it has caught up.
+ */
+
 import type { MemberConfig } from "../../../components/contract/memberConfig";
 import { throughEndpoint, type ClientTls, type EtcdEndpoint } from "../adapters/etcd/client";
 import { reasonOf, say } from "../adapters/os/log";
 import { ownerOf, peerUrlOf, type ListedMember } from "../cluster/memberList";
 import type { RosterMember } from "../cluster/record";
-
-/**
- * How a member without data joins again: its old entry is removed from etcd's member list, and it is added as a learner, which has no vote
- * until it has caught up.
- */
 
 /** Tries the other members in turn until one succeeds; throws all their errors if none does. */
 async function throughAnother<T>(

@@ -1,3 +1,5 @@
+/** The loop that gathers facts, decides and acts. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { announce } from "../adapters/machine/agentState";

@@ -1,3 +1,5 @@
+/** Sends metrics and starts upkeep, once a minute. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { leaving } from "../rollout/replaceMachine";
@@ -6,8 +8,6 @@ import type { Machine } from "../adapters/machine/desiredState";
 import { must } from "../adapters/os/process";
 import { reasonOf, say } from "../adapters/os/log";
 import { look } from "../maintenance/tasks";
-
-/** Sends metrics and starts upkeep, once a minute. */
 
 /** Milliseconds between two rounds, and until the first one. */
 const everyMs = 60_000;

@@ -1,3 +1,5 @@
+/** Reacts to scheduled maintenance and spot interruptions. */
+
 import { rm } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 

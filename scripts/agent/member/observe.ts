@@ -1,3 +1,5 @@
+/** Gathers the facts for the agent's decisions. */
+
 import { canonicalJson } from "../../../components/contract/canonicalJson";
 import type { MemberConfig } from "../../../components/contract/memberConfig";
 import { instanceId as askInstanceId } from "../adapters/aws/imds";
@@ -29,8 +31,6 @@ import { RollObserver } from "../recovery/observe";
 import { ownReport } from "../recovery/rollCall";
 import { GoodRecord } from "./goodRecord";
 import { LiveObserver, type LiveView } from "./observeEtcd";
-
-/** Gathers the facts for the agent's decisions. */
 
 /** Milliseconds for which the cluster record counts as read while etcd runs with a quorum. */
 const recordMs = 10_000;

@@ -1,3 +1,5 @@
+/** Gathers the facts that etcd has, on this machine and on others. */
+
 import type { MemberConfig } from "../../../components/contract/memberConfig";
 import { agentTls, EtcdEndpoint } from "../adapters/etcd/client";
 import { readGoodRecord } from "../adapters/machine/goodRecord";
@@ -11,8 +13,6 @@ import { mayBeCorrupt, whyDisarm } from "../decisions/alarms";
 import type { Live } from "../decisions/facts";
 import { isFirstStart } from "../decisions/nextAction";
 import { compareKeys, confirmedByOthers, othersAgree, someoneAnswers } from "./peers";
-
-/** Gathers the facts that etcd has, on this machine and on others. */
 
 /** Milliseconds for a call to this machine's own etcd. */
 const ownMs = 3000;

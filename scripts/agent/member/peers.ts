@@ -1,3 +1,5 @@
+/** Calls to the other members, for when this machine's own etcd cannot answer. */
+
 import { connect } from "node:net";
 
 import { ports } from "../../../components/contract/ports";
@@ -5,8 +7,6 @@ import { throughEndpoint, type ClientTls, type EtcdEndpoint } from "../adapters/
 import { ownerOf, type MemberList, type MemberStatus } from "../cluster/memberList";
 import { quorumOf, type RosterMember } from "../cluster/record";
 import { comparedKeys, soundVoters, type ComparedKeys } from "../decisions/alarms";
-
-/** Calls to the other members, for when this machine's own etcd cannot answer. */
 
 /** Milliseconds for one call. */
 const callMs = 2000;

@@ -1,3 +1,5 @@
+/** The command `restore`: begins the next generation when an operator wants that. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { readAttestations } from "../adapters/aws/reportStore";
@@ -18,8 +20,6 @@ import { leadersLog } from "../recovery/history";
 import { propose } from "../recovery/newGeneration";
 import { Gatherer } from "./observe";
 import { confirmedByOthers } from "./peers";
-
-/** The command `restore`: begins the next generation when an operator wants that. */
 
 /** The operator's choices. */
 export interface RestoreWish {

@@ -1,3 +1,5 @@
+/** Maps each action of decisions/nextAction.ts to the code that does it. */
+
 import { createRecord } from "../adapters/aws/recordStore";
 import { agentTls } from "../adapters/etcd/client";
 import { announce } from "../adapters/machine/agentState";

@@ -1,3 +1,5 @@
+/** The three ways to start etcd: on existing data, as one of a generation's first members, or as a learner on an empty volume. */
+
 import type { MemberConfig } from "../../../components/contract/memberConfig";
 import { join } from "../adapters/aws/recordStore";
 import { agentTls } from "../adapters/etcd/client";
@@ -23,8 +25,6 @@ import type { Action } from "../decisions/facts";
 import { identityIn, startingOf, type Context } from "../recovery/context";
 import { replaceByLearner } from "./learner";
 import { release } from "./stop";
-
-/** The three ways to start etcd: on existing data, as one of a generation's first members, or as a learner on an empty volume. */
 
 /** Starts etcd on existing data. */
 export async function start(

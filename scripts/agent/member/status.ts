@@ -1,3 +1,5 @@
+/** The command `status`. */
+
 import { volumeInUse } from "../adapters/volume/device";
 import { throughEndpoint, type EtcdEndpoint } from "../adapters/etcd/client";
 import { readIfThere } from "../adapters/os/files";

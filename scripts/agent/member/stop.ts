@@ -1,3 +1,5 @@
+/** The two cases in which the agent stops etcd for longer: for a roll call, and to set the data aside. */
+
 import { rename, rm } from "node:fs/promises";
 
 import { readIfThere, syncFolder, writeDurably } from "../adapters/os/files";
@@ -6,8 +8,6 @@ import { paths } from "../adapters/os/paths";
 import { step } from "../adapters/os/failpoint";
 import { say } from "../adapters/os/log";
 import { stopEtcd } from "../adapters/os/systemd";
-
-/** The two cases in which the agent stops etcd for longer: for a roll call, and to set the data aside. */
 
 /**
  * Stops etcd for a roll call. It first writes `held` to the volume and syncs it, so etcd stays stopped, whatever happens to this process or

@@ -1,3 +1,5 @@
+/** Writes this member's attestation in a roll call. */
+
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 

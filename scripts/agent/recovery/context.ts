@@ -1,3 +1,5 @@
+/** The context and the functions that the agent's actions share. */
+
 import type { PutCondition } from "../adapters/aws/objectStore";
 import { writeRecord } from "../adapters/aws/recordStore";
 import type { Desired, Machine } from "../adapters/machine/desiredState";
@@ -6,8 +8,6 @@ import type { MemberStatus } from "../cluster/memberList";
 import type { Report } from "../cluster/memberReports";
 import type { ClusterRecord, RecordContent, Starting } from "../cluster/record";
 import type { Facts } from "../decisions/facts";
-
-/** The context and the functions that the agent's actions share. */
 
 /** What an action of the agent works with: the facts behind the decision, and access to AWS and etcd. */
 export interface Context {

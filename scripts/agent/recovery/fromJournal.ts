@@ -1,3 +1,5 @@
+/** Turns a backup and the journal into a generation's source. */
+
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 

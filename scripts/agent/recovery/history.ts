@@ -1,3 +1,5 @@
+/** Reads the history of keys from the log in the bucket. */
+
 import { rm } from "node:fs/promises";
 
 import type { Bucket } from "../adapters/aws/s3";
@@ -13,8 +15,6 @@ import { placeRevisions, type PlacedRevision, type Request } from "../cluster/ke
 import type { Rank } from "../cluster/logPosition";
 import type { ClusterRecord } from "../cluster/record";
 import { recoverFromJournal, type Workshop } from "./fromJournal";
-
-/** Reads the history of keys from the log in the bucket. */
 
 /** The part of the record that decides which log is used. */
 export type Cluster = Pick<ClusterRecord, "generation" | "roster">;

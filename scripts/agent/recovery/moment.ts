@@ -1,3 +1,5 @@
+/** Finds the backup and log entry for a point-in-time restore. */
+
 import { rm } from "node:fs/promises";
 
 import type { Bucket } from "../adapters/aws/s3";
@@ -9,8 +11,6 @@ import type { PlacedRevision } from "../cluster/keyHistory";
 import { compareRanks, type Rank } from "../cluster/logPosition";
 import { recoverFromJournal, type Workshop } from "./fromJournal";
 import { historyAfter, leadersLog, type Cluster, type History } from "./history";
-
-/** Finds the backup and log entry for a point-in-time restore. */
 
 /** Where to go back to: the state just before a revision, or the last one known to be committed at a time, in milliseconds since 1970. */
 export type MomentWish = { readonly beforeRevision: number } | { readonly at: number };

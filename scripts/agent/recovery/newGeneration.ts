@@ -1,3 +1,5 @@
+/** Begins the next generation after a roll call: its source is uploaded and verified before the record names it. */
+
 import { randomBytes } from "node:crypto";
 import { rm, stat } from "node:fs/promises";
 import { join } from "node:path";
@@ -21,8 +23,6 @@ import { putRecord, type Context } from "./context";
 import { recoverFromJournal } from "./fromJournal";
 import { atWork } from "./rollCall";
 import { recoverSurvivor, SurvivorRefusal } from "./snapshotFromWal";
-
-/** Begins the next generation after a roll call: its source is uploaded and verified before the record names it. */
 
 /**
  * Writes the next generation into the record. Another member may do the same at the same time; the conditional put decides. A damaged copy

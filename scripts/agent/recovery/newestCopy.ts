@@ -1,3 +1,5 @@
+/** Turns the newest data of an imported bucket into one snapshot. */
+
 import { join } from "node:path";
 
 import { WrongContent } from "../adapters/aws/objectStore";

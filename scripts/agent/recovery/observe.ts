@@ -1,3 +1,5 @@
+/** Gathers the facts about a roll call. */
+
 import type { ObjectStore } from "../adapters/aws/objectStore";
 import { readAttestations, readReports } from "../adapters/aws/reportStore";
 import type { Report } from "../cluster/memberReports";

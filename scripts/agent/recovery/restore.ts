@@ -1,3 +1,5 @@
+/** Creates this member's data directory in a new generation. */
+
 import { chmod, rename, rm, rmdir } from "node:fs/promises";
 import { join as joinPath } from "node:path";
 

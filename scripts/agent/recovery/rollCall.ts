@@ -1,3 +1,5 @@
+/** A member's reports to the others while there is no quorum, and the start and end of a roll call. */
+
 import type { ObjectStore } from "../adapters/aws/objectStore";
 import { putReport, readReport } from "../adapters/aws/reportStore";
 import { step } from "../adapters/os/failpoint";
@@ -7,8 +9,6 @@ import type { ClusterRecord } from "../cluster/record";
 import { withCorrected, withRollCalled, withRollClosed } from "../cluster/recordChanges";
 import type { Action } from "../decisions/facts";
 import { putRecord, type Context, type Memory } from "./context";
-
-/** A member's reports to the others while there is no quorum, and the start and end of a roll call. */
 
 /** SHA-256 of the record's source, if this member fetched it and found something else. */
 export function unreadableSource(

@@ -1,3 +1,5 @@
+/** Makes a snapshot from the data of a member whose cluster has lost its quorum. */
+
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { copyFile, mkdir, readdir, rename, rm, stat, statfs } from "node:fs/promises";
@@ -12,8 +14,6 @@ import { indexBefore } from "../adapters/datadir/wal/records";
 import { replay, type ReplayOptions } from "../adapters/etcd/replay";
 import { syncFolder } from "../adapters/os/files";
 import { reasonOf } from "../adapters/os/log";
-
-/** Makes a snapshot from the data of a member whose cluster has lost its quorum. */
 
 /** A survivor's data, as one file from which a cluster can be restored. */
 export interface RecoveredSurvivor {

@@ -1,11 +1,11 @@
+/** Takes this member out of the balancer before its etcd stops; otherwise clients would be refused until two checks have failed. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { leavingSeconds } from "../../../components/contract/balancerCheck";
 import { say } from "../adapters/os/log";
 import { run } from "../adapters/os/process";
 import type { ClusterRecord } from "../cluster/record";
-
-/** Takes this member out of the balancer before its etcd stops; otherwise clients would be refused until two checks have failed. */
 
 const unit = "etcd-leaving.service";
 

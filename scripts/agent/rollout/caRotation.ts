@@ -1,3 +1,5 @@
+/** Refuses steps of a rotation of certificate authorities that would cut members off. */
+
 import { readFile } from "node:fs/promises";
 import { connect, type DetailedPeerCertificate } from "node:tls";
 
@@ -9,8 +11,6 @@ import { Refusal } from "../adapters/os/retry";
 import { paths } from "../adapters/os/paths";
 import { serialsOf } from "../adapters/machine/tlsFiles";
 import type { ClusterRecord } from "../cluster/record";
-
-/** Refuses steps of a rotation of certificate authorities that would cut members off. */
 
 /** Milliseconds for a handshake. */
 const handshakeMs = 5000;

@@ -1,3 +1,5 @@
+/** Takes this machine's member from one desired state to another. */
+
 import { canonicalJson } from "../../../components/contract/canonicalJson";
 import type { MemberConfig } from "../../../components/contract/memberConfig";
 import { mustReadRecord } from "../adapters/aws/recordStore";
@@ -37,8 +39,6 @@ import { handOver } from "./moveLeader";
 import { turnFacts } from "./observe";
 import { askToLeave, leaving, mayTerminate, whyToLeave } from "./replaceMachine";
 import { snapshotPastV2Requests } from "./v2Requests";
-
-/** Takes this machine's member from one desired state to another. */
 
 /** The result of one attempt. */
 export type Outcome =

@@ -1,12 +1,12 @@
-import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { memberNames } from "../../../components/contract/storage";
-import { throughEndpoint } from "../adapters/etcd/client";
-import { reasonOf } from "../adapters/os/log";
-
 /**
  * A lock in etcd that lets one member at a time leave the quorum. Pulumi updates members in order, but a machine that AWS is about to end
  * acts by itself, and two members could both find all others healthy. The lock is a key with a lease.
  */
+
+import type { MemberConfig } from "../../../components/contract/memberConfig";
+import { memberNames } from "../../../components/contract/storage";
+import { throughEndpoint } from "../adapters/etcd/client";
+import { reasonOf } from "../adapters/os/log";
 
 /** This machine's member. */
 type Self = Pick<MemberConfig, "address" | "member">;

@@ -1,3 +1,5 @@
+/** Transfers leadership before this member stops. */
+
 import type { MemberConfig } from "../../../components/contract/memberConfig";
 import { agentTls, answersOf, throughEndpoint, type EtcdEndpoint } from "../adapters/etcd/client";
 import { reasonOf, say } from "../adapters/os/log";

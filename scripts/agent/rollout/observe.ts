@@ -1,3 +1,5 @@
+/** Gathers the facts for decisions/rollingUpdate.ts. */
+
 import type { MemberConfig } from "../../../components/contract/memberConfig";
 import {
   agentTls,

@@ -1,3 +1,5 @@
+/** Checks that a restarted member has caught up. */
+
 import type { MemberConfig } from "../../../components/contract/memberConfig";
 import { ports } from "../../../components/contract/ports";
 import {

@@ -1,3 +1,8 @@
+/**
+ * Shuts this machine down so that its group launches a replacement for the member. A command only writes a note; the agent's main loop does
+ * the work, and continues after any interruption.
+ */
+
 import type { MemberConfig } from "../../../components/contract/memberConfig";
 import { instanceId, launchedWith } from "../adapters/aws/imds";
 import { mustReadRecord } from "../adapters/aws/recordStore";
@@ -14,11 +19,6 @@ import { volumeInUse } from "../adapters/volume/device";
 import { hasLeftBalancer, leaveBalancer } from "./balancer";
 import { claimTurn } from "./exclusive";
 import { handOver } from "./moveLeader";
-
-/**
- * Shuts this machine down so that its group launches a replacement for the member. A command only writes a note; the agent's main loop does
- * the work, and continues after any interruption.
- */
 
 /** Seconds for which a machine that is about to shut down waits for another member's turn to end. */
 const turnSeconds = 60;

@@ -1,3 +1,5 @@
+/** The command `resize`: adds and removes members. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { mustReadRecord, writeRecord } from "../adapters/aws/recordStore";
@@ -21,8 +23,6 @@ import {
 } from "../decisions/resize";
 import { exclusively } from "./exclusive";
 import { leaving } from "./replaceMachine";
-
-/** The command `resize`: adds and removes members. */
 
 /** Milliseconds for one call. */
 const callMs = 3000;

@@ -1,3 +1,5 @@
+/** The commands with which Pulumi updates a member: `repair`, `converge`, `bootstrap` and `replace`. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { instanceId } from "../adapters/aws/imds";
@@ -20,8 +22,6 @@ import { converge, type Mode, type Outcome } from "./converge";
 import { endTurn } from "./exclusive";
 import { CaughtUp } from "./readiness";
 import { leaving } from "./replaceMachine";
-
-/** The commands with which Pulumi updates a member: `repair`, `converge`, `bootstrap` and `replace`. */
 
 /** The output of `bootstrap`. */
 export type Bootstrapped =

@@ -1,3 +1,8 @@
+/**
+ * Prepares a log for etcd 3.7. At its start etcd replays the entries after its last snapshot, and 3.7 panics at the v2 requests that 3.5 has
+ * written. A quiet cluster keeps them for months.
+ */
+
 import { parseEntry, parseSnapshot, recordTypes } from "../adapters/datadir/wal/protobuf";
 import { walkRecords } from "../adapters/datadir/wal/records";
 import { isV2Request } from "../adapters/datadir/wal/request";
@@ -5,11 +10,6 @@ import { throughEndpoint } from "../adapters/etcd/client";
 import { say } from "../adapters/os/log";
 import { paths } from "../adapters/os/paths";
 import { until } from "../adapters/os/retry";
-
-/**
- * Prepares a log for etcd 3.7. At its start etcd replays the entries after its last snapshot, and 3.7 panics at the v2 requests that 3.5 has
- * written. A quiet cluster keeps them for months.
- */
 
 /** Entries after which etcd takes a snapshot, and how many are sent at once. */
 const snapshotCount = 10_000;

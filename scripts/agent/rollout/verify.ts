@@ -1,3 +1,5 @@
+/** Checks from outside that a member is healthy: what a client would see at its address, and whether the members agree. */
+
 import { randomUUID } from "node:crypto";
 
 import { readRecord } from "../adapters/aws/recordStore";
@@ -14,8 +16,6 @@ import { until } from "../adapters/os/retry";
 import type { KeyHash, MemberStatus } from "../cluster/memberList";
 import { rosterOf, type RecordView, type RosterMember } from "../cluster/record";
 import { healthProblems, type Observation } from "../decisions/health";
-
-/** Checks from outside that a member is healthy: what a client would see at its address, and whether the members agree. */
 
 /** What to verify. */
 export interface VerifyTarget {

@@ -1,7 +1,7 @@
+/** Computes the monthly AWS bill from counted resources, assumed usage and one price table. Pure. */
+
 import type { Counted } from "./count.ts";
 import { hoursPerMonth, instances, prices, type Price } from "./prices.ts";
-
-/** Computes the monthly AWS bill from counted resources, assumed usage and one price table. Pure. */
 
 /** Usage that the resources do not show. These are assumptions, and the page lists them. */
 export interface Usage {

@@ -1,6 +1,6 @@
-import { z } from "zod";
-
 /** Counts the billed resources that a program registers, so that the costs page cannot miss one. Pure. */
+
+import { z } from "zod";
 
 /** One resource, as the tests' mocks record it. */
 export interface Registered {

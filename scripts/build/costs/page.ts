@@ -1,7 +1,7 @@
+/** The computed parts of docs/costs.md. */
+
 import type { Line } from "./bill.ts";
 import { hoursPerMonth, instances, notedOn, prices } from "./prices.ts";
-
-/** The computed parts of docs/costs.md. */
 
 /** One cluster of the page. */
 export interface Preset {

@@ -1,10 +1,10 @@
+/** The stack's state as Pulumi exports it. Fields that are not used here are kept unchanged. */
+
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { z } from "zod";
 import { pulumi } from "./stack.ts";
-
-/** The stack's state as Pulumi exports it. Fields that are not used here are kept unchanged. */
 
 const resourceSchema = z.looseObject({
   urn: z.string(),

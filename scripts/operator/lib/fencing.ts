@@ -1,12 +1,12 @@
-import { AutoScaling, type AutoScalingGroup } from "@aws-sdk/client-auto-scaling";
-import { EC2 } from "@aws-sdk/client-ec2";
-import { clusterTag, memberTag } from "./inventory.ts";
-import type { Member } from "./stack.ts";
-
 /**
  * Checks that a member that does not answer is certainly off. This uses the operator's own credentials, because no machine may declare
  * another one dead.
  */
+
+import { AutoScaling, type AutoScalingGroup } from "@aws-sdk/client-auto-scaling";
+import { EC2 } from "@aws-sdk/client-ec2";
+import { clusterTag, memberTag } from "./inventory.ts";
+import type { Member } from "./stack.ts";
 
 /** The state of a member's resources in AWS. */
 export interface FencingFacts {

@@ -1,3 +1,5 @@
+/** Finds in AWS what a killed Pulumi was creating: by its tags, or by its name if it has none. */
+
 import * as asg from "@aws-sdk/client-auto-scaling";
 import * as ec2 from "@aws-sdk/client-ec2";
 import * as elb from "@aws-sdk/client-elastic-load-balancing-v2";
@@ -10,8 +12,6 @@ import type { StateResource } from "./deployment.ts";
 import type { Tagged } from "./inventory.ts";
 import { monitoringFinders } from "./findMonitoring.ts";
 import { clusterTag } from "./inventory.ts";
-
-/** Finds in AWS what a killed Pulumi was creating: by its tags, or by its name if it has none. */
 
 /** What a finder works with. */
 export interface Search {

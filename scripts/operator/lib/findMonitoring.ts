@@ -1,8 +1,8 @@
+/** Finds alarms, dashboards and topics that a killed Pulumi was creating. All have unique names. */
+
 import * as cloudwatch from "@aws-sdk/client-cloudwatch";
 import * as sns from "@aws-sdk/client-sns";
 import type { StateResource } from "./deployment.ts";
-
-/** Finds alarms, dashboards and topics that a killed Pulumi was creating. All have unique names. */
 
 const present = (...ids: readonly (string | undefined)[]): string[] =>
   ids.filter((id): id is string => id !== undefined && id !== "");

@@ -1,7 +1,7 @@
+/** Finds a cluster's resources in AWS by their tags. */
+
 import type { EC2 } from "@aws-sdk/client-ec2";
 import * as ec2 from "@aws-sdk/client-ec2";
-
-/** Finds a cluster's resources in AWS by their tags. */
 
 /** Tag on every resource of a cluster. */
 export const clusterTag = "etcd-cluster:cluster";

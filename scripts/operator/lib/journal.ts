@@ -1,10 +1,10 @@
+/** Runs commands of a member's agent that read the log in the bucket. */
+
 import type { z } from "zod";
 import { agentProgram } from "./machine.ts";
 import { oneLine } from "./machineText.ts";
 import { UsageError } from "./main.ts";
 import { answerOf, remoteCommand, type Way } from "./ssh.ts";
-
-/** Runs commands of a member's agent that read the log in the bucket. */
 
 /** Seconds for replaying the log of several hours; the agent's own limit is lower. */
 const timeoutSeconds = 3600;

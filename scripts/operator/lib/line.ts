@@ -1,3 +1,5 @@
+/** The progress line. */
+
 /** An output, such as stderr. */
 export interface Output {
   readonly isTTY?: boolean;

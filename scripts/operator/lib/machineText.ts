@@ -1,6 +1,6 @@
-import { z } from "zod";
-
 /** Makes a machine's output safe to show and to parse. An attacker may be root there, so output is read only through these functions. */
+
+import { z } from "zod";
 
 /** Characters that control a terminal, and those that change the direction of the text around them. */
 const obeyed = /(?![\n\t])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;

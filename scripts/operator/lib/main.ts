@@ -1,7 +1,7 @@
+/** Runs the operators' scripts and parses their options. */
+
 import { parseArgs, type ParseArgsConfig } from "node:util";
 import { printable } from "./machineText.ts";
-
-/** Runs the operators' scripts and parses their options. */
 
 /**
  * Runs a script: its return value is the exit code, and a failure is one line on stderr, without a stack trace.

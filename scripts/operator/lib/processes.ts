@@ -1,8 +1,8 @@
+/** Finds and ends processes that a killed Pulumi has left behind. */
+
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { basename } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-
-/** Finds and ends processes that a killed Pulumi has left behind. */
 
 /** A process that belongs to a run of Pulumi in this project. */
 export interface PulumiProcess {

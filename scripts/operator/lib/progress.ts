@@ -1,7 +1,7 @@
+/** Shows that slow work is still going on: in a terminal in one line that changes, elsewhere with a line now and then. */
+
 import { ChangingLine, type Output } from "./line.ts";
 import { duration } from "./table.ts";
-
-/** Shows that slow work is still going on: in a terminal in one line that changes, elsewhere with a line now and then. */
 
 interface Work {
   readonly name: string;

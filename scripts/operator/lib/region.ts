@@ -1,3 +1,5 @@
+/** Chooses the region of the scripts' AWS calls. */
+
 /**
  * Sends all AWS calls to the region of a zone, such as `eu-central-1a`, whatever the shell says: a cluster in another region may have members and
  * groups of the same names.

@@ -1,11 +1,11 @@
-import * as ec2 from "@aws-sdk/client-ec2";
-import type { StateResource } from "./deployment.ts";
-import { input } from "./find.ts";
-
 /**
  * Removes attachments that a killed Pulumi has created: they hold no data, have no name, and AWS refuses to create them twice. The next
  * `up` creates them again.
  */
+
+import * as ec2 from "@aws-sdk/client-ec2";
+import type { StateResource } from "./deployment.ts";
+import { input } from "./find.ts";
 
 /** Something to remove, and how. */
 export interface Removal {

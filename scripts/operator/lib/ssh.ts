@@ -1,3 +1,8 @@
+/**
+ * Connects to the machines with the system's ssh, through the bastion if there is one. Every host key is pinned, and all temporary files
+ * are removed at the end.
+ */
+
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -12,11 +17,6 @@ import { agentProgram } from "./machine.ts";
 import { oneLine, parsed, printable } from "./machineText.ts";
 import { progress } from "./progress.ts";
 import { memberNamed, type Stack } from "./stack.ts";
-
-/**
- * Connects to the machines with the system's ssh, through the bastion if there is one. Every host key is pinned, and all temporary files
- * are removed at the end.
- */
 
 /** The result of a remote program. Its output is exactly what the machine sent: `answerOf` and `explain` make it safe to show. */
 export interface RemoteOutcome {

@@ -1,9 +1,9 @@
+/** Reads from the stack's outputs what the operators' scripts need. The values are checked, because they become host names and file contents. */
+
 import { execa } from "execa";
 import { z } from "zod";
 import { useRegionOf } from "./region.ts";
 import { outputsFromState } from "./stateOutputs.ts";
-
-/** Reads from the stack's outputs what the operators' scripts need. The values are checked, because they become host names and file contents. */
 
 const sshKey = z
   .string()

@@ -1,9 +1,9 @@
-import { z } from "zod";
-
 /**
  * Takes the outputs that the scripts need from the resources in a state, because after a failed `up` there are machines to look at, but no
  * outputs. Resources are found by their component and the ends of their names.
  */
+
+import { z } from "zod";
 
 const resourceSchema = z.object({
   urn: z.string(),

@@ -1,7 +1,7 @@
+/** Waits for a condition, and reports what is still missing. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { progress } from "./progress.ts";
-
-/** Waits for a condition, and reports what is still missing. */
 
 /** The result of one check: the value that was waited for, or in words what is still missing. */
 export type Look<T> = { readonly done: T } | { readonly still: string };

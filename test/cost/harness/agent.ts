@@ -1,3 +1,5 @@
+/** Measures what an agent uses of its machine, and stops agents. */
+
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -5,8 +7,6 @@ import { machineOf, type Member } from "../../../lab/cli/fault/members.ts";
 import { groupFolders } from "../../../lab/host/cgroups.ts";
 import { on } from "../../faults/harness/machine.ts";
 import { waitFor } from "../../lab/support.ts";
-
-/** Measures what an agent uses of its machine, and stops agents. */
 
 /** The long-running unit, and the one that starts when something is due. */
 const resident = "agent-boot.service";

@@ -1,3 +1,5 @@
+/** Measures etcd's throughput. */
+
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

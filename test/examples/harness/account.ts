@@ -1,3 +1,5 @@
+/** Lists the lab's account, to find what an example has left. */
+
 import * as cloudwatch from "@aws-sdk/client-cloudwatch";
 import * as ec2 from "@aws-sdk/client-ec2";
 import * as elb from "@aws-sdk/client-elastic-load-balancing-v2";

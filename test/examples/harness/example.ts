@@ -1,3 +1,5 @@
+/** Brings an example up, tests it, and destroys it. */
+
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";

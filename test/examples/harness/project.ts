@@ -1,3 +1,5 @@
+/** Copies examples out of the checkout. */
+
 import assert from "node:assert/strict";
 import {
   cpSync,

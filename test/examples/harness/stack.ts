@@ -1,3 +1,5 @@
+/** Runs Pulumi on an example. */
+
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { must, repository, run, type Outcome } from "../../lab/support.ts";

@@ -1,3 +1,5 @@
+/** A real kube-apiserver, in the network of a machine of the lab. */
+
 import { generateKeyPairSync, randomUUID } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -5,8 +7,6 @@ import { execa } from "execa";
 import { cacheEntry } from "../../../lab/toolchain/cacheEntry.ts";
 import { standardError } from "../../../lab/toolchain/progress.ts";
 import { must, run, waitFor } from "../../lab/support.ts";
-
-/** A real kube-apiserver, in the network of a machine of the lab. */
 
 const version = "1.34.3";
 

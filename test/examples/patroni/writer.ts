@@ -1,3 +1,5 @@
+/** Writes to PostgreSQL during failovers. */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";

@@ -1,12 +1,12 @@
-import { randomUUID } from "node:crypto";
-import { Agent, request } from "node:http";
-import { once } from "node:events";
-import { text } from "node:stream/consumers";
-
 /**
  * Sends requests without pause until standard input ends, and writes each result as a line of JSON. Run inside the network of a machine that may
  * reach the balancer: node requests.ts ADDRESS...
  */
+
+import { randomUUID } from "node:crypto";
+import { Agent, request } from "node:http";
+import { once } from "node:events";
+import { text } from "node:stream/consumers";
 
 /** The result of a request. */
 export interface Sent {

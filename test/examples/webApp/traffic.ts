@@ -1,3 +1,5 @@
+/** Sends requests to the web app, and counts the failures. */
+
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";

@@ -1,3 +1,5 @@
+/** Measures how long machines take to boot. */
+
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ec2 } from "../../../lab/cli/fault/actions.ts";

@@ -1,3 +1,5 @@
+/** Reads and damages the cluster's bucket. */
+
 import { S3 } from "@aws-sdk/client-s3";
 import { z } from "zod";
 import { adminCredentials, motoPort } from "../../../lab/paths.ts";

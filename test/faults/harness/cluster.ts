@@ -1,3 +1,5 @@
+/** Brings up and inspects the cluster that the fault lines share. */
+
 import assert from "node:assert/strict";
 import { randomInt } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -1,3 +1,5 @@
+/** Kills agents at named steps. */
+
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { labMachines } from "../../../lab/cli/fault/members.ts";

@@ -1,3 +1,5 @@
+/** Checks a cluster's history with etcd's robustness validators. */
+
 import { spawn, type ChildProcessByStdio } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

@@ -1,3 +1,5 @@
+/** Runs the kinds of `make fault` from a test. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { kinds } from "../../../lab/cli/fault/kinds.ts";
 import { leaderOf, select } from "../../../lab/cli/fault/members.ts";

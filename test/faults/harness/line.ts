@@ -1,3 +1,5 @@
+/** The frame of every fault line: load, fault, recovery, checks. */
+
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";

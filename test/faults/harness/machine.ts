@@ -1,3 +1,5 @@
+/** Looks into members' machines. */
+
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,3 +1,5 @@
+/** Writes the measured figures into docs/reference/faults.md. */
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { repository } from "../../lab/support.ts";

@@ -1,3 +1,5 @@
+/** Formats the fault lines' figures. */
+
 import { table } from "../../../scripts/operator/lib/table.ts";
 import { Kept } from "../../lab/kept.ts";
 

@@ -1,3 +1,5 @@
+/** Holds a restore drill up. */
+
 import {
   existsSync,
   mkdirSync,

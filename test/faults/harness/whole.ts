@@ -1,3 +1,5 @@
+/** Checks that no acknowledged write was lost. */
+
 import assert from "node:assert/strict";
 import type { Verdict } from "../writer/judge.ts";
 

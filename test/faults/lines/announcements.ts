@@ -1,3 +1,5 @@
+/** Fault lines for maintenance, spot interruptions and planned replacements. */
+
 import assert from "node:assert/strict";
 import { announce, terminateMachines } from "../../../lab/cli/fault/actions.ts";
 import { machineOf } from "../../../lab/cli/fault/members.ts";

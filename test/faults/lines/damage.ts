@@ -1,3 +1,5 @@
+/** Fault lines for damaged data. */
+
 import assert from "node:assert/strict";
 import { killMachines } from "../../../lab/cli/fault/actions.ts";
 import { Damage, damage } from "../../../lab/cli/fault/damage.ts";

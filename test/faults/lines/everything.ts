@@ -1,3 +1,5 @@
+/** Fault lines in which all, or nearly all, volumes are lost. */
+
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { cutPeers, destroyVolumes, drop } from "../../../lab/cli/fault/actions.ts";

@@ -1,3 +1,5 @@
+/** Fault lines for the time in which a cluster forms. */
+
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { refuseS3 } from "../../../lab/cli/fault/actions.ts";

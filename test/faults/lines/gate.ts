@@ -1,3 +1,5 @@
+/** The fault line for a write that only one survivor has. */
+
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { cutPeers, destroyVolumes, drop } from "../../../lab/cli/fault/actions.ts";

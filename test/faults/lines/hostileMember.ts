@@ -1,3 +1,5 @@
+/** The fault line for a compromised member. */
+
 import assert from "node:assert/strict";
 import { CloudWatch } from "@aws-sdk/client-cloudwatch";
 import { kinds } from "../../../lab/cli/fault/kinds.ts";

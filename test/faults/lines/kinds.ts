@@ -1,3 +1,5 @@
+/** Fault lines that are one kind of `make fault` each. */
+
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";

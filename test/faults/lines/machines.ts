@@ -1,3 +1,5 @@
+/** Fault lines for lost machines. */
+
 import assert from "node:assert/strict";
 import { killMachines } from "../../../lab/cli/fault/actions.ts";
 import { machineOf, type Member } from "../../../lab/cli/fault/members.ts";

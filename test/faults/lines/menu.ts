@@ -1,3 +1,5 @@
+/** Tests the messages of `make fault`. */
+
 import assert from "node:assert/strict";
 import { kinds } from "../../../lab/cli/fault/kinds.ts";
 import { make, waitFor } from "../../lab/support.ts";

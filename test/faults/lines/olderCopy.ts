@@ -1,3 +1,5 @@
+/** The fault line for a stale copy of a volume. */
+
 import assert from "node:assert/strict";
 import { renameSync } from "node:fs";
 import { join } from "node:path";

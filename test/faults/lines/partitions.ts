@@ -1,3 +1,5 @@
+/** Fault lines for network partitions. */
+
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { bastionId, cutZone, drop } from "../../../lab/cli/fault/actions.ts";

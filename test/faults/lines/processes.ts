@@ -1,3 +1,5 @@
+/** Fault lines for killed etcd processes. */
+
 import { killEtcd } from "../../../lab/cli/fault/actions.ts";
 import type { Member } from "../../../lab/cli/fault/members.ts";
 import type { Cluster } from "../harness/cluster.ts";

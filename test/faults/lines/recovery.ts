@@ -1,10 +1,10 @@
+/** Shared code for the lines that end in a new generation. */
+
 import { destroyVolumes } from "../../../lab/cli/fault/actions.ts";
 import type { Member } from "../../../lab/cli/fault/members.ts";
 import { waitFor } from "../../lab/support.ts";
 import type { Made, Stage } from "../harness/line.ts";
 import { now } from "../writer/clock.ts";
-
-/** Shared code for the lines that end in a new generation. */
 
 /** Time limit for recovery from a lost majority: the quorum and volume timeouts, boots, a roll call, a restore. */
 export const recoverySeconds = 300;

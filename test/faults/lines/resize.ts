@@ -1,3 +1,5 @@
+/** Fault lines for interrupted changes of size. */
+
 import assert from "node:assert/strict";
 import { z } from "zod";
 import { machineOf, type Member } from "../../../lab/cli/fault/members.ts";

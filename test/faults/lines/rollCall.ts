@@ -1,3 +1,5 @@
+/** Fault lines for interrupted roll calls. */
+
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { destroyVolumes, stopEtcd } from "../../../lab/cli/fault/actions.ts";

@@ -1,3 +1,5 @@
+/** Fault lines for S3 and for the database's quota. */
+
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { cutS3, killMachines, refuseS3 } from "../../../lab/cli/fault/actions.ts";

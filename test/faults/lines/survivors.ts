@@ -1,3 +1,5 @@
+/** Fault lines for recovery from difficult survivors. */
+
 import assert from "node:assert/strict";
 import { z } from "zod";
 import { cutS3, destroyVolumes } from "../../../lab/cli/fault/actions.ts";

@@ -1,3 +1,5 @@
+/** Fault lines for clocks and expired certificates. */
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { expireCertificates } from "../../../lab/cli/fault/certificates.ts";

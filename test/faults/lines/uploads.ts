@@ -1,3 +1,5 @@
+/** Fault lines for failed uploads during recovery. */
+
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import {

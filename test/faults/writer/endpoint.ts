@@ -1,3 +1,5 @@
+/** The writer's connection to one member. */
+
 import { Etcd3, type IOptions } from "etcd3";
 
 /** Keys and certificates of the client, PEM. */

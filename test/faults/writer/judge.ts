@@ -1,3 +1,5 @@
+/** Judges what the writer has recorded. */
+
 import type { Stored } from "./endpoint.ts";
 import type { Acknowledged, Health, Line } from "./lines.ts";
 

@@ -1,3 +1,5 @@
+/** The writer's record of requests and answers. */
+
 import { openSync, writeSync } from "node:fs";
 
 /** A write that etcd acknowledged. Times are the host's monotonic milliseconds. */

@@ -1,3 +1,5 @@
+/** Scales the writer's load. */
+
 import { z } from "zod";
 
 /** How hard the tests' clients work. `LOAD` is a percentage: at 100 they keep one of two processors busy, so several labs need less. */

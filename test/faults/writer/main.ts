@@ -1,3 +1,5 @@
+/** The writer: a process that puts load on the cluster, and records what was acknowledged. */
+
 import { renameSync, writeFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { z } from "zod";

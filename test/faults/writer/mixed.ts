@@ -1,3 +1,5 @@
+/** The writer's client with failover. */
+
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { now } from "./clock.ts";

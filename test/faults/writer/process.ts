@@ -1,3 +1,5 @@
+/** Starts and stops the writer from a test. */
+
 import { spawn, type ChildProcessByStdio } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

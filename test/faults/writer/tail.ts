@@ -1,3 +1,5 @@
+/** Follows the writer's record. */
+
 import { closeSync, openSync, readSync } from "node:fs";
 import type { Line } from "./lines.ts";
 

@@ -1,3 +1,5 @@
+/** Tracks how many voters are up. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { now } from "./clock.ts";
 import { Endpoint, reasonOf, type ClientTls } from "./endpoint.ts";

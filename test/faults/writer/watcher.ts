@@ -1,3 +1,5 @@
+/** The writer's watch client. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Etcd3, Watcher as EtcdWatcher } from "etcd3";
 import { now } from "./clock.ts";

@@ -1,8 +1,8 @@
+/** Reads what a recovered etcd has of the clients' writes. */
+
 import assert from "node:assert/strict";
 import type { EtcdProcesses, Member } from "../../native/etcdProcesses.ts";
 import { leaseAt, nameAt, secondsAt, stepAt } from "./writer.ts";
-
-/** Reads what a recovered etcd has of the clients' writes. */
 
 const text = (base64: string): string => Buffer.from(base64, "base64").toString();
 

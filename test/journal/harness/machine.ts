@@ -1,3 +1,8 @@
+/**
+ * A machine that runs as its own process, so that its memory can be limited. It gets one order, reports how long each part took, and stays until it
+ * is killed.
+ */
+
 import { createHash } from "node:crypto";
 import { createWriteStream } from "node:fs";
 import { open, rm } from "node:fs/promises";
@@ -7,11 +12,6 @@ import { pipeline } from "node:stream/promises";
 import { AgentMachine, installStubs } from "../../native/agentMachine.ts";
 import { EtcdProcesses } from "../../native/etcdProcesses.ts";
 import { clientOf } from "../../native/fakeS3.ts";
-
-/**
- * A machine that runs as its own process, so that its memory can be limited. It gets one order, reports how long each part took, and stays until it
- * is killed.
- */
 
 /** What the machine is told. */
 export interface Order {

@@ -1,12 +1,12 @@
-import { readFileSync } from "node:fs";
-import { Agent, request } from "node:https";
-import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
-
 /**
  * Clients that write without a pause, each one request after the other: keys, leases with a key, and users. Each follows a known sequence, so
  * whatever survives must be a prefix of that sequence.
  */
+
+import { readFileSync } from "node:fs";
+import { Agent, request } from "node:https";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 
 /** What a client does at a position in its sequence. */
 export type Step = "put" | "grant" | "attach" | "user";

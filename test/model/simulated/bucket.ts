@@ -1,3 +1,5 @@
+/** The bucket, and the files that come from it or go there: a file is known by its hash, and `world.contents` has what is in it. */
+
 import { storage } from "../../../components/contract/storage";
 import type { PutCondition } from "../../../scripts/agent/adapters/aws/objectStore";
 import type { Attestation, Report } from "../../../scripts/agent/cluster/memberReports";
@@ -7,8 +9,6 @@ import { acting, done, gone, pause } from "../coroutines";
 import { configurationAt, positionAt, writesOf } from "../log";
 import { join as joined, put, putRecord, read } from "../store";
 import { folderAt } from "./disk";
-
-/** The bucket, and the files that come from it or go there: a file is known by its hash, and `world.contents` has what is in it. */
 
 export class WrongContent extends Error {}
 

@@ -1,3 +1,8 @@
+/**
+ * Files, and the volume with etcd's data: only what the agent's recovery touches there. Here and in the files beside this one an export
+ * stands for the one of that name in `scripts/agent` or Node, where it is described.
+ */
+
 import { basename, dirname, join } from "node:path";
 
 import { paths } from "../../../scripts/agent/adapters/os/paths";
@@ -10,11 +15,6 @@ import { Violation } from "../ledger";
 import { holdingOf, writesOf } from "../log";
 import type { Settings } from "../world";
 import { memberAt } from "./etcd";
-
-/**
- * Files, and the volume with etcd's data: only what the agent's recovery touches there. Here and in the files beside this one an export
- * stands for the one of that name in `scripts/agent` or Node, where it is described.
- */
 
 /** The volume, if the machine has it. */
 export function volume(): Volume {

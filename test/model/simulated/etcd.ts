@@ -1,3 +1,5 @@
+/** etcd's client. */
+
 import { ports } from "../../../components/contract/ports";
 import { peerUrlOf, type ListedMember } from "../../../scripts/agent/cluster/memberList";
 import { acting, done, gone } from "../coroutines";
@@ -7,8 +9,6 @@ import { changeMembers, readMembers, refused } from "../requests";
 import type { Etcd } from "../etcd";
 import type { Steps } from "../store";
 import type { World } from "../world";
-
-/** etcd's client. */
 
 interface Endpoint {
   members(): Promise<readonly ListedMember[]>;

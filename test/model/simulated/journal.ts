@@ -1,3 +1,5 @@
+/** Simulates recovery from the journal. */
+
 import type { BackupFact } from "../../../scripts/agent/decisions/facts";
 import type { Rank } from "../../../scripts/agent/cluster/logPosition";
 import { acting, gone } from "../coroutines";

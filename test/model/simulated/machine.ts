@@ -1,6 +1,6 @@
-import { acting, done, pause } from "../coroutines";
-
 /** The agent's process and its machine: failpoints, systemd, locks, and what does not matter to the model. */
+
+import { acting, done, pause } from "../coroutines";
 
 const nothing = (): Promise<void> => done(undefined);
 

@@ -1,3 +1,5 @@
+/** Installs a test project's packages. */
+
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 

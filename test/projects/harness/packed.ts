@@ -1,3 +1,5 @@
+/** Builds the npm package for tests. */
+
 import { createHash } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,3 +1,5 @@
+/** Writes and compiles test projects. */
+
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

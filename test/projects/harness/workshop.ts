@@ -1,3 +1,5 @@
+/** Sets up what all test projects share. */
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

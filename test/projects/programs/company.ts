@@ -1,3 +1,5 @@
+/** A program that applies a company's rules to the cluster's resources. */
+
 import * as aws from "@pulumi/aws";
 import * as command from "@pulumi/command";
 import { Config, type ResourceTransform } from "@pulumi/pulumi";

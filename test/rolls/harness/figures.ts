@@ -1,3 +1,5 @@
+/** Computes what clients noticed of a rolling change. */
+
 import type { ClientKind, Line, Voters } from "../../faults/writer/lines.ts";
 
 /** What the clients and the voters went through. */

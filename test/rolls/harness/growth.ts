@@ -1,9 +1,9 @@
+/** Checks that volumes have grown, as far as this host allows. */
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import type { Cluster } from "../../faults/harness/cluster.ts";
 import { on } from "../../faults/harness/machine.ts";
-
-/** Checks that volumes have grown, as far as this host allows. */
 
 const capabilities = /^CapBnd:\s+([0-9a-f]+)$/m.exec(
   readFileSync("/proc/self/status", "utf8"),

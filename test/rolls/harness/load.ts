@@ -1,3 +1,5 @@
+/** Puts load on the cluster during a rolling change. */
+
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import type { Load } from "../../faults/harness/cluster.ts";

@@ -1,3 +1,5 @@
+/** Compares a preview with the intended changes. */
+
 import assert from "node:assert/strict";
 import { z } from "zod";
 

@@ -1,3 +1,5 @@
+/** Runs `pulumi up` so that a test can watch and kill it. */
+
 import { spawn, type ChildProcess } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,3 +1,5 @@
+/** Makes a modified copy of the program. */
+
 import { appendFileSync, cpSync, mkdirSync, mkdtempSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,3 +1,5 @@
+/** Formats the rolling changes' figures. */
+
 import { table } from "../../../scripts/operator/lib/table.ts";
 import type { Figures } from "./figures.ts";
 

@@ -1,3 +1,5 @@
+/** The frame of every test of a rolling change. */
+
 import assert from "node:assert/strict";
 import { now } from "../../faults/writer/clock.ts";
 import { Kept } from "../../lab/kept.ts";

@@ -1,3 +1,5 @@
+/** Changes the settings of the stack under test. */
+
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
 import { Cluster, configFile, writeConfig, type TestStack } from "../../faults/harness/cluster.ts";

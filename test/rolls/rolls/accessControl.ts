@@ -1,3 +1,5 @@
+/** Rolling changes of access control. */
+
 import assert from "node:assert/strict";
 import { memberNow } from "../../faults/harness/machine.ts";
 import { inside } from "../../lab/support.ts";

@@ -1,3 +1,5 @@
+/** The rotation of a certificate authority under load. */
+
 import assert from "node:assert/strict";
 import { bringTo, roll, rolls, untilAllWell } from "../harness/roll.ts";
 import type { Settings } from "../harness/stack.ts";

@@ -1,9 +1,9 @@
+/** Checks the members' certificates before and after a roll. */
+
 import assert from "node:assert/strict";
 import { memberNow, on } from "../../faults/harness/machine.ts";
 import type { Meant } from "../harness/preview.ts";
 import type { Roll, Stage } from "../harness/roll.ts";
-
-/** Checks the members' certificates before and after a roll. */
 
 const names = ["m1", "m2", "m3"] as const;
 const pki = "/etc/etcd/pki";

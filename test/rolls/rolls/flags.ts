@@ -1,3 +1,5 @@
+/** Rolling changes of etcd's flags. */
+
 import type { Meant } from "../harness/preview.ts";
 import { roll, type Roll } from "../harness/roll.ts";
 

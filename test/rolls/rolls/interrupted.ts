@@ -1,3 +1,5 @@
+/** Rolling changes that are interrupted. */
+
 import assert from "node:assert/strict";
 import { killMachines } from "../../../lab/cli/fault/actions.ts";
 import { launchSeconds, memberNow } from "../../faults/harness/machine.ts";

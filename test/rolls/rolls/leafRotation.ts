@@ -1,3 +1,5 @@
+/** The renewal of certificates under load. */
+
 import { roll } from "../harness/roll.ts";
 import { certificateRoll, ofLeaves } from "./certificates.ts";
 import { membersChange } from "./flags.ts";

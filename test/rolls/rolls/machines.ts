@@ -1,3 +1,5 @@
+/** Rolling changes of machines and volumes. */
+
 import assert from "node:assert/strict";
 import { ec2 } from "../../../lab/cli/fault/actions.ts";
 import { machineOf } from "../../../lab/cli/fault/members.ts";

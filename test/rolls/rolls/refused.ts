@@ -1,3 +1,5 @@
+/** Rolling changes that have to be refused. */
+
 import assert from "node:assert/strict";
 import { stopEtcd } from "../../../lab/cli/fault/actions.ts";
 import { memberNow } from "../../faults/harness/machine.ts";

@@ -1,3 +1,5 @@
+/** Upgrades of this package under load. */
+
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { anotherRelease, type Differences } from "../harness/release.ts";

@@ -1,3 +1,5 @@
+/** Rolling changes that repair broken members. */
+
 import assert from "node:assert/strict";
 import { cpSync, mkdtempSync, openSync, closeSync, readSync, rmSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";

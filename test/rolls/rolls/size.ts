@@ -1,3 +1,5 @@
+/** Growing and shrinking under load. */
+
 import assert from "node:assert/strict";
 import { killMachines, stopEtcd } from "../../../lab/cli/fault/actions.ts";
 import type { SeenRecord } from "../../faults/harness/bucket.ts";

@@ -1,3 +1,5 @@
+/** Reads what a change has done on each machine. */
+
 import { etcdPid } from "../../../lab/cli/fault/actions.ts";
 import { etcdctl, on } from "../../faults/harness/machine.ts";
 import type { Member } from "../../../lab/cli/fault/members.ts";

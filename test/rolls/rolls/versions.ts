@@ -1,3 +1,5 @@
+/** Upgrades and downgrades of etcd under load. */
+
 import assert from "node:assert/strict";
 
 import { defaultEtcd, type BuildableEtcd } from "../../../lab/toolchain/artifacts.ts";

@@ -1,3 +1,5 @@
+/** Security controls for the bucket. */
+
 import {
   altered,
   at,

@@ -1,3 +1,5 @@
+/** Functions with which security controls are written. */
+
 /** A resource as a program declares it: in the mocks, or in a deployed stack's state. */
 export interface Resource {
   /** Pulumi's token, for example `aws:ec2/instance:Instance`. */

@@ -1,3 +1,5 @@
+/** The resources that security controls check. */
+
 import { at, ofType, type Findings, type Resource } from "#security/controls/control";
 
 /** Everything that a program declares. */

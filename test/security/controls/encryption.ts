@@ -1,3 +1,5 @@
+/** Security controls for encryption. */
+
 import {
   altered,
   at,

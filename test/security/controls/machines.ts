@@ -1,3 +1,5 @@
+/** Security controls for launch templates and instances. */
+
 import {
   altered,
   each,

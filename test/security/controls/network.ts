@@ -1,3 +1,5 @@
+/** Security controls for the network. */
+
 import { altered, at, each, having, ofType, type Control } from "#security/controls/control";
 import { type, type Declared } from "#security/controls/declared";
 

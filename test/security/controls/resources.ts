@@ -1,3 +1,5 @@
+/** Lists the security controls for resources. */
+
 import { bucket } from "#security/controls/bucket";
 import type { Control } from "#security/controls/control";
 import type { Declared } from "#security/controls/declared";

@@ -1,3 +1,5 @@
+/** Security controls for IAM roles. */
+
 import { altered, each, ofType, type Control } from "#security/controls/control";
 import { type, type Declared } from "#security/controls/declared";
 import { listOf, type PolicyDocument } from "#security/simulator";

@@ -1,10 +1,10 @@
+/** The tables of docs/reference/controls.md, made from the controls themselves. */
+
 import type { Control } from "#security/controls/control";
 import { machineControls } from "#security/controls/machine";
 import { resourceControls } from "#security/controls/resources";
 import { questions } from "#security/questions/all";
 import { Asker } from "#security/questions/question";
-
-/** The tables of docs/reference/controls.md, made from the controls themselves. */
 
 const begin = (name: string): string => `<!-- ${name}: from test/security -->`;
 const end = (name: string): string => `<!-- /${name} -->`;

@@ -1,6 +1,6 @@
-import { inside } from "../../lab/support.ts";
+/** Tries connections and AWS calls as an attacker with a shell on a machine would. */
 
-/** What an attacker with a shell on a machine tries: connections, and AWS calls with the machine's own credentials. */
+import { inside } from "../../lab/support.ts";
 
 /** The result of a connection attempt: `dropped` is what a security group does, `refused` means that there is no listener. */
 export type Ending = "open" | "refused" | "dropped";

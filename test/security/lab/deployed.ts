@@ -1,3 +1,5 @@
+/** Reads the deployed resources from Pulumi's state. */
+
 import { must } from "../../lab/support.ts";
 import type { Resource } from "#security/controls/control";
 import type { CallScope } from "#security/recording";

@@ -1,3 +1,5 @@
+/** Reads a running lab's policies, and runs all its machines' calls through the simulator. */
+
 import { IAM } from "@aws-sdk/client-iam";
 import { KMS } from "@aws-sdk/client-kms";
 import { S3 } from "@aws-sdk/client-s3";
@@ -18,8 +20,6 @@ import {
   type PoliciesInForce,
   type PolicyDocument,
 } from "#security/simulator";
-
-/** Reads a running lab's policies, and runs all its machines' calls through the simulator. */
 
 /** The simulator's results for a lab's recorded calls. */
 export interface Evaluation {

@@ -1,3 +1,5 @@
+/** Lists the policy tests. */
+
 import { keys } from "#security/questions/keys";
 import { machines } from "#security/questions/machines";
 import { objects } from "#security/questions/objects";

@@ -1,3 +1,5 @@
+/** Policy tests for KMS. */
+
 import {
   Asker,
   may,

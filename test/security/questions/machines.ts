@@ -1,3 +1,5 @@
+/** Policy tests for EC2. */
+
 import {
   Asker,
   never,

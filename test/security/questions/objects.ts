@@ -1,3 +1,5 @@
+/** Policy tests for S3. */
+
 import { Asker, may, never, type Context, type Question } from "#security/questions/question";
 
 const { member, memberAlone, bastion, administrator, stranger } = Asker;

@@ -1,3 +1,5 @@
+/** The form of a policy test: who asks for what, and the expected answer. */
+
 import type { AccessRequest } from "#security/simulator";
 
 /** Who asks: a machine; the account's administrator; AWS's auto scaling and alarms; an administrator of another account. */

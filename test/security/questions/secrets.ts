@@ -1,3 +1,5 @@
+/** Policy tests for SSM. */
+
 import { Asker, never, type Question } from "#security/questions/question";
 
 const { member, bastion } = Asker;

@@ -1,3 +1,5 @@
+/** Starts the machine from which clients use the cluster. */
+
 import { ec2 } from "../../../lab/cli/fault/actions.ts";
 import { labMachines, machineOf } from "../../../lab/cli/fault/members.ts";
 import type { Cluster } from "../../faults/harness/cluster.ts";

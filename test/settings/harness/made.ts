@@ -1,3 +1,5 @@
+/** Builds archives for tests of the setting `artifacts`. */
+
 import { appendFileSync, copyFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";

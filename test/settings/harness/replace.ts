@@ -1,3 +1,5 @@
+/** Tests that Pulumi's `--replace` cannot destroy a cluster's data. */
+
 import assert from "node:assert/strict";
 import { must, run, stateLines } from "../../lab/support.ts";
 import type { RollStack } from "../../rolls/harness/stack.ts";

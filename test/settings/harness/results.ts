@@ -1,3 +1,5 @@
+/** Formats what each setting's change has done. */
+
 import type { changes } from "../../../components/plan/changes.ts";
 import { table } from "../../../scripts/operator/lib/table.ts";
 

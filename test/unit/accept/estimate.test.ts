@@ -1,3 +1,5 @@
+/** Tests the cost estimate of `make accept`. */
+
 import { counted, estimatedUsd, hours } from "../../../scripts/accept/estimate";
 import { changes, firstSettings } from "../../../scripts/accept/settings";
 import { count } from "../../../scripts/build/costs/count";

@@ -1,3 +1,5 @@
+/** Tests how `make accept` reads a group's activities. */
+
 import type { Activity } from "@aws-sdk/client-auto-scaling";
 
 import { launchesSince } from "../../../scripts/accept/launches";

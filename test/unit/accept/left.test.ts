@@ -1,3 +1,5 @@
+/** Tests how `make accept` lists what it could not remove. */
+
 import { leftInWords, remedies, typeOfId } from "../../../scripts/accept/left";
 
 const left = [

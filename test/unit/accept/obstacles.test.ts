@@ -1,3 +1,5 @@
+/** Tests the account checks before `make accept` starts. */
+
 import {
   lacksPassphrase,
   obstacles,

@@ -1,3 +1,5 @@
+/** Tests how `make accept` recognises killed runs. */
+
 import { stringify } from "yaml";
 import { pastRunIn, whyLeftAlone, type Here } from "../../../scripts/accept/pastRuns";
 import { firstSettings } from "../../../scripts/accept/settings";

@@ -1,3 +1,5 @@
+/** Tests how `make accept` parses the output of etcd and Pulumi. */
+
 import { electedAfter } from "../../../scripts/accept/elections";
 import { changedBy, reasonIn } from "../../../scripts/accept/pulumiSaid";
 

@@ -1,3 +1,5 @@
+/** Tests the report of `make accept`. */
+
 import { questions, verdictOn } from "../../../scripts/accept/questions";
 import { hasPassed, jsonOf, markdownOf, type Result } from "../../../scripts/accept/report";
 import { duration } from "../../../scripts/operator/lib/table";

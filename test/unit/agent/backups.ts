@@ -1,3 +1,5 @@
+/** Backups for the agent's tests. */
+
 import { backupKey, type Backup } from "../../../scripts/agent/cluster/backupKey";
 
 /** A minute, and a fixed noon, in milliseconds. */

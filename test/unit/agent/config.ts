@@ -1,3 +1,5 @@
+/** A desired state for the agent's tests. */
+
 import type { MemberConfig } from "../../../components/contract/memberConfig";
 import { etcdEnvironment } from "../../../components/plan/etcdEnvironment";
 import { volumes } from "./facts";

@@ -1,3 +1,5 @@
+/** Tests that m1 and m3 keep backing up, keep their data and recover when an attacker writes whatever m2's role allows. */
+
 import type { ClusterRecord } from "../../../scripts/agent/cluster/record";
 import { withCorrected } from "../../../scripts/agent/cluster/recordChanges";
 import { withJournal } from "../../../scripts/agent/backup/journalStore";
@@ -37,11 +39,6 @@ import {
   unreachable,
   word,
 } from "./facts";
-
-/**
- * An attacker with root on m2's machine writes whatever m2's role allows. What m2 reports is believed about m2 only: m1 and m3 go on backing up,
- * keep their data, and recover.
- */
 
 /** A copy of a real backup, under a name that claims to be newer than everything. */
 const claimed = backup({ member: "m2", rank: { generation: 999_999, term: 2, index: 42 } });

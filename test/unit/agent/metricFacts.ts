@@ -1,3 +1,5 @@
+/** Metrics for the agent's tests. */
+
 import type { MetricFacts } from "../../../scripts/agent/maintenance/metrics";
 
 /** The metrics of a healthy member with no unknown values. */

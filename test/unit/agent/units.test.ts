@@ -1,3 +1,5 @@
+/** Tests the systemd units. */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 

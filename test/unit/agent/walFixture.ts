@@ -1,3 +1,5 @@
+/** Logs that etcd wrote, kept under test/fixtures/wal; test/native/walFixtures.ts makes them. */
+
 import { execFileSync } from "node:child_process";
 import {
   cpSync,
@@ -11,8 +13,6 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-
-/** Logs that etcd wrote, kept under test/fixtures/wal; test/native/walFixtures.ts makes them. */
 
 const fixtures = join(__dirname, "..", "..", "fixtures", "wal");
 

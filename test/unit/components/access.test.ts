@@ -1,3 +1,5 @@
+/** Tests the ways to reach members: by an existing bastion, directly, and by DNS name. */
+
 import type { EtcdClusterArgs } from "../../../components/index";
 import { recordCluster } from "../../support/cluster";
 import { resolve } from "../../support/recordingMocks";

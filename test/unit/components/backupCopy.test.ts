@@ -1,3 +1,5 @@
+/** Tests the bucket's copy in a second region. */
+
 import type { EtcdCluster } from "../../../components/index";
 import { recordCluster } from "../../support/cluster";
 import { resolve, type RecordedResource, type Recording } from "../../support/recordingMocks";

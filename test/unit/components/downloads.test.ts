@@ -1,3 +1,5 @@
+/** Tests how archives are downloaded, checked and cached. */
+
 import { createHash } from "node:crypto";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server, type ServerResponse } from "node:http";

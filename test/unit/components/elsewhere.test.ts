@@ -1,3 +1,5 @@
+/** Tests the component as part of another program. */
+
 import * as aws from "@pulumi/aws";
 import * as pulumi from "@pulumi/pulumi";
 

@@ -1,3 +1,5 @@
+/** Tests which resources the component registers, and in which order. */
+
 import { EtcdCluster } from "../../../components/index";
 import { recordCluster, leastArgs } from "../../support/cluster";
 import { expectGolden } from "../../support/golden";

@@ -1,3 +1,5 @@
+/** Tests the alarms, topic and dashboard that the component registers. */
+
 import * as pulumi from "@pulumi/pulumi";
 
 import { alarms } from "../../../components/plan/alarms";

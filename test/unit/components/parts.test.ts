@@ -1,3 +1,5 @@
+/** Tests network, firewall, load balancer and bucket. */
+
 import { Egress, type EtcdCluster, type IssuedCertificate } from "../../../components/index";
 import { agentArtifact, machineScript, resolveArtifact } from "../../../components/machineFiles";
 import { publishedSums } from "../../../components/plan/releases";

@@ -1,3 +1,5 @@
+/** Tests the resources for other images and for Graviton; the lab cannot run such machines. */
+
 import type { MemberConfig } from "../../../components/contract/memberConfig";
 import { publishedSums } from "../../../components/plan/releases";
 import { EtcdCluster } from "../../../components/index";
@@ -5,8 +7,6 @@ import { answers, outputs } from "../../support/awsMocks";
 import { leastArgs, recordCluster } from "../../support/cluster";
 import { record } from "../../support/recordingMocks";
 import { unhandled } from "../../support/unhandled";
-
-/** Images, and Graviton: machines with another processor than the lab's, up to the machines themselves. */
 
 jest.mock("../../../components/machineFiles", () => ({
   ...jest.requireActual<object>("../../../components/machineFiles"),

@@ -1,3 +1,5 @@
+/** Tests which replacements are refused. */
+
 import { replacementProblems } from "../../../components/replacements";
 
 const replaced = (size: number, ...members: (string | undefined)[]) =>

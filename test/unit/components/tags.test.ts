@@ -1,3 +1,5 @@
+/** Tests that everything gets the required tags. */
+
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 

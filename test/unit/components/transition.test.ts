@@ -1,3 +1,5 @@
+/** Tests the component against the state of an earlier run. */
+
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 

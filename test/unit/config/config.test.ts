@@ -1,3 +1,5 @@
+/** Tests which stack settings are accepted, and the messages for the others. */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";

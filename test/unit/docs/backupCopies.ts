@@ -1,8 +1,8 @@
+/** Counts the backups that the bucket holds under the agents' retention and the bucket's lifecycle. */
+
 import type { Backup } from "../../../scripts/agent/cluster/backupKey";
 import { expendable } from "../../../scripts/agent/decisions/thinning";
 import type { Counted } from "../../../scripts/build/costs/count";
-
-/** How many whole backups the bucket holds, by the agents' own decision and the bucket's lifecycle. */
 
 /** When a member backs up and drills. */
 export interface Habit {

@@ -1,3 +1,5 @@
+/** Tests the cost calculation, and that docs/costs.md is up to date. */
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";

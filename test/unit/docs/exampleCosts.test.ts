@@ -1,9 +1,9 @@
+/** Tests the arithmetic of the cost tables in the examples' READMEs. */
+
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { instances, prices } from "../../../scripts/build/costs/prices";
-
-/** The tables of costs in the examples' READMEs: `| what | 3 × 0.0240 × 730 | 52.56 |`, and their sum. */
 
 const folder = process.env["EXAMPLES"] ?? join(__dirname, "../../../examples");
 const known = [...Object.values(instances), ...Object.values(prices)].map(({ usd }) => usd);

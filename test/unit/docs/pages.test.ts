@@ -1,3 +1,5 @@
+/** Tests the links and commands of all pages. */
+
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";

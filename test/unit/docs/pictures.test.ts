@@ -1,3 +1,5 @@
+/** Tests that the diagrams match the code. */
+
 import { join } from "node:path";
 
 import { firewall } from "../../../components/plan/firewall";

@@ -1,3 +1,5 @@
+/** Tests that docs/upgrades.md names the supported versions. */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 

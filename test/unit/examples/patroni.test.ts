@@ -1,3 +1,5 @@
+/** Tests the resources and settings of examples/patroni. */
+
 import {
   databaseProblems,
   databaseSql,

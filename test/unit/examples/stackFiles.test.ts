@@ -1,3 +1,5 @@
+/** Tests that the examples' stack files contain no secrets. */
+
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 

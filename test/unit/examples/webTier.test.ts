@@ -1,3 +1,5 @@
+/** Tests the resources of examples/ha-web-app. */
+
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

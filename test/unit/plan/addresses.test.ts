@@ -1,3 +1,5 @@
+/** Tests how subnets and addresses are assigned. */
+
 import fc from "fast-check";
 
 import {

@@ -1,3 +1,5 @@
+/** Tests every alarm against the agent's real metrics: it is raised on time for its cause, and stays quiet otherwise. */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parser } from "@prometheus-io/lezer-promql";
@@ -13,8 +15,6 @@ import { prometheusRules } from "../../../components/plan/prometheusRules";
 import { metricData, type MetricFacts } from "../../../scripts/agent/maintenance/metrics";
 import { judge, Recorded, stateAt } from "../../../lab/front/alarmStates";
 import { expectGolden } from "../../support/golden";
-
-/** Every alarm over what the agent's own code publishes: it begins for its cause, when it is meant to, and is quiet in health. */
 
 const basisOf = (size: number): AlarmBasis =>
   resolveOptions("etcd", { region: "eu-central-1", size, adminCidrs: [] });

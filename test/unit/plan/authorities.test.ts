@@ -1,3 +1,5 @@
+/** Tests the steps of a rotation of certificate authorities. */
+
 import fc from "fast-check";
 
 import {

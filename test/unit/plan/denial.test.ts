@@ -1,3 +1,5 @@
+/** Tests the explanations of denied calls. */
+
 import { denialsIn, describeDenial, explained } from "../../../components/contract/denial";
 
 const caller = "arn:aws:sts::123456789012:assumed-role/etcd-m1-eu-central-1/i-0abc";

@@ -1,3 +1,5 @@
+/** Tests the generated policies, firewall rules and etcd settings. */
+
 import { createHash } from "node:crypto";
 
 import fc from "fast-check";

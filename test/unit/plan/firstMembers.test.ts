@@ -1,3 +1,5 @@
+/** Tests the list of a cluster's first members. */
+
 import fc from "fast-check";
 
 import { firstMembersFor, type FirstMember } from "../../../components/plan/firstMembers";

@@ -1,3 +1,5 @@
+/** Tests a member's permissions on the journal. */
+
 import { canonicalJson } from "../../../components/contract/canonicalJson";
 import { memberRolePolicy } from "../../../components/plan/iamDocuments";
 

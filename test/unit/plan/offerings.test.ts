@@ -1,3 +1,5 @@
+/** Tests the check that a zone offers an instance type. */
+
 import { launches, offeringProblems } from "../../../components/plan/offerings";
 
 const places = { zoneOf: { m1: "a", m2: "b", m3: "c" }, first: "a" };

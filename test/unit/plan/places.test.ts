@@ -1,3 +1,5 @@
+/** Tests that members keep their zones and subnets. */
+
 import { fixedProblems } from "../../../components/plan/changes";
 import { formatAddress, parseCidr } from "../../../components/plan/ipv4";
 import { memberPlaces, zoneBlocks, zoneSubnets } from "../../../components/plan/layout";

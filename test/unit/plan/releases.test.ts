@@ -1,3 +1,5 @@
+/** Tests the table of releases, and which archives are chosen. */
+
 import { defaultEtcdVersion, etcdVersionProblem } from "../../../components/contract/etcdVersions";
 import { sourcesOf as allSources, type Architecture } from "../../../components/plan/artifacts";
 import type { ClusterOptions } from "../../../components/plan/options";

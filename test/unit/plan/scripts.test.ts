@@ -1,3 +1,5 @@
+/** Tests user data and remote commands. */
+
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,3 +1,5 @@
+/** Tests which changes of a running cluster are refused. */
+
 import fc from "fast-check";
 
 import { compareEtcdVersions, etcdStep } from "../../../components/contract/etcdVersions";

@@ -1,3 +1,5 @@
+/** Tests resource names, and the limits of settings. */
+
 import fc from "fast-check";
 
 import { clusterNameProblem, physicalNames } from "../../../components/plan/names";

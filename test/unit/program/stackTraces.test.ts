@@ -1,3 +1,5 @@
+/** Tests that errors keep their stack traces when promises have none. */
+
 /** What the SDK keeps to itself. */
 interface Debuggable {
   debuggablePromise: <Value>(promise: Promise<Value>, context: string) => Promise<Value>;

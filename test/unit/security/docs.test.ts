@@ -1,3 +1,5 @@
+/** Tests that docs/reference/controls.md is up to date. */
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 

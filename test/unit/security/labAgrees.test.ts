@@ -1,3 +1,5 @@
+/** Tests that the lab's policy evaluator agrees with an independent simulator. */
+
 import { join } from "node:path";
 
 import { questions } from "#security/questions/all";
@@ -6,8 +8,6 @@ import { recordedKinds, requestOf, RoleKind } from "#security/recording";
 import { decide, type AccessRequest, type PoliciesInForce } from "#security/simulator";
 import { parsePolicy, verdict, type Statement } from "../../../lab/front/iam/evaluate";
 import { inForce, names, renderedDocuments, scope } from "../../support/policiesInForce";
-
-/** The lab's front decides by an evaluator of its own; about machines it says what the simulator says. */
 
 const documents = renderedDocuments();
 const root = `arn:aws:iam::${scope.accountId}:root`;

@@ -1,3 +1,5 @@
+/** Runs the policy tests, and checks that every clause is needed. */
+
 import { equivalent, loosened, type PolicyMutant } from "#security/mutants";
 import { questions } from "#security/questions/all";
 import { Asker, type Question } from "#security/questions/question";

@@ -1,3 +1,5 @@
+/** Tests the security controls for running machines. */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 

@@ -1,3 +1,5 @@
+/** Compares the roles with the calls that machines were recorded making. */
+
 import { join } from "node:path";
 
 import { Asker } from "#security/questions/question";

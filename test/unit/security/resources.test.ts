@@ -1,3 +1,5 @@
+/** Runs the security controls for resources, and checks that each can fail. */
+
 import { resourceControls } from "#security/controls/resources";
 import { Egress, type EtcdClusterArgs } from "../../../components/index";
 import { recordCluster } from "../../support/cluster";

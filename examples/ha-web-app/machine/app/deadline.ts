@@ -1,3 +1,5 @@
+/** Time limits for requests. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 
 /** The time that is left for something. It is handed down, so that ten waits below one request do not add up. */

@@ -1,3 +1,5 @@
+/** The app's entry point. */
+
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 

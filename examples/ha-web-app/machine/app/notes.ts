@@ -1,3 +1,5 @@
+/** Stores the app's notes. */
+
 import pg from "pg";
 
 import { Deadline } from "./deadline.ts";

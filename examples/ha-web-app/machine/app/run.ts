@@ -1,3 +1,5 @@
+/** Starts the app's parts, and shuts them down gracefully. */
+
 import { once } from "node:events";
 import type { Server } from "node:http";
 import { join } from "node:path";

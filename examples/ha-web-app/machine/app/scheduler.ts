@@ -1,3 +1,5 @@
+/** Runs a periodic job on one machine at a time. */
+
 import { z } from "zod";
 
 import type { EtcdClient } from "../../../client/etcdClient.ts";

@@ -1,3 +1,5 @@
+/** Parses the app's settings. */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 

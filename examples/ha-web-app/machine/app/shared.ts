@@ -1,3 +1,5 @@
+/** Feature flags and a counter that all machines share through etcd. */
+
 import type { EtcdClient } from "../../../client/etcdClient.ts";
 
 /** Prefix of the switches by which features are turned on and off. */

@@ -1,3 +1,5 @@
+/** Registers this machine with the load balancer, and deregisters it. */
+
 import {
   DeregisterTargetsCommand,
   DescribeTargetHealthCommand,

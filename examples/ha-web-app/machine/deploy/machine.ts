@@ -1,3 +1,5 @@
+/** Installs releases on this machine, and restarts the app. */
+
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import {

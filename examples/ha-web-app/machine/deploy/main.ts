@@ -1,3 +1,5 @@
+/** The deployment tool's entry point. */
+
 import { resolve } from "node:path";
 import { text } from "node:stream/consumers";
 

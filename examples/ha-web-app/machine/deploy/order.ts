@@ -1,3 +1,5 @@
+/** Parses the deployment request. */
+
 import { z } from "zod";
 
 import { settingsSchema } from "../app/settings.ts";

@@ -1,3 +1,5 @@
+/** Decides the steps of a deployment. */
+
 /** What a balancer thinks of a target. A target that it does not know is `unused`. */
 export type TargetState = "initial" | "healthy" | "unhealthy" | "draining" | "unused";
 

@@ -1,3 +1,5 @@
+/** Carries out a deployment on this machine. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { plan, type Step, type Target } from "./plan.ts";

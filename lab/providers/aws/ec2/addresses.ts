@@ -1,3 +1,5 @@
+/** Manages elastic IP addresses. */
+
 import { text, type InputsOf } from "../../shared/schema.ts";
 import { awsResource, fromTagList, given, single } from "../awsResource.ts";
 import { arn, type Aws } from "../environment.ts";

@@ -1,8 +1,8 @@
+/** Tagging and retry settings that EC2's resources share. */
+
 import type { ResourceType } from "@aws-sdk/client-ec2";
 
 import { retagging, toTagList, type Tags } from "../awsResource.ts";
-
-/** Tagging and retry settings that EC2's resources share. */
 
 /** Tags to create a resource with. */
 export function tagSpecifications(type: ResourceType, tags: Tags) {

@@ -1,3 +1,5 @@
+/** Manages VPC endpoints. */
+
 import { flag, set, text } from "../../shared/schema.ts";
 import { awsResource, difference, fromTagList, given, single } from "../awsResource.ts";
 import { arn } from "../environment.ts";

@@ -1,10 +1,10 @@
+/** Internet and NAT gateways. */
+
 import { text } from "../../shared/schema.ts";
 import { awsResource, completing, fromTagList, given, single, textOf } from "../awsResource.ts";
 import { arn } from "../environment.ts";
 import { unlessMissing, until } from "../waiting.ts";
 import { dependants, retagEc2, tagSpecifications } from "./common.ts";
-
-/** Internet and NAT gateways. */
 
 /** aws.ec2.InternetGateway */
 export const internetGateway = awsResource({

@@ -1,3 +1,5 @@
+/** Manages EC2 instances. */
+
 import type {
   Instance,
   RunInstancesCommandInput,

@@ -1,3 +1,5 @@
+/** Manages SSH key pairs. */
+
 import { text } from "../../shared/schema.ts";
 import { awsResource, fromTagList, given, single, textOf } from "../awsResource.ts";
 import { arn, type Aws } from "../environment.ts";

@@ -1,3 +1,5 @@
+/** Manages launch templates. */
+
 import type {
   MarketType,
   RequestLaunchTemplateData,

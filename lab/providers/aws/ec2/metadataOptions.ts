@@ -1,3 +1,5 @@
+/** The `metadataOptions` argument. */
+
 import type {
   HttpTokensState,
   InstanceMetadataEndpointState,
@@ -5,8 +7,6 @@ import type {
 } from "@aws-sdk/client-ec2";
 
 import { number, object, text, type InputsOf } from "../../shared/schema.ts";
-
-/** The `metadataOptions` argument. */
 
 const fields = {
   httpEndpoint: text(),

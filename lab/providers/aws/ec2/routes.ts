@@ -1,11 +1,11 @@
+/** Route tables, their routes and their associations. */
+
 import { crc32 } from "node:zlib";
 
 import { text, type InputsOf } from "../../shared/schema.ts";
 import { awsResource, fromTagList, given, single, textOf } from "../awsResource.ts";
 import { arn, type Aws } from "../environment.ts";
 import { retagEc2, tagSpecifications } from "./common.ts";
-
-/** Route tables, their routes and their associations. */
 
 /** aws.ec2.RouteTable. Routes are resources of their own here; inline ones are refused as unknown. */
 export const routeTable = awsResource({

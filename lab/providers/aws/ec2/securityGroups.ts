@@ -1,10 +1,10 @@
+/** Security groups and their rules. */
+
 import { flag, number, text, type InputsOf, type Problem } from "../../shared/schema.ts";
 import type { Values } from "../../shared/value.ts";
 import { awsResource, completing, fromTagList, given, single, textOf } from "../awsResource.ts";
 import { arn, type Aws } from "../environment.ts";
 import { retagEc2, tagSpecifications } from "./common.ts";
-
-/** Security groups and their rules. */
 
 const inUse = {
   codes: ["DependencyViolation", "InvalidGroup.InUse"],

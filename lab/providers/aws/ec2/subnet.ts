@@ -1,3 +1,5 @@
+/** Manages subnets. */
+
 import { flag, text } from "../../shared/schema.ts";
 import { awsResource, completing, fromTagList, given, single } from "../awsResource.ts";
 import { arn } from "../environment.ts";

@@ -1,3 +1,5 @@
+/** EBS volumes and their attachments. */
+
 import type { VolumeType } from "@aws-sdk/client-ec2";
 
 import { flag, number, text } from "../../shared/schema.ts";
@@ -6,8 +8,6 @@ import { awsResource, fromTagList, given, single } from "../awsResource.ts";
 import { arn, type Aws } from "../environment.ts";
 import { until } from "../waiting.ts";
 import { retagEc2, tagSpecifications } from "./common.ts";
-
-/** EBS volumes and their attachments. */
 
 const performance = ["size", "type", "iops", "throughput"] as const;
 

@@ -1,3 +1,5 @@
+/** Manages VPCs. */
+
 import { flag, text } from "../../shared/schema.ts";
 import { awsResource, completing, fromTagList, given, single } from "../awsResource.ts";
 import { arn, type Aws } from "../environment.ts";

@@ -1,9 +1,9 @@
+/** The code that balancers, target groups and listeners share. */
+
 import { retagging, toTagList } from "../awsResource.ts";
 import { UserError } from "../../shared/errors.ts";
 import type { Aws } from "../environment.ts";
 import { unlessMissing } from "../waiting.ts";
-
-/** The code that balancers, target groups and listeners share. */
 
 /** Changes the tags of a balancer, target group or listener. */
 export const retagBalancing = retagging(

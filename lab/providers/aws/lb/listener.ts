@@ -1,3 +1,5 @@
+/** Manages the listeners of load balancers. */
+
 import type { ProtocolEnum } from "@aws-sdk/client-elastic-load-balancing-v2";
 
 import { list, number, object, text, type InputsOf } from "../../shared/schema.ts";

@@ -1,3 +1,5 @@
+/** Manages network load balancers. */
+
 import { flag, set, text, type InputsOf } from "../../shared/schema.ts";
 import { isList, type Values } from "../../shared/value.ts";
 import { awsResource, completing, given, single } from "../awsResource.ts";

@@ -1,3 +1,5 @@
+/** Target groups and their targets. */
+
 import type { ProtocolEnum, TargetTypeEnum } from "@aws-sdk/client-elastic-load-balancing-v2";
 
 import { flag, list, number, object, text, type InputsOf } from "../../shared/schema.ts";
@@ -12,8 +14,6 @@ import {
   retagBalancing,
   tagsOf,
 } from "./common.ts";
-
-/** Target groups and their targets. */
 
 const missing = ["TargetGroupNotFound", "TargetGroupNotFoundException"];
 

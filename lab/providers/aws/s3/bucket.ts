@@ -1,3 +1,5 @@
+/** Manages buckets. */
+
 import type { BucketLocationConstraint } from "@aws-sdk/client-s3";
 
 import { flag, text } from "../../shared/schema.ts";

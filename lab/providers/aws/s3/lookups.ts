@@ -1,11 +1,11 @@
+/** Invokes that read and list S3 objects. */
+
 import { messageOf } from "../../shared/errors.ts";
 import { defineInvoke } from "../../shared/resource.ts";
 import { number, text } from "../../shared/schema.ts";
 import { fromTagList } from "../awsResource.ts";
 import type { Aws } from "../environment.ts";
 import { codeOf, unlessMissing } from "../waiting.ts";
-
-/** Invokes that read and list S3 objects. */
 
 /** Content types that the real provider returns as text; for all others it returns only metadata. */
 const readable =

@@ -1,3 +1,5 @@
+/** Manages objects in buckets. */
+
 import { readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 

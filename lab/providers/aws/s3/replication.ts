@@ -1,3 +1,5 @@
+/** Manages the replication of buckets. */
+
 import type {
   DeleteMarkerReplicationStatus,
   ReplicationRule,

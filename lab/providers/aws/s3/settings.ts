@@ -1,3 +1,5 @@
+/** Bucket settings, such as versioning, encryption and lifecycle. */
+
 import type {
   BucketVersioningStatus,
   ExpirationStatus,
@@ -20,8 +22,6 @@ import {
 } from "../../shared/schema.ts";
 import { awsResource, textOf, type Loose } from "../awsResource.ts";
 import { propagationSeconds, whileBusy } from "../waiting.ts";
-
-/** Bucket settings, such as versioning, encryption and lifecycle. */
 
 const bucketField = { bucket: text({ required: true, replaces: true }) } as const;
 

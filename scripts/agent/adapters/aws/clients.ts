@@ -1,3 +1,8 @@
+/**
+ * AWS clients, each loaded when first used, because the agent must stay small and EC2's client alone takes 80 MiB. Every request has a time
+ * limit, and the SDK retries a failed one twice.
+ */
+
 import { Readable } from "node:stream";
 
 import type { CloudWatchClient } from "@aws-sdk/client-cloudwatch";
@@ -8,11 +13,6 @@ import type { SSMClient } from "@aws-sdk/client-ssm";
 import { memoized } from "../os/memoize";
 import { machineCredentials } from "./imds";
 import { insist } from "./insist";
-
-/**
- * AWS clients, each loaded when first used, because the agent must stay small and EC2's client alone takes 80 MiB. Every request has a time
- * limit, and the SDK retries a failed one twice.
- */
 
 const limits = {
   credentials: machineCredentials,

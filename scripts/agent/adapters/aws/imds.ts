@@ -1,8 +1,8 @@
+/** The instance metadata service, version 2 only. */
+
 import { z } from "zod";
 
 import type { Notices } from "../../cluster/notices";
-
-/** The instance metadata service, version 2 only. */
 
 const base =
   process.env["AWS_EC2_METADATA_SERVICE_ENDPOINT"]?.replace(/\/$/, "") ?? "http://169.254.169.254";

@@ -1,6 +1,6 @@
-import { setTimeout as sleep } from "node:timers/promises";
-
 /** Retries requests while S3 is busy. */
+
+import { setTimeout as sleep } from "node:timers/promises";
 
 /** Milliseconds for which a request is repeated by default, and between two attempts. */
 const insistMs = 30_000;

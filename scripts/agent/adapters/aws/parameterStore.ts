@@ -1,3 +1,5 @@
+/** Reads secrets from SSM. */
+
 import type { AwsClients } from "./clients";
 
 /** A private key from the parameter store. It is never logged; callers keep it on the root disk only. */

@@ -1,3 +1,5 @@
+/** Reads and changes the cluster record in the bucket. */
+
 import { randomUUID } from "node:crypto";
 
 import { canonicalJson } from "../../../../components/contract/canonicalJson";
@@ -13,8 +15,6 @@ import {
 import { firstRecord, withJoined } from "../../cluster/recordChanges";
 import { reasonOf } from "../os/log";
 import { WrongContent, type ObjectStore, type PutCondition } from "./objectStore";
-
-/** Reads and changes the cluster record in the bucket. */
 
 /** Reads the record. Never throws: the caller decides what a failure means. */
 export async function readRecord(store: ObjectStore): Promise<RecordView> {

@@ -1,3 +1,8 @@
+/**
+ * Reports and attestations in the bucket. Every member writes its own and reads those of the others. An object is ignored unless it has the
+ * right form and is about the member that its key names.
+ */
+
 import type { z } from "zod";
 
 import { canonicalJson } from "../../../../components/contract/canonicalJson";
@@ -11,11 +16,6 @@ import {
 import type { ClusterRecord } from "../../cluster/record";
 import { say } from "../os/log";
 import { WrongContent, type ObjectStore, type PutCondition } from "./objectStore";
-
-/**
- * Reports and attestations in the bucket. Every member writes its own and reads those of the others. An object is ignored unless it has the
- * right form and is about the member that its key names.
- */
 
 /** What an object claims to be about; compared with its key. */
 interface Claim {

@@ -1,3 +1,5 @@
+/** Reads, writes, lists and tags objects in the cluster's bucket. */
+
 import { createHash } from "node:crypto";
 import { createReadStream, createWriteStream } from "node:fs";
 import { rename, rm, stat } from "node:fs/promises";

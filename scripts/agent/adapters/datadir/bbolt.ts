@@ -1,9 +1,9 @@
-import { open, type FileHandle } from "node:fs/promises";
-
 /**
  * Reads bbolt's file format, as far as a look-up of keys needs it: two meta pages, of which the newer valid one counts, and B+ trees of
  * pages. Only the meta pages have a checksum; impossible values elsewhere are refused.
  */
+
+import { open, type FileHandle } from "node:fs/promises";
 
 /** Bytes that are not a bbolt database, or a damaged one. */
 export class MalformedDatabase extends Error {}

@@ -1,3 +1,5 @@
+/** Reads and checks etcd's database file. */
+
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -5,8 +7,6 @@ import { z } from "zod";
 
 import { Bolt, MalformedDatabase, type Bucket } from "./bbolt";
 import { blamesInput, run } from "../os/process";
-
-/** Reads and checks etcd's database file. */
 
 /** What etcd's database file says about itself. */
 export interface DatabaseFacts {

@@ -1,9 +1,11 @@
-import { Bolt } from "./bbolt";
-
 /**
+ * Builds etcd's v2 store from a database.
+ *
  * etcd up to 3.6 also keeps its members in the old v2 store, which is saved in a `.snap` file. It panics when a member that is missing there
  * is removed. A backup has no such file, so its content is made from the database.
  */
+
+import { Bolt } from "./bbolt";
 
 interface Node {
   readonly Path: string;

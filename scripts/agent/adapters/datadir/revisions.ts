@@ -1,3 +1,5 @@
+/** Reads changes of keys from a database file. */
+
 import type { KeyChange, Revision } from "../../cluster/keyHistory";
 import { Bolt } from "./bbolt";
 import { revisionIn } from "./database";

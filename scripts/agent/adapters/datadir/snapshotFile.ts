@@ -1,10 +1,10 @@
+/** Checks snapshot files: a database, followed by the SHA-256 that etcd sends with it. */
+
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { open } from "node:fs/promises";
 
 import { checkDatabase } from "./database";
-
-/** Checks snapshot files: a database, followed by the SHA-256 that etcd sends with it. */
 
 /** Length of the hash that etcd appends to a snapshot, bytes. */
 export const sealBytes = 32;

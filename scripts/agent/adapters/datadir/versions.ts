@@ -1,10 +1,10 @@
+/** Lets an older etcd use the database of a newer one. */
+
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 
 import { Bolt } from "./bbolt";
 import { etcdutlVersion } from "./database";
-
-/** Lets an older etcd use the database of a newer one. */
 
 /** These differ in nothing but the versions in the database: etcd's server/storage/schema/schema.go lists no change for 3.7. */
 const sameFormat: readonly string[] = ["3.6", "3.7"];

@@ -1,3 +1,8 @@
+/**
+ * The only file that uses the etcd client library. By default the library has no deadline, repeats failed calls three times (writes too),
+ * and avoids a host for five seconds after three failures. Here every call has a deadline and is made once.
+ */
+
 import { readFile, realpath } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
@@ -20,11 +25,6 @@ import type {
 } from "../../cluster/memberList";
 import { reasonOf } from "../os/log";
 import { paths } from "../os/paths";
-
-/**
- * The only file that uses the etcd client library. By default the library has no deadline, repeats failed calls three times (writes too),
- * and avoids a host for five seconds after three failures. Here every call has a deadline and is made once.
- */
 
 type FaultHandling = NonNullable<IOptions["faultHandling"]>;
 type Policy = NonNullable<FaultHandling["global"]>;

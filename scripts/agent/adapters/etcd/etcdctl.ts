@@ -1,3 +1,5 @@
+/** What only etcdctl and etcd's version page offer: the cluster's version, and downgrades. */
+
 import type { IncomingMessage } from "node:http";
 import { get } from "node:https";
 import { join } from "node:path";
@@ -10,8 +12,6 @@ import type { ClusterVersion, FirstStep } from "../../cluster/clusterVersion";
 import { paths } from "../os/paths";
 import { must } from "../os/process";
 import { agentTls } from "./client";
-
-/** What only etcdctl and etcd's version page offer: the cluster's version, and downgrades. */
 
 const statusSchema = z
   .array(

@@ -1,11 +1,11 @@
-import { z } from "zod";
-
-import { ports } from "../../../../components/contract/ports";
-
 /**
  * Reads disk latencies and leader changes from the plaintext listener of etcd's metrics. etcd counts since its start; CloudWatch gets the
  * difference between two readings.
  */
+
+import { z } from "zod";
+
+import { ports } from "../../../../components/contract/ports";
 
 /** Largest answer that is read, in bytes; etcd's extensive metrics are a tenth of it. */
 const maxBytes = 4 * 2 ** 20;

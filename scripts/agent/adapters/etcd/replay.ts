@@ -1,14 +1,14 @@
+/**
+ * Runs a separate etcd that only applies a copied log. It has no network, its sockets are files in its folder, and it never becomes leader:
+ * no lease expires, and no version is raised.
+ */
+
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { request } from "node:http";
 import { join } from "node:path";
 
 import { Refusal, until } from "../os/retry";
-
-/**
- * Runs a separate etcd that only applies a copied log. It has no network, its sockets are files in its folder, and it never becomes leader:
- * no lease expires, and no version is raised.
- */
 
 /** Seconds for reading the log and applying its entries; etcd applies tens of thousands a second. */
 const replaySeconds = 900;

@@ -1,3 +1,8 @@
+/**
+ * Runs a separate etcd for the restore drill. It has no network, its sockets are files in its folder, it does not sync its writes, and it
+ * has the lowest priority. It ends with the process that started it.
+ */
+
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
@@ -9,11 +14,6 @@ import { paths } from "../os/paths";
 import { WrongContent } from "../aws/objectStore";
 import { blamesInput, gently, must } from "../os/process";
 import { until } from "../os/retry";
-
-/**
- * Runs a separate etcd for the restore drill. It has no network, its sockets are files in its folder, it does not sync its writes, and it
- * has the lowest priority. It ends with the process that started it.
- */
 
 /** Seconds until the largest restored database serves. */
 const startSeconds = 300;

@@ -1,3 +1,5 @@
+/** Takes a snapshot of the running etcd, and restores one into a data directory. */
+
 import { mkdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
@@ -5,8 +7,6 @@ import { WrongContent } from "../aws/objectStore";
 import { lowerVersions } from "../datadir/versions";
 import { blamesInput, must, mustGently, ProgramFailed } from "../os/process";
 import { etcdctlAt } from "./etcdctl";
-
-/** Takes a snapshot of the running etcd, and restores one into a data directory. */
 
 /** Seconds for the largest database on a busy disk. */
 const saveSeconds = 900;

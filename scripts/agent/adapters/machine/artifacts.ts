@@ -1,3 +1,5 @@
+/** Downloads, checks and installs etcd, Node and the agent. */
+
 import { chmod, mkdir, open, readdir, readFile, rename, rm, symlink } from "node:fs/promises";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -9,8 +11,6 @@ import { reasonOf } from "../os/log";
 import { runsHere, type Machine } from "./desiredState";
 import { paths } from "../os/paths";
 import { must } from "../os/process";
-
-/** Downloads, checks and installs etcd, Node and the agent. */
 
 /** Installs the programs that a desired state names, as boot.sh did the first time: into the store by hash, then with one link each. */
 export async function installArtifacts(machine: Machine, config: MemberConfig): Promise<void> {

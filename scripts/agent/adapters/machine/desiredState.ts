@@ -1,3 +1,5 @@
+/** Finds out which machine this is, and which desired state its member should have. */
+
 import { createHash } from "node:crypto";
 
 import { parseMemberConfig, type MemberConfig } from "../../../../components/contract/memberConfig";
@@ -7,8 +9,6 @@ import { Bucket } from "../aws/s3";
 import { readIfThere, writeDurably } from "../os/files";
 import { paths } from "../os/paths";
 import { reasonOf, say } from "../os/log";
-
-/** Finds out which machine this is, and which desired state its member should have. */
 
 /** A machine's identity, which boot.sh has written, and its AWS clients. */
 export interface Machine {

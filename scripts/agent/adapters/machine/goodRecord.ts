@@ -1,12 +1,12 @@
-import { clusterRecordSchema, type ClusterRecord } from "../../cluster/record";
-import type { Marker } from "../../cluster/volumeMarker";
-import { readIfThere, writeDurably } from "../os/files";
-import { paths } from "../os/paths";
-
 /**
  * The last cluster record that matched this machine's data while a quorum confirmed it. Any member can write another one into the bucket, so while
  * there is a quorum, this one counts. It is on the volume, because the record may be overwritten while every machine restarts.
  */
+
+import { clusterRecordSchema, type ClusterRecord } from "../../cluster/record";
+import type { Marker } from "../../cluster/volumeMarker";
+import { readIfThere, writeDurably } from "../os/files";
+import { paths } from "../os/paths";
 
 /** Reads it, if it belongs to this data. An unreadable file counts as missing. */
 export async function readGoodRecord({

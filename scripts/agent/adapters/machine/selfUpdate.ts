@@ -1,3 +1,5 @@
+/** Runs a command with the agent that the desired state names, which may be newer and know settings that this one does not. */
+
 import { spawn } from "node:child_process";
 import { realpath } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
@@ -8,8 +10,6 @@ import { fetchArtifact, fetchNode } from "./artifacts";
 import { desiredText, runsHere, type Machine } from "./desiredState";
 import { paths } from "../os/paths";
 import { say } from "../os/log";
-
-/** Runs a command with the agent that the desired state names, which may be newer and know settings that this one does not. */
 
 const named = z.object({ sha256: z.string().regex(/^[0-9a-f]{64}$/) });
 

@@ -1,3 +1,5 @@
+/** Starts the machine's SSH server. */
+
 import { rename, rm } from "node:fs/promises";
 
 import type { AwsClients } from "../aws/clients";

@@ -1,3 +1,5 @@
+/** Installs etcd's keys and certificates. */
+
 import { createPrivateKey, randomUUID, X509Certificate } from "node:crypto";
 import { lstat, mkdir, open, readdir, readFile, rename, rm, symlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
@@ -10,8 +12,6 @@ import { isErrno, readIfThere, syncFolder, writeNew } from "../os/files";
 import { paths } from "../os/paths";
 import { etcdUser } from "../os/systemd";
 import { revocationList } from "./revocationList";
-
-/** Installs etcd's keys and certificates. */
 
 /** The private keys that belong to the certificates of a desired state, PEM. */
 export interface PrivateKeys {

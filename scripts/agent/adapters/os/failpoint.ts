@@ -1,8 +1,8 @@
+/** Lets tests kill the agent at named points. */
+
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 
 import { paths } from "./paths";
-
-/** Lets tests kill the agent at named points. */
 
 /**
  * Points at which a test can end this process, before and after every effect: `<action>:<step>:before` or `…:after`. They are named in a

@@ -1,10 +1,10 @@
+/** Reads and writes small files, durably. */
+
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { mkdir, open, readFile, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { pipeline } from "node:stream/promises";
-
-/** Reads and writes small files, durably. */
 
 /** Content of a file, or undefined when there is none. */
 export async function readIfThere(path: string): Promise<string | undefined> {

@@ -1,10 +1,10 @@
+/** File locks between the agent's processes on one machine. */
+
 import { spawn } from "node:child_process";
 import { mkdir } from "node:fs/promises";
 import { dirname } from "node:path";
 
 import { paths } from "./paths";
-
-/** File locks between the agent's processes on one machine. */
 
 /** Another process holds the lock. */
 export class Busy extends Error {}

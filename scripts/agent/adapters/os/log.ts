@@ -1,6 +1,6 @@
-import { explained } from "../../../../components/contract/denial";
-
 /** The agent's logging. */
+
+import { explained } from "../../../../components/contract/denial";
 
 /** Logs progress to stderr, one line each. stdout is for the one line of JSON that a command prints. */
 export function say(message: string): void {

@@ -1,3 +1,5 @@
+/** Where the agent keeps its files. */
+
 import { dataDirectory, pkiFiles, volumeMount } from "../../../../components/contract/machinePaths";
 
 /** Tests set another root than /, to run the real bundle in a folder. */

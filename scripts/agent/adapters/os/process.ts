@@ -1,6 +1,6 @@
-import { spawn } from "node:child_process";
-
 /** Runs programs. */
+
+import { spawn } from "node:child_process";
 
 /** The result of a program. */
 export interface Ran {

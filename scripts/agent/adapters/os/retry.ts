@@ -1,8 +1,8 @@
+/** Retries and time limits. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { reasonOf } from "./log";
-
-/** Retries and time limits. */
 
 /**
  * Repeats something until it succeeds or the time is up, and then throws the last error. The time is monotonic, because a machine's clock

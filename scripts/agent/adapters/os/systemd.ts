@@ -1,10 +1,10 @@
+/** Starts and stops etcd through systemd. etcd.service needs the permit, a file in memory that a reboot removes. */
+
 import { readFile, rm } from "node:fs/promises";
 
 import { writeDurably } from "./files";
 import { paths } from "./paths";
 import { must, run } from "./process";
-
-/** Starts and stops etcd through systemd. etcd.service needs the permit, a file in memory that a reboot removes. */
 
 /** State of the unit. */
 export type ServiceState =

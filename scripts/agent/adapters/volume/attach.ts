@@ -1,3 +1,5 @@
+/** Finds and attaches the member's volume. Attaching is never forced, because another machine may still be writing. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 
 import type { Volume } from "@aws-sdk/client-ec2";
@@ -8,8 +10,6 @@ import type { Disk } from "../../cluster/volumeMarker";
 import type { AwsClients } from "../aws/clients";
 import { reasonOf } from "../os/log";
 import { isAttached, letGo } from "./device";
-
-/** Finds and attaches the member's volume. Attaching is never forced, because another machine may still be writing. */
 
 /** The volume that a machine uses for its member, and whether it is attached. */
 export type VolumeView =

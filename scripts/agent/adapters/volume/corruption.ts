@@ -1,3 +1,8 @@
+/**
+ * Detects damaged data: a log that cannot be decoded or that ends before what was committed, a database with broken pages, and keys that
+ * differ from the other members'. The damage is noted beside the data, so that no later process starts etcd on it.
+ */
+
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -9,11 +14,6 @@ import { reasonOf, say } from "../os/log";
 import { paths } from "../os/paths";
 import { run } from "../os/process";
 import { stopEtcd } from "../os/systemd";
-
-/**
- * Detects damaged data: a log that cannot be decoded or that ends before what was committed, a database with broken pages, and keys that
- * differ from the other members'. The damage is noted beside the data, so that no later process starts etcd on it.
- */
 
 /** Number of crashes of etcd after which its files are checked. */
 export const restartsBeforeLooking = 3;

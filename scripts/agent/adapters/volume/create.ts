@@ -1,3 +1,5 @@
+/** Replaces a lost volume. */
+
 import { createHash } from "node:crypto";
 
 import type { MemberConfig } from "../../../../components/contract/memberConfig";

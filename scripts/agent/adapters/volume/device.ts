@@ -1,3 +1,5 @@
+/** The member's volume as a block device: its content, mounting, and formatting. Nothing here deletes data. */
+
 import { mkdir, mkdtemp, readdir, rmdir, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
@@ -7,8 +9,6 @@ import { paths } from "../os/paths";
 import { must, run } from "../os/process";
 import { stopEtcd } from "../os/systemd";
 import { inspectFolder } from "./filesystem";
-
-/** The member's volume as a block device: its content, mounting, and formatting. Nothing here deletes data. */
 
 /** The path under which udev shows a volume (by the EBS controller's serial number), whatever the order in which devices came up. */
 export function devicePath(volumeId: string): string {

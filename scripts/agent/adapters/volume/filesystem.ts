@@ -1,3 +1,5 @@
+/** The content of a member's volume: etcd's data, and the marker and intent beside it. */
+
 import { chmod, chown, mkdir, readdir, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
 
@@ -12,8 +14,6 @@ import {
 import { readIfThere, syncFolder, writeDurably } from "../os/files";
 import { paths } from "../os/paths";
 import { etcdUser } from "../os/systemd";
-
-/** The content of a member's volume: etcd's data, and the marker and intent beside it. */
 
 /** Longest reason that is stored. */
 const reasonLength = 500;

@@ -1,10 +1,10 @@
+/** Temporary folders on the data volume, and the check for free space. */
+
 import { mkdir, rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
 
 import { paths } from "../os/paths";
 import { prepareBlank } from "./device";
-
-/** Temporary folders on the data volume, and the check for free space. */
 
 /**
  * Runs something with an empty folder for copies, and removes the folder afterwards. It is on the data volume, which has room for the data

@@ -1,3 +1,5 @@
+/** One end of a move: an etcd of one or more members, asked through whichever of them answers. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { InterceptingCall, type Interceptor } from "@grpc/grpc-js";
 import { noop } from "cockatiel";
@@ -8,8 +10,6 @@ import {
   type IOptions,
   type IRangeResponse,
 } from "etcd3";
-
-/** One end of a move: an etcd of one or more members, asked through whichever of them answers. */
 
 /** An etcd's endpoints and credentials. */
 export interface Access {

@@ -1,6 +1,6 @@
-import type { Etcd } from "./etcd.ts";
-
 /** Gathers the facts about both ends before a move, and explains them to the operator. */
+
+import type { Etcd } from "./etcd.ts";
 
 /** One end. */
 interface End {

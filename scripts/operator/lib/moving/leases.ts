@@ -1,10 +1,10 @@
-import { castGrpcError, GRPCUnavailableError } from "etcd3";
-import type { Etcd } from "./etcd.ts";
-
 /**
  * Copies leases to the new etcd with the same ids, so that clients can keep renewing theirs. They are renewed here until the move ends; the old etcd
  * decides when one expires, and its deletions are copied.
  */
+
+import { castGrpcError, GRPCUnavailableError } from "etcd3";
+import type { Etcd } from "./etcd.ts";
 
 /** TTL for a lease that has expired at the old etcd, whose keys are about to be deleted there. */
 const leastSeconds = 5;

@@ -1,9 +1,3 @@
-import { differences, transactions, type Change } from "./changes.ts";
-import { isCompacted, isOwn, type Etcd } from "./etcd.ts";
-import { allowWrites, isStopped, stopWrites } from "./stop.ts";
-import { BeginAgain, Target } from "./target.ts";
-import { Watch } from "./watch.ts";
-
 /**
  * Moves all keys of one etcd to another while the first one serves:
  *
@@ -15,6 +9,12 @@ import { Watch } from "./watch.ts";
  *
  * A run that ends before the hand-over leaves the old one as it was. The next one compares again, and writes only what differs.
  */
+
+import { differences, transactions, type Change } from "./changes.ts";
+import { isCompacted, isOwn, type Etcd } from "./etcd.ts";
+import { allowWrites, isStopped, stopWrites } from "./stop.ts";
+import { BeginAgain, Target } from "./target.ts";
+import { Watch } from "./watch.ts";
 
 /** The options of a move. */
 export interface Wish {

@@ -1,3 +1,5 @@
+/** Makes a snapshot file the source of a move. */
+
 import { spawn } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

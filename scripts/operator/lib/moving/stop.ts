@@ -1,9 +1,9 @@
-import type { Etcd } from "./etcd.ts";
-
 /**
  * Makes an etcd read-only, all members at once, by its alarm CORRUPT: from then on it refuses every write, deletions and the end of leases
  * included, and goes on answering reads (tried on 3.5, 3.6 and 3.7). NOSPACE would let deletions pass.
  */
+
+import type { Etcd } from "./etcd.ts";
 
 /**
  * The id that the alarm is raised with, the letters "moved". No member has it, because none is corrupt. Our agents leave this one alone (`movedAway`

@@ -1,13 +1,13 @@
+/**
+ * Writes to the new etcd. One key, the mark, shows that a move is in progress. Every transaction checks that the mark is as this run left it, and
+ * changes it. So each is applied once, in order, and by one run at a time, even if an answer is lost and the transaction arrives late.
+ */
+
 import { randomUUID } from "node:crypto";
 import { EtcdLeaseInvalidError, type IRequestOp } from "etcd3";
 import type { Change } from "./changes.ts";
 import type { Etcd } from "./etcd.ts";
 import { Leases } from "./leases.ts";
-
-/**
- * Writes to the new etcd. One key, the mark, shows that a move is in progress. Every transaction checks that the mark is as this run left it, and
- * changes it. So each is applied once, in order, and by one run at a time, even if an answer is lost and the transaction arrives late.
- */
 
 /** The mark's key, one of those that no move copies. */
 const markKey = Buffer.from("etcd-cluster/move");

@@ -1,3 +1,5 @@
+/** Follows what an etcd does, from one revision on. */
+
 import {
   castGrpcError,
   GRPCUnavailableError,
@@ -6,8 +8,6 @@ import {
 } from "etcd3";
 import { isPassing, type Etcd } from "./etcd.ts";
 import type { Change } from "./changes.ts";
-
-/** Follows what an etcd does, from one revision on. */
 
 /** What one transaction did. */
 export interface Commit {

@@ -1,3 +1,5 @@
+/** A program with more than one cluster. */
+
 import * as aws from "@pulumi/aws";
 import { Config } from "@pulumi/pulumi";
 import { EtcdCluster, type EtcdClusterArgs } from "etcd-cluster";

@@ -1,3 +1,5 @@
+/** Tests that the journal's upload stops with etcd. */
+
 import { join } from "node:path";
 
 import type { Bucket } from "../../../../scripts/agent/adapters/aws/s3";

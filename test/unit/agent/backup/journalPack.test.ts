@@ -1,3 +1,5 @@
+/** Tests when the journal's packs are uploaded. */
+
 import { entriesOf } from "../../../../scripts/agent/adapters/datadir/wal/entries";
 import { Frames } from "../../../../scripts/agent/adapters/datadir/wal/frame";
 import { recordTypes, uint64 } from "../../../../scripts/agent/adapters/datadir/wal/protobuf";

@@ -1,3 +1,5 @@
+/** Tests the expiry of the journal. */
+
 import type { Bucket } from "../../../../scripts/agent/adapters/aws/s3";
 import { markJournal } from "../../../../scripts/agent/backup/journalStore";
 import { journalKey } from "../../../../scripts/agent/cluster/journalKey";

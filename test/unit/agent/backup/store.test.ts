@@ -1,3 +1,5 @@
+/** Tests choosing backups, and letting them expire. */
+
 import { WrongContent } from "../../../../scripts/agent/adapters/aws/objectStore";
 import type { Bucket } from "../../../../scripts/agent/adapters/aws/s3";
 import {

@@ -1,3 +1,5 @@
+/** Tests the names and order of backups. */
+
 import { newestFirst, parseBackupKey } from "../../../../scripts/agent/cluster/backupKey";
 import { backup, minute, noon } from "../backups";
 

@@ -1,3 +1,5 @@
+/** Tests finding the longest unbroken log in the journal. */
+
 import { unbrokenLog } from "../../../../scripts/agent/cluster/journal";
 import {
   leaderKey,

@@ -1,3 +1,5 @@
+/** Tests which log entries can have made a revision. */
+
 import {
   placeRevisions,
   type Effect,
@@ -5,8 +7,6 @@ import {
   type Request,
   type Revision,
 } from "../../../../scripts/agent/cluster/keyHistory";
-
-/** Which entries of the log can have made a revision. */
 
 const put = (key: string, checksum: number): Effect => ({ kind: "put", key, checksum });
 const request = (index: number, effect: Effect, user?: string): Request => ({

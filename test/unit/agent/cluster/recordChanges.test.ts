@@ -1,3 +1,5 @@
+/** Tests every change of the cluster record. */
+
 import { clusterRecordSchema, quorumOf } from "../../../../scripts/agent/cluster/record";
 import {
   firstRecord,

@@ -1,3 +1,5 @@
+/** Tests the calls that set up users and roles. */
+
 import fc from "fast-check";
 
 import {

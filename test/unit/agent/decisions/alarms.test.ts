@@ -1,6 +1,6 @@
-import { comparedKeys, mayBeCorrupt, whyDisarm } from "../../../../scripts/agent/decisions/alarms";
+/** Tests which of etcd's alarms are real, and which are disarmed. Ids are hexadecimal. */
 
-/** What etcd's alarms mean. Ids are hexadecimal. */
+import { comparedKeys, mayBeCorrupt, whyDisarm } from "../../../../scripts/agent/decisions/alarms";
 
 const members = ["a1", "b2", "d4"].map((id) => ({ id, isLearner: false }));
 const left = "it is not a member";

@@ -1,3 +1,5 @@
+/** Tests when a backup is due. */
+
 import {
   backupDue,
   grownLog,

@@ -1,3 +1,5 @@
+/** Tests when members are defragmented, and how NOSPACE is cleared. */
+
 import {
   defragAction,
   stillFull,

@@ -1,3 +1,5 @@
+/** Tests when a restore drill is due, and its verdict. */
+
 import { recordedExpectation } from "../../../../scripts/agent/backup/store";
 import { backupKey, type Backup } from "../../../../scripts/agent/cluster/backupKey";
 import type { KeysAtRevision } from "../../../../scripts/agent/cluster/memberList";

@@ -1,3 +1,5 @@
+/** Tests the verdict on a cluster's health. */
+
 import type { MemberStatus } from "../../../../scripts/agent/cluster/memberList";
 import { healthProblems, type Observation } from "../../../../scripts/agent/decisions/health";
 

@@ -1,3 +1,5 @@
+/** Tests the verdict of a drill of the journal. */
+
 import {
   drillDue,
   drillOk,

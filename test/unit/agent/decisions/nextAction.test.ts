@@ -1,3 +1,5 @@
+/** Tests the agent's next action for every state of volume, record and etcd. */
+
 import type { Disk, SetAside } from "../../../../scripts/agent/cluster/volumeMarker";
 import type { Action, Facts } from "../../../../scripts/agent/decisions/facts";
 import { nextAction } from "../../../../scripts/agent/decisions/nextAction";

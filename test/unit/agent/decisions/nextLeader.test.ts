@@ -1,3 +1,5 @@
+/** Tests which member takes over leadership. */
+
 import { nextLeader } from "../../../../scripts/agent/decisions/nextLeader";
 
 describe("the next leader", () => {

@@ -1,6 +1,6 @@
-import { reactionTo } from "../../../../scripts/agent/decisions/notices";
+/** Tests the decisions on AWS's maintenance and spot notices. */
 
-/** What a machine does when AWS announces its end. */
+import { reactionTo } from "../../../../scripts/agent/decisions/notices";
 
 const now = Date.parse("2026-01-01T00:00:00Z");
 const kindOf = (notices: Partial<Parameters<typeof reactionTo>[0]>): string =>

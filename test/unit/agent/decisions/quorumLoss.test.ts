@@ -1,3 +1,5 @@
+/** Tests the decisions of a roll call. */
+
 import { compareRanks } from "../../../../scripts/agent/cluster/logPosition";
 import {
   isIntact,

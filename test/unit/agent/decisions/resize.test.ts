@@ -1,3 +1,5 @@
+/** Tests the steps of growing and shrinking. */
+
 import type { ResizeFacts, View } from "../../../../scripts/agent/decisions/resize";
 import { resizeStep } from "../../../../scripts/agent/decisions/resize";
 import {

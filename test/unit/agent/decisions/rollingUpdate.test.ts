@@ -1,3 +1,5 @@
+/** Tests when a member may restart. */
+
 import fc from "fast-check";
 
 import type { ClusterRecord } from "../../../../scripts/agent/cluster/record";

@@ -1,3 +1,5 @@
+/** Tests which backups are kept. */
+
 import * as fc from "fast-check";
 
 import type { Backup } from "../../../../scripts/agent/cluster/backupKey";

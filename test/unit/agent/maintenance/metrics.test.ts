@@ -1,3 +1,5 @@
+/** Tests the metrics that members send. */
+
 import { metricData, type MetricFacts } from "../../../../scripts/agent/maintenance/metrics";
 import {
   parseCounters,

@@ -1,3 +1,5 @@
+/** Tests how a stale copy of a volume is recognised. */
+
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

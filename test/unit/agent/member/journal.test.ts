@@ -1,3 +1,5 @@
+/** Tests which leader a member reports for a term. */
+
 import { leadsInTerm } from "../../../../scripts/agent/member/journal";
 
 /** A member that applies the first entry of m2's term 7 only during the read; m1 led in term 5. */

@@ -1,3 +1,5 @@
+/** Tests the timer that runs once a minute. */
+
 import { untilNext } from "../../../../scripts/agent/member/maintenanceTimer";
 
 jest.mock("etcd3", () => ({}));

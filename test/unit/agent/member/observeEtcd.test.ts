@@ -1,10 +1,10 @@
+/** Tests what a member concludes from the others' member lists. Of the two others, only m3 can be reached. */
+
 import type { Log } from "../../../../scripts/agent/adapters/volume/corruption";
 import type { MemberList } from "../../../../scripts/agent/cluster/memberList";
 import { LiveObserver, type Surroundings } from "../../../../scripts/agent/member/observeEtcd";
 import { config } from "../config";
 import { marker, present, volumes } from "../facts";
-
-/** What a member concludes from the others' member lists. Of the two others, only m3 can be reached. */
 
 const list: MemberList = {
   clusterId: "c1",

@@ -1,8 +1,8 @@
+/** Tests when a damaged copy may be set aside, if other members lie, answer late or do not answer. */
+
 import type { EtcdEndpoint } from "../../../../scripts/agent/adapters/etcd/client";
 import type { Alarm, MemberStatus } from "../../../../scripts/agent/cluster/memberList";
 import { compareKeys, othersAgree } from "../../../../scripts/agent/member/peers";
-
-/** Whether a damaged copy may be given up, asked of members that lie, or whose answers come late or never. */
 
 /** What the member at an address answers; what is undefined comes too late. */
 interface Answers {

@@ -1,3 +1,5 @@
+/** Tests finding the log entry for a point in time. */
+
 import type { Backup } from "../../../../scripts/agent/cluster/backupKey";
 import type { JournalObject } from "../../../../scripts/agent/cluster/journalKey";
 import { lastEntryAt } from "../../../../scripts/agent/recovery/moment";

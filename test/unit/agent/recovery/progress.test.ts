@@ -1,3 +1,5 @@
+/** Tests that a roll call stays open while m1 prepares a large source and m2 waits. */
+
 import { putAttestation } from "../../../../scripts/agent/adapters/aws/reportStore";
 import type { Machine } from "../../../../scripts/agent/adapters/machine/desiredState";
 import { Memory, type Context } from "../../../../scripts/agent/recovery/context";
@@ -5,8 +7,6 @@ import { RollObserver } from "../../../../scripts/agent/recovery/observe";
 import { atWork } from "../../../../scripts/agent/recovery/rollCall";
 import { FakeStore } from "../fakeStore";
 import { clusterUid, facts, instances, live, present, record, volumes } from "../facts";
-
-/** A roll call in which all have attested, and m1 makes the source of the next generation of a large copy, while m2 looks on. */
 
 const called = record({ phase: "rollCall", epoch: 2 });
 const minuteMs = 60_000;

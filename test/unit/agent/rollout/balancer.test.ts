@@ -1,3 +1,5 @@
+/** Tests how long a member waits to leave the load balancer. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { run } from "../../../../scripts/agent/adapters/os/process";

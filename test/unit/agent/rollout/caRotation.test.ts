@@ -1,9 +1,11 @@
+/**
+ * Tests which steps of a rotation `converge` refuses, even if the preview allowed them. test/native/certificates.test.ts covers members
+ * that still present a dropped authority's certificate.
+ */
+
 import { refuseAuthorities } from "../../../../scripts/agent/rollout/caRotation";
 import { Refusal } from "../../../../scripts/agent/adapters/os/retry";
 import { config } from "../config";
-
-/** What converge refuses of an exchange of authorities whatever a preview let pass; that others still show a certificate of a dropped
- * one is asked of real etcds in test/native/certificates.test.ts. */
 
 function wanted(authorities: string) {
   const { certificates, ...rest } = config();

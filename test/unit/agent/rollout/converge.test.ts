@@ -1,3 +1,5 @@
+/** Tests which changes restart etcd. */
+
 import { changeOf } from "../../../../scripts/agent/rollout/converge";
 import { config } from "../config";
 

@@ -1,3 +1,5 @@
+/** Tests which changes replace the machine. */
+
 import { wrongMachine } from "../../../../scripts/agent/rollout/replaceMachine";
 
 jest.mock("../../../../scripts/agent/adapters/etcd/client", () => ({}));

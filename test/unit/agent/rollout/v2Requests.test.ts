@@ -1,3 +1,5 @@
+/** Tests which log entries etcd 3.7 cannot replay. */
+
 import { parseEntry, recordTypes } from "../../../../scripts/agent/adapters/datadir/wal/protobuf";
 import { logFolder } from "../../../../scripts/agent/adapters/datadir/wal/log";
 import { walkRecords } from "../../../../scripts/agent/adapters/datadir/wal/records";

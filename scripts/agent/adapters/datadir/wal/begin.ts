@@ -1,3 +1,8 @@
+/**
+ * Makes a log for a data directory that has only a database. It starts where the database ends, like the log of a member that received a
+ * snapshot from its leader. etcd then applies the added entries to the database. Without a database it starts with a cluster's first entry.
+ */
+
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
@@ -10,11 +15,6 @@ import { crc32c } from "./crc32c";
 import { frameBytes } from "./frame";
 import { logFolder } from "./log";
 import { hardStateBytes, metadataBytes, recordTypes, uint64 } from "./protobuf";
-
-/**
- * Makes a log for a data directory that has only a database. It starts where the database ends, like the log of a member that received a
- * snapshot from its leader. etcd then applies the added entries to the database. Without a database it starts with a cluster's first entry.
- */
 
 /** An entry as it is stored in a log. */
 interface Entry {

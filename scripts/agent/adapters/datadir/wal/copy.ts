@@ -1,3 +1,5 @@
+/** Writes log segments, and copies a write-ahead log. */
+
 import { mkdir, open, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -7,8 +9,6 @@ import { frameBytes } from "./frame";
 import { metadataBytes, recordTypes } from "./protobuf";
 import { indexBefore, LogDamage, walkRecords } from "./records";
 import { LogState } from "./summary";
-
-/** Writes log segments, and copies a write-ahead log. */
 
 /** Writes one segment after the other, in large pieces. */
 export class SegmentWriter {

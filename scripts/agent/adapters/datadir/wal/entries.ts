@@ -1,3 +1,5 @@
+/** Reads a leader's committed entries in pieces, for the journal. */
+
 import { WrongContent } from "../../aws/objectStore";
 import { reasonOf } from "../../os/log";
 import { LogFollower } from "./follow";
@@ -6,8 +8,6 @@ import { parseEntry, recordTypes, type Entry, type RawRecord } from "./protobuf"
 import { frameOf } from "./reader";
 import { checkRecord } from "./records";
 import { LogState } from "./summary";
-
-/** Reads a leader's committed entries in pieces, for the journal. */
 
 /** Consecutive entries of one term, in the framing of etcd's log. */
 export interface Piece {

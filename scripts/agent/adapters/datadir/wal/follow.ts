@@ -1,3 +1,5 @@
+/** Follows a write-ahead log while it grows. */
+
 import { open, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 

@@ -1,3 +1,5 @@
+/** Reads from etcd's write-ahead log the facts that decisions need. */
+
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -6,8 +8,6 @@ import { frameBytes } from "./frame";
 import { hardStateBytes, recordTypes } from "./protobuf";
 import { indexBefore, walkRecords, type LogEnd } from "./records";
 import { LogState } from "./summary";
-
-/** Reads from etcd's write-ahead log the facts that decisions need. */
 
 /** The contents of a write-ahead log and of the snapshots that it names. Ids are hexadecimal, as etcdctl prints them. */
 export interface LogFacts {

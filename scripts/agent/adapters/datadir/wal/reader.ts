@@ -1,6 +1,6 @@
-import type { FileHandle } from "node:fs/promises";
-
 /** Reads a segment of a log through one buffer. */
+
+import type { FileHandle } from "node:fs/promises";
 
 const chunkSize = 2 ** 20;
 

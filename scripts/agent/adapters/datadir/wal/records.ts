@@ -1,3 +1,8 @@
+/**
+ * Reads the records of etcd's write-ahead log: segments of records, each with its length, padded to eight bytes, and a checksum over the
+ * data of all records so far. Only a chunk and one record are in memory at a time.
+ */
+
 import { open, readdir } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -6,11 +11,6 @@ import { reasonOf } from "../../os/log";
 import { MalformedMessage, parseRecord, recordTypes, type RawRecord } from "./protobuf";
 import { endOfSegment, type Ending } from "./tail";
 import { frameOf, Window } from "./reader";
-
-/**
- * Reads the records of etcd's write-ahead log: segments of records, each with its length, padded to eight bytes, and a checksum over the
- * data of all records so far. Only a chunk and one record are in memory at a time.
- */
 
 /** A complete record with a correct checksum. */
 export interface PlacedRecord extends RawRecord {

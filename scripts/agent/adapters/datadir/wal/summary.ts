@@ -1,3 +1,5 @@
+/** Sums up a write-ahead log: its last entry, hard state and raft configuration. */
+
 import { configurationAt, type Base, type Configuration, type PlacedChange } from "./confState";
 import {
   entryTypes,

@@ -1,10 +1,10 @@
-import { MalformedMessage, parseRecord, recordTypes } from "./protobuf";
-import { frameOf, type Window } from "./reader";
-
 /**
  * Decides whether a log ends in a torn write or in damage. A write that was never completed was never acknowledged, and etcd drops it when
  * it starts. This follows etcd's rule, except where etcd would silently drop complete records after a changed length: that is damage.
  */
+
+import { MalformedMessage, parseRecord, recordTypes } from "./protobuf";
+import { frameOf, type Window } from "./reader";
 
 /** How a segment ends: cleanly, in an unfinished write, or damaged. */
 export type Ending =

@@ -1,3 +1,5 @@
+/** Tests the time limits of AWS calls. */
+
 import type { S3Client } from "@aws-sdk/client-s3";
 
 import { awsClients } from "../../../../../scripts/agent/adapters/aws/clients";

@@ -1,3 +1,5 @@
+/** Tests reading and conditionally writing the cluster record. */
+
 import { storage } from "../../../../../components/contract/storage";
 import {
   createRecord,

@@ -1,3 +1,5 @@
+/** Tests storing reports and attestations. */
+
 import { storage } from "../../../../../components/contract/storage";
 import { WrongContent } from "../../../../../scripts/agent/adapters/aws/objectStore";
 import {

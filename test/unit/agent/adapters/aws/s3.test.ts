@@ -1,3 +1,5 @@
+/** Tests the tags and retries of S3 calls. */
+
 import { createHash, randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

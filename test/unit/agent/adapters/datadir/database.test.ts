@@ -1,3 +1,5 @@
+/** Tests reading etcd's database file. */
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 

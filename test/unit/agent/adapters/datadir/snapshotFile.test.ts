@@ -1,3 +1,5 @@
+/** Tests the checksum of snapshot files. */
+
 import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,3 +1,5 @@
+/** Tests reading etcd's versions from database and log. */
+
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 

@@ -1,3 +1,5 @@
+/** Tests parsing the versions that etcd reports. */
+
 import { parseClusterVersion } from "../../../../../scripts/agent/adapters/etcd/etcdctl";
 
 jest.mock("../../../../../scripts/agent/adapters/etcd/client", () => ({}));

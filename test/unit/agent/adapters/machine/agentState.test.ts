@@ -1,3 +1,5 @@
+/** Tests when a command that waits for the agent gives up. */
+
 import {
   RefusalWatch,
   type AgentState,
@@ -6,8 +8,6 @@ import { readIfThere } from "../../../../../scripts/agent/adapters/os/files";
 import { Refusal } from "../../../../../scripts/agent/adapters/os/retry";
 
 jest.mock("../../../../../scripts/agent/adapters/os/files", () => ({ readIfThere: jest.fn() }));
-
-/** When a command that waits for the agent gives up. */
 
 describe("a refusal of the agent", () => {
   let now: number;

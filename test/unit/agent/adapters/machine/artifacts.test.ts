@@ -1,3 +1,5 @@
+/** Tests installing releases, and removing old ones. */
+
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,8 +9,6 @@ import { config } from "../../config";
 import { loadUnder } from "../../loadUnder";
 
 type Artifacts = typeof import("../../../../../scripts/agent/adapters/machine/artifacts");
-
-/** The root disk is small: releases are removed when two others have come after them. */
 
 const hash = (digit: string): string => digit.repeat(64);
 const release = (digit: string): ReturnType<typeof config> =>

@@ -1,3 +1,5 @@
+/** Tests which desired state a machine uses. */
+
 import { createHash } from "node:crypto";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

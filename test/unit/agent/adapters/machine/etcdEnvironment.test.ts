@@ -1,3 +1,5 @@
+/** Tests the settings that the agent adds for etcd's start. */
+
 import { etcdEnvironmentFile } from "../../../../../scripts/agent/adapters/machine/etcdEnvironment";
 import { expectGolden } from "../../../../support/golden";
 import { config } from "../../config";

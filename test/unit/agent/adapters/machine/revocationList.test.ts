@@ -1,3 +1,5 @@
+/** Tests the certificate revocation list with openssl. */
+
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

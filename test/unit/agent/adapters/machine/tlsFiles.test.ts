@@ -1,3 +1,5 @@
+/** Tests certificates that are not valid yet. */
+
 import { notValidBefore } from "../../../../../scripts/agent/adapters/machine/tlsFiles";
 
 /** Valid from this moment on. */

@@ -1,3 +1,5 @@
+/** Tests how the state of etcd.service is interpreted. */
+
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 

@@ -1,3 +1,5 @@
+/** Tests which volume a machine uses for its member. */
+
 import type { Volume } from "@aws-sdk/client-ec2";
 
 import type { AwsClients } from "../../../../../scripts/agent/adapters/aws/clients";
@@ -10,8 +12,6 @@ jest.mock("../../../../../scripts/agent/adapters/volume/device", () => ({
   isAttached: jest.fn(),
   letGo: jest.fn(),
 }));
-
-/** Which volume a machine uses for its member, by what EC2 says. */
 
 const configured = config().volume.id;
 const recorded = "vol-00000001";

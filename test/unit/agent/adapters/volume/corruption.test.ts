@@ -1,3 +1,5 @@
+/** Tests which data counts as damaged. */
+
 import { damageMessage } from "../../../../../scripts/agent/adapters/volume/corruption";
 
 /** What etcd 3.6.14 was seen to say before it ended, with files that were damaged on purpose. */

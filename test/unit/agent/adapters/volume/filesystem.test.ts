@@ -1,3 +1,5 @@
+/** Tests how the content of a volume is classified. */
+
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";

@@ -1,3 +1,5 @@
+/** Tests growing the file system. */
+
 import { growToDesired } from "../../../../../scripts/agent/adapters/volume/grow";
 import { config } from "../../config";
 

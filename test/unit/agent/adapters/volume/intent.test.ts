@@ -1,3 +1,5 @@
+/** Tests when the note of an intended first start is removed. */
+
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

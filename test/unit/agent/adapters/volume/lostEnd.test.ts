@@ -1,10 +1,10 @@
+/** Tests that a truncated log is detected, with logs and databases that etcd wrote. */
+
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { cases, expectedOf, minors, Scratch, segmentsOf, withoutReserve } from "../../walFixture";
-
-/** A log that lost its end, with the database that etcd made of it: what etcd wrote, looked at as it is and cut off. */
 
 type Agent = Pick<
   typeof import("../../../../../scripts/agent/adapters/volume/corruption"),

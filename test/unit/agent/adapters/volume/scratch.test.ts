@@ -1,3 +1,5 @@
+/** Tests the check for free space. */
+
 import { roomProblem } from "../../../../../scripts/agent/adapters/volume/scratch";
 
 describe("space for copies", () => {

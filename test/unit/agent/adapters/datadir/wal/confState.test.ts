@@ -1,10 +1,10 @@
+/** Tests raft's configuration at an index, including removed members. */
+
 import {
   configurationAt,
   type PlacedChange,
 } from "../../../../../../scripts/agent/adapters/datadir/wal/confState";
 import { changeTypes } from "../../../../../../scripts/agent/adapters/datadir/wal/protobuf";
-
-/** Who takes part at an index, and who did once. */
 
 const change = (index: number, type: number, node: bigint): PlacedChange => ({
   index: BigInt(index),

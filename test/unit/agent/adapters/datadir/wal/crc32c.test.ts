@@ -1,3 +1,5 @@
+/** Tests the log's checksum. */
+
 import { crc32c } from "../../../../../../scripts/agent/adapters/datadir/wal/crc32c";
 
 describe("CRC-32C", () => {

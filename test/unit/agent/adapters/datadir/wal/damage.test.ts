@@ -1,3 +1,5 @@
+/** Tests that torn writes and damage in a log are told apart. */
+
 import { join } from "node:path";
 
 import * as fc from "fast-check";

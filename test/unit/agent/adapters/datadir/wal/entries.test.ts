@@ -1,3 +1,5 @@
+/** Tests reading committed entries for the journal. */
+
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 

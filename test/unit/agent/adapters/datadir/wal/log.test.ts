@@ -1,3 +1,5 @@
+/** Tests reading and copying logs that real etcds have written. */
+
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
