@@ -12,7 +12,7 @@ import type { PolicyDocument } from "./plan/policyDocument";
 export interface RoleArgs {
   /** Name of the role, and of a machine's instance profile; IAM is global, so it names the region. */
   roleName: string;
-  /** Who may assume it. */
+  /** The service that may assume it. */
   trust: pulumi.Output<PolicyDocument>;
   policyName: string;
   /** Its permissions. */

@@ -62,7 +62,7 @@ interface VersionProblem {
   readonly remedy: string;
 }
 
-const remedy = `choose ${defaultEtcdVersion}, or another version at or above its floor: ${Object.entries(
+const remedy = `choose ${defaultEtcdVersion}, or another version; the oldest for new clusters are ${Object.entries(
   minors,
 )
   .map(([minor, { floor }]) => `${minor}.${floor.patch}`)

@@ -3,7 +3,7 @@
  * test/native/modelAgainstEtcd.test.ts can compare them with real ones.
  */
 
-import { nobody, urlOf, type Wal } from "./log";
+import { noMembers, urlOf, type Wal } from "./log";
 import type { Member, Settings, World } from "./world";
 
 /** The owner of a peer address. Every member has two: its name, and its name followed by "'". */
@@ -19,7 +19,7 @@ export function firstLog(world: World, member: Member, settings: Settings): Wal 
   const others = initial.filter((url) => url !== own).map(ownerOf);
   // The first one that answers is believed.
   const [other] = others.sort().flatMap((name) => world.answering(member, name) ?? []);
-  const configuration = other?.configuration ?? nobody;
+  const configuration = other?.configuration ?? noMembers;
   const members = [...configuration.voters, ...configuration.learners];
   if (startAs === "new") {
     const id = idOf(member.name, token);
@@ -58,7 +58,7 @@ export function bootstrapLog(
 ): Wal {
   const group = world.groupOf(token, initial, generation);
   const voters = initial.map((each) => idOf(ownerOf(each), token));
-  const base = { configuration: { ...nobody, voters, silent: voters }, writes };
+  const base = { configuration: { ...noMembers, voters, silent: voters }, writes };
   return { ...emptyLog(group.id, idOf(name, token)), base, term: 1 };
 }
 

@@ -55,7 +55,7 @@ export interface Wal {
 }
 
 /** No members yet. */
-export const nobody: Configuration = {
+export const noMembers: Configuration = {
   ...{ voters: [], learners: [], removed: [], silent: [], urls: {}, alarms: [] },
 };
 
@@ -110,13 +110,13 @@ export function changed(before: Configuration, { kind, id, url, alarm }: Entry):
 
 /** The configuration after this many entries. */
 export function configurationAt(wal: Wal, entries: number): Configuration {
-  return wal.entries.slice(0, entries).reduce(changed, wal.base?.configuration ?? nobody);
+  return wal.entries.slice(0, entries).reduce(changed, wal.base?.configuration ?? noMembers);
 }
 
 /** The writes in a log up to an entry. While an alarm is raised, none is done. */
 export function writesOf(wal: Wal, entries = wal.entries.length): Set<number> {
   const writes = new Set(wal.base?.writes);
-  let configuration = wal.base?.configuration ?? nobody;
+  let configuration = wal.base?.configuration ?? noMembers;
   for (const entry of wal.entries.slice(0, entries)) {
     configuration = changed(configuration, entry);
     if (entry.write !== undefined && configuration.alarms.length === 0) {

@@ -26,7 +26,7 @@ it("an older copy of a volume is never started", () => {
   }
 }, 300_000);
 
-it("without what is said in the bucket it is, and committed entries are forgotten", () => {
+it("without the index reported in the bucket it is started, and committed entries are forgotten", () => {
   const blind: Rules = { ...realRules, order: { ...realRules.order, reached: false } };
   const found = Array.from({ length: runs }, (_, at) => runOf(at + 1, blind).violation);
   expect(found.filter((each) => each !== undefined).length).toBeGreaterThan(runs / 4);

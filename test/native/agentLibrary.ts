@@ -4,7 +4,7 @@
  */
 
 import { createRequire } from "node:module";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -46,7 +46,7 @@ export interface Recovered {
 /** The agent's functions under test. */
 export interface AgentLibrary {
   readLog(dataDirectory: string): Promise<LogFacts>;
-  raiseCommit(dataDirectory: string): Promise<void>;
+  copyLog(from: string, to: string, memberId: bigint): Promise<void>;
   readDatabase(file: string): Promise<DatabaseFacts>;
   checkDatabase(file: string, etcdFolder: string): Promise<string | undefined>;
   recoverSurvivor(options: {
@@ -65,9 +65,21 @@ const etcdClient = join(repository, "node_modules", "etcd3", "lib", "index.js");
 export function agentLibrary(): AgentLibrary {
   return bundled([
     "scripts/agent/adapters/datadir/wal/log",
+    "scripts/agent/adapters/datadir/wal/copy",
     "scripts/agent/adapters/datadir/database",
     "scripts/agent/recovery/snapshotFromWal",
   ]) as AgentLibrary;
+}
+
+/** Replaces the log of a stopped etcd with the copy that recovery would make of it, in which every entry is committed. */
+export async function raiseCommit(agent: AgentLibrary, dataDirectory: string): Promise<void> {
+  const { memberId = "" } = await agent.readLog(dataDirectory);
+  const copy = join(dataDirectory, "copy");
+  const wal = join("member", "wal");
+  await agent.copyLog(dataDirectory, copy, BigInt(`0x${memberId}`));
+  rmSync(join(dataDirectory, wal), { recursive: true });
+  renameSync(join(copy, wal), join(dataDirectory, wal));
+  rmSync(copy, { recursive: true });
 }
 
 /** Everything that some of the program's files export. With a `root`, the agent's paths are under that folder instead of /. */

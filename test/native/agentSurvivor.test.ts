@@ -24,7 +24,7 @@ import { after, it } from "node:test";
 import { spawn } from "node:child_process";
 import { execa } from "execa";
 import { type EtcdVersion } from "../../lab/toolchain/artifacts.ts";
-import { agentLibrary, type Recovered } from "./agentLibrary.ts";
+import { raiseCommit, agentLibrary, type Recovered } from "./agentLibrary.ts";
 import { EtcdProcesses, type Member } from "./etcdProcesses.ts";
 import { forEachMinor } from "./etcdPrograms.ts";
 
@@ -207,7 +207,7 @@ await forEachMinor((version, programs) => {
     for (let n = 0; n < 10; n += 1) await etcd.put(only, `key-${n}`, "1");
     await etcd.stop(only, "SIGKILL");
     const before = await agent.readLog(only.data);
-    await agent.raiseCommit(only.data);
+    await raiseCommit(agent, only.data);
     etcd.start(only, members, "existing");
     await etcd.serving(only);
     await etcd.put(only, "after", "1");

@@ -81,7 +81,7 @@ describe("etcd-agent verify, from the delivered bundle", { timeout: 180_000 }, (
     assert.equal(exitCode, 0, stderr);
   });
 
-  it("says how it is used when it is not", async () => {
+  it("prints its usage for a wrong command line", async () => {
     for (const args of [[], ["verify"], ["verify", "--timeout-seconds", "0"], ["status", "-x"]]) {
       const { exitCode, stdout, stderr } = await agent("m1", ...args);
       assert.equal(exitCode, 2);

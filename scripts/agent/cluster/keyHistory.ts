@@ -35,7 +35,7 @@ export interface Request {
   readonly index: number;
   /** When it was known to be committed, in milliseconds since 1970, by the leader's clock. */
   readonly at: number;
-  /** Who sent it; absent when access control is off. */
+  /** The user that sent it; absent when access control is off. */
   readonly user?: string;
   readonly effects: readonly Effect[];
 }

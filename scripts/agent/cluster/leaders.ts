@@ -1,5 +1,5 @@
 /**
- * Who led in which term, as reported by more than half of the members. Every member may write a log into the bucket under its own name, and
+ * Which member led in which term, as reported by more than half of the members. Every member may write a log into the bucket under its own name, and
  * nothing in a log proves that others agreed to it. So each member also reports there, once a term, which leader it follows, and only a
  * leader's log counts. Such a report is an empty object: `journal/m3/leaders/g000001-t0000000005-m1` says that m3 follows m1 in term 5 of
  * generation 1.

@@ -124,7 +124,7 @@ function lastLooks(load: WriterProcess): string {
   const changes = load.journal.read().flatMap((line) => {
     if (line.kind !== "voters") return [];
     const { voters, up, learners, leader, term } = line;
-    const words = `${up.join(" ")} of ${voters.join(" ")}${learners.length > 0 ? `, learners ${learners.join(" ")}` : ""}, led by ${leader ?? "nobody"} in term ${term}`;
+    const words = `${up.join(" ")} of ${voters.join(" ")}${learners.length > 0 ? `, learners ${learners.join(" ")}` : ""}, led by ${leader ?? "no member"} in term ${term}`;
     if (words === last) return [];
     last = words;
     return [`  ${(line.at / 1000).toFixed(1)} ${words}`];

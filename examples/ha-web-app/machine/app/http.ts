@@ -40,7 +40,7 @@ type Page = (request: IncomingMessage, match: RegExpMatchArray, parts: Parts) =>
 
 const flagSchema = z.strictObject({ on: z.boolean() });
 const noteSchema = z.strictObject({ text: z.string().min(1).max(4096) });
-const nobody = "00000000-0000-0000-0000-000000000000";
+const unusedId = "00000000-0000-0000-0000-000000000000";
 const uuid = "([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})";
 
 const pages: readonly (readonly [string, RegExp, Page])[] = [
@@ -53,7 +53,7 @@ const pages: readonly (readonly [string, RegExp, Page])[] = [
     /^\/readyz$/,
     async (_, __, parts) => {
       const deadline = new Deadline(parts.requestSeconds * 500);
-      await Promise.all([parts.notes.find(nobody, deadline), parts.summary()]);
+      await Promise.all([parts.notes.find(unusedId, deadline), parts.summary()]);
       return { status: 200, body: { version: parts.version } };
     },
   ],

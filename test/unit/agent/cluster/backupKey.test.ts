@@ -6,7 +6,7 @@ import { backup, minute, noon } from "../backups";
 describe("the key of a backup", () => {
   const good = `backups/m1/g000001-t0000000002-i0000000000000042-r0000000000000017-20260102T120000Z-${"a".repeat(64)}.db`;
 
-  it("says everything, and is read back to the letter", () => {
+  it("contains every field, and is parsed back exactly", () => {
     expect(backup().key).toBe(good);
     expect(parseBackupKey(good)).toEqual(backup());
   });

@@ -26,7 +26,7 @@ function piece(first: number, last: number, changes: { term?: number; member?: s
 const good = `journal/m1/g000001-t0000000002-i0000000000000057-n00000016-20260102T120000007Z-${"a".repeat(64)}.log`;
 
 describe("the key of a piece of the log", () => {
-  it("says everything, and is read back to the letter", () => {
+  it("contains every field, and is parsed back exactly", () => {
     expect(piece(42, 57).key).toBe(good);
     expect(parseJournalKey(good)).toEqual(piece(42, 57));
     const recent = { ...piece(42, 57), isRecent: true };

@@ -27,15 +27,15 @@ describe("an alarm", () => {
 
   it("CORRUPT is disarmed only if a majority holds the same keys", () => {
     const named = { memberId: "a1", kind: "Corrupt" };
-    const nobody = { memberId: "0", kind: "Corrupt" };
+    const withoutId = { memberId: "0", kind: "Corrupt" };
     const all = { alike: ["a1", "b2", "d4"], different: [] };
     expect(whyDisarm(named, members, all)).toMatch(unfounded);
-    expect(whyDisarm(nobody, members, all)).toMatch(unfounded);
+    expect(whyDisarm(withoutId, members, all)).toMatch(unfounded);
     expect(whyDisarm({ ...named, kind: "Nospace" }, members, all)).toBeUndefined();
     const without = { alike: ["b2", "d4"], different: ["a1"] };
     expect(whyDisarm(named, members, without)).toBeUndefined();
-    expect(whyDisarm(nobody, members, without)).toBeUndefined();
-    expect(whyDisarm(nobody, members, { alike: ["b2", "d4"], different: [] })).toBeUndefined();
+    expect(whyDisarm(withoutId, members, without)).toBeUndefined();
+    expect(whyDisarm(withoutId, members, { alike: ["b2", "d4"], different: [] })).toBeUndefined();
   });
 
   it("CORRUPT otherwise puts the named member's data in doubt, and NOSPACE puts none", () => {

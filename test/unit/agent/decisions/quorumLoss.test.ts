@@ -369,7 +369,7 @@ describe("a member that has attested", () => {
     expect(word(rolled("m1", two, { stalledSeconds: 601 }))).toBe("closeRoll");
   });
 
-  it("hands over its copy, or waits for who has it", () => {
+  it("hands over its copy, or waits for the member that has it", () => {
     expect(rolled("m2", survivor("m2"))).toMatchObject({
       kind: "propose",
       source: { kind: "own", rank: { generation: 1, term: 3, index: 100 } },

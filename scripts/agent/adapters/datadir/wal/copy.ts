@@ -4,9 +4,9 @@ import { mkdir, open, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 
 import { syncFolder } from "../../os/files";
-import { logFolder, raisedState } from "./log";
+import { logFolder } from "./log";
 import { frameBytes } from "./frame";
-import { metadataBytes, recordTypes } from "./protobuf";
+import { hardStateBytes, metadataBytes, recordTypes } from "./protobuf";
 import { indexBefore, LogDamage, walkRecords } from "./records";
 import { LogState } from "./summary";
 
@@ -49,6 +49,17 @@ export class SegmentWriter {
     this.#pending = [];
     this.#pendingBytes = 0;
   }
+}
+
+/** The hard state that commits everything in a log. */
+function raisedState(state: LogState): Buffer {
+  const { term, vote } = state.hard;
+  const grown = state.term > term;
+  return hardStateBytes({
+    term: grown ? state.term : term,
+    vote: grown ? 0n : vote,
+    commit: state.index,
+  });
 }
 
 /**

@@ -1,12 +1,8 @@
 /** Reads from etcd's write-ahead log the facts that decisions need. */
 
-import { open } from "node:fs/promises";
 import { join } from "node:path";
 
-import { syncFolder } from "../../os/files";
-import { frameBytes } from "./frame";
-import { hardStateBytes, recordTypes } from "./protobuf";
-import { indexBefore, walkRecords, type LogEnd } from "./records";
+import { indexBefore, walkRecords } from "./records";
 import { LogState } from "./summary";
 
 /** The contents of a write-ahead log and of the snapshots that it names. Ids are hexadecimal, as etcdctl prints them. */
@@ -42,18 +38,13 @@ export function logFolder(dataDirectory: string): string {
   return join(dataDirectory, "member", "wal");
 }
 
-async function readState(dataDirectory: string): Promise<{ state: LogState; end: LogEnd }> {
+/** Reads the log of an etcd data directory (the folder that contains `member`). Changes nothing. */
+export async function readLog(dataDirectory: string): Promise<LogFacts> {
   const folder = logFolder(dataDirectory);
   const state = new LogState(await indexBefore(folder));
   const end = await walkRecords(folder, (record) => {
     state.add(record);
   });
-  return { state, end };
-}
-
-/** Reads the log of an etcd data directory (the folder that contains `member`). Changes nothing. */
-export async function readLog(dataDirectory: string): Promise<LogFacts> {
-  const { state, end } = await readState(dataDirectory);
   const damage = end.damage ?? state.problem();
   const { commit } = state.hard;
   const atCommit = state.configurationAt(commit < state.index ? commit : state.index);
@@ -76,38 +67,4 @@ export async function readLog(dataDirectory: string): Promise<LogFacts> {
     tornTail: end.tornTail,
     ...(damage === undefined ? {} : { damage }),
   };
-}
-
-/** The hard state that commits everything in a log. */
-export function raisedState(state: LogState): Buffer {
-  const { term, vote } = state.hard;
-  const grown = state.term > term;
-  return hardStateBytes({
-    term: grown ? state.term : term,
-    vote: grown ? 0n : vote,
-    commit: state.index,
-  });
-}
-
-/**
- * Only for a COPY of a data directory: commits everything in the log by adding a hard state after the last good record. A torn write at the
- * end is cut off, as etcd itself does.
- */
-export async function raiseCommit(dataDirectory: string): Promise<void> {
-  const { state, end } = await readState(dataDirectory);
-  const damage = end.damage ?? state.problem();
-  if (damage !== undefined) {
-    throw new Error(`cannot raise the commit index of a damaged log: ${damage}`);
-  }
-  const { bytes } = frameBytes(recordTypes.state, raisedState(state), end.crc);
-  const folder = logFolder(dataDirectory);
-  const file = await open(join(folder, end.segment), "r+");
-  try {
-    await file.truncate(end.offset);
-    await file.write(bytes, 0, bytes.length, end.offset);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-  await syncFolder(folder);
 }

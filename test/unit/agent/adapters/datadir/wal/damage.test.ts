@@ -4,11 +4,8 @@ import { join } from "node:path";
 
 import * as fc from "fast-check";
 
-import {
-  raiseCommit,
-  readLog,
-  type LogFacts,
-} from "../../../../../../scripts/agent/adapters/datadir/wal/log";
+import { readLog, type LogFacts } from "../../../../../../scripts/agent/adapters/datadir/wal/log";
+import { copyLog } from "../../../../../../scripts/agent/adapters/datadir/wal/copy";
 import { frameBytes } from "../../../../../../scripts/agent/adapters/datadir/wal/frame";
 import { recordTypes } from "../../../../../../scripts/agent/adapters/datadir/wal/protobuf";
 import { walkRecords } from "../../../../../../scripts/agent/adapters/datadir/wal/records";
@@ -238,18 +235,14 @@ describe("a log that is not whole", () => {
     });
   });
 
-  test("the commit index of a damaged log is not raised, and a torn end is not copied", async () => {
+  test("a torn end is not copied", async () => {
     const torn = scratch.withLog({ [first]: Buffer.concat([bytes, bytes.subarray(80, 99)]) });
-    await raiseCommit(torn);
-    expect(await readLog(torn)).toMatchObject({
+    const copy = scratch.place();
+    await copyLog(torn, copy, 1n);
+    expect(await readLog(copy)).toMatchObject({
       index: facts.index,
       commit: facts.index,
       tornTail: false,
     });
-    const damaged = Buffer.from(bytes);
-    damaged[200] = (damaged[200] ?? 0) ^ 1;
-    await expect(raiseCommit(scratch.withLog({ [first]: damaged }))).rejects.toThrow(
-      /cannot raise the commit index of a damaged log: a record/,
-    );
   });
 });

@@ -3,11 +3,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import {
-  raiseCommit,
-  readLog,
-  type LogFacts,
-} from "../../../../../../scripts/agent/adapters/datadir/wal/log";
+import { readLog, type LogFacts } from "../../../../../../scripts/agent/adapters/datadir/wal/log";
 import { copyLog } from "../../../../../../scripts/agent/adapters/datadir/wal/copy";
 import { frameBytes } from "../../../../../../scripts/agent/adapters/datadir/wal/frame";
 import {
@@ -87,12 +83,10 @@ describe.each(minors)("logs of etcd %s", (minor) => {
   test.each(cases)("%s: in a copy everything is committed, and else the same", async (name) => {
     const data = scratch.fixture(minor, name);
     const before = await readLog(data);
-    await raiseCommit(data);
+    const copy = scratch.place();
+    await copyLog(data, copy, BigInt(`0x${before.memberId ?? ""}`));
     const voters = { votersAtCommit: before.votersAtLast, learnersAtCommit: before.learnersAtLast };
-    expect(await readLog(data)).toEqual({ ...before, ...voters, commit: before.index });
-    // Again changes nothing.
-    await raiseCommit(data);
-    expect((await readLog(data)).commit).toBe(before.index);
+    expect(await readLog(copy)).toEqual({ ...before, ...voters, commit: before.index });
   });
 
   test.each(cases)("%s: copied for another member, only the member differs", async (name) => {
