@@ -11,7 +11,7 @@ config:
   # Alarms and a dashboard are on; they have no subscriber yet. `enabled: false` saves what they cost.
   etcd-cluster:monitoring: { enabled: true }
   etcd-cluster:adminCidrs:
-    # Who may reach the bastion. On AWS, put the address of the machine that runs `pulumi up` here instead.
+    # Who may reach the bastion. On AWS, add the address of the machine that runs `pulumi up`.
     # 198.18.0.0/15 is reserved for benchmarks (RFC 2544) and never routed on the internet, so it admits no address there;
     # in the lab it is the link between the host and the VPC.
     - 198.18.0.0/15

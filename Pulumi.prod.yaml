@@ -11,5 +11,5 @@ config:
   # Who hears of alarms: email, or topicArn of a topic that you have. Without either, subscribe to the output alarmTopicArn.
   # etcd-cluster:monitoring: { email: etcd@example.com }
   etcd-cluster:adminCidrs:
-    # As in Pulumi.dev.yaml: replace by your own blocks on AWS; this one matches no address there, and is the lab's link to the host.
+    # As in Pulumi.dev.yaml: add your own blocks for AWS; this one matches no address there, and is the lab's link to the host.
     - 198.18.0.0/15

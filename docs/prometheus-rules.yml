@@ -51,7 +51,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "A member reports another cluster id: there are two clusters, and clients may be writing to either."
-          description: "Stop the clients. `make status JSON=1` shows each member's `clusterId`. The right cluster is the one whose generation `make restore` prints first; `/var/lib/etcd/data/etcd-cluster.json` on each member names the generation there. Take the machines of the other cluster away with `make fence`, which keeps their volumes."
+          description: "Stop the clients. `make status JSON=1` shows each member's `clusterId`. The right cluster is the one whose generation `make restore` prints first; `/var/lib/etcd/data/etcd-cluster.json` on each member names the generation there. Terminate the other cluster's machines with `make fence`, which keeps their volumes."
           runbook: "docs/operations.md#cluster-id-mismatch"
       - alert: EtcdMemberDown
         expr: "up{job=\"etcd\"} == 0 or etcd_server_has_leader{job=\"etcd\"} == 0"
@@ -71,7 +71,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "Backups under this member's name cannot have come from its agent: an attacker may have its machine or its role. The other members ignore them."
-          description: "`make logs` of any other member names an object. If it was put there by hand, delete it. Otherwise evict the member (docs/operations.md#evict-a-compromised-member). If all members have this alarm, an old cluster record was put back."
+          description: "Run `make logs` for any other member to find the suspicious object. If it was put there by hand, delete it. Otherwise evict the member (docs/operations.md#evict-a-compromised-member). If all members have this alarm, an old cluster record was put back."
           runbook: "docs/operations.md#member-distrusted"
       - alert: EtcdWaiting
         expr: "max(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"}) > 0 or absent(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"})"
@@ -100,8 +100,8 @@ groups:
           severity: critical
           cluster: "etcd"
         annotations:
-          summary: "etcd has raised its CORRUPT alarm: the members' data differs."
-          description: "After `make export` this alarm is expected: leave it. Otherwise, do not take a backup or move the leader. The agent sets the minority's data aside, and that member joins again. If `make etcdctl ARGS=\"alarm list\"` shows no member id, etcd cannot tell which member is wrong, so find it yourself: bring all members back, and compare `make etcdctl ARGS=\"endpoint hashkv --cluster\"`. Fence the member that differs, then run `make etcdctl ARGS=\"alarm disarm\"`, then give it a new volume (docs/membership.md, \"Another volume\")."
+          summary: "etcd has raised its CORRUPT alarm and accepts no writes: the members' data differs."
+          description: "Run `make etcdctl ARGS=\"alarm list\"`. If no member answers, this alarm only lacks data: follow `no-leader`. After `make export` it is expected: leave it. Otherwise, do not take a backup or move the leader. If the list names a member, that member sets its data aside and joins again by itself. If it names none, bring all members back; `make status` shows the one that differs as `damaged`. Fence it (`make fence MEMBER=<name> ARGS=\"--confirm <cluster>\"`), run `make etcdctl ARGS=\"alarm disarm\"`, and give it a new volume (docs/membership.md, \"Another volume\"). If `make etcdctl ARGS=\"endpoint hashkv --cluster\"` shows no majority with the same hash, restore a backup (docs/operations.md#restore-to-a-point)."
           runbook: "docs/operations.md#corrupt"
       - alert: EtcdDbNearQuota
         expr: "max(etcd_mvcc_db_total_size_in_bytes{job=\"etcd\"} / etcd_server_quota_backend_bytes{job=\"etcd\"}) > 0.8"
@@ -171,7 +171,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "The newest backup, or the log after it, failed its restore drill."
-          description: "`make status` names it, and the newest good one. Run `make backup`: the drill is repeated after an hour if there is a newer backup. If that fails too, save a snapshot by hand and compare the members (`make verify`)."
+          description: "`make status` shows the backup that failed, and the newest good one. Run `make backup`: the drill is repeated after an hour if there is a newer backup. If that fails too, save a snapshot by hand and compare the members (`make verify`)."
           runbook: "docs/operations.md#drill-failed"
       - alert: EtcdDrillOld
         expr: "max(etcdcluster_drill_age_maximum{cluster=\"etcd\",member=\"\"}) > 176400 or absent(etcdcluster_drill_age_maximum{cluster=\"etcd\",member=\"\"})"

@@ -131,7 +131,7 @@ function quorumAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
       meaning:
         "A member reports another cluster id: there are two clusters, and clients may be writing to either.",
       action:
-        "Stop the clients. `make status JSON=1` shows each member's `clusterId`. The right cluster is the one whose generation `make restore` prints first; `/var/lib/etcd/data/etcd-cluster.json` on each member names the generation there. Take the machines of the other cluster away with `make fence`, which keeps their volumes.",
+        "Stop the clients. `make status JSON=1` shows each member's `clusterId`. The right cluster is the one whose generation `make restore` prints first; `/var/lib/etcd/data/etcd-cluster.json` on each member names the generation there. Terminate the other cluster's machines with `make fence`, which keeps their volumes.",
       ...{ metric: "clusterIdMismatch", scope: "cluster", statistic: "Maximum", comparison: ">" },
       ...{ threshold: 0, unit: "members", periodSeconds: minute, periods: 2 },
       source: "none is right; two looks, because a restore exchanges ids",
@@ -164,7 +164,7 @@ function memberAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
             meaning:
               "Backups under this member's name cannot have come from its agent: an attacker may have its machine or its role. The other members ignore them.",
             action:
-              "`make logs` of any other member names an object. If it was put there by hand, delete it. Otherwise evict the member (docs/operations.md#evict-a-compromised-member). If all members have this alarm, an old cluster record was put back.",
+              "Run `make logs` for any other member to find the suspicious object. If it was put there by hand, delete it. Otherwise evict the member (docs/operations.md#evict-a-compromised-member). If all members have this alarm, an old cluster record was put back.",
             ...{ metric: "distrusted", scope: "eachMember", statistic: "Maximum" },
             ...{ comparison: ">", threshold: 0, unit: "no or yes" },
             ...{ periodSeconds: minute, periods: 3 },
@@ -198,9 +198,10 @@ function memberAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
     {
       key: "corrupt",
       severity: Severity.critical,
-      meaning: "etcd has raised its CORRUPT alarm: the members' data differs.",
+      meaning:
+        "etcd has raised its CORRUPT alarm and accepts no writes: the members' data differs.",
       action:
-        'After `make export` this alarm is expected: leave it. Otherwise, do not take a backup or move the leader. The agent sets the minority\'s data aside, and that member joins again. If `make etcdctl ARGS="alarm list"` shows no member id, etcd cannot tell which member is wrong, so find it yourself: bring all members back, and compare `make etcdctl ARGS="endpoint hashkv --cluster"`. Fence the member that differs, then run `make etcdctl ARGS="alarm disarm"`, then give it a new volume (docs/membership.md, "Another volume").',
+        'Run `make etcdctl ARGS="alarm list"`. If no member answers, this alarm only lacks data: follow `no-leader`. After `make export` it is expected: leave it. Otherwise, do not take a backup or move the leader. If the list names a member, that member sets its data aside and joins again by itself. If it names none, bring all members back; `make status` shows the one that differs as `damaged`. Fence it (`make fence MEMBER=<name> ARGS="--confirm <cluster>"`), run `make etcdctl ARGS="alarm disarm"`, and give it a new volume (docs/membership.md, "Another volume"). If `make etcdctl ARGS="endpoint hashkv --cluster"` shows no majority with the same hash, restore a backup (docs/operations.md#restore-to-a-point).',
       ...{ metric: "corrupt", scope: "cluster", statistic: "Maximum", comparison: ">" },
       ...{ threshold: 0, unit: "no or yes", periodSeconds: minute, periods: 1 },
       source: "none is right",
@@ -314,7 +315,7 @@ function copyAlarms({ clusterName, monitoring, backup }: AlarmBasis): Alarm[] {
       severity: Severity.critical,
       meaning: "The newest backup, or the log after it, failed its restore drill.",
       action:
-        "`make status` names it, and the newest good one. Run `make backup`: the drill is repeated after an hour if there is a newer backup. If that fails too, save a snapshot by hand and compare the members (`make verify`).",
+        "`make status` shows the backup that failed, and the newest good one. Run `make backup`: the drill is repeated after an hour if there is a newer backup. If that fails too, save a snapshot by hand and compare the members (`make verify`).",
       ...{ metric: "drillOk", scope: "cluster", statistic: "Minimum", comparison: "<" },
       ...{ threshold: 1, unit: "no or yes", periodSeconds: minute, periods: 2 },
       source: "every backup is right",
