@@ -190,6 +190,10 @@ function interfaces(first, seen = new Set(), columns = ["name", "type", "what it
   return [heading, ...next.flatMap((name) => interfaces(name, seen, columns))];
 }
 
+/** A setting's text without the sentence that only repeats the column of defaults. */
+const withoutDefault = (text, value) =>
+  text.replace(` Defaults to ${value}.`, "").replace(` Defaults to \`${value}\`.`, "");
+
 const note = "<!-- Made by scripts/build/reference.mjs from the code. -->";
 
 async function pages() {
@@ -210,9 +214,10 @@ async function pages() {
       [
         "# EtcdCluster",
         note,
-        "`new EtcdCluster(name, args, opts)` from the package `etcd-cluster`. Where a type says `Input`, the output of another resource may be given; everything else has to be known before anything is created, because it decides what is. A name with a question mark may be left out.",
-        ...interfaces("EtcdClusterArgs", seen),
-        "# What it gives",
+        "`new EtcdCluster(name, args, opts)` from the package `etcd-cluster`. `args` has `region`, which has to be the AWS provider's and cannot change, and [every setting](configuration.md) without its prefix. The objects among them are described below; a name with a question mark is optional.",
+        "An `Input` may be another resource's output. All other values decide which resources exist, so they have to be known beforehand.",
+        ...interfaces("EtcdClusterArgs", seen).slice(1),
+        "# Outputs",
         ...outputs,
       ].join("\n\n"),
     ],
@@ -221,14 +226,14 @@ async function pages() {
       [
         "# Settings of a stack",
         note,
-        "The checkout's own program takes every argument of the component but the region from the stack's config. Texts are written as they are, everything else as YAML in the stack's file or as JSON in `pulumi config set`; parts are set by `--path`. The region is Pulumi's own `aws:region`. [etcdCluster.md](etcdCluster.md) has what is inside of objects.",
+        "The checkout's own program takes every argument of the component but the region from the stack's config. Texts are written as they are, everything else as YAML in the stack's file or as JSON in `pulumi config set`; parts are set by `--path`. The region is Pulumi's own `aws:region`. [etcdCluster.md](etcdCluster.md) describes the fields of objects.",
         table(
           ["key", "form", "default", "meaning", "a change in a running cluster"],
           own.map(({ name, type, text }) => [
             code(`etcd-cluster:${name}`),
-            code(type.replace(/^Input<(.*)>$/, "$1")),
+            code(type),
             cell(defaultOf(name)),
-            cell(text),
+            cell(withoutDefault(text, defaultOf(name))),
             cell(effectOf(name)),
           ]),
         ),

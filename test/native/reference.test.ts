@@ -5,7 +5,7 @@ import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { repository } from "../../lab/toolchain/engine.ts";
 
-test("docs/reference and the README's settings are what the code says", () => {
+test("docs/reference matches the code", () => {
   const outcome = spawnSync(process.execPath, ["scripts/build/reference.mjs", "--check"], {
     cwd: repository,
     encoding: "utf8",

@@ -1,14 +1,10 @@
-/** Writes the measured figures into docs/reference/faults.md. */
+/** Writes the measured figures into docs/reference/faults.md, when run with Node. Lines that have not run here keep their rows. */
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { repository } from "../../lab/support.ts";
 import { keptFaults, type Result } from "./results.ts";
 
-/**
- * Writes the figures of the last runs into docs/reference/faults.md, between two marks: `node test/faults/harness/operations.ts`. Lines
- * that have not run here keep their rows.
- */
 const page = join(repository, "docs", "reference", "faults.md");
 
 const begin = "<!-- figures: written by test/faults/harness/operations.ts -->";
@@ -30,12 +26,12 @@ function operationsTable(results: readonly Result[]): string {
       lost,
       seconds(each.resumedSeconds),
       seconds(each.redundantSeconds),
-      `\`make test-faults FAULT=${each.line}\``,
+      `\`${each.line}\``,
     ];
   });
   const header = [
     ...["fault", "what happens", "acknowledged", "lost"],
-    ...["writes resumed after", "full redundancy after", "reproduce"],
+    ...["writes resumed after", "full redundancy after", "name"],
   ];
   return [header, header.map(() => "---"), ...rows]
     .map((cells) => `| ${cells.join(" | ")} |`)

@@ -1,7 +1,7 @@
 /** Tests that every source file begins by saying what it is for. */
 
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 const root = join(__dirname, "..", "..", "..");
@@ -12,7 +12,7 @@ test("every source file begins with a comment", () => {
     encoding: "utf8",
   })
     .split("\0")
-    .filter((file) => file !== "" && !file.includes("/golden/"));
+    .filter((file) => file !== "" && !file.includes("/golden/") && existsSync(join(root, file)));
   const without = files.filter(
     (file) => !/^(#!.*\n)?(\/\*\*|\/\/ |# |""")/.test(readFileSync(join(root, file), "utf8")),
   );
