@@ -51,7 +51,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "A member reports another cluster id: there are two clusters, and clients may be writing to either."
-          description: "Stop the clients. `make status JSON=1` shows each member's `clusterId`. The right cluster is the one whose generation `make restore` prints first; `/var/lib/etcd/data/etcd-cluster.json` on each member names the generation there. Terminate the other cluster's machines with `make fence`, which keeps their volumes."
+          description: "Stop the clients. `make status JSON=1` shows each member's `clusterId`. The right cluster is the one with the `generation` of the cluster record (`aws s3 cp s3://<bucket>/control/cluster.json -`); `/var/lib/etcd/data/etcd-cluster.json` on each member names the generation there. Terminate the other cluster's machines with `make fence`, which keeps their volumes."
           runbook: "docs/operations.md#cluster-id-mismatch"
       - alert: EtcdMemberDown
         expr: "up{job=\"etcd\"} == 0 or etcd_server_has_leader{job=\"etcd\"} == 0"

@@ -131,7 +131,7 @@ function quorumAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
       meaning:
         "A member reports another cluster id: there are two clusters, and clients may be writing to either.",
       action:
-        "Stop the clients. `make status JSON=1` shows each member's `clusterId`. The right cluster is the one whose generation `make restore` prints first; `/var/lib/etcd/data/etcd-cluster.json` on each member names the generation there. Terminate the other cluster's machines with `make fence`, which keeps their volumes.",
+        "Stop the clients. `make status JSON=1` shows each member's `clusterId`. The right cluster is the one with the `generation` of the cluster record (`aws s3 cp s3://<bucket>/control/cluster.json -`); `/var/lib/etcd/data/etcd-cluster.json` on each member names the generation there. Terminate the other cluster's machines with `make fence`, which keeps their volumes.",
       ...{ metric: "clusterIdMismatch", scope: "cluster", statistic: "Maximum", comparison: ">" },
       ...{ threshold: 0, unit: "members", periodSeconds: minute, periods: 2 },
       source: "none is right; two looks, because a restore exchanges ids",
