@@ -1,4 +1,7 @@
-/** Runs all fault lines: each is one fault under load, with checks afterwards. */
+/**
+ * Runs all fault lines: each is one fault under load, and begins and ends with a healthy cluster. They are ordered by what they take away:
+ * processes, machines, disks, everything.
+ */
 
 import { faults } from "./harness/line.ts";
 import { announcementLines } from "./lines/announcements.ts";
@@ -21,10 +24,6 @@ import { timeLines } from "./lines/time.ts";
 import { uploadLines } from "./lines/uploads.ts";
 import { volumeLines } from "./lines/volumes.ts";
 
-/**
- * Every fault under a writer that remembers what it was promised, in one lab: each line begins and ends with a healthy cluster. The
- * order is that of what they take away: processes, machines, disks, everything.
- */
 menu();
 processLines();
 machineLines();

@@ -1,4 +1,4 @@
-/** Runs all rolling changes. */
+/** Runs all rolling changes in one lab, under a load whose clients must not notice them. */
 
 import { rolls } from "./harness/roll.ts";
 import { accessRolls } from "./rolls/accessControl.ts";
@@ -13,7 +13,6 @@ import { repairRolls } from "./rolls/repairs.ts";
 import { sizeRolls } from "./rolls/size.ts";
 import { versionRolls } from "./rolls/versions.ts";
 
-/** Every change of a running cluster under a load that is promised to notice nothing, in one lab. */
 flagRolls();
 refusedRolls();
 leafRolls();

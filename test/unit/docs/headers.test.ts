@@ -1,18 +1,12 @@
 /** Tests that every source file begins by saying what it is for. */
 
-import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
-const root = join(__dirname, "..", "..", "..");
+import { filesMatching, root } from "./files";
 
 test("every source file begins with a comment", () => {
-  const files = execFileSync("git", ["ls-files", "-z", "*.ts", "*.mjs", "*.js", "*.sh", "*.py"], {
-    cwd: root,
-    encoding: "utf8",
-  })
-    .split("\0")
-    .filter((file) => file !== "" && !file.includes("/golden/") && existsSync(join(root, file)));
+  const files = filesMatching("*.ts", "*.mjs", "*.js", "*.sh", "*.py", ":!*/golden/*");
   const without = files.filter(
     (file) => !/^(#!.*\n)?(\/\*\*|\/\/ |# |""")/.test(readFileSync(join(root, file), "utf8")),
   );

@@ -1,18 +1,12 @@
 /** Tests the links and commands of all pages. */
 
-import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
 
 import { readPage } from "../../support/markdown";
+import { filesMatching, root } from "./files";
 
-const root = join(__dirname, "../../..");
-const paths = execFileSync("git", ["ls-files", "-co", "--exclude-standard", "*.md"], {
-  cwd: root,
-  encoding: "utf8",
-})
-  .split("\n")
-  .filter((path) => path !== "" && existsSync(join(root, path)));
+const paths = filesMatching("*.md");
 const pages = paths.map((path) => readPage(root, path));
 const anchorsOf = new Map(pages.map(({ path, anchors }) => [path, anchors]));
 
