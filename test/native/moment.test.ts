@@ -139,6 +139,8 @@ await forEachMinor((version, programs) => {
   /** By revision: when the request that made it was sent, and when it was answered. */
   const times = new Map<number, { readonly sent: number; readonly answered: number }>();
   const backups: Backup[] = [];
+  /** An object whose entries the next leader has uploaded too. */
+  let overtaken: JournalObject | undefined;
   const ending = new AbortController();
 
   /** What every member's agent does: names the leader, and uploads its log while it leads. */
@@ -172,12 +174,21 @@ await forEachMinor((version, programs) => {
       .flatMap((key) => agent.parseJournalKey(key) ?? [])
       .filter(({ rank }) => rank.generation === generation)
       .sort((a, b) => a.first - b.first);
-  const inBucket = async (index: bigint, generation: number): Promise<void> => {
+  const stored = async (isThere: () => boolean): Promise<void> => {
     const end = performance.now() + 60_000;
-    while (!journal(generation).some(({ rank }) => BigInt(rank.index) >= index)) {
+    while (!isThere()) {
       assert.ok(performance.now() < end, "the log does not reach the bucket");
       await sleep(50);
     }
+  };
+  const inBucket = async (index: bigint, generation: number): Promise<void> =>
+    stored(() => journal(generation).some(({ rank }) => BigInt(rank.index) >= index));
+  /** Waits until a leader has uploaded what it has applied, and something of its own term. */
+  const uploaded = async (leader: Member): Promise<void> => {
+    const { raftTerm, raftAppliedIndex } = await statusAtLast(etcd, leader);
+    await stored(() =>
+      journal().some(({ rank }) => rank.term >= raftTerm && rank.index >= raftAppliedIndex),
+    );
   };
 
   const look = async (member: Member): Promise<number> => {
@@ -262,10 +273,33 @@ await forEachMinor((version, programs) => {
         if (n % 20 === 19) await sleep(800);
       }
     };
+    /** S3 is slow to take an object of the old leader, so the new one uploads the same entries again, with later ones. */
+    const handOverDuringUpload = async (leader: Member, to: string): Promise<void> => {
+      await uploaded(leader);
+      const refused = new Promise<string>((resolve) => {
+        s3.refuse = (key) => {
+          const object = agent.parseJournalKey(key);
+          const isHeld = object?.isRecent === true && object.member === leader.name;
+          if (isHeld) resolve(key);
+          return isHeld;
+        };
+      });
+      await write(leader, 10);
+      const key = await refused;
+      await write(leader, 10);
+      const { raftAppliedIndex } = await statusAtLast(etcd, leader);
+      await etcd.etcdctl(leader, "move-leader", to);
+      await inBucket(raftAppliedIndex, 1);
+      s3.refuse = () => false;
+      await stored(() => s3.objects.has(key));
+      overtaken = agent.parseJournalKey(key);
+    };
     const newer = await nextMinor(version);
     if (newer !== undefined) later = new EtcdProcesses(folder, newer.programs, "127.78.3.1");
     for (let round = 0; round < 4; round += 1) {
       const leader = await etcd.leading(members);
+      // A leader that finds a newer backup continues after it, which would leave a gap in the log.
+      await uploaded(leader);
       backups.push(await putBackup(etcd, leader, 1, s3));
       await write(leader, 60);
       if (round === 1 && newer !== undefined) {
@@ -281,10 +315,10 @@ await forEachMinor((version, programs) => {
       const next = members.find((member) => member !== leader);
       assert.ok(next !== undefined);
       const id = BigInt((await statusAtLast(etcd, next)).id).toString(16);
-      if (round % 2 === 0) await etcd.etcdctl(leader, "move-leader", id);
+      if (round === 0) await etcd.etcdctl(leader, "move-leader", id);
+      if (round === 2) await handOverDuringUpload(leader, id);
     }
-    const { raftAppliedIndex } = await statusAtLast(etcd, await etcd.leading(members));
-    await inBucket(raftAppliedIndex, 1);
+    await uploaded(await etcd.leading(members));
     ending.abort();
     await Promise.all(keeping);
     await etcd.end();
@@ -344,7 +378,7 @@ await forEachMinor((version, programs) => {
 
   it("goes back to a time, exact to one object of the log", async (t) => {
     const [first] = backups;
-    assert.ok(first !== undefined);
+    assert.ok(first !== undefined && overtaken !== undefined);
     const pieces = journal().filter(({ isRecent }) => isRecent);
     const ends = pieces.map(({ committedAt }) => committedAt).sort((a, b) => a - b);
     const late = ends.filter((time) => time >= first.takenAt + 1000);
@@ -353,12 +387,16 @@ await forEachMinor((version, programs) => {
     // The very end of an object, just before it, and any times.
     const any = Array.from({ length: moments }, () => from + pick(to - from));
     const early: number[] = [];
-    for (const at of [from, from - 1, ...any]) {
+    for (const at of [from, from - 1, overtaken.committedAt, ...any]) {
       const moment = await library.findMoment(bucket, cluster, { at }, workshop);
       const next = pieces.filter(
         (each) => each.first <= moment.upTo + 1 && each.rank.index > moment.upTo,
       );
-      assert.ok(next.length > 0 && next.every(({ committedAt }) => committedAt > at));
+      assert.notEqual(next.length, 0, `nothing follows entry ${moment.upTo}`);
+      assert.deepEqual(
+        next.filter(({ committedAt }) => committedAt <= at),
+        [],
+      );
       const { keys, revision } = await restored(moment);
       assert.equal(revision, moment.revision);
       assert.deepEqual(keys, seen.get(revision)?.keys);
@@ -395,6 +433,9 @@ await forEachMinor((version, programs) => {
       }
       assert.deepEqual(Object.fromEntries(keys), seen.get(revision)?.keys);
       assert.ok(from.index <= to.index && from.at <= to.at);
+      // The same times as a restore goes by.
+      const holding = journal().filter(({ isRecent, rank }) => isRecent && rank.index >= to.index);
+      assert.equal(to.at, Math.min(...holding.map(({ committedAt }) => committedAt)));
     }
   });
 

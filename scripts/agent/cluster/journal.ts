@@ -95,3 +95,26 @@ export function unbrokenLog(after: Rank, all: readonly JournalObject[]): Unbroke
     ? { objects, end }
     : { objects, end, gap: { first: end.index + 1, last: next.first - 1, before: next.key } };
 }
+
+/** All entries up to `index` were known to be committed at `at`, in milliseconds since 1970. */
+export interface CommitTime {
+  readonly index: number;
+  readonly at: number;
+}
+
+/**
+ * The earliest known times for the unbroken log after a position, in log order; they never fall. An entry was committed no later than any
+ * entry after it. Objects that `unbrokenLog` skips count too: a new leader may upload the old leader's last entries again, with a later time.
+ */
+export function commitTimes(after: Rank, all: readonly JournalObject[]): CommitTime[] {
+  const own = all.filter(({ rank }) => rank.generation === after.generation);
+  const isInvented = inventions(own);
+  const { end } = unbrokenLog(after, own);
+  let at = Infinity;
+  return own
+    .filter(({ rank }) => rank.index > after.index && rank.index <= end.index)
+    .filter((object) => !isInvented(object))
+    .sort((a, b) => b.rank.index - a.rank.index)
+    .map(({ rank, committedAt }) => ({ index: rank.index, at: (at = Math.min(at, committedAt)) }))
+    .reverse();
+}

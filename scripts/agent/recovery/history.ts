@@ -9,7 +9,7 @@ import { Refusal } from "../adapters/os/retry";
 import { journalBehind, leadersOf } from "../backup/journalStore";
 import { newestRestorable } from "../backup/store";
 import type { Backup } from "../cluster/backupKey";
-import { writtenByLeaders } from "../cluster/journal";
+import { commitTimes, writtenByLeaders } from "../cluster/journal";
 import type { JournalObject } from "../cluster/journalKey";
 import { placeRevisions, type PlacedRevision, type Request } from "../cluster/keyHistory";
 import type { Rank } from "../cluster/logPosition";
@@ -53,8 +53,12 @@ export async function historyAfter(
   const { found, corrupt } = await newestRestorable(backups, async (named) => {
     const backup = { ...named, journal: await leadersLog(bucket, cluster, named.rank) };
     const requests: Request[] = [];
+    const times = commitTimes(backup.rank, backup.journal);
+    let place = 0;
     const { end, recovered } = await recoverFromJournal(bucket, backup, backup.rank, workshop, {
-      each: (entry, { committedAt: at }) => {
+      each: (entry, { committedAt }) => {
+        while ((times[place]?.index ?? Infinity) < entry.index) place += 1;
+        const at = times[place]?.at ?? committedAt;
         const { compacts, ...request } = requestOf(entry);
         if (request.effects.length > 0) {
           requests.push({ index: Number(entry.index), at, ...request });

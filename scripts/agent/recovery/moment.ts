@@ -6,7 +6,7 @@ import type { Bucket } from "../adapters/aws/s3";
 import { Refusal } from "../adapters/os/retry";
 import { listBackups } from "../backup/store";
 import type { Backup } from "../cluster/backupKey";
-import { unbrokenLog } from "../cluster/journal";
+import { commitTimes, unbrokenLog } from "../cluster/journal";
 import type { PlacedRevision } from "../cluster/keyHistory";
 import { compareRanks, type Rank } from "../cluster/logPosition";
 import { recoverFromJournal, type Workshop } from "./fromJournal";
@@ -98,24 +98,21 @@ async function refuseLaterGeneration(
   }
 }
 
-/**
- * The last entry that was known to be committed at a time. Everything before it was committed too, even if a former leader recorded a later
- * time. Throws if entries are missing that may be older.
- */
+/** The last entry that was known to be committed at a time. Throws if entries are missing that may be older. */
 export function lastEntryAt(
   { rank, journal }: History["backup"],
   at: number,
   later: readonly Backup[],
 ): number {
-  const { objects, end, gap } = unbrokenLog(rank, journal);
-  const last = objects.findLastIndex(({ committedAt }) => committedAt <= at);
+  const { end, gap } = unbrokenLog(rank, journal);
+  const { index } = commitTimes(rank, journal).findLast((time) => time.at <= at) ?? rank;
   const isWhole = gap === undefined && !isBeyond(end, later);
-  if (last === objects.length - 1 && !isWhole) {
+  if (index === end.index && !isWhole) {
     throw new Refusal(
       `the bucket lacks the log from entry ${end.index + 1} on, which may be older than ${new Date(at).toISOString()}: choose an earlier time, or a backup`,
     );
   }
-  return objects[last]?.rank.index ?? rank.index;
+  return index;
 }
 
 /** Whether backups of the same generation go further than the log. */

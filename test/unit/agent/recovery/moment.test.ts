@@ -38,6 +38,27 @@ describe("the last entry at a time", () => {
     expect(lastEntryAt(backup(log), 203, [])).toBe(16);
   });
 
+  describe("when the new leader has uploaded the old leader's last entries again", () => {
+    const again = { ...piece(1, 13, 16, 250), key: "again", member: "m2", ledIn: 2 };
+    const both = [piece(1, 11, 12, 100), piece(1, 13, 14, 200), again, piece(2, 17, 18, 300)];
+
+    it.each([
+      [199, 12],
+      [200, 14],
+      [250, 16],
+    ])("at %i it is %i", (time, entry) => {
+      expect(lastEntryAt(backup(both), time, [])).toBe(entry);
+    });
+
+    it("ignores a time that the old leader claims for entries of the new one", () => {
+      expect(lastEntryAt(backup([...both, piece(1, 13, 18, 150)]), 199, [])).toBe(12);
+    });
+  });
+
+  it("ignores the times of objects after a gap", () => {
+    expect(lastEntryAt(backup([piece(1, 11, 12, 100), piece(1, 15, 16, 50)]), 99, [])).toBe(10);
+  });
+
   it("is refused when the log has a gap before that time", () => {
     const [first, , ...others] = log;
     if (first === undefined) throw new Error("no piece");
