@@ -24,7 +24,7 @@ const upkeepSchema = z.object({
   problems: z.record(word, z.string()),
   newest: z.object({ key: word, takenAt: z.number() }).optional(),
   drill: z.object({ at: z.number(), ok: z.boolean(), by: word, said: z.string() }).optional(),
-  budget: z.object({ at: z.number(), said: z.string() }).optional(),
+  defragmentation: z.object({ at: z.number(), said: z.string() }).optional(),
 });
 
 /** The agent's report on its machine and member, as complete as it can be. */
@@ -118,9 +118,9 @@ function upkeepLines(rows: readonly MemberRow[], now: number): string[] {
       ({ at, ok, said }) => `last restore drill ${ago(at, now)}: ${ok ? "" : "FAILED: "}${said}`,
     ),
     ...rows.flatMap(({ name, upkeep }) => [
-      ...(upkeep?.budget === undefined
+      ...(upkeep?.defragmentation === undefined
         ? []
-        : [`${name}, ${ago(upkeep.budget.at, now)}: ${upkeep.budget.said}`]),
+        : [`${name}, ${ago(upkeep.defragmentation.at, now)}: ${upkeep.defragmentation.said}`]),
       ...Object.entries(upkeep?.problems ?? {}).map(
         ([part, reason]) => `${name}: ${part} failed: ${reason}`,
       ),

@@ -1,6 +1,8 @@
 /** Tests compaction and defragmentation with three real etcds that reach their quota under load. */
 
 import assert from "node:assert/strict";
+import { renameSync } from "node:fs";
+import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { UpkeepCluster } from "./upkeepCluster.ts";
@@ -93,6 +95,24 @@ describe("a database that has reached its quota", { timeout: 300_000 }, () => {
     cluster.forget(leader);
     const again = await cluster.upkeep(leader);
     assert.equal(again.problems["defragmentation"], undefined);
+    assert.equal(await cluster.etcdctl("m1", "alarm", "list"), "");
+  });
+
+  it("tries again at the next check when a member has failed to defragment", async () => {
+    // etcd would end if it looked for old snapshots while their folder is gone.
+    await cluster.kill("m2");
+    cluster.startEtcd("m2", undefined, "--max-snapshots=0");
+    await cluster.serving("m2");
+    await fill(1_000_000, () => "history");
+    const leader = await cluster.leader();
+    cluster.forget(leader);
+    // Defragmentation writes its copy into this folder.
+    const folder = join(cluster.root("m2"), "var/lib/etcd/data/member/snap");
+    renameSync(folder, `${folder}.away`);
+    const { problems } = await cluster.upkeep(leader);
+    renameSync(`${folder}.away`, folder);
+    assert.match(problems["defragmentation"] ?? "", /no such file or directory/);
+    await cluster.upkeep(leader);
     assert.equal(await cluster.etcdctl("m1", "alarm", "list"), "");
   });
 });

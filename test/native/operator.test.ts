@@ -368,7 +368,7 @@ describe("status", () => {
     ]);
     const bad = upkeepOf(180, {
       drill: { at: now, ok: false, by: "m3", said: "it is not good" },
-      budget: { at: now, said: "m2 defragmented" },
+      defragmentation: { at: now, said: "m2 defragmented" },
     });
     const row = rowOf(member, { ...outcome, stdout: JSON.stringify(bad) });
     assert.deepEqual(statusTable([row], now).split("\n").slice(2), [

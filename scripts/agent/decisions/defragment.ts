@@ -41,6 +41,8 @@ export interface DefragFacts {
   /** When members were last defragmented, and NOSPACE was last handled, as far as this machine knows. */
   readonly defragmentedAt: Readonly<Record<string, number>>;
   readonly curedAt: number | undefined;
+  /** Attempts to clear NOSPACE that have failed since the last one that worked. */
+  readonly failedCures: number;
   readonly now: number;
 }
 
@@ -102,9 +104,13 @@ function isWorthIt(
   );
 }
 
-/** etcd accepts no writes now, so do not wait for a missing member. */
-function cure({ members, curedAt, now }: DefragFacts): DefragAction {
-  if (curedAt !== undefined && now >= curedAt && now - curedAt < cureAgainMs) {
+/**
+ * etcd accepts no writes now, so do not wait for a missing member. The first failure is retried at once, because an election or a restart
+ * may have interrupted the attempt.
+ */
+function cure({ members, curedAt, failedCures, now }: DefragFacts): DefragAction {
+  const isRecent = curedAt !== undefined && now >= curedAt && now - curedAt < cureAgainMs;
+  if (isRecent && failedCures !== 1) {
     return idle("the quota is used up, and compacting and defragmenting did not help");
   }
   const able = inTurn(members.filter(({ healthy, isLearner }) => healthy && !isLearner));

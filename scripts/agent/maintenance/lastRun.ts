@@ -42,9 +42,10 @@ const schema = z.object({
   drill: z.object({ at: time, ok: z.boolean(), by: z.string(), said: text }).optional(),
   drilled: drillResultSchema.optional(),
   /** The last defragmentation, or clearing of NOSPACE, by this member. */
-  budget: z.object({ at: time, said: text }).optional(),
+  defragmentation: z.object({ at: time, said: text }).optional(),
   defragmentedAt: z.record(z.string(), time),
   curedAt: time.optional(),
+  failedCures: z.int().min(0).optional(),
   /** What access control was last found to match: a hash of the desired state, and etcd's number for users and roles. */
   access: z.object({ desired: z.string(), revision: z.string() }).optional(),
 });

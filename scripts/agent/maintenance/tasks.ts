@@ -307,6 +307,7 @@ class Run {
           members: defragMembers(view),
           defragmentedAt: this.#state.defragmentedAt,
           curedAt: this.#state.curedAt,
+          failedCures: this.#state.failedCures ?? 0,
         });
   }
 
@@ -318,7 +319,9 @@ class Run {
       return;
     }
     if (action.kind === "cure") {
-      this.#state = { ...this.#state, curedAt: Date.now() };
+      // It counts as failed until it has worked.
+      const failedCures = (this.#state.failedCures ?? 0) + 1;
+      this.#state = { ...this.#state, curedAt: Date.now(), failedCures };
     }
     const done = await runDefrag(action, {
       self: this.#machine.member,
@@ -333,7 +336,8 @@ class Run {
     const again = Object.fromEntries(done.defragmented.map((name) => [name, at]));
     this.#state = {
       ...this.#state,
-      budget: { at, said: done.said },
+      defragmentation: { at, said: done.said },
+      failedCures: 0,
       defragmentedAt: { ...this.#state.defragmentedAt, ...again },
     };
   }

@@ -33,6 +33,7 @@ function facts(changes: Partial<DefragFacts> = {}): DefragFacts {
     alarms: [],
     defragmentedAt: {},
     curedAt: undefined,
+    failedCures: 0,
     now,
     ...changes,
   };
@@ -134,8 +135,14 @@ describe("NOSPACE", () => {
     ["by a follower", { self: "m2" }],
     ["while CORRUPT is raised as well", { alarms: [noSpace, { memberId: "m1", kind: "Corrupt" }] }],
     ["again at once when that did not help", { curedAt: now - 299_999 }],
+    ["again at once after a second failure", { curedAt: now - 299_999, failedCures: 2 }],
   ])("is not cured %s", (_, changes) => {
     expect(defragAction(facts({ alarms: [noSpace], ...changes })).kind).toBe("idle");
+  });
+
+  it("is tried again at once after a first failure", () => {
+    const failed = facts({ alarms: [noSpace], curedAt: now - 1, failedCures: 1 });
+    expect(defragAction(failed).kind).toBe("cure");
   });
 
   it("is tried again after a while", () => {
