@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import * as pulumi from "@pulumi/pulumi";
 
 import type { EtcdClusterArgs } from "./components/index";
-import { sha256 } from "./components/plan/artifacts";
+import { sha256 } from "./components/plan/machine/artifacts";
 import {
   forms,
   readForms,
@@ -14,10 +14,10 @@ import {
   type FormName,
   type FormValues,
   type FormWords,
-} from "./components/plan/forms";
-import { resolveOptions } from "./components/plan/options";
+} from "./components/plan/settings/forms";
+import { resolveOptions } from "./components/plan/settings/options";
 import { describeProblems, type Problem } from "./components/contract/problems";
-import { validate } from "./components/plan/validate";
+import { validate } from "./components/plan/settings/validate";
 
 /** What the stack's configuration asks for. */
 export interface StackConfig {

@@ -3,11 +3,11 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "./aws";
-import type { Artifact } from "./plan/artifacts";
+import type { Artifact } from "./plan/machine/artifacts";
 import { storage } from "./contract/storage";
 import { lockedBucket } from "./lockedBucket";
 import { after } from "./order";
-import { bucketPolicy } from "./plan/iamDocuments";
+import { bucketPolicy } from "./plan/policies/iamDocuments";
 import { lifecycleRules } from "./plan/lifecycle";
 import type { FurtherTags, GivenTags } from "./tags";
 

@@ -9,12 +9,12 @@ import { recoveryPrefixes } from "./contract/storage";
 import { identityTags } from "./contract/tags";
 import { lockedBucket } from "./lockedBucket";
 import { roleWithPolicy } from "./machineRole";
-import { copyRolePolicy, copyTrustPolicy } from "./plan/copyPolicies";
-import { accountDecides, copyBucketPolicy } from "./plan/iamDocuments";
+import { copyRolePolicy, copyTrustPolicy } from "./plan/policies/copyPolicies";
+import { accountDecides, copyBucketPolicy } from "./plan/policies/iamDocuments";
 import { copyLifecycleRules } from "./plan/lifecycle";
 import { physicalNames } from "./plan/names";
-import type { ResolvedOptions } from "./plan/options";
-import { policy } from "./plan/policyDocument";
+import type { ResolvedOptions } from "./plan/settings/options";
+import { policy } from "./plan/policies/policyDocument";
 import type { GivenTags } from "./tags";
 
 /** What a BackupCopy needs. */

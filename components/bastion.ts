@@ -8,13 +8,13 @@ import { ports } from "./contract/ports";
 import { machineUser, type Gate } from "./gate";
 import { machineScript } from "./machineFiles";
 import { MachineRole } from "./machineRole";
-import { suffixOf } from "./plan/artifacts";
-import { bastionRolePolicy } from "./plan/iamDocuments";
+import { suffixOf } from "./plan/machine/artifacts";
+import { bastionRolePolicy } from "./plan/policies/iamDocuments";
 import { physicalNames } from "./plan/names";
-import type { ResolvedOptions } from "./plan/options";
+import type { ResolvedOptions } from "./plan/settings/options";
 import { memberSecrets, parameterName } from "./contract/storage";
 import type { FurtherTags, GivenTags } from "./tags";
-import { renderUserData } from "./plan/userData";
+import { renderUserData } from "./plan/machine/userData";
 
 /** What a Bastion needs. */
 export interface BastionArgs {

@@ -4,9 +4,9 @@ import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "./aws";
 import { canonicalJson } from "./contract/canonicalJson";
-import { keyPolicy } from "./plan/iamDocuments";
-import { kmsKeyProblem } from "./plan/kmsKey";
-import type { PolicyDocument, Scope } from "./plan/policyDocument";
+import { keyPolicy } from "./plan/policies/iamDocuments";
+import { kmsKeyProblem } from "./plan/settings/kmsKey";
+import type { PolicyDocument, Scope } from "./plan/policies/policyDocument";
 import { refuse } from "./refusal";
 import { foundation } from "./replacements";
 

@@ -10,7 +10,7 @@ import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import type { Problem } from "./contract/problems";
-import { withoutKeys, type ArtifactSource } from "./plan/artifacts";
+import { withoutKeys, type ArtifactSource } from "./plan/machine/artifacts";
 
 /** Milliseconds between attempts to download a file. */
 const pauses = [1000, 3000];

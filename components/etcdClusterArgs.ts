@@ -4,8 +4,8 @@ import type * as pulumi from "@pulumi/pulumi";
 
 import type { ExistingNetworkArgs } from "./network";
 import type { AccessControlOptions } from "./contract/accessControl";
-import type { ArtifactSource } from "./plan/artifacts";
-import type { Egress, RecoveryMode } from "./plan/options";
+import type { ArtifactSource } from "./plan/machine/artifacts";
+import type { Egress, RecoveryMode } from "./plan/settings/options";
 
 /**
  * The arguments of an EtcdCluster. A value that decides which resources exist is plain; one that is only passed through is an `Input`. All

@@ -3,10 +3,10 @@
 import * as command from "@pulumi/command";
 import * as pulumi from "@pulumi/pulumi";
 
-import { bring, resize, timeouts, verify, waitForSsh } from "./plan/commands";
-import { firstMembersFor, type FirstMember } from "./plan/firstMembers";
-import { parseHealth, type MemberHealth } from "./plan/health";
-import { memberNames, type MemberSummary } from "./plan/layout";
+import { bring, resize, timeouts, verify, waitForSsh } from "./plan/machine/commands";
+import { firstMembersFor, type FirstMember } from "./plan/machine/firstMembers";
+import { parseHealth, type MemberHealth } from "./plan/machine/health";
+import { memberNames, type MemberSummary } from "./plan/network/layout";
 import { ports } from "./contract/ports";
 import { machineUser, type Gate } from "./gate";
 import { machineScript } from "./machineFiles";

@@ -9,7 +9,7 @@ import {
   type FirewallRule,
   type GroupName,
   type Peer,
-} from "./plan/firewall";
+} from "./plan/network/firewall";
 
 /** What a Firewall needs. */
 export interface FirewallArgs {
@@ -29,7 +29,7 @@ export interface FirewallArgs {
 }
 
 /**
- * The cluster's security groups, for members, balancer, bastion and clients, and the rules of plan/firewall.ts. Groups name each
+ * The cluster's security groups, for members, balancer, bastion and clients, and the rules of plan/network/firewall.ts. Groups name each
  * other instead of addresses, and rules are resources of their own, so that others may add theirs.
  */
 export class Firewall extends pulumi.ComponentResource {

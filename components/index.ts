@@ -11,8 +11,8 @@ export type {
   RecoveryArgs,
 } from "./etcdClusterArgs";
 export type { ExistingNetworkArgs, ExistingSubnetsArgs } from "./network";
-export type { ArtifactSource } from "./plan/artifacts";
-export { MemberRole, type MemberHealth } from "./plan/health";
-export type { MemberSummary } from "./plan/layout";
-export { Egress, RecoveryMode } from "./plan/options";
+export type { ArtifactSource } from "./plan/machine/artifacts";
+export { MemberRole, type MemberHealth } from "./plan/machine/health";
+export type { MemberSummary } from "./plan/network/layout";
+export { Egress, RecoveryMode } from "./plan/settings/options";
 export type { ClientCertificateOptions, IssuedCertificate } from "./tlsAuthority";

@@ -5,8 +5,8 @@ import type * as pulumi from "@pulumi/pulumi";
 import * as aws from "./aws";
 import { storage } from "./contract/storage";
 import { identityTags } from "./contract/tags";
-import type { Architecture } from "./plan/artifacts";
-import { debian, hiddenImages, imageArchitectures } from "./plan/offerings";
+import type { Architecture } from "./plan/machine/artifacts";
+import { debian, hiddenImages, imageArchitectures } from "./plan/settings/offerings";
 import { refuse } from "./refusal";
 
 /** Looks up in AWS what exists of a cluster, with the component's own provider. */

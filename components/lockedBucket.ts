@@ -4,7 +4,7 @@ import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "./aws";
 import { canonicalJson } from "./contract/canonicalJson";
-import type { PolicyDocument } from "./plan/policyDocument";
+import type { PolicyDocument } from "./plan/policies/policyDocument";
 import { foundation } from "./replacements";
 import type { GivenTags } from "./tags";
 

@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 
 import { downloadPath } from "./downloads";
-import { sha256, type Artifact, type ArtifactSource } from "./plan/artifacts";
+import { sha256, type Artifact, type ArtifactSource } from "./plan/machine/artifacts";
 
 /** Whether this is the compiled package, which contains all files for the machines, or a checkout, where they are in their own folders. */
 const compiled = basename(__dirname) === "dist";

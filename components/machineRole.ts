@@ -4,9 +4,9 @@ import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "./aws";
 import { canonicalJson } from "./contract/canonicalJson";
-import { machineTrustPolicy } from "./plan/iamDocuments";
-import type { ResolvedOptions } from "./plan/options";
-import type { PolicyDocument } from "./plan/policyDocument";
+import { machineTrustPolicy } from "./plan/policies/iamDocuments";
+import type { ResolvedOptions } from "./plan/settings/options";
+import type { PolicyDocument } from "./plan/policies/policyDocument";
 
 /** What a role needs. */
 export interface RoleArgs {

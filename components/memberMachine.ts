@@ -3,13 +3,13 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "./aws";
-import { architectureOf, sha256, suffixOf, type Artifact } from "./plan/artifacts";
-import { etcdEnvironment } from "./plan/etcdEnvironment";
+import { architectureOf, sha256, suffixOf, type Artifact } from "./plan/machine/artifacts";
+import { etcdEnvironment } from "./plan/machine/etcdEnvironment";
 import { renderMemberConfig, type MemberConfig } from "./contract/memberConfig";
 import { physicalNames } from "./plan/names";
-import type { ResolvedOptions } from "./plan/options";
+import type { ResolvedOptions } from "./plan/settings/options";
 import { followsWanted, storage } from "./contract/storage";
-import { renderUserData } from "./plan/userData";
+import { renderUserData } from "./plan/machine/userData";
 import type { MemberIdentity } from "./memberIdentity";
 import { identityTags } from "./contract/tags";
 import { memberTags, type FurtherTags, type GivenTags } from "./tags";

@@ -3,12 +3,12 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "./aws";
-import { alarmTopicPolicy } from "./plan/alarmPolicies";
-import { alarms, type AlarmBasis } from "./plan/alarms";
+import { alarmTopicPolicy } from "./plan/policies/alarmPolicies";
+import { alarms, type AlarmBasis } from "./plan/monitoring/alarms";
 import { canonicalJson } from "./contract/canonicalJson";
-import { cloudWatchAlarms } from "./plan/cloudWatchAlarms";
-import { dashboard } from "./plan/dashboard";
-import { topicProblems } from "./plan/monitoring";
+import { cloudWatchAlarms } from "./plan/monitoring/cloudWatchAlarms";
+import { dashboard } from "./plan/monitoring/dashboard";
+import { topicProblems } from "./plan/settings/monitoring";
 import { physicalNames } from "./plan/names";
 import { after } from "./order";
 import { refuse } from "./refusal";
@@ -42,7 +42,7 @@ const consoles: Readonly<Record<string, string>> = {
  * The cluster's alarms and its dashboard:
  *
  * 1. a topic, encrypted with the cluster's key, to which only this cluster's alarms may publish; or an existing one;
- * 2. the alarms of plan/alarms.ts, `member-down` once per member; each notifies when it is raised and when it is over;
+ * 2. the alarms of plan/monitoring/alarms.ts, `member-down` once per member; each notifies when it is raised and when it is over;
  * 3. if configured, an e-mail subscription, which the owner of the address has to confirm;
  * 4. a dashboard with one row per question.
  *

@@ -3,8 +3,8 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "./aws";
-import { zoneSubnets, type Places } from "./plan/layout";
-import { Egress } from "./plan/options";
+import { zoneSubnets, type Places } from "./plan/network/layout";
+import { Egress } from "./plan/settings/options";
 import { ports } from "./contract/ports";
 import { foundation } from "./replacements";
 

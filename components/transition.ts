@@ -6,15 +6,15 @@ import { z } from "zod";
 import type { EtcdClusterArgs } from "./etcdClusterArgs";
 import { Inventory } from "./inventory";
 import { lastOutputs, Memory } from "./memory";
-import type { Architecture } from "./plan/artifacts";
-import { fixedProblems } from "./plan/changes";
-import { defaultTagProblems } from "./plan/defaultTags";
-import { earlierClusterProblems } from "./plan/earlierCluster";
+import type { Architecture } from "./plan/machine/artifacts";
+import { fixedProblems } from "./plan/settings/changes";
+import { defaultTagProblems } from "./plan/settings/defaultTags";
+import { earlierClusterProblems } from "./plan/settings/earlierCluster";
 import type { Problem } from "./contract/problems";
-import type { MemberSummary, Places } from "./plan/layout";
+import type { MemberSummary, Places } from "./plan/network/layout";
 import { physicalNames } from "./plan/names";
-import { imageProblems, launches, offeringProblems, type Launch } from "./plan/offerings";
-import type { ResolvedOptions } from "./plan/options";
+import { imageProblems, launches, offeringProblems, type Launch } from "./plan/settings/offerings";
+import type { ResolvedOptions } from "./plan/settings/options";
 import {
   askedValues,
   placeProblems,
@@ -24,15 +24,15 @@ import {
   valuesOf,
   type Home,
   type PlaceSettings,
-} from "./plan/places";
+} from "./plan/settings/places";
 import {
   etcdVersionFor,
   etcdVersionWarning,
   recordedShape,
   transitionProblems,
   type Shape,
-} from "./plan/transition";
-import { volumeProblems, type LostVolume } from "./plan/volumes";
+} from "./plan/settings/transition";
+import { volumeProblems, type LostVolume } from "./plan/settings/volumes";
 import { regionProblems } from "./providerRegion";
 import { refuse } from "./refusal";
 

@@ -10,7 +10,7 @@ const repository = resolve(dirname(fileURLToPath(import.meta.url)), "..", "..");
 const page = join(repository, "docs", "operations.md");
 const { outputFiles } = await build({
   absWorkingDir: repository,
-  entryPoints: ["components/plan/alarmDocs.ts"],
+  entryPoints: ["components/plan/monitoring/alarmDocs.ts"],
   bundle: true,
   write: false,
   platform: "node",

@@ -21,9 +21,9 @@ for (const path of [
   "network.ts",
   "tlsAuthority.ts",
   "contract/accessControl.ts",
-  "plan/artifacts.ts",
-  "plan/health.ts",
-  "plan/layout.ts",
+  "plan/machine/artifacts.ts",
+  "plan/machine/health.ts",
+  "plan/network/layout.ts",
 ]) {
   const source = ts.createSourceFile(
     path,
@@ -118,7 +118,7 @@ const kinds = {
 
 /** What changing a setting does to a running cluster; listed per field if an object's fields differ. */
 async function effects() {
-  const { changes } = await loaded("components/plan/changes.ts");
+  const { changes } = await loaded("components/plan/settings/changes.ts");
   return (name) => {
     const told = ({ kind, note }) => (note === undefined ? kinds[kind] : `${kinds[kind]}: ${note}`);
     if (Object.hasOwn(changes, name)) return told(changes[name]);
@@ -132,7 +132,7 @@ async function effects() {
 
 /** The defaults for a minimal set of arguments. */
 async function defaults() {
-  const { resolveOptions } = await loaded("components/plan/options.ts");
+  const { resolveOptions } = await loaded("components/plan/settings/options.ts");
   const { defaultEtcdVersion } = await loaded("components/contract/etcdVersions.ts");
   const resolved = (name, region) => resolveOptions(name, { region, adminCidrs: [] });
   const [here, there] = [resolved("<name>", "eu-central-1"), resolved("<other>", "eu-west-1")];

@@ -1,4 +1,4 @@
-// Puts a release into the table of hashes, components/plan/releases.ts, from the list that its publisher has beside the archives.
+// Puts a release into the table of hashes, components/plan/machine/releases.ts, from the list that its publisher has beside the archives.
 // Usage: node scripts/build/releases.mjs etcd|node <version> [--from <origin>] [--table <file>]
 // --from asks a mirror of the publisher's site instead, --table writes another file.
 import { readFileSync, writeFileSync } from "node:fs";
@@ -42,11 +42,11 @@ async function main() {
     allowPositionals: true,
     options: {
       from: { type: "string" },
-      table: { type: "string", default: join(repository, "components/plan/releases.ts") },
+      table: { type: "string", default: join(repository, "components/plan/machine/releases.ts") },
     },
   });
   const [program = "", version = ""] = positionals;
-  const { releases } = await loaded("components/plan/artifacts.ts");
+  const { releases } = await loaded("components/plan/machine/artifacts.ts");
   if (!Object.hasOwn(releases, program) || !/^\d+\.\d+\.\d+$/.test(version)) {
     throw new Error("which one? for example: node scripts/build/releases.mjs etcd 3.6.18");
   }

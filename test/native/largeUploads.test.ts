@@ -23,7 +23,7 @@ interface Program {
 
 const program = bundled([
   "scripts/agent/adapters/aws/s3",
-  "components/plan/iamDocuments",
+  "components/plan/policies/iamDocuments",
 ]) as Program;
 const name = "large-uploads";
 const folder = mkdtempSync(join(tmpdir(), "etcd-large-"));

@@ -46,7 +46,7 @@ const agent = bundled(
   [
     "scripts/agent/adapters/aws/s3",
     "scripts/agent/adapters/volume/create",
-    "components/plan/iamDocuments",
+    "components/plan/policies/iamDocuments",
   ],
   folder,
 ) as {

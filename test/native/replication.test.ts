@@ -17,8 +17,8 @@ interface Program {
 }
 
 const program = bundled([
-  "components/plan/copyPolicies",
-  "components/plan/iamDocuments",
+  "components/plan/policies/copyPolicies",
+  "components/plan/policies/iamDocuments",
 ]) as Program;
 const secondRegion = "eu-west-1";
 const [from, to] = ["etcd-original", "etcd-copy"];

@@ -16,7 +16,7 @@ function library(): Library {
   const outfile = join(folder, "settings.cjs");
   try {
     buildSync({
-      entryPoints: [join(repository, "components", "plan", "etcdEnvironment.ts")],
+      entryPoints: [join(repository, "components", "plan", "machine", "etcdEnvironment.ts")],
       ...{ bundle: true, platform: "node", format: "cjs", outfile },
     });
     return createRequire(import.meta.url)(outfile) as Library;

@@ -1,6 +1,6 @@
 /** The values that `make test-settings` gives each setting. */
 
-import type { Setting } from "../../components/plan/changes.ts";
+import type { Setting } from "../../components/plan/settings/changes.ts";
 import { boundary, builtArchive, rebuiltArchive, topic, type Made } from "./harness/made.ts";
 
 /** Well-formed ids. They are refused before any look-up. */

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, before, test, type TestContext } from "node:test";
-import { changes, type Setting } from "../../components/plan/changes.ts";
+import { changes, type Setting } from "../../components/plan/settings/changes.ts";
 import { now } from "../faults/writer/clock.ts";
 import { chosen } from "../lab/chosen.ts";
 import { stateLines } from "../lab/support.ts";
@@ -19,7 +19,7 @@ import { settingTable, type SettingResult } from "./harness/results.ts";
 
 /**
  * Every setting is given another value in a running cluster, under a load that is promised to notice nothing. What must happen then is what
- * components/plan/changes.ts says, from which the reference pages are made. SETTING names some; `replace` is the case of
+ * components/plan/settings/changes.ts says, from which the reference pages are made. SETTING names some; `replace` is the case of
  * Pulumi's own options that replace resources.
  */
 const cases = chosen([...allSettings, "replace"], process.env["SETTING"] ?? "");

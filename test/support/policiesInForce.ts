@@ -5,9 +5,9 @@ import {
   bucketPolicy,
   keyPolicy,
   memberRolePolicy,
-} from "../../components/plan/iamDocuments";
+} from "../../components/plan/policies/iamDocuments";
 import { physicalNames } from "../../components/plan/names";
-import type { PolicyDocument } from "../../components/plan/policyDocument";
+import type { PolicyDocument } from "../../components/plan/policies/policyDocument";
 import { Asker } from "../security/questions/question";
 import type { CallScope, Names } from "../security/recording";
 import type { PoliciesInForce } from "../security/simulator";

@@ -26,7 +26,7 @@ export interface VerifyTarget {
   readonly access?: boolean;
 }
 
-/** What a verified member prints; `components/plan/health.ts` reads it. */
+/** What a verified member prints; `components/plan/machine/health.ts` reads it. */
 export interface Verified {
   readonly name: string;
   readonly id: string;

@@ -35,7 +35,7 @@ export async function withStandIns(tarball: string, home: string): Promise<strin
   await unpack(tarball, folder);
   const downloads = join(home, ".cache", "etcd-cluster", "downloads");
   mkdirSync(downloads, { recursive: true });
-  const table = join(folder, "dist", "plan", "releases.js");
+  const table = join(folder, "dist", "plan", "machine", "releases.js");
   const text = readFileSync(table, "utf8").replace(/\b[0-9a-f]{64}\b/g, (published) => {
     const hash = createHash("sha256").update(published).digest("hex");
     writeFileSync(join(downloads, hash), published);

@@ -1,6 +1,6 @@
 /** Computes the settings of each round. */
 
-import { changes, type Setting } from "../../../components/plan/changes.ts";
+import { changes, type Setting } from "../../../components/plan/settings/changes.ts";
 import type { Settings } from "../../rolls/harness/stack.ts";
 import { examples, type Example, type Round } from "../examples.ts";
 

@@ -1,12 +1,12 @@
 /** Formats what each setting's change has done. */
 
-import type { changes } from "../../../components/plan/changes.ts";
+import type { changes } from "../../../components/plan/settings/changes.ts";
 import { table } from "../../../scripts/operator/lib/table.ts";
 
 /** The result of changing one setting. */
 export interface SettingResult {
   readonly setting: string;
-  /** What components/plan/changes.ts says of it. */
+  /** What components/plan/settings/changes.ts says of it. */
   readonly kind: (typeof changes)[keyof typeof changes]["kind"];
   /** What happened, in words. */
   readonly what: string;

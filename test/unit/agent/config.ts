@@ -1,7 +1,7 @@
 /** A desired state for the agent's tests. */
 
 import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { etcdEnvironment } from "../../../components/plan/etcdEnvironment";
+import { etcdEnvironment } from "../../../components/plan/machine/etcdEnvironment";
 import { volumes } from "./facts";
 
 const certificate = "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n";

@@ -2,11 +2,11 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { alarms } from "../../../components/plan/alarms";
-import { cloudWatchAlarms } from "../../../components/plan/cloudWatchAlarms";
-import { dashboard } from "../../../components/plan/dashboard";
-import { resolveOptions } from "../../../components/plan/options";
-import { prometheusRules } from "../../../components/plan/prometheusRules";
+import { alarms } from "../../../components/plan/monitoring/alarms";
+import { cloudWatchAlarms } from "../../../components/plan/monitoring/cloudWatchAlarms";
+import { dashboard } from "../../../components/plan/monitoring/dashboard";
+import { resolveOptions } from "../../../components/plan/settings/options";
+import { prometheusRules } from "../../../components/plan/monitoring/prometheusRules";
 import type { EtcdCluster } from "../../../components/index";
 import { recordCluster } from "../../support/cluster";
 import { resolve, type Recording } from "../../support/recordingMocks";

@@ -2,7 +2,7 @@
 
 import { Egress, type EtcdCluster, type IssuedCertificate } from "../../../components/index";
 import { agentArtifact, machineScript, resolveArtifact } from "../../../components/machineFiles";
-import { publishedSums } from "../../../components/plan/releases";
+import { publishedSums } from "../../../components/plan/machine/releases";
 import { recordCluster } from "../../support/cluster";
 import { resolve, type Recording } from "../../support/recordingMocks";
 

@@ -1,7 +1,7 @@
 /** Tests the resources for other images and for Graviton; the lab cannot run such machines. */
 
 import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { publishedSums } from "../../../components/plan/releases";
+import { publishedSums } from "../../../components/plan/machine/releases";
 import { EtcdCluster } from "../../../components/index";
 import { answers, outputs } from "../../support/awsMocks";
 import { leastArgs, recordCluster } from "../../support/cluster";

@@ -7,7 +7,7 @@ import * as pulumi from "@pulumi/pulumi";
 
 import { EtcdCluster, type EtcdClusterArgs } from "../../../components/index";
 import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { publishedSums } from "../../../components/plan/releases";
+import { publishedSums } from "../../../components/plan/machine/releases";
 import { sshAgentProblems } from "../../../components/sshAgent";
 import { answers, outputs } from "../../support/awsMocks";
 import { leastArgs } from "../../support/cluster";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { parse } from "yaml";
 
 import { describeProblems } from "../../../components/contract/problems";
-import { publishedSums } from "../../../components/plan/releases";
+import { publishedSums } from "../../../components/plan/machine/releases";
 import { describeUnseen, readConfig, type RawConfig } from "../../../config";
 
 /** Pulumi hands over text; lists and objects as JSON. */

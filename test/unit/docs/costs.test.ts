@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { parse } from "yaml";
 
 import type { EtcdClusterArgs } from "../../../components/index";
-import { Egress, resolveOptions } from "../../../components/plan/options";
+import { Egress, resolveOptions } from "../../../components/plan/settings/options";
 import { describeProblems } from "../../../components/contract/problems";
 import { readConfig } from "../../../config";
 import { leaderDrillHours } from "../../../scripts/agent/decisions/drill";

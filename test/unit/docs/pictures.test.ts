@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 
-import { firewall } from "../../../components/plan/firewall";
+import { firewall } from "../../../components/plan/network/firewall";
 import { readPage } from "../../support/markdown";
 
 const root = join(__dirname, "../../..");

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { nodeVersion } from "../../../components/plan/artifacts";
+import { nodeVersion } from "../../../components/plan/machine/artifacts";
 import {
   defaultEtcdVersion,
   etcdFloorProblem,

@@ -12,10 +12,10 @@ import {
   renderMemberConfig,
   type MemberConfig,
 } from "../../../components/contract/memberConfig";
-import { copyRolePolicy, copyTrustPolicy } from "../../../components/plan/copyPolicies";
-import { etcdEnvironment } from "../../../components/plan/etcdEnvironment";
-import { firewall } from "../../../components/plan/firewall";
-import { parseHealth } from "../../../components/plan/health";
+import { copyRolePolicy, copyTrustPolicy } from "../../../components/plan/policies/copyPolicies";
+import { etcdEnvironment } from "../../../components/plan/machine/etcdEnvironment";
+import { firewall } from "../../../components/plan/network/firewall";
+import { parseHealth } from "../../../components/plan/machine/health";
 import {
   bastionRolePolicy,
   bucketPolicy,
@@ -23,10 +23,10 @@ import {
   keyPolicy,
   machineTrustPolicy,
   memberRolePolicy,
-} from "../../../components/plan/iamDocuments";
-import { kmsKeyProblem } from "../../../components/plan/kmsKey";
-import { resolveOptions, type ClusterOptions } from "../../../components/plan/options";
-import type { PolicyDocument, Statement } from "../../../components/plan/policyDocument";
+} from "../../../components/plan/policies/iamDocuments";
+import { kmsKeyProblem } from "../../../components/plan/settings/kmsKey";
+import { resolveOptions, type ClusterOptions } from "../../../components/plan/settings/options";
+import type { PolicyDocument, Statement } from "../../../components/plan/policies/policyDocument";
 import { mockVerify } from "../../support/awsMocks";
 import { expectGolden } from "../../support/golden";
 

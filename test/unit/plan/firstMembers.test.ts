@@ -2,7 +2,7 @@
 
 import fc from "fast-check";
 
-import { firstMembersFor, type FirstMember } from "../../../components/plan/firstMembers";
+import { firstMembersFor, type FirstMember } from "../../../components/plan/machine/firstMembers";
 
 function member(number: number, incarnation = 0): FirstMember {
   const suffix = `${incarnation}${number}`.padStart(8, "0");

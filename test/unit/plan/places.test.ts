@@ -1,8 +1,8 @@
 /** Tests that members keep their zones and subnets. */
 
-import { fixedProblems } from "../../../components/plan/changes";
-import { formatAddress, parseCidr } from "../../../components/plan/ipv4";
-import { memberPlaces, zoneBlocks, zoneSubnets } from "../../../components/plan/layout";
+import { fixedProblems } from "../../../components/plan/settings/changes";
+import { formatAddress, parseCidr } from "../../../components/plan/network/ipv4";
+import { memberPlaces, zoneBlocks, zoneSubnets } from "../../../components/plan/network/layout";
 import {
   askedValues,
   placeProblems,
@@ -10,7 +10,7 @@ import {
   valuesOf,
   type Home,
   type PlaceSettings,
-} from "../../../components/plan/places";
+} from "../../../components/plan/settings/places";
 
 const zonesOf = (letters: string, region = "eu-central-1") =>
   Array.from(letters, (letter) => region + letter);

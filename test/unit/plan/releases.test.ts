@@ -1,9 +1,12 @@
 /** Tests the table of releases, and which archives are chosen. */
 
 import { defaultEtcdVersion, etcdVersionProblem } from "../../../components/contract/etcdVersions";
-import { sourcesOf as allSources, type Architecture } from "../../../components/plan/artifacts";
-import type { ClusterOptions } from "../../../components/plan/options";
-import { publishedSums } from "../../../components/plan/releases";
+import {
+  sourcesOf as allSources,
+  type Architecture,
+} from "../../../components/plan/machine/artifacts";
+import type { ClusterOptions } from "../../../components/plan/settings/options";
+import { publishedSums } from "../../../components/plan/machine/releases";
 
 const types: Readonly<Record<Architecture, string>> = { amd64: "m7i.large", arm64: "m7g.large" };
 

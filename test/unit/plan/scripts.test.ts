@@ -5,8 +5,12 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
 
-import { bring, verify, waitForSsh } from "../../../components/plan/commands";
-import { fillTemplate, maxUserDataBytes, renderUserData } from "../../../components/plan/userData";
+import { bring, verify, waitForSsh } from "../../../components/plan/machine/commands";
+import {
+  fillTemplate,
+  maxUserDataBytes,
+  renderUserData,
+} from "../../../components/plan/machine/userData";
 import { expectGolden } from "../../support/golden";
 
 const scripts = join(__dirname, "..", "..", "..", "scripts");

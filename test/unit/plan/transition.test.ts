@@ -8,7 +8,7 @@ import {
   etcdVersionWarning,
   transitionProblems,
   type Shape,
-} from "../../../components/plan/transition";
+} from "../../../components/plan/settings/transition";
 
 const shape: Shape = {
   ...{ etcdVersion: "3.6.14", size: 3, volumeSizeGiB: 20 },

@@ -3,10 +3,10 @@
 import fc from "fast-check";
 
 import { clusterNameProblem, physicalNames } from "../../../components/plan/names";
-import { knownRegions } from "../../../components/plan/regions";
-import { resolveOptions, type ClusterOptions } from "../../../components/plan/options";
+import { knownRegions } from "../../../components/plan/network/regions";
+import { resolveOptions, type ClusterOptions } from "../../../components/plan/settings/options";
 import { describeProblem } from "../../../components/contract/problems";
-import { validate } from "../../../components/plan/validate";
+import { validate } from "../../../components/plan/settings/validate";
 
 const least: ClusterOptions = {
   region: "eu-central-1",

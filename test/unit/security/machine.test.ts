@@ -5,7 +5,7 @@ import { join } from "node:path";
 
 import { machineControls } from "#security/controls/machine";
 import { type MachineFacts, readFacts } from "#security/controls/machineFacts";
-import { etcdEnvironment } from "../../../components/plan/etcdEnvironment";
+import { etcdEnvironment } from "../../../components/plan/machine/etcdEnvironment";
 
 /** What a member's machine said in the lab, and etcd's settings as they are rendered now. */
 const recorded = readFacts(

@@ -1,9 +1,9 @@
 /** The table of alarms in CloudWatch's terms. */
 
-import { metricNamespace } from "../contract/tags";
+import { metricNamespace } from "../../contract/tags";
 import type { Alarm, AlarmBasis } from "./alarms";
-import { memberNames } from "./layout";
-import { physicalNames } from "./names";
+import { memberNames } from "../network/layout";
+import { physicalNames } from "../names";
 
 /** One metric of an alarm. */
 export interface AlarmMetric {

@@ -5,8 +5,8 @@
  * raises every alarm.
  */
 
-import { quorum } from "./layout";
-import type { ResolvedMonitoring } from "./monitoring";
+import { quorum } from "../network/layout";
+import type { ResolvedMonitoring } from "../settings/monitoring";
 import * as prometheus from "./prometheusExpressions";
 
 /** What the table depends on. */

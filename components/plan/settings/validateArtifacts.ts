@@ -1,7 +1,7 @@
 /** Checks the setting `artifacts`. */
 
-import type { Problem } from "../contract/problems";
-import { defaultEtcdVersion, etcdVersionProblem } from "../contract/etcdVersions";
+import type { Problem } from "../../contract/problems";
+import { defaultEtcdVersion, etcdVersionProblem } from "../../contract/etcdVersions";
 import {
   architectureOf,
   mistakenFor,
@@ -10,7 +10,7 @@ import {
   withoutKeys,
   type ArtifactSource,
   type Release,
-} from "./artifacts";
+} from "../machine/artifacts";
 import type { ResolvedOptions } from "./options";
 
 /**

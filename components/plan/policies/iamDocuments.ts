@@ -3,8 +3,8 @@
  * that. Nothing allows deleting objects from the bucket.
  */
 
-import { expiryTag, storage, thinnedTag } from "../contract/storage";
-import { identityTags, metricNamespace } from "../contract/tags";
+import { expiryTag, storage, thinnedTag } from "../../contract/storage";
+import { identityTags, metricNamespace } from "../../contract/tags";
 import { keyForAlarms } from "./alarmPolicies";
 import { policy, via, type PolicyDocument, type Scope, type Statement } from "./policyDocument";
 

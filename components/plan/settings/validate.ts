@@ -1,18 +1,24 @@
 /** The limits of the cluster's settings. */
 
-import { accessProblems } from "../contract/accessControl";
-import { authoritiesProblem } from "../contract/authorities";
-import { etcdVersionProblem } from "../contract/etcdVersions";
-import { expiryTag } from "../contract/storage";
-import { mostObjectTags } from "../contract/tags";
-import { architectureOf } from "./artifacts";
+import { accessProblems } from "../../contract/accessControl";
+import { authoritiesProblem } from "../../contract/authorities";
+import { etcdVersionProblem } from "../../contract/etcdVersions";
+import { expiryTag } from "../../contract/storage";
+import { mostObjectTags } from "../../contract/tags";
+import { architectureOf } from "../machine/artifacts";
 import { kmsKeyProblem } from "./kmsKey";
-import { quorum, sizes, toleratedFailures } from "./layout";
+import { quorum, sizes, toleratedFailures } from "../network/layout";
 import { validateMonitoring } from "./monitoring";
-import { clusterNameProblem } from "./names";
+import { clusterNameProblem } from "../names";
 import { RecoveryMode, type ResolvedOptions } from "./options";
-import type { Problem } from "../contract/problems";
-import { hasDebianImages, isKnownRegion, isRegionName, knownRegions, partitionOf } from "./regions";
+import type { Problem } from "../../contract/problems";
+import {
+  hasDebianImages,
+  isKnownRegion,
+  isRegionName,
+  knownRegions,
+  partitionOf,
+} from "../network/regions";
 import { validateArtifacts } from "./validateArtifacts";
 import { validateNetwork } from "./validateNetwork";
 

@@ -1,6 +1,6 @@
 /** Policies by which S3 copies the bucket to another region. */
 
-import { recoveryPrefixes } from "../contract/storage";
+import { recoveryPrefixes } from "../../contract/storage";
 import { policy, via, type PolicyDocument, type Scope } from "./policyDocument";
 
 /** What S3 copies, and where to. */

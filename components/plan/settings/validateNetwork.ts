@@ -1,6 +1,6 @@
 /** The limits of the network's settings. */
 
-import { formatCidr, overlaps, parseAddress, parseCidr, type Cidr } from "./ipv4";
+import { formatCidr, overlaps, parseAddress, parseCidr, type Cidr } from "../network/ipv4";
 import {
   blockOfAddress,
   maxZones,
@@ -9,11 +9,11 @@ import {
   subnetBits,
   toleratedFailures,
   zonesNeeded,
-} from "./layout";
-import { domainProblem, isCertificateName } from "./names";
+} from "../network/layout";
+import { domainProblem, isCertificateName } from "../names";
 import { Egress, type ResolvedOptions } from "./options";
-import type { Problem } from "../contract/problems";
-import { isKnownRegion, isRegionName, isZoneOf } from "./regions";
+import type { Problem } from "../../contract/problems";
+import { isKnownRegion, isRegionName, isZoneOf } from "../network/regions";
 
 /** Smallest and largest subnets and VPCs of AWS. */
 const awsPrefixes = { largestVpc: 16, smallestSubnet: 28 };
@@ -409,7 +409,7 @@ function memberAddresses(options: ResolvedOptions): Problem[] {
       return problem(`${other} has it already`, "give every member an address of its own");
     }
     taken.set(value, member);
-    // Which zone's subnet it has to be in depends on where the member is: plan/places.ts.
+    // Which zone's subnet it has to be in depends on where the member is: plan/settings/places.ts.
     if (isOwnVpc && blockOfAddress(value, options.vpcCidr) === undefined) {
       return problem(
         `it is outside the private subnets, which are the lower half of ${options.vpcCidr}`,

@@ -1,8 +1,8 @@
 /** Checks that AWS offers the configured instance types and images. */
 
-import type { Problem } from "../contract/problems";
-import { architectureOf, type Architecture } from "./artifacts";
-import type { Places } from "./layout";
+import type { Problem } from "../../contract/problems";
+import { architectureOf, type Architecture } from "../machine/artifacts";
+import type { Places } from "../network/layout";
 
 /** The settings that name an instance type. */
 const typeSettings = ["instanceType", "bastionInstanceType"] as const;

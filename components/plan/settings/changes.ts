@@ -2,7 +2,7 @@
 
 import type { z } from "zod";
 
-import type { Problem } from "../contract/problems";
+import type { Problem } from "../../contract/problems";
 import type { forms } from "./forms";
 
 /** What happens when a setting of a running cluster is changed. */

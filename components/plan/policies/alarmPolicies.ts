@@ -1,6 +1,6 @@
 /** Policies that let CloudWatch publish the cluster's alarms. */
 
-import { physicalNames } from "./names";
+import { physicalNames } from "../names";
 import type { PolicyDocument, Scope, Statement } from "./policyDocument";
 
 /** Condition that the caller is CloudWatch, for an alarm of this cluster. */

@@ -1,7 +1,7 @@
 /** Makes the runbooks' list of alarms from the table; scripts/build/alarms.mjs puts it into docs/operations.md. */
 
 import { alarms, type Alarm, type AlarmBasis } from "./alarms";
-import { resolveOptions } from "./options";
+import { resolveOptions } from "../settings/options";
 import { prometheusRules } from "./prometheusRules";
 
 /** Comments around the list in docs/operations.md. */

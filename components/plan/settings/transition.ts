@@ -5,11 +5,11 @@
 
 import { z } from "zod";
 
-import { authoritiesStepProblem } from "../contract/authorities";
-import { defaultEtcdVersion, etcdFloorProblem, etcdStep } from "../contract/etcdVersions";
-import { architectureOf } from "./artifacts";
-import { sizes } from "./layout";
-import type { Problem } from "../contract/problems";
+import { authoritiesStepProblem } from "../../contract/authorities";
+import { defaultEtcdVersion, etcdFloorProblem, etcdStep } from "../../contract/etcdVersions";
+import { architectureOf } from "../machine/artifacts";
+import { sizes } from "../network/layout";
+import type { Problem } from "../../contract/problems";
 
 /** Properties of a cluster that cannot change freely. */
 export interface Shape {

@@ -5,9 +5,9 @@
 
 import { z } from "zod";
 
-import { KeyAccess } from "../contract/accessControl";
+import { KeyAccess } from "../../contract/accessControl";
 import { Egress, RecoveryMode } from "./options";
-import type { Problem } from "../contract/problems";
+import type { Problem } from "../../contract/problems";
 
 /** Whether a value becomes known only later: an output of Pulumi, or a promise. */
 function isLater(value: unknown): boolean {

@@ -1,12 +1,16 @@
 /** The cluster's options and their defaults. */
 
-import { resolveAccess, type Access, type AccessControlOptions } from "../contract/accessControl";
-import { firstAuthorities } from "../contract/authorities";
-import type { ArtifactSource } from "./artifacts";
-import { etcdLimits } from "./etcdEnvironment";
+import {
+  resolveAccess,
+  type Access,
+  type AccessControlOptions,
+} from "../../contract/accessControl";
+import { firstAuthorities } from "../../contract/authorities";
+import type { ArtifactSource } from "../machine/artifacts";
+import { etcdLimits } from "../machine/etcdEnvironment";
 import { resolveMonitoring, type MonitoringOptions, type ResolvedMonitoring } from "./monitoring";
-import { physicalNames } from "./names";
-import { defaultZones } from "./regions";
+import { physicalNames } from "../names";
+import { defaultZones } from "../network/regions";
 
 /** How machines in private subnets reach the AWS API. */
 export const Egress = {
