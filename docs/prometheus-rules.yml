@@ -101,7 +101,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "etcd has raised its CORRUPT alarm and accepts no writes: the members' data differs."
-          description: "Run `make etcdctl ARGS=\"alarm list\"`. If no member answers, this alarm only lacks data: follow `no-leader`. After `make export` it is expected: leave it. Otherwise, do not take a backup or move the leader. If the list names a member, that member sets its data aside and joins again by itself. If it names none, bring all members back; `make status` shows the one that differs as `damaged`. Fence it (`make fence MEMBER=<name> ARGS=\"--confirm <cluster>\"`), run `make etcdctl ARGS=\"alarm disarm\"`, and give it a new volume (docs/membership.md, \"Another volume\"). If `make etcdctl ARGS=\"endpoint hashkv --cluster\"` shows no majority with the same hash, restore a backup (docs/operations.md#restore-to-a-point)."
+          description: "After `make export` this alarm is expected: leave it. Otherwise, do not take a backup or move the leader, and follow docs/operations.md#repair-a-corrupt-member."
           runbook: "docs/operations.md#corrupt"
       - alert: EtcdDbNearQuota
         expr: "max(etcd_mvcc_db_total_size_in_bytes{job=\"etcd\"} / etcd_server_quota_backend_bytes{job=\"etcd\"}) > 0.8"
@@ -121,7 +121,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "etcd has raised its NOSPACE alarm and accepts no writes. Compacting and defragmenting did not help."
-          description: "The leader's agent tries again every five minutes: it compacts, defragments and disarms the alarm. If everything in the database is in use, delete keys or raise `backendQuotaGiB`."
+          description: "The leader's agent compacts, defragments and disarms the alarm, and tries again at least every five minutes; `make status` says why that failed. If live data fills the quota, delete keys (`make etcdctl ARGS=\"del --prefix <prefix>\"`), or raise `backendQuotaGiB` (8 at most, and a third of `volumeSizeGiB` at most) and run `pulumi up`."
           runbook: "docs/operations.md#no-space"
       - alert: EtcdFsyncSlow
         expr: "max(histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=\"etcd\"}[5m]))) > 0.01"

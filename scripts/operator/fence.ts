@@ -11,7 +11,7 @@ Fences members: sets their auto scaling groups to zero, and waits until each mac
 restore --fenced requires. Volumes and their data stay. Without --confirm and the cluster's name it changes nothing and shows the state
 of each member. --release sets the groups back to one machine; each is the same member as before.`;
 
-/** Seconds for a group to go from one machine to none, or back. */
+/** Sets the number of machines in a member's auto scaling group; does not wait for it. */
 async function setMachines(member: Member, count: 0 | 1): Promise<void> {
   await new AutoScaling({}).updateAutoScalingGroup({
     AutoScalingGroupName: member.groupName,

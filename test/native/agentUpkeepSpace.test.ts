@@ -5,7 +5,7 @@ import { renameSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { UpkeepCluster } from "./upkeepCluster.ts";
+import { eventually, UpkeepCluster } from "./upkeepCluster.ts";
 
 const quotaBytes = 2 ** 26;
 const cluster = new UpkeepCluster("127.80.0", 3, quotaBytes);
@@ -32,6 +32,25 @@ async function databaseBytes(): Promise<number[]> {
       return answer.Status.dbSize;
     }),
   );
+}
+
+/** Raises NOSPACE, and lets the leader's first attempt fail on m2; repeated if an election comes in between. Returns the leader. */
+async function failedAttempt(): Promise<string> {
+  // Defragmentation writes its copy into this folder.
+  const folder = join(cluster.root("m2"), "var/lib/etcd/data/member/snap");
+  return eventually(async () => {
+    await fill(1_000_000, () => "history");
+    for (const { name } of cluster.members) cluster.forget(name);
+    const leader = await cluster.leader();
+    renameSync(folder, `${folder}.away`);
+    try {
+      const { problems } = await cluster.upkeep(leader);
+      assert.match(problems["defragmentation"] ?? "", /no such file or directory/);
+      return leader;
+    } finally {
+      renameSync(`${folder}.away`, folder);
+    }
+  });
 }
 
 describe("a database that has reached its quota", { timeout: 300_000 }, () => {
@@ -98,21 +117,31 @@ describe("a database that has reached its quota", { timeout: 300_000 }, () => {
     assert.equal(await cluster.etcdctl("m1", "alarm", "list"), "");
   });
 
-  it("tries again at the next check when a member has failed to defragment", async () => {
-    // etcd would end if it looked for old snapshots while their folder is gone.
-    await cluster.kill("m2");
-    cluster.startEtcd("m2", undefined, "--max-snapshots=0");
-    await cluster.serving("m2");
-    await fill(1_000_000, () => "history");
-    const leader = await cluster.leader();
-    cluster.forget(leader);
-    // Defragmentation writes its copy into this folder.
-    const folder = join(cluster.root("m2"), "var/lib/etcd/data/member/snap");
-    renameSync(folder, `${folder}.away`);
-    const { problems } = await cluster.upkeep(leader);
-    renameSync(`${folder}.away`, folder);
-    assert.match(problems["defragmentation"] ?? "", /no such file or directory/);
-    await cluster.upkeep(leader);
-    assert.equal(await cluster.etcdctl("m1", "alarm", "list"), "");
+  describe("when a member has failed to defragment", () => {
+    before(async () => {
+      // etcd would end if it looked for old snapshots while their folder is gone.
+      await cluster.kill("m2");
+      cluster.startEtcd("m2", undefined, "--max-snapshots=0");
+      await cluster.serving("m2");
+    });
+
+    it("tries again at the next check", async () => {
+      await failedAttempt();
+      // Far less than the five minutes between later attempts.
+      await eventually(async () => {
+        await cluster.upkeep(await cluster.leader());
+        assert.equal(await cluster.etcdctl("m1", "alarm", "list"), "");
+      });
+    });
+
+    it("forgets the failure once the alarm is cleared by hand", async () => {
+      const leader = await failedAttempt();
+      assert.equal(cluster.remembered(leader).failedCures, 1);
+      await eventually(async () => {
+        await cluster.etcdctl("m1", "alarm", "disarm");
+        await cluster.look(leader);
+        assert.equal(cluster.remembered(leader).failedCures, 0);
+      });
+    });
   });
 });

@@ -273,26 +273,29 @@ await forEachMinor((version, programs) => {
         if (n % 20 === 19) await sleep(800);
       }
     };
+    /** Moves leadership away from a member, unless an election has done so. */
+    const handOver = async (from: string | undefined): Promise<void> => {
+      const leader = await etcd.leading(members);
+      const next = members.find((member) => member !== leader);
+      assert.ok(next !== undefined);
+      const id = BigInt((await statusAtLast(etcd, next)).id).toString(16);
+      if (leader.name === from) await etcd.etcdctl(leader, "move-leader", id);
+    };
     /** S3 is slow to take an object of the old leader, so the new one uploads the same entries again, with later ones. */
-    const handOverDuringUpload = async (leader: Member, to: string): Promise<void> => {
-      await uploaded(leader);
-      const refused = new Promise<string>((resolve) => {
-        s3.refuse = (key) => {
-          const object = agent.parseJournalKey(key);
-          const isHeld = object?.isRecent === true && object.member === leader.name;
-          if (isHeld) resolve(key);
-          return isHeld;
-        };
-      });
-      await write(leader, 10);
-      const key = await refused;
-      await write(leader, 10);
-      const { raftAppliedIndex } = await statusAtLast(etcd, leader);
-      await etcd.etcdctl(leader, "move-leader", to);
-      await inBucket(raftAppliedIndex, 1);
+    const handOverDuringUpload = async (through: Member): Promise<void> => {
+      await uploaded(await etcd.leading(members));
+      s3.refuse = (key) => {
+        const object = agent.parseJournalKey(key);
+        if (object?.isRecent === true) overtaken ??= object;
+        return key === overtaken?.key;
+      };
+      await write(through, 10);
+      await stored(() => overtaken !== undefined);
+      await write(through, 10);
+      await handOver(overtaken?.member);
+      await uploaded(await etcd.leading(members));
       s3.refuse = () => false;
-      await stored(() => s3.objects.has(key));
-      overtaken = agent.parseJournalKey(key);
+      await stored(() => s3.objects.has(overtaken?.key ?? ""));
     };
     const newer = await nextMinor(version);
     if (newer !== undefined) later = new EtcdProcesses(folder, newer.programs, "127.78.3.1");
@@ -312,11 +315,8 @@ await forEachMinor((version, programs) => {
         await etcd.worksLike(any, newer.minor);
         workshop.etcdFolder = newer.programs;
       }
-      const next = members.find((member) => member !== leader);
-      assert.ok(next !== undefined);
-      const id = BigInt((await statusAtLast(etcd, next)).id).toString(16);
-      if (round === 0) await etcd.etcdctl(leader, "move-leader", id);
-      if (round === 2) await handOverDuringUpload(leader, id);
+      if (round === 0) await handOver(leader.name);
+      if (round === 2) await handOverDuringUpload(leader);
     }
     await uploaded(await etcd.leading(members));
     ending.abort();

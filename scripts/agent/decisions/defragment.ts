@@ -41,7 +41,7 @@ export interface DefragFacts {
   /** When members were last defragmented, and NOSPACE was last handled, as far as this machine knows. */
   readonly defragmentedAt: Readonly<Record<string, number>>;
   readonly curedAt: number | undefined;
-  /** Attempts to clear NOSPACE that have failed since the last one that worked. */
+  /** Attempts to clear NOSPACE that have failed since the alarm was raised. */
   readonly failedCures: number;
   readonly now: number;
 }
@@ -111,7 +111,7 @@ function isWorthIt(
 function cure({ members, curedAt, failedCures, now }: DefragFacts): DefragAction {
   const isRecent = curedAt !== undefined && now >= curedAt && now - curedAt < cureAgainMs;
   if (isRecent && failedCures !== 1) {
-    return idle("the quota is used up, and compacting and defragmenting did not help");
+    return idle("the quota is used up, and the last attempt to free space was a moment ago");
   }
   const able = inTurn(members.filter(({ healthy, isLearner }) => healthy && !isLearner));
   return { kind: "cure", members: able.map(({ name }) => name) };

@@ -153,6 +153,10 @@ class Run {
       ...(newest === undefined ? {} : { newest: { key: newest.key, takenAt: newest.takenAt } }),
       ...{ since: leadsNow === leads ? Math.min(since, now) : now, leads: leadsNow },
     };
+    if (this.#state.failedCures && view.alarms?.every(({ kind }) => kind !== "Nospace")) {
+      // Another leader or an operator has cleared it.
+      this.#state = { ...this.#state, curedAt: undefined, failedCures: 0 };
+    }
     if (newest !== undefined && counters?.logBytes !== undefined) {
       const { startedAt, logBytes: written } = counters;
       const reading = { after: newest.key, startedAt, written };
