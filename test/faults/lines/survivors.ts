@@ -69,10 +69,12 @@ const attestedSchema = z.looseObject({
 
 async function attested({ cluster }: Stage, name: string): Promise<z.infer<typeof holdingSchema>> {
   const bucket = cluster.bucketView();
-  const { generation } = await bucket.record();
+  const { generation, epoch: current } = await bucket.record();
   const epochs = (await bucket.keys("control/attestations/"))
     .filter((key) => key.endsWith(`/${name}.json`))
     .map((key) => Number(key.split("/")[2]))
+    // The line `hostile-member` leaves forged attestations for later epochs, and they cannot be deleted.
+    .filter((epoch) => epoch < current)
     .sort((one, other) => other - one);
   for (const epoch of epochs) {
     const { data, setAside } = attestedSchema.parse(
