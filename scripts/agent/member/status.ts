@@ -38,7 +38,8 @@ export async function status(): Promise<Record<string, unknown>> {
     ...(notice === undefined ? {} : { notice: notice.trim() }),
     service,
     configSha256: applied?.trim(),
-    ...(upkeep.at === 0 ? {} : { upkeep }),
+    // `budget` is the earlier name, which scripts may still read.
+    ...(upkeep.at === 0 ? {} : { upkeep: { ...upkeep, budget: upkeep.defragmentation } }),
     ...etcd,
   };
 }
