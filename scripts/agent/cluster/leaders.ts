@@ -41,8 +41,12 @@ export function parseLeaderKey(key: string): LeaderWord | undefined {
   return { member, generation: Number(generation), term: Number(term), leader };
 }
 
-/** The leaders on which more than half of the roster agree. */
-export function leadersByMost(words: readonly LeaderWord[], roster: readonly string[]): Leaders {
+/**
+ * The leaders on which more than half of the roster agree. Two members exist only on the way from or to one, which is m1, and the second
+ * may have no vote or no machine yet. So m1's report is enough then, as it is when m1 is alone.
+ */
+export function leadersByMost(words: readonly LeaderWord[], members: readonly string[]): Leaders {
+  const roster = members.length === 2 && members.includes("m1") ? ["m1"] : members;
   const sayers = new Map<string, Set<string>>();
   const leaders = new Map<number, string>();
   for (const { member, term, leader } of words) {

@@ -115,4 +115,11 @@ describe("a term's leader", () => {
   ])("is known when %s: %#", (_, words, leaders) => {
     expect([...leadersByMost(words, roster)]).toEqual(leaders);
   });
+
+  it("is known from m1 alone while the cluster grows from one member, but never from the new member alone", () => {
+    const growing = ["m1", "m2"];
+    expect([...leadersByMost([word("m1", "m1")], growing)]).toEqual([[5, "m1"]]);
+    expect([...leadersByMost([word("m2", "m2")], growing)]).toEqual([]);
+    expect([...leadersByMost([word("m1", "m1")], roster)]).toEqual([]);
+  });
 });
