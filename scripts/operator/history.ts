@@ -24,6 +24,9 @@ const historySchema = z.object({
     }),
   ),
   omitted: z.int(),
+  // The agents of earlier releases say nothing of these two.
+  missing: z.array(z.object({ from: z.int(), to: z.int().optional() })).optional(),
+  until: z.int().optional(),
 });
 
 /** The agent's answer. */
@@ -38,6 +41,18 @@ export function describe({ changes, omitted }: History, values: boolean): string
   const header = ["REVISION", "TIME", "USER", "CHANGE", "KEY", ...(values ? ["VALUE"] : [])];
   const more = `${omitted} older changes are left out: choose a narrower --prefix or a shorter --since\n`;
   return `${omitted === 0 ? "" : more}${table(header, rows)}`;
+}
+
+/** What the table cannot show: periods without a log, and where the log ends. */
+export function describeCoverage({ missing = [], until }: History): string[] {
+  const time = (at: number): string => new Date(at).toISOString();
+  return [
+    ...missing.map(
+      ({ from, to }) =>
+        `INCOMPLETE: changes from ${time(from)} ${to === undefined ? "on" : `to ${time(to)}`} cannot be listed: the bucket lacks their log, or a backup from before it`,
+    ),
+    ...(until === undefined ? [] : [`the log was read up to ${time(until)}`]),
+  ];
 }
 
 /** A follower, if there is one, else any member that can be reached. */
@@ -72,6 +87,7 @@ async function history(): Promise<number> {
     historySchema,
   );
   process.stdout.write(`${describe(found, values.values)}\n`);
+  for (const line of describeCoverage(found)) process.stderr.write(`${line}\n`);
   return 0;
 }
 

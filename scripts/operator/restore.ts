@@ -94,6 +94,7 @@ const momentSchema = z.object({
     since: z.int().optional(),
     generations: z.int(),
     isMore: z.boolean(),
+    entries: z.int().optional(),
   }),
 });
 
@@ -105,9 +106,15 @@ export function describeMoment({ copy, upTo, revision, generation, lost }: Momen
   const since =
     lost.since === undefined ? "" : `, the first at ${new Date(lost.since).toISOString()}`;
   const last = generation + lost.generations;
+  const atLeast = lost.isMore ? "at least " : "";
   return [
     `goes back to revision ${revision} of generation ${generation}: ${copy}, and the log after it up to entry ${upTo}`,
-    `lost: ${lost.isMore ? "at least " : ""}${lost.revisions} revisions, which changed ${lost.keys} keys${since}`,
+    `lost: ${atLeast}${lost.revisions} revisions, which changed ${atLeast}${lost.keys} keys${since}`,
+    ...(lost.isMore && lost.entries !== undefined
+      ? [
+          `not all of the later log was read: it has ${lost.entries} entries, each one revision at most`,
+        ]
+      : []),
     ...(lost.generations === 0 ? [] : [`lost: everything since, up to generation ${last}`]),
   ].join("\n");
 }

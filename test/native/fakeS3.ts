@@ -9,7 +9,16 @@ import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { S3 } from "@aws-sdk/client-s3";
 
-/** The parts of S3 that the agent needs, on loopback: conditional puts, ETags, listings by prefix, and faults on demand. */
+/** Objects by their places. */
+interface Series {
+  readonly length: number;
+  at(place: number): readonly [key: string, body: Buffer];
+}
+
+/** The most keys that S3 returns for one request. */
+const pageKeys = 1000;
+
+/** The parts of S3 that the agent needs, on loopback: conditional puts, ETags, listings in pages, and faults on demand. */
 export class FakeS3 {
   readonly objects = new Map<string, Buffer>();
   /** Keys that were put, in order. */
@@ -21,6 +30,10 @@ export class FakeS3 {
   folder: string | undefined;
   /** Keys that are listed but not found, as in a bucket whose versioning was just enabled. */
   readonly hidden = new Set<string>();
+  /** More objects than fit into memory, made on demand, in the order of their keys. */
+  series: Series = { length: 0, at: () => ["", Buffer.of()] };
+  /** Number of requests so far. */
+  requests = 0;
   #server: Server | undefined;
   #client: S3 | undefined;
 
@@ -63,6 +76,7 @@ export class FakeS3 {
   }
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    this.requests += 1;
     const url = new URL(request.url ?? "/", "http://s3");
     const key = decodeURIComponent(url.pathname.split("/").slice(2).join("/"));
     if (this.folder !== undefined && Number(request.headers["content-length"]) >= 2 ** 24) {
@@ -111,7 +125,9 @@ export class FakeS3 {
       createReadStream(file).pipe(response);
       return;
     }
-    const body = this.hidden.has(key) ? undefined : this.objects.get(key);
+    const [next, made] = this.#seriesFrom(key, 1)[0] ?? [];
+    const stored = next === key ? made : this.objects.get(key);
+    const body = this.hidden.has(key) ? undefined : stored;
     if (body === undefined) {
       fail(response, 404, "NoSuchKey");
       return;
@@ -119,16 +135,39 @@ export class FakeS3 {
     response.setHeader("ETag", etagOf(body)).setHeader("Content-Length", body.length).end(body);
   }
 
-  #list(url: URL, response: ServerResponse): void {
-    const prefix = url.searchParams.get("prefix") ?? "";
-    const after = url.searchParams.get("start-after") ?? "";
-    const keys = [...this.objects.keys(), ...this.files.keys()]
-      .filter((key) => key.startsWith(prefix) && key > after)
-      .sort();
-    const contents = keys.map((key) => `<Contents><Key>${key}</Key></Contents>`).join("");
+  /** The first objects of the series whose keys are not before a text. */
+  #seriesFrom(key: string, count: number): ReturnType<Series["at"]>[] {
+    let [low, high] = [0, this.series.length];
+    while (low < high) {
+      const middle = Math.floor((low + high) / 2);
+      if (this.series.at(middle)[0] < key) low = middle + 1;
+      else high = middle;
+    }
+    const length = Math.min(count, this.series.length - low);
+    return Array.from({ length }, (_, place) => this.series.at(low + place));
+  }
+
+  #list({ searchParams: query }: URL, response: ServerResponse): void {
+    const prefix = query.get("prefix") ?? "";
+    const after = query.get("continuation-token") ?? query.get("start-after") ?? "";
+    const most = Math.min(Number(query.get("max-keys") ?? pageKeys), pageKeys);
+    const found = [
+      ...this.objects,
+      ...[...this.files].map(([key, file]) => [key, { length: statSync(file).size }] as const),
+      ...this.#seriesFrom(after > prefix ? after : prefix, most + 2),
+    ]
+      .filter(([key]) => key.startsWith(prefix) && key > after)
+      .sort(([a], [b]) => (a < b ? -1 : 1));
+    const contents = found
+      .slice(0, most)
+      .map(([key, { length }]) => `<Contents><Key>${key}</Key><Size>${length}</Size></Contents>`);
+    const more =
+      found.length > most
+        ? `<IsTruncated>true</IsTruncated><NextContinuationToken>${found[most - 1]?.[0] ?? ""}</NextContinuationToken>`
+        : "<IsTruncated>false</IsTruncated>";
     response
       .setHeader("Content-Type", "application/xml")
-      .end(`<ListBucketResult><IsTruncated>false</IsTruncated>${contents}</ListBucketResult>`);
+      .end(`<ListBucketResult>${more}${contents.join("")}</ListBucketResult>`);
   }
 }
 

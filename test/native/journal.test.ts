@@ -336,7 +336,7 @@ await forEachMinor((version, programs) => {
     end.abort();
     await keeping;
     s3.refuse = () => false;
-    assert.deepEqual(lines, [`entries 1 to ${left - 1} are in no log: the next backup has them`]);
+    assert.deepEqual(lines, [`entries 1 to ${left - 1} are in no log: a backup is due`]);
     assert.equal(Math.min(...journal(6).map((piece) => piece.first)), left);
   });
 

@@ -85,6 +85,7 @@ interface Library extends Pick<AgentLibrary, "readDatabase" | "readLog" | "recov
     readonly seconds: number;
     readonly say: (line: string) => void;
     readonly reached?: (at: number) => Promise<void>;
+    readonly gap?: (since: number | undefined) => Promise<void>;
     readonly signal: AbortSignal;
   }): Promise<void>;
   withJournal(
@@ -183,6 +184,11 @@ function putEntry(term: number, index: number, value: Buffer): Buffer {
   const put = Buffer.concat([field(1, Buffer.from(`key-${index % 1000}`)), field(2, value)]);
   const request = Buffer.concat([agent.numberFields(BigInt(index)), field(4, put)]);
   return Buffer.concat([agent.numberFields(0n, BigInt(term), BigInt(index)), field(4, request)]);
+}
+
+/** An object of the log with one put. */
+export function onePut(term: number, index: number): Buffer {
+  return agent.frameBytes(2, putEntry(term, index, Buffer.from("value")), 0).bytes;
 }
 
 /** An entry that removes what is older than a revision. */

@@ -65,13 +65,22 @@ interface Library {
     wish: { readonly beforeRevision: number } | { readonly at: number },
     workshop: Workshop,
   ): Promise<Moment>;
-  historyAfter(
+  windowUpTo(bucket: Bucket, cluster: Cluster, backup: Backup, upTo: number): Promise<object>;
+  readHistory(
     bucket: Bucket,
-    cluster: Cluster,
-    backups: readonly Backup[],
+    window: object,
     workshop: Workshop,
     keeps: (key: string) => boolean,
   ): Promise<{ readonly revisions: readonly Revision[] }>;
+  keyChanges(
+    bucket: Bucket,
+    cluster: Cluster,
+    request: { readonly since: number; readonly prefix: string; readonly values: boolean },
+    workshop: Workshop,
+  ): Promise<{
+    readonly changes: readonly { readonly revision: number }[];
+    readonly missing: readonly object[];
+  }>;
   revisionsAfter(
     file: string,
     revision: number,
@@ -99,6 +108,7 @@ const library = bundled([
   "scripts/agent/adapters/datadir/revisions",
   "scripts/agent/recovery/fromJournal",
   "scripts/agent/recovery/history",
+  "scripts/agent/recovery/keyChanges",
   "scripts/agent/recovery/moment",
 ]) as Library;
 
@@ -414,13 +424,8 @@ await forEachMinor((version, programs) => {
   it("tells what every revision has changed, also what is compacted", async () => {
     const [first] = backups;
     assert.ok(first !== undefined);
-    const { revisions } = await library.historyAfter(
-      bucket,
-      cluster,
-      [first],
-      workshop,
-      () => true,
-    );
+    const window = await library.windowUpTo(bucket, cluster, first, Infinity);
+    const { revisions } = await library.readHistory(bucket, window, workshop, () => true);
     const newest = Math.max(...seen.keys());
     assert.equal(revisions.length, newest - first.revision);
     const keys = new Map(Object.entries(seen.get(first.revision)?.keys ?? {}));
@@ -437,6 +442,47 @@ await forEachMinor((version, programs) => {
       const holding = journal().filter(({ isRecent, rank }) => isRecent && rank.index >= to.index);
       assert.equal(to.at, Math.min(...holding.map(({ committedAt }) => committedAt)));
     }
+  });
+
+  /** The revisions that `history` lists since a time, and the periods that it cannot list. */
+  const listed = async (since: number): Promise<object> => {
+    const request = { since, prefix: "", values: false };
+    const { changes, missing } = await library.keyChanges(bucket, cluster, request, workshop);
+    return { revisions: [...new Set(changes.map(({ revision }) => revision))], missing };
+  };
+  const revisionsFrom = (first: number): number[] =>
+    Array.from({ length: Math.max(...seen.keys()) - first + 1 }, (_, place) => first + place);
+
+  it("lists every revision once, also past a damaged backup, and says that it knows nothing before the first backup", async (t) => {
+    const [first, second] = backups;
+    assert.ok(first !== undefined && second !== undefined);
+    const bytes = s3.objects.get(second.key) ?? Buffer.of();
+    t.after(() => s3.objects.set(second.key, bytes));
+    s3.objects.set(second.key, Buffer.from("damaged"));
+    assert.deepEqual(await listed(0), {
+      revisions: revisionsFrom(first.revision + 1),
+      missing: [{ from: 0, to: first.takenAt + 1000 }],
+    });
+  });
+
+  it("names the period whose log has expired, and refuses a revision in it", async (t) => {
+    const [first, second] = backups;
+    assert.ok(first !== undefined && second !== undefined);
+    const expired = journal().filter(({ rank }) => rank.index <= second.rank.index);
+    const bodies = expired.map(({ key }) => [key, s3.objects.get(key) ?? Buffer.of()] as const);
+    t.after(() => bodies.map(([key, body]) => s3.objects.set(key, body)));
+    for (const { key } of expired) s3.objects.delete(key);
+    const since = first.takenAt + 1000;
+    assert.deepEqual(await listed(since), {
+      revisions: revisionsFrom(second.revision + 1),
+      missing: [{ from: since, to: second.takenAt + 1000 }],
+    });
+    await assert.rejects(
+      library.findMoment(bucket, cluster, { beforeRevision: second.revision }, workshop),
+      {
+        message: `the bucket lacks the log after revision ${first.revision} of generation 1: choose an earlier revision, or a backup`,
+      },
+    );
   });
 
   it("tells who it was where access control is on", async () => {
@@ -464,7 +510,8 @@ await forEachMinor((version, programs) => {
     await keeping;
     const alone = { generation: 2, roster: [only] };
     const none = (): boolean => false;
-    const { revisions } = await library.historyAfter(bucket, alone, [backup], workshop, none);
+    const window = await library.windowUpTo(bucket, alone, backup, Infinity);
+    const { revisions } = await library.readHistory(bucket, window, workshop, none);
     const users = revisions.map(({ user }) => user);
     assert.deepEqual(users, [undefined, "alice", "root"]);
   });

@@ -8,13 +8,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { insist } from "../adapters/aws/insist";
 import type { Bucket } from "../adapters/aws/s3";
 import { LeaderLog } from "../adapters/datadir/wal/entries";
-import { unbrokenLog } from "../cluster/journal";
+import { unbrokenLog, type UnbrokenLog } from "../cluster/journal";
 import { journalKey } from "../cluster/journalKey";
 import type { Rank } from "../cluster/logPosition";
 import type { MemberStatus } from "../cluster/memberList";
 import { Pack, stamped, type Stamped } from "./journalPack";
 import { leadersCopy, leadersOf, type Copy } from "./journalStore";
-import { listBackups } from "./store";
+import { listBackups, newestBackup } from "./store";
 
 /** What the journal needs. */
 export interface JournalTask {
@@ -38,6 +38,11 @@ export interface JournalTask {
    * majority has named this leader.
    */
   readonly reached?: (at: number) => Promise<void>;
+  /**
+   * Called when a gap in the log keeps a restore from reaching the present, with the time that it would reach. Called with undefined once there
+   * is no such gap, because a backup covers it. `reached` is not called in between.
+   */
+  readonly gap?: (since: number | undefined) => Promise<void>;
   /** Ends the upload. */
   readonly signal?: AbortSignal;
 }
@@ -88,7 +93,13 @@ interface Leading extends JournalTask {
   /** The last applied entry; undefined once this member no longer leads in the term. */
   readonly applied: () => Promise<bigint | undefined>;
   /** Where the copies ended when the upload began, and the backup that they follow. */
-  readonly ends: Record<"start" | Copy, Rank>;
+  readonly ends: JournalEnds;
+}
+
+/** The last entry of each copy's unbroken log after the newest backup, and where that log starts. */
+interface JournalEnds extends Record<"start" | Copy, Rank> {
+  /** When the recent copy's last entry was known to be committed, or else when the backup was taken; 0 without either. */
+  readonly at: number;
 }
 
 /** Uploads what follows the end of the recent copy, into both copies. */
@@ -98,6 +109,11 @@ async function followLog(task: Leading): Promise<void> {
   let log: LeaderLog | undefined;
   let blindSince: number | undefined;
   let counts = false;
+  /** The last entry that is neither in the bucket nor in etcd's log any more. */
+  let missing: bigint | undefined;
+  /** An earlier upload may have reported one. */
+  let hasGap = true;
+  let uploadedAt = ends.at;
   let isTold = false;
   const next = (): bigint => log?.next ?? BigInt(ends.recent.index) + 1n;
   const opened = performance.now();
@@ -114,8 +130,11 @@ async function followLog(task: Leading): Promise<void> {
       const read = index < from ? undefined : await log?.piece(index);
       if (read !== undefined) {
         if (read.first > from) {
-          task.say(`entries ${from} to ${read.first - 1n} are in no log: the next backup has them`);
+          task.say(`entries ${from} to ${read.first - 1n} are in no log: a backup is due`);
+          if (missing === undefined) await task.gap?.(uploadedAt);
+          [missing, hasGap] = [read.first - 1n, true];
         }
+        uploadedAt = knownAt;
         const piece = stamped(read, knownAt);
         await both(put("recent", task, piece), lasting.add(piece));
       }
@@ -126,10 +145,15 @@ async function followLog(task: Leading): Promise<void> {
           `etcd has applied entry ${index}, and its log cannot be read from ${from} on`,
         );
       }
+      if (missing !== undefined && (await hasBackupOf(task, missing))) missing = undefined;
+      if (hasGap && missing === undefined && blindSince === undefined) {
+        await task.gap?.(undefined);
+        hasGap = false;
+      }
       if (isComplete) {
         counts ||= await isNamed(task, term);
-        if (counts) await task.reached?.(knownAt);
-        else if (!isTold && performance.now() - opened > blindMs) {
+        if (counts && missing === undefined) await task.reached?.(knownAt);
+        else if (!counts && !isTold && performance.now() - opened > blindMs) {
           task.say(
             "a restore would ignore this log: too few members have reported this member as leader",
           );
@@ -204,14 +228,23 @@ async function isNamed(
   return (await leadersOf(bucket, generation, roster)).get(Number(term)) === member;
 }
 
+/** Whether this member has taken a backup that contains an entry. */
+async function hasBackupOf(
+  { bucket, generation, member }: JournalTask,
+  index: bigint,
+): Promise<boolean> {
+  const rank = (await newestBackup(bucket, [member], {}, generation))?.rank;
+  return rank?.generation === generation && rank.index >= index;
+}
+
 /**
- * The last entry of each copy's unbroken log after the newest backup, and where that log starts. Objects that claim to be newer than this leader's
+ * Where the log in the bucket ends. Objects that claim to be newer than this leader's
  * log are ignored, and so are those that a restore would ignore: the next ones have their entries.
  */
 async function endsOfJournal(
   { bucket, generation, member, roster }: JournalTask,
   leader: { readonly term: bigint; readonly index: bigint },
-): Promise<Record<"start" | Copy, Rank>> {
+): Promise<JournalEnds> {
   const isOurs = ({ rank }: { readonly rank: Rank }): boolean =>
     rank.generation === generation && rank.term <= leader.term && rank.index <= leader.index;
   // This member knows that it leads, even before the others report it.
@@ -221,11 +254,13 @@ async function endsOfJournal(
   const newest = backups[0]?.rank ?? { generation, term: 0, index: 0 };
   const { byLeader, journal } = await leadersCopy(bucket, leaders, backups, newest);
   const start = byLeader?.rank ?? newest;
-  const endOf = (copy: Copy): Rank => {
+  const logOf = (copy: Copy): UnbrokenLog => {
     const own = journal.filter(({ isRecent = false }) => isRecent === (copy === "recent"));
-    return unbrokenLog(start, own.filter(isOurs)).end;
+    return unbrokenLog(start, own.filter(isOurs));
   };
-  return { start, recent: endOf("recent"), lasting: endOf("lasting") };
+  const recent = logOf("recent");
+  const at = recent.objects.at(-1)?.committedAt ?? (byLeader ?? backups[0])?.takenAt ?? 0;
+  return { start, recent: recent.end, lasting: logOf("lasting").end, at };
 }
 
 async function put(

@@ -35,6 +35,8 @@ export interface Assembled {
 export interface LogPart {
   /** Index of the last entry to take; without it, the whole log. */
   readonly upTo?: number;
+  /** Whether a log that ends before `upTo` is used as far as it goes. */
+  readonly acceptsShortLog?: boolean;
   /** How much of it is applied at once. */
   readonly portionBytes?: number;
   /** Gets every entry before it is added, and returns what is added in its place. */

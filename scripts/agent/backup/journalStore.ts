@@ -6,7 +6,8 @@ import { memberNames, storage, thinnedTag } from "../../../components/contract/s
 import { insist } from "../adapters/aws/insist";
 import { WrongContent } from "../adapters/aws/objectStore";
 import type { Bucket } from "../adapters/aws/s3";
-import { inventions, lastTerms, writtenByLeaders } from "../cluster/journal";
+import { say } from "../adapters/os/log";
+import { inventions, lastTerms, unbrokenLog, writtenByLeaders } from "../cluster/journal";
 import { journalPosition, parseJournalKey, type JournalObject } from "../cluster/journalKey";
 import {
   leadersByMost,
@@ -19,7 +20,7 @@ import { compareRanks, type Rank } from "../cluster/logPosition";
 import type { ClusterRecord } from "../cluster/record";
 import type { BackupFact, Birth } from "../decisions/facts";
 
-type Keys = Pick<Bucket, "keys">;
+type Keys = Pick<Bucket, "keys" | "list">;
 
 /** Milliseconds for which a refused listing is repeated: the agent's rounds wait for it. */
 const listMs = 5000;
@@ -30,29 +31,70 @@ export const emptyHash = createHash("sha256").digest("hex");
 /** The two copies of the log: one-second objects, and lasting ones. */
 export type Copy = "recent" | "lasting";
 
-/**
- * Lists the log after a position, from all members. Other keys are ignored. If a member has too many keys to list, the first ones are used, because
- * they continue from the position.
- */
-export async function journalBehind(
+/** Objects of the log. */
+export interface JournalListing {
+  readonly objects: readonly JournalObject[];
+  /** Whether a member has too many keys to list. Its first ones are here, which continue from the position. */
+  readonly isTruncated: boolean;
+}
+
+/** Which part of the log to list. */
+interface JournalRange {
+  readonly members: readonly string[];
+  readonly copy: Copy;
+  /** Whether an object lies beyond what is needed. */
+  readonly isPast?: (object: JournalObject) => boolean;
+}
+
+/** Lists one copy of the log after a position, within its generation. Other keys are ignored. */
+export async function listJournal(
   bucket: Keys,
   after: Rank,
-  copies: readonly Copy[] = ["recent", "lasting"],
-): Promise<JournalObject[]> {
-  const list = async (member: string, copy: Copy): Promise<string[]> => {
-    const isRecent = copy === "recent";
-    const prefix = isRecent ? `${storage.recentJournal(member)}g` : storage.journalObjects(member);
-    const position = journalPosition(member, after, isRecent);
-    return insist(() => bucket.keys(prefix, position, "first"), listMs);
+  { members, copy, isPast }: JournalRange,
+): Promise<JournalListing> {
+  const isRecent = copy === "recent";
+  const endsListing = (key: string): boolean => {
+    const object = parseJournalKey(key);
+    if (object === undefined) return false;
+    return object.rank.generation > after.generation || isPast?.(object) === true;
   };
-  const all = await Promise.all(
-    memberNames.flatMap((member) => copies.map((copy) => list(member, copy))),
+  const listings = await Promise.all(
+    members.map(async (member) => {
+      const prefix = isRecent
+        ? `${storage.recentJournal(member)}g`
+        : storage.journalObjects(member);
+      const range = { after: journalPosition(member, after, isRecent), isPast: endsListing };
+      return insist(() => bucket.list(prefix, range), listMs);
+    }),
   );
-  return all
-    .flat()
-    .map(parseJournalKey)
-    .filter((object) => object?.rank.generation === after.generation)
-    .filter((object) => object !== undefined);
+  const objects = listings
+    .flatMap((listing) => listing.objects)
+    .flatMap(({ key, bytes }) => {
+      const object = parseJournalKey(key);
+      return object?.rank.generation === after.generation ? [{ ...object, bytes }] : [];
+    });
+  return { objects, isTruncated: listings.some(({ isTruncated }) => isTruncated) };
+}
+
+/**
+ * Lists both copies of the log after a position, from all members. After two days without a backup there are too many one-second objects
+ * to list. The lasting copy reaches further then, and a second listing finds the seconds that follow it.
+ */
+export async function journalBehind(bucket: Keys, after: Rank): Promise<JournalObject[]> {
+  const members = memberNames;
+  const [recent, lasting] = await Promise.all([
+    listJournal(bucket, after, { members, copy: "recent" }),
+    listJournal(bucket, after, { members, copy: "lasting" }),
+  ]);
+  const objects = [...recent.objects, ...lasting.objects];
+  if (!recent.isTruncated && !lasting.isTruncated) return objects;
+  const { end } = unbrokenLog(after, objects);
+  const rest = await listJournal(bucket, end, { members, copy: "recent" });
+  if (rest.isTruncated) {
+    say(`the log after entry ${end.index} has too many objects to list: its end may be missing`);
+  }
+  const known = new Set(objects.map(({ key }) => key));
+  return [...objects, ...rest.objects.filter(({ key }) => !known.has(key))];
 }
 
 /** The leaders of a generation, as the roster's members have reported them in the bucket. */
@@ -142,13 +184,16 @@ export async function markJournal(
   proven: Rank,
 ): Promise<boolean> {
   const marked = `${storage.journal(member)}marked/`;
-  const last = (await bucket.keys(marked, undefined, "first")).at(-1);
-  const since = last === undefined ? "" : storage.journal(member) + last.slice(marked.length);
-  const covered = (await bucket.keys(storage.journalObjects(member), since, "first"))
-    .filter((key) => {
-      const object = parseJournalKey(key);
-      return object !== undefined && compareRanks(object.rank, proven) <= 0;
-    })
+  const last = (await bucket.list(marked)).objects.at(-1)?.key;
+  const after = last === undefined ? "" : storage.journal(member) + last.slice(marked.length);
+  const order = (key: string): number | undefined => {
+    const object = parseJournalKey(key);
+    return object && compareRanks(object.rank, proven);
+  };
+  const isPast = (key: string): boolean => (order(key) ?? 0) > 0;
+  const covered = (await bucket.list(storage.journalObjects(member), { after, isPast })).objects
+    .map(({ key }) => key)
+    .filter((key) => (order(key) ?? 1) <= 0)
     .slice(0, mostMarks);
   for (let at = 0; at < covered.length; at += marksAtOnce) {
     const some = covered.slice(at, at + marksAtOnce);

@@ -81,3 +81,8 @@ export function parseBackupKey(key: string): Backup | undefined {
 export function newestFirst(a: Backup, b: Backup): number {
   return compareRanks(b.rank, a.rank) || b.takenAt - a.takenAt || (a.key < b.key ? -1 : 1);
 }
+
+/** Whether everything in a backup was committed before a time. Its key has whole seconds. */
+export function isTakenBefore({ takenAt }: Backup, at: number): boolean {
+  return takenAt + 1000 <= at;
+}

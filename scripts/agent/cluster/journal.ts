@@ -118,3 +118,25 @@ export function commitTimes(after: Rank, all: readonly JournalObject[]): CommitT
     .map(({ rank, committedAt }) => ({ index: rank.index, at: (at = Math.min(at, committedAt)) }))
     .reverse();
 }
+
+/** Size of the unbroken log after a position, up to an entry. */
+export function logBytes(after: Rank, all: readonly JournalObject[], upTo = Infinity): number {
+  return unbrokenLog(after, all)
+    .objects.filter(({ first }) => first <= upTo)
+    .reduce((sum, { bytes = 0 }) => sum + bytes, 0);
+}
+
+/** The end of the unbroken log that follows an entry, as far as it fits into a number of objects and of bytes. */
+export function endWithin(
+  objects: readonly JournalObject[],
+  index: number,
+  most: { readonly objects: number; readonly bytes: number },
+): number {
+  let [end, sum] = [index, 0];
+  const later = objects.filter(({ rank }) => rank.index > index).slice(0, most.objects);
+  for (const { rank, bytes = 0 } of later) {
+    if (sum >= most.bytes) break;
+    [end, sum] = [rank.index, sum + bytes];
+  }
+  return end;
+}

@@ -28,6 +28,8 @@ export interface JournalObject {
   readonly ledIn?: number;
   /** Whether it belongs to the recent copy, which expires by age. */
   readonly isRecent?: boolean;
+  /** Its size, if it comes from a listing. */
+  readonly bytes?: number;
 }
 
 const timeText = (milliseconds: number): string =>

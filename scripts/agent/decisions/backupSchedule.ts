@@ -42,6 +42,8 @@ export interface BackupSituation {
   readonly since: number;
   /** Sizes of the log since the newest backup and of the database; absent without a journal. */
   readonly log?: { readonly bytes: number; readonly dbBytes: number } | undefined;
+  /** Whether the log in the bucket has a gap that no backup covers. */
+  readonly hasLogGap?: boolean;
   readonly everyMinutes: number;
   /** Milliseconds since 1970. */
   readonly now: number;
@@ -73,12 +75,15 @@ function isLogLong({ log, own, now }: BackupSituation): boolean {
  */
 export function backupDue(
   situation: BackupSituation,
-): "formed" | "scheduled" | "grown" | undefined {
+): "formed" | "scheduled" | "grown" | "gap" | undefined {
   const { status, generation, corrupt, newest, own, since, everyMinutes, now } = situation;
   if (status?.leader === undefined || status.isLearner || generation === undefined || corrupt) {
     return undefined;
   }
   const leads = status.leader === status.id;
+  if (leads && situation.hasLogGap === true) {
+    return "gap";
+  }
   if (leads && isLogLong(situation)) {
     return "grown";
   }

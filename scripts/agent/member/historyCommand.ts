@@ -10,116 +10,16 @@ import { paths } from "../adapters/os/paths";
 import { Refusal } from "../adapters/os/retry";
 import { isMounted, volumeInUse } from "../adapters/volume/device";
 import { mustHaveRoom, withWorkFolder } from "../adapters/volume/scratch";
-import { listBackups } from "../backup/store";
-import type { Backup } from "../cluster/backupKey";
-import { unbrokenLog } from "../cluster/journal";
-import type { JournalObject } from "../cluster/journalKey";
-import { compareRanks, type Rank } from "../cluster/logPosition";
 import type { Workshop } from "../recovery/fromJournal";
-import { historyAfter, leadersLog, type Cluster } from "../recovery/history";
-import { findMoment, isTakenBefore, type Moment, type MomentWish } from "../recovery/moment";
-
-/** Which changes to list. */
-export interface HistoryWish {
-  /** In milliseconds since 1970. */
-  readonly since: number;
-  readonly prefix: string;
-  /** Whether to include the values. */
-  readonly values: boolean;
-}
-
-/** A change of a key, as `history` prints it. */
-export interface PrintedChange {
-  readonly revision: number;
-  /** When it was known to be committed, in milliseconds since 1970, by the leader's clock. */
-  readonly at: number;
-  readonly user?: string;
-  readonly kind: "put" | "delete";
-  readonly key: string;
-  readonly value?: string;
-}
-
-/** What `history` prints. */
-export interface HistoryAnswer {
-  /** Oldest first. */
-  readonly changes: readonly PrintedChange[];
-  /** Number of older changes that did not fit. */
-  readonly omitted: number;
-}
-
-/** Limits of one answer: characters of keys and values, and changes. */
-const most = { characters: 16 * 2 ** 20, changes: 20_000 } as const;
+import type { Cluster } from "../recovery/history";
+import { keyChanges, type HistoryAnswer, type HistoryRequest } from "../recovery/keyChanges";
+import { findMoment, type Moment, type MomentWish } from "../recovery/moment";
 
 /** Lists who changed which key when. */
-export async function history({ since, prefix, values }: HistoryWish): Promise<HistoryAnswer> {
-  const bytes = Buffer.from(prefix).toString("latin1");
-  const isWanted = (key: string): boolean => key.startsWith(bytes);
-  return withJournalOnly(async (bucket, cluster, workshop) => {
-    const backups = await listBackups(bucket, cluster.generation);
-    const changes: PrintedChange[] = [];
-    for (const start of await startsOf(bucket, cluster, backups, since)) {
-      const keeps = (key: string): boolean => values && isWanted(key);
-      for (const revision of (await historyAfter(bucket, cluster, [start], workshop, keeps))
-        .revisions) {
-        const { at } = revision.last;
-        if (at < since) continue;
-        for (const { key, deleted, value } of revision.changes.filter((each) =>
-          isWanted(each.key),
-        )) {
-          changes.push({
-            ...{ revision: revision.revision, at, kind: deleted ? "delete" : "put" },
-            ...(revision.user === undefined ? {} : { user: textOf(revision.user) }),
-            key: textOf(key),
-            ...(value === undefined ? {} : { value: value.toString() }),
-          });
-        }
-      }
-    }
-    return newestOf(changes);
-  });
-}
-
-const textOf = (bytes: string): string => Buffer.from(bytes, "latin1").toString();
-
-/**
- * Where to start reading the log since a time: at the newest backup before it, and again after each gap and in each generation. Backups
- * without a log are left out.
- */
-async function startsOf(
-  bucket: Bucket,
-  cluster: Cluster,
-  newestFirst: readonly Backup[],
-  since: number,
-): Promise<Backup[]> {
-  const before = newestFirst.findIndex((backup) => isTakenBefore(backup, since));
-  const oldestFirst = newestFirst.slice(0, before < 0 ? undefined : before + 1).reverse();
-  const starts: Backup[] = [];
-  const logs = new Map<number, readonly JournalObject[]>();
-  let end: Rank | undefined;
-  for (const backup of oldestFirst) {
-    const { rank } = backup;
-    if (end !== undefined && compareRanks(rank, end) <= 0) continue;
-    const log = logs.get(rank.generation) ?? (await leadersLog(bucket, cluster, rank));
-    logs.set(rank.generation, log);
-    const part = unbrokenLog(rank, log);
-    if (part.objects.length === 0) continue;
-    starts.push(backup);
-    end = part.end;
-  }
-  return starts;
-}
-
-/** The newest changes, as many as fit into one answer. */
-function newestOf(changes: readonly PrintedChange[]): HistoryAnswer {
-  let characters = 0;
-  let first = changes.length;
-  while (first > 0 && changes.length - first < most.changes) {
-    const { key, value = "" } = changes[first - 1] ?? { key: "" };
-    characters += key.length + value.length;
-    if (characters > most.characters) break;
-    first -= 1;
-  }
-  return { changes: changes.slice(first), omitted: first };
+export async function history(request: HistoryRequest): Promise<HistoryAnswer> {
+  return withJournalOnly((bucket, cluster, workshop) =>
+    keyChanges(bucket, cluster, request, workshop),
+  );
 }
 
 /** What `moment` prints. */
@@ -160,27 +60,34 @@ async function withJournalOnly<T>(
   }
   const { bucket } = machine;
   const { record } = await mustReadRecord(bucket);
-  const [newest] = await listBackups(bucket, record.generation);
-  return replayed(config, bucket, newest, (workshop) => action(bucket, record, workshop));
+  return replayed(config, bucket, (workshop) => action(bucket, record, workshop));
 }
 
-/** Replays a log that follows a backup, in a folder on the data volume. One at a time. */
+/**
+ * Replays a log that follows a backup, in a folder on the data volume. One at a time.
+ *
+ * @param mostGrowth the most that a log can add to a database; there is no limit when its compactions are left out
+ */
 export async function replayed<T>(
   config: MemberConfig,
   bucket: Bucket,
-  newest: Backup | undefined,
   action: (workshop: Workshop) => Promise<T>,
+  mostGrowth = Infinity,
 ): Promise<T> {
   if (!(await isMounted((await volumeInUse()) ?? config.volume.id))) {
     throw new Refusal("this machine has no data volume to work on: use another member");
   }
-  if (newest === undefined) throw new Refusal("there is no backup for the log to start from");
-  const replay = async (): Promise<T> => {
-    const { bytes } = await bucket.head(newest.key);
-    await mustHaveRoom({ dbBytes: bytes, quotaBytes: quotaOf(config), copies: 3 });
-    return withWorkFolder("history", (folder) =>
-      action({ folder, etcdFolder: paths.etcdFolder, log: say }),
+  const checkRoom: Workshop["checkRoom"] = async ({ key }, logBytes) =>
+    mustHaveRoom({
+      // The source of a first generation is empty.
+      dbBytes: key === "" ? 0 : (await bucket.head(key)).bytes,
+      logBytes: Math.min(logBytes, mostGrowth),
+      quotaBytes: quotaOf(config),
+      copies: 3,
+    });
+  const replay = async (): Promise<T> =>
+    withWorkFolder("history", (folder) =>
+      action({ folder, etcdFolder: paths.etcdFolder, log: say, checkRoom }),
     );
-  };
   return withLock(replay, 5, paths.historyLock);
 }

@@ -1,12 +1,13 @@
 /** The command `import`: makes a backup of this cluster from what an operator has copied of another cluster's bucket. */
 
-import { memberNames, storage } from "../../../components/contract/storage";
+import { storage } from "../../../components/contract/storage";
 import { mustReadRecord } from "../adapters/aws/recordStore";
 import { readDatabase } from "../adapters/datadir/database";
 import { approvedState, thisMachine } from "../adapters/machine/desiredState";
+import { quotaOf } from "../adapters/machine/etcdEnvironment";
 import { Refusal } from "../adapters/os/retry";
 import { backupOf } from "../backup/take";
-import { newestBackup } from "../backup/store";
+import type { Workshop } from "../recovery/fromJournal";
 import { newestCopy } from "../recovery/newestCopy";
 import { replayed } from "./historyCommand";
 
@@ -33,12 +34,12 @@ export async function importCopy(clusterUid: string, only?: string): Promise<Imp
   if (record.clusterUid !== clusterUid) {
     throw new Refusal(`what was copied is of cluster ${record.clusterUid}, not ${clusterUid}`);
   }
-  const newest = await newestBackup(theirs, memberNames, {}, record.generation);
-  return replayed(config, theirs, newest, async (workshop) => {
+  const convert = async (workshop: Workshop): Promise<ImportAnswer> => {
     const { file, sha256 } = await newestCopy(theirs, record, workshop, only);
     const backup = backupOf(member, { generation: 1 }, await readDatabase(file), sha256);
     // One that exists has the same hash in its name, and is checked when it is restored.
     await bucket.upload(backup.key, file, { sha256 });
     return { key: backup.key, revision: backup.revision };
-  });
+  };
+  return replayed(config, theirs, convert, quotaOf(config));
 }

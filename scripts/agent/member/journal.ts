@@ -1,6 +1,6 @@
 /** Reports this member's leader, and runs the journal while it leads. */
 
-import { utimes, writeFile } from "node:fs/promises";
+import { rename, rm, utimes, writeFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import type { MemberConfig } from "../../../components/contract/memberConfig";
@@ -111,10 +111,11 @@ export class JournalWriter {
         ...{ ...how, generation, say, logFolder: paths.writeAheadLog },
         ...{ member: this.#machine.member, bucket: this.#machine.bucket },
         roster: roster.map(({ name }) => name),
-        reached: async (at) => {
-          await writeFile(paths.journal, "");
-          await utimes(paths.journal, at / 1000, at / 1000);
-        },
+        reached: (at) => stamp(paths.journal, at),
+        gap: (since) =>
+          since === undefined
+            ? rm(paths.journalGap, { force: true })
+            : stamp(paths.journalGap, since),
       });
     };
     await withLock(write, askMs / 1000, paths.uploadLock, "shared");
@@ -127,6 +128,14 @@ export class JournalWriter {
     if (record === undefined) throw new Error("the cluster record was not read yet");
     return record;
   }
+}
+
+/** Stores a time, in milliseconds since 1970, as a file's modification time. */
+async function stamp(file: string, at: number): Promise<void> {
+  // Renamed into place, so that a reader never sees the time of the write.
+  await writeFile(`${file}.new`, "");
+  await utimes(`${file}.new`, at / 1000, at / 1000);
+  await rename(`${file}.new`, file);
 }
 
 /**

@@ -196,6 +196,7 @@ async function cutAt(
 ): Promise<Copy> {
   if (copy.source.kind !== "backup") throw new Refusal(`${copy.name} is not a backup`);
   const { rank } = copy;
-  const backup = { ...copy.source.backup, journal: await leadersLog(bucket, record, rank) };
+  const journal = await leadersLog(bucket, record, rank, cut.index);
+  const backup = { ...copy.source.backup, journal };
   return { ...copy, source: { kind: "backup", backup, cut } };
 }

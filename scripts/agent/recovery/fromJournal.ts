@@ -6,6 +6,7 @@ import { join } from "node:path";
 import type { Bucket } from "../adapters/aws/s3";
 import type { Apply } from "../backup/appliedLog";
 import { assemble, type Assembled, type LogPart } from "../backup/journalSource";
+import { logBytes } from "../cluster/journal";
 import { compareRanks, type Rank } from "../cluster/logPosition";
 import type { BackupFact } from "../decisions/facts";
 import { applyLog, recoverSurvivor, type RecoveredSurvivor } from "./snapshotFromWal";
@@ -16,6 +17,8 @@ export interface Workshop {
   readonly folder: string;
   readonly etcdFolder: string;
   readonly log: (line: string) => void;
+  /** Throws if the folder has no room for a backup and this many bytes of log. Without it, nothing is checked beforehand. */
+  readonly checkRoom?: (backup: BackupFact, logBytes: number) => Promise<void>;
 }
 
 /**
@@ -28,9 +31,10 @@ export async function recoverFromJournal(
   bucket: Bucket,
   backup: BackupFact,
   upTo: Rank,
-  { folder, etcdFolder, log }: Workshop,
+  { folder, etcdFolder, log, checkRoom }: Workshop,
   part: LogPart = {},
 ): Promise<Assembled & { readonly recovered?: RecoveredSurvivor }> {
+  await checkRoom?.(backup, logBytes(backup.rank, backup.journal ?? [], part.upTo));
   const dataDirectory = join(folder, "assembled");
   await rm(dataDirectory, { recursive: true, force: true });
   try {
@@ -40,7 +44,7 @@ export async function recoverFromJournal(
     for (const problem of assembled.problems) log(problem);
     const start = backup.birth === undefined ? backup.key : "the source of this generation";
     log(`${start}, and the log after it up to entry ${assembled.end.index}`);
-    const isShort = assembled.end.index < (part.upTo ?? 0);
+    const isShort = part.acceptsShortLog !== true && assembled.end.index < (part.upTo ?? 0);
     if (isShort || compareRanks(assembled.end, upTo) < 0) return assembled;
     const workFolder = join(folder, "survivor");
     const recovered = await recoverSurvivor({ dataDirectory, workFolder, etcdFolder, log });

@@ -5,12 +5,21 @@ import { rm } from "node:fs/promises";
 import type { Bucket } from "../adapters/aws/s3";
 import { Refusal } from "../adapters/os/retry";
 import { listBackups } from "../backup/store";
-import type { Backup } from "../cluster/backupKey";
-import { commitTimes, unbrokenLog } from "../cluster/journal";
+import { isTakenBefore, type Backup } from "../cluster/backupKey";
+import { commitTimes, endWithin, unbrokenLog } from "../cluster/journal";
+import type { JournalObject } from "../cluster/journalKey";
 import type { PlacedRevision } from "../cluster/keyHistory";
 import { compareRanks, type Rank } from "../cluster/logPosition";
 import { recoverFromJournal, type Workshop } from "./fromJournal";
-import { historyAfter, leadersLog, type Cluster, type History } from "./history";
+import {
+  afterUsableBackup,
+  leadersLog,
+  listLeadersLog,
+  readHistory,
+  type Cluster,
+  type History,
+  type LogWindow,
+} from "./history";
 
 /** Where to go back to: the state just before a revision, or the last one known to be committed at a time, in milliseconds since 1970. */
 export type MomentWish = { readonly beforeRevision: number } | { readonly at: number };
@@ -33,12 +42,32 @@ export interface Moment {
     readonly since?: number;
     /** Later generations, which are lost completely. */
     readonly generations: number;
-    /** Whether more is lost: a part of the log is missing. */
+    /** Whether more may be lost than is counted here: the log was not read to its end. */
     readonly isMore: boolean;
+    /** Later entries of the same generation's log, as far as the bucket knows of them. Each made one revision at most. */
+    readonly entries: number;
   };
 }
 
-/** Finds a moment in the log of all generations so far. Reads the bucket and changes nothing. */
+/** How much log is read beyond the moment, to tell what is lost: ten minutes of a quiet cluster. */
+const lookAhead = { objects: 600, bytes: 8 * 2 ** 20 } as const;
+
+/** A question about the bucket. */
+interface Search {
+  readonly bucket: Bucket;
+  readonly cluster: Cluster;
+  /** Newest first. */
+  readonly backups: readonly Backup[];
+  readonly workshop: Workshop;
+}
+
+/** The log that was read, and the moment's last entry in it. */
+interface Found {
+  readonly history: History;
+  readonly upTo: number;
+}
+
+/** Finds a moment in the log of all generations so far. Reads the log from the backup before it to a little after it, and changes nothing. */
 export async function findMoment(
   bucket: Bucket,
   cluster: Cluster,
@@ -47,40 +76,86 @@ export async function findMoment(
 ): Promise<Moment> {
   const isBefore = (backup: Backup): boolean =>
     "at" in wish ? isTakenBefore(backup, wish.at) : backup.revision < wish.beforeRevision;
-  const { generation } = cluster;
-  const backups = await listBackups(bucket, generation);
-  const history = await historyAfter(bucket, cluster, backups.filter(isBefore), workshop);
-  const { backup, revisions, end } = history;
-  const generations = generation - backup.rank.generation;
-  if ("at" in wish && generations > 0)
-    await refuseLaterGeneration(bucket, cluster, backup, wish.at);
-  const revisionAt = async (upTo: number): Promise<number> =>
-    revisionOf(bucket, backup, upTo, workshop);
-  const upTo =
+  const backups = await listBackups(bucket, cluster.generation);
+  const search = { bucket, cluster, backups, workshop };
+  const found = await afterUsableBackup(backups.filter(isBefore), workshop, (backup) =>
     "at" in wish
-      ? lastEntryAt(backup, wish.at, backups)
-      : await lastEntryBefore(history, wish.beforeRevision, revisionAt);
+      ? findTime(search, backup, wish.at)
+      : findRevision(search, backup, wish.beforeRevision),
+  );
+  if (found === undefined) throw new Refusal("the bucket has no usable backup from before that");
+  const { history, upTo } = found;
+  const { backup, revisions, end } = history;
+  const { generation } = backup.rank;
   const isClear = revisions.every(({ first, last }) => first.index > upTo || last.index <= upTo);
   const revision = isClear
     ? (revisions.findLast(({ last }) => last.index <= upTo)?.revision ?? backup.revision)
-    : await revisionAt(upTo);
+    : await revisionOf(search, backup, upTo);
   const lost = revisions.filter((each) => each.revision > revision);
   const since = lost[0]?.last.at;
+  const newest = backups.find(({ rank }) => rank.generation === generation) ?? backup;
+  const isMore = history.isPartial || isBeyond(end, backups);
+  const tail = isMore ? await leadersLog(bucket, cluster, newest.rank) : [];
+  const last = Math.max(end.index, unbrokenLog(newest.rank, tail).end.index);
   return {
-    ...{ copy: backup.key, upTo, revision, generation: backup.rank.generation },
+    copy: backup.key,
+    upTo,
+    revision,
+    generation,
     lost: {
-      revisions: lost.length,
+      revisions: Math.max(lost.length, newest.revision - revision),
       keys: new Set(lost.flatMap(({ changes }) => changes.map(({ key }) => key))).size,
       ...(since === undefined ? {} : { since }),
-      generations,
-      isMore: isBeyond(end, backups),
+      generations: cluster.generation - generation,
+      isMore,
+      entries: last - upTo,
     },
   };
 }
 
-/** Whether everything in a backup was committed before a time. Its key has whole seconds. */
-export function isTakenBefore({ takenAt }: Backup, at: number): boolean {
-  return takenAt + 1000 <= at;
+/** The keys of the log say which entry is the last one at a time. */
+async function findTime(search: Search, named: Backup, at: number): Promise<Found> {
+  const { bucket, cluster, backups, workshop } = search;
+  if (cluster.generation > named.rank.generation) {
+    await refuseLaterGeneration(bucket, cluster, named, at);
+  }
+  const isPast = ({ committedAt }: JournalObject): boolean =>
+    committedAt > at + 1000 * lookAhead.objects;
+  const { objects, isTruncated } = await listLeadersLog(bucket, cluster, named.rank, isPast);
+  const backup = { ...named, journal: objects };
+  const upTo = lastEntryAt(backup, at, backups, isTruncated);
+  const history = await readHistory(bucket, readingAhead({ backup, upTo, isTruncated }), workshop);
+  if (history.end.index < upTo) throw missingLog(history.end, at);
+  return { history, upTo };
+}
+
+/** An entry makes one revision at most, and most make one. So the log is read that far and a little further, and then twice as far if necessary. */
+async function findRevision(search: Search, backup: Backup, revision: number): Promise<Found> {
+  const { bucket, cluster, backups, workshop } = search;
+  const { generation, index } = backup.rank;
+  const after = backups.findLast(
+    (each) => each.rank.generation === generation && each.revision >= revision,
+  );
+  const limit = after?.rank.index ?? Infinity;
+  for (let entries = Math.ceil(1.25 * (revision - backup.revision)); ; entries *= 2) {
+    const upTo = Math.min(index + entries, limit);
+    const isPast = ({ first }: JournalObject): boolean => first > upTo + lookAhead.objects;
+    const { objects, isTruncated } = await listLeadersLog(bucket, cluster, backup.rank, isPast);
+    const window = readingAhead({ backup: { ...backup, journal: objects }, upTo, isTruncated });
+    const history = await readHistory(bucket, window, workshop);
+    const isFound = (history.revisions.at(-1)?.revision ?? 0) >= revision;
+    if (isFound || !history.isPartial || history.end.index < upTo || upTo === limit) {
+      const revisionAt = (last: number): Promise<number> =>
+        revisionOf(search, history.backup, last);
+      const isWhole = !history.isPartial && !isBeyond(history.end, backups);
+      return { history, upTo: await lastEntryBefore(history, isWhole, revision, revisionAt) };
+    }
+  }
+}
+
+function readingAhead(window: LogWindow): LogWindow {
+  const { objects } = unbrokenLog(window.backup.rank, window.backup.journal);
+  return { ...window, upTo: endWithin(objects, window.upTo, lookAhead) };
 }
 
 /** A generation's first backup is a little later than its first write. */
@@ -91,7 +166,7 @@ async function refuseLaterGeneration(
   at: number,
 ): Promise<void> {
   const next = { generation: rank.generation + 1, term: 0, index: 0 };
-  if ((await leadersLog(bucket, cluster, next)).some(({ committedAt }) => committedAt <= at)) {
+  if ((await leadersLog(bucket, cluster, next, 0)).some(({ committedAt }) => committedAt <= at)) {
     throw new Refusal(
       `generation ${next.generation} had begun by then, but its first backup is newer: choose a time after that backup, or before the generation`,
     );
@@ -103,16 +178,19 @@ export function lastEntryAt(
   { rank, journal }: History["backup"],
   at: number,
   later: readonly Backup[],
+  isTruncated = false,
 ): number {
   const { end, gap } = unbrokenLog(rank, journal);
   const { index } = commitTimes(rank, journal).findLast((time) => time.at <= at) ?? rank;
-  const isWhole = gap === undefined && !isBeyond(end, later);
-  if (index === end.index && !isWhole) {
-    throw new Refusal(
-      `the bucket lacks the log from entry ${end.index + 1} on, which may be older than ${new Date(at).toISOString()}: choose an earlier time, or a backup`,
-    );
-  }
+  const isWhole = gap === undefined && !isTruncated && !isBeyond(end, later);
+  if (index === end.index && !isWhole) throw missingLog(end, at);
   return index;
+}
+
+function missingLog(end: Rank, at: number): Refusal {
+  return new Refusal(
+    `the bucket lacks the log from entry ${end.index + 1} on, which may be older than ${new Date(at).toISOString()}: choose an earlier time, or a backup`,
+  );
 }
 
 /** Whether backups of the same generation go further than the log. */
@@ -125,6 +203,7 @@ function isBeyond(end: Rank, backups: readonly Backup[]): boolean {
 /** The last entry before the one that made a revision. */
 async function lastEntryBefore(
   { backup, revisions, end }: History,
+  isWhole: boolean,
   revision: number,
   revisionAt: (index: number) => Promise<number>,
 ): Promise<number> {
@@ -133,7 +212,9 @@ async function lastEntryBefore(
   const made = revisions.find((each): each is PlacedRevision => each.revision === revision);
   if (made === undefined) {
     throw new Refusal(
-      `the log in the bucket ends with revision ${newest} of generation ${end.generation}`,
+      isWhole
+        ? `the log in the bucket ends with revision ${newest} of generation ${end.generation}`
+        : `the bucket lacks the log after revision ${newest} of generation ${end.generation}: choose an earlier revision, or a backup`,
     );
   }
   let low = made.first.index - 1;
@@ -149,10 +230,9 @@ async function lastEntryBefore(
 
 /** The revision after an entry. */
 async function revisionOf(
-  bucket: Bucket,
-  backup: Backup,
+  { bucket, workshop }: Search,
+  backup: History["backup"],
   upTo: number,
-  workshop: Workshop,
 ): Promise<number> {
   const { recovered } = await recoverFromJournal(bucket, backup, backup.rank, workshop, { upTo });
   if (recovered === undefined) throw new Error(`${backup.key} was not read`);

@@ -93,6 +93,7 @@ async function fetched(
       for (const each of result.unreadable) unreadable.add(each);
       return result.recovered;
     }
+    await workshop.checkRoom?.(copy, 0);
     await (source.kind === "backup"
       ? fetchBackup(bucket, source.backup, file, etcdFolder)
       : fetchVerified(bucket, copy, file, etcdFolder));

@@ -39,6 +39,7 @@ import {
   unreachable,
   word,
 } from "./facts";
+import { listedBucket } from "./listedBucket";
 
 /** A copy of a real backup, under a name that claims to be newer than everything. */
 const claimed = backup({ member: "m2", rank: { generation: 999_999, term: 2, index: 42 } });
@@ -149,7 +150,7 @@ describe("with keys under backups/m2/", () => {
   it("m2 does not keep the others' backups from being found, however many it has", async () => {
     const keys = (prefix: string) =>
       prefix === "backups/m2/"
-        ? Promise.reject(new WrongContent("the bucket lists more than 200 pages"))
+        ? Promise.reject(new WrongContent("the bucket lists more than 200000 keys"))
         : bucket.keys(prefix);
     expect(await listBackups({ keys } as unknown as Bucket, 1)).toEqual([backup()]);
   });
@@ -312,10 +313,7 @@ describe("with a log under journal/m2/", () => {
   ];
   /** The best copy, when m3's disk ends at entry 100 and the others are blank. */
   const best = async (keys: readonly string[]) => {
-    const all = [...keys].sort();
-    const list = (prefix: string, after = "") =>
-      Promise.resolve(all.filter((key) => key.startsWith(prefix) && key > after));
-    const bucket = { keys: list } as unknown as Bucket;
+    const bucket = listedBucket(keys);
     const backups = await withJournal(bucket, await backupFacts(bucket, 1), new Set(), called);
     const disk = holding("m3", { term: 5, index: 100 });
     const attestations = [attestation("m1"), attestation("m2"), attestation("m3", disk)];

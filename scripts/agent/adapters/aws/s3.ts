@@ -11,6 +11,7 @@ import type { GetObjectCommandOutput, PutObjectCommandInput } from "@aws-sdk/cli
 
 import { transferMs, type AwsClients } from "./clients";
 import { httpStatus, insist } from "./insist";
+import { listObjects, mostKeys, type KeyRange, type Listing } from "./listing";
 import { WrongContent, type ObjectStore, type PutCondition } from "./objectStore";
 
 /** The largest file for one put, and the size of the parts of a larger one. */
@@ -21,9 +22,6 @@ const textBytes = 4 * 2 ** 20;
 
 /** No database is larger: etcd's quota is 8 GiB at most. */
 const databaseBytes = 10 * 2 ** 30;
-
-/** Pages of a thousand keys: far more than the retention leaves. */
-const mostPages = 200;
 
 /** The bucket, through the machine's role. */
 export class Bucket implements ObjectStore {
@@ -325,38 +323,18 @@ export class Bucket implements ObjectStore {
     return { bytes: head.ContentLength ?? 0, metadata: head.Metadata ?? {} };
   }
 
-  /**
-   * Keys with a prefix, in order; only those after `after`, if given. Throws WrongContent when there are more than fit into `mostPages`;
-   * `tooMany: "first"` returns the first ones instead.
-   */
-  async keys(
-    prefix: string,
-    after?: string,
-    tooMany: "refused" | "first" = "refused",
-  ): Promise<string[]> {
-    const { ListObjectsV2Command } = await import("./sdk/s3.ts");
-    const s3 = await this.#clients.s3();
-    const keys: string[] = [];
-    let token: string | undefined;
-    for (let page = 0; page < mostPages; page += 1) {
-      const list = await s3.send(
-        new ListObjectsV2Command({
-          Bucket: this.#name,
-          Prefix: this.#folder + prefix,
-          StartAfter: after && this.#folder + after,
-          ContinuationToken: token,
-        }),
-      );
-      for (const { Key } of list.Contents ?? []) {
-        if (Key !== undefined) keys.push(Key.slice(this.#folder.length));
-      }
-      token = list.NextContinuationToken;
-      if (token === undefined) {
-        return keys;
-      }
+  /** Objects with a prefix, in order. The caller has to handle a listing that is truncated. */
+  async list(prefix: string, range: KeyRange = {}): Promise<Listing> {
+    return listObjects(this.#clients, { bucket: this.#name, folder: this.#folder }, prefix, range);
+  }
+
+  /** All keys with a prefix, in order; only those after `after`, if given. Throws WrongContent when there are too many. */
+  async keys(prefix: string, after?: string): Promise<string[]> {
+    const { objects, isTruncated } = await this.list(prefix, { after });
+    if (isTruncated) {
+      throw new WrongContent(`the bucket lists more than ${mostKeys} keys under ${prefix}`);
     }
-    if (tooMany === "first") return keys;
-    throw new WrongContent(`the bucket lists more than ${mostPages} pages under ${prefix}`);
+    return objects.map(({ key }) => key);
   }
 
   /** Adds a tag to an object, beside those that every object has. */

@@ -82,6 +82,8 @@ export const paths = {
   upkeepLock: `${root}/run/etcd-cluster/upkeep-run.lock`,
   /** Its modification time: everything committed by then is in the bucket. */
   journal: `${root}/run/etcd-cluster/journal`,
+  /** Exists while a gap in the bucket's log needs a backup. Its modification time: how far a restore would reach. */
+  journalGap: `${root}/run/etcd-cluster/journal-gap`,
   /** Results of the last upkeep, for `status` and for the next run. */
   upkeepState: `${root}/run/etcd-cluster/upkeep.json`,
   /** etcd's own folder; its write-ahead log distinguishes data from a blank disk. */

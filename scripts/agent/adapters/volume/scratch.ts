@@ -1,8 +1,10 @@
 /** Temporary folders on the data volume, and the check for free space. */
 
+import { existsSync } from "node:fs";
 import { mkdir, rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
 
+import { Busy, withLock } from "../os/lock";
 import { paths } from "../os/paths";
 import { prepareBlank } from "./device";
 
@@ -26,7 +28,7 @@ export async function withScratch<T>(
 }
 
 /** For the write-ahead log and what etcd keeps beside the database. */
-const logBytes = 512 * 2 ** 20;
+const reservedBytes = 512 * 2 ** 20;
 
 /** Free space on the volume, and the size of what is copied there. */
 export interface Room {
@@ -35,15 +37,19 @@ export interface Room {
   readonly quotaBytes: number;
   /** Number of additional copies of the database. */
   readonly copies: number;
+  /** Size of a log that is applied to the copies, which grow by as much. */
+  readonly logBytes?: number;
 }
 
 /** Why there is no room for copies of the database; undefined when there is. etcd must always be able to grow to its quota. */
-export function roomProblem({ freeBytes, dbBytes, quotaBytes, copies }: Room): string | undefined {
-  const needed = copies * dbBytes + Math.max(0, quotaBytes - dbBytes) + logBytes;
+export function roomProblem(room: Room): string | undefined {
+  const { freeBytes, dbBytes, quotaBytes, copies, logBytes = 0 } = room;
+  const needed = copies * (dbBytes + logBytes) + Math.max(0, quotaBytes - dbBytes) + reservedBytes;
   const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`;
+  const log = logBytes === 0 ? "" : ` with ${mebibytes(logBytes)} of log`;
   return freeBytes >= needed
     ? undefined
-    : `the data volume has ${mebibytes(freeBytes)} free and needs ${mebibytes(needed)}: ${copies} x the database, and room for it to grow`;
+    : `the data volume has ${mebibytes(freeBytes)} free and needs ${mebibytes(needed)}: ${copies} x the database${log}, and room for it to grow`;
 }
 
 /** Throws when there is no room. */
@@ -55,8 +61,22 @@ export async function mustHaveRoom(needed: Omit<Room, "freeBytes">): Promise<voi
   }
 }
 
-/** The tasks that get a folder of their own on the data volume. */
-type Work = "backup" | "drill" | "history";
+/** The tasks that get a folder of their own on the data volume, and the lock that each holds meanwhile. */
+const locks = { backup: paths.backupLock, drill: paths.upkeepLock, history: paths.historyLock };
+
+type Work = keyof typeof locks;
+
+/** Removes the folders of tasks that were killed, which would otherwise take room until the same task runs again. */
+export async function dropAbandonedWork(): Promise<void> {
+  for (const name of ["backup", "drill", "history"] as const) {
+    if (!existsSync(join(paths.upkeep, name))) continue;
+    try {
+      await withLock(() => dropWork(name), 0, locks[name]);
+    } catch (error) {
+      if (!(error instanceof Busy)) throw error;
+    }
+  }
+}
 
 /** Removes what an interrupted run has left. */
 export async function dropWork(name: Work): Promise<void> {

@@ -2,10 +2,10 @@
 
 import { join } from "node:path";
 
-import type { Bucket } from "../../../../scripts/agent/adapters/aws/s3";
 import { readLog } from "../../../../scripts/agent/adapters/datadir/wal/log";
 import { keepJournal } from "../../../../scripts/agent/backup/journal";
 import { leaderKey } from "../../../../scripts/agent/cluster/leaders";
+import { listedBucket } from "../listedBucket";
 import { Scratch } from "../walFixture";
 
 const scratch = new Scratch();
@@ -18,13 +18,11 @@ it("the upload ends soon after etcd, however rarely it looks: the attestation wa
   const { term } = await readLog(data);
   const leading = { id: "a", leader: "a", raftTerm: term, raftAppliedIndex: 0n };
   const leader = { member: "m1", generation: 1, term: Number(term), leader: "m1" };
-  const keys = (prefix: string): Promise<string[]> =>
-    Promise.resolve([leaderKey(leader)].filter((key) => key.startsWith(prefix)));
   let isStopped = false;
   const began = performance.now();
   await keepJournal({
     ...{ member: "m1", generation: 1, roster: ["m1"], logFolder: join(data, "member", "wal") },
-    bucket: { keys } as unknown as Bucket,
+    bucket: listedBucket([leaderKey(leader)]),
     status: () => Promise.resolve(isStopped ? undefined : leading),
     ...{ seconds: 60, say: () => undefined },
     reached: () => {

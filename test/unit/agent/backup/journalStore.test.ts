@@ -3,6 +3,7 @@
 import type { Bucket } from "../../../../scripts/agent/adapters/aws/s3";
 import { markJournal } from "../../../../scripts/agent/backup/journalStore";
 import { journalKey } from "../../../../scripts/agent/cluster/journalKey";
+import { listedBucket } from "../listedBucket";
 
 /** One entry of m1's log. */
 function entry(generation: number, index: number, member = "m1", isRecent = false): string {
@@ -19,8 +20,7 @@ describe("the log's expiry", () => {
   for (const index of [1, 2, 3]) keys.add(entry(2, index, "m1", true));
   const tagged: string[] = [];
   const bucket = {
-    keys: (prefix: string, after = "") =>
-      Promise.resolve([...keys].filter((key) => key.startsWith(prefix) && key > after).sort()),
+    list: (...range: Parameters<Bucket["list"]>) => listedBucket(keys).list(...range),
     tag: (key: string, tag: object) => {
       expect(tag).toEqual({ key: "etcd-cluster:expire", value: "thinned" });
       return Promise.resolve(tagged.push(key));

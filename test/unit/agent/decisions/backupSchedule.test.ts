@@ -21,7 +21,13 @@ describe("a backup is due", () => {
     now: noon + 15 * minute,
   };
 
-  it.each<[string, Partial<BackupSituation>, "formed" | "scheduled" | undefined]>([
+  it.each<[string, Partial<BackupSituation>, "formed" | "scheduled" | "gap" | undefined]>([
+    [
+      "at once when the log has a gap",
+      { hasLogGap: true, now: noon, own: { at: noon, generation: 1 } },
+      "gap",
+    ],
+    ["not for a gap on a follower", { hasLogGap: true, now: noon, status: follower }, undefined],
     ["when the last one is old enough", {}, "scheduled"],
     ["half a minute early rather than late", { now: noon + 14.5 * minute }, "scheduled"],
     ["not a moment before", { now: noon + 14.5 * minute - 1 }, undefined],

@@ -59,6 +59,11 @@ describe("the last entry at a time", () => {
     expect(lastEntryAt(backup([piece(1, 11, 12, 100), piece(1, 15, 16, 50)]), 99, [])).toBe(10);
   });
 
+  it("is refused at the end of a listing that was truncated", () => {
+    expect(lastEntryAt(backup(log), 299, [], true)).toBe(16);
+    expect(() => lastEntryAt(backup(log), 300, [], true)).toThrow("lacks the log from entry 19 on");
+  });
+
   it("is refused when the log has a gap before that time", () => {
     const [first, , ...others] = log;
     if (first === undefined) throw new Error("no piece");

@@ -14,6 +14,14 @@ describe("space for copies", () => {
     );
   });
 
+  it("counts the log that is applied to every copy", () => {
+    const room = { dbBytes: gib, quotaBytes: gib, copies: 3, logBytes: gib / 2 };
+    expect(roomProblem({ ...room, freeBytes: 5 * gib })).toBeUndefined();
+    expect(roomProblem({ ...room, freeBytes: 4 * gib })).toBe(
+      "the data volume has 4096 MiB free and needs 5120 MiB: 3 x the database with 512 MiB of log, and room for it to grow",
+    );
+  });
+
   it("counts a database beyond its quota as it is", () => {
     const room = { dbBytes: 3 * gib, quotaBytes: 2 * gib, copies: 2 };
     expect(roomProblem({ ...room, freeBytes: 6.5 * gib })).toBeUndefined();

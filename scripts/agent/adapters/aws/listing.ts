@@ -1,0 +1,62 @@
+/** Lists the objects under a prefix, page by page. */
+
+import type { AwsClients } from "./clients";
+
+/** An object, as a listing shows it. */
+export interface ListedObject {
+  readonly key: string;
+  readonly bytes: number;
+}
+
+/** Which keys under a prefix are needed. */
+export interface KeyRange {
+  /** Only keys after this one are listed. */
+  readonly after?: string | undefined;
+  /** Whether a key lies beyond what is needed. The listing ends with the first page that ends in such a key. */
+  readonly isPast?: (key: string) => boolean;
+}
+
+/** Objects in the order of their keys. */
+export interface Listing {
+  readonly objects: readonly ListedObject[];
+  /** Whether the range has more than `mostKeys` objects, so that the last ones are missing here. */
+  readonly isTruncated: boolean;
+}
+
+/**
+ * Limit of one listing, because a compromised member can put any number of objects under its own prefix. It counts keys: where many
+ * objects have expired, S3 answers with short or empty pages.
+ */
+export const mostKeys = 200_000;
+
+/** Lists a range of keys below `folder`, which is not part of the keys that are given and returned. */
+export async function listObjects(
+  clients: AwsClients,
+  { bucket, folder }: { readonly bucket: string; readonly folder: string },
+  prefix: string,
+  { after, isPast }: KeyRange,
+): Promise<Listing> {
+  const { ListObjectsV2Command } = await import("./sdk/s3.ts");
+  const s3 = await clients.s3();
+  const objects: ListedObject[] = [];
+  let token: string | undefined;
+  while (objects.length < mostKeys) {
+    const page = await s3.send(
+      new ListObjectsV2Command({
+        Bucket: bucket,
+        Prefix: folder + prefix,
+        StartAfter: after && folder + after,
+        ContinuationToken: token,
+      }),
+    );
+    for (const { Key, Size = 0 } of page.Contents ?? []) {
+      if (Key !== undefined) objects.push({ key: Key.slice(folder.length), bytes: Size });
+    }
+    token = page.NextContinuationToken;
+    const last = objects.at(-1);
+    if (token === undefined || (last !== undefined && isPast?.(last.key) === true)) {
+      return { objects, isTruncated: false };
+    }
+  }
+  return { objects, isTruncated: true };
+}
