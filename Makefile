@@ -3,6 +3,9 @@
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
 export STACK ACCEPT_RUNS ACCEPT_KILLS ARGS CLIENT FROM TO JSON WATCH MEMBER KIND SECONDS HOW FAULT MINUTES SEED ROLL SETTING COST JOURNAL EXAMPLE PROGRAM PROJECT PROVIDER
+# What a user types is data. make would expand `$` in a variable of its command line when it exports it, so each becomes a simple variable
+# with the text as typed. Recipes read them from the environment ("$$MEMBER"), never as $(MEMBER), which expands and does not quote.
+$(foreach name,$(.VARIABLES),$(if $(filter command,$(origin $(name))),$(eval override $(name) := $$(value $(name)))$(eval export $(name))))
 NODE := node_modules/.bin/node --disable-warning=ExperimentalWarning
 LAB := $(NODE) lab/cli/main.ts
 
@@ -51,7 +54,7 @@ alarms: node_modules/.package-lock.json ## the alarms, and what to do about thos
 	@$(LAB) operator alarms
 
 backup: node_modules/.package-lock.json ## take a backup now, on the leader, and print its key; JSON=1 for programs
-	@$(LAB) operator backup $(if $(JSON),--json) $(if $(MEMBER),--member "$$MEMBER")
+	@$(LAB) operator backup $${JSON:+--json} $${MEMBER:+--member "$$MEMBER"}
 
 import: node_modules/.package-lock.json ## move a running etcd into this cluster: make import FROM=https://…, or FROM=snapshot.db; see docs/moving.md
 	@$(LAB) operator move --from "$${FROM:?which one? for example FROM=https://10.0.0.4:2379}"
@@ -84,7 +87,7 @@ replace: node_modules/.package-lock.json ## give a member another machine, if al
 	@$(LAB) operator replace --member "$${MEMBER:?which one? for example MEMBER=m1}"
 
 accept: node_modules/.package-lock.json ## test this project on the AWS account of this shell: asks first, costs about a dollar, removes everything; see docs/acceptance.md
-	@$(NODE) scripts/accept/accept.ts $(ARGS)
+	@$(LAB) accept
 
 test: ## what CI runs; ends with "N passed, N failed"
 	@bash scripts/build/test.sh

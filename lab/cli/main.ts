@@ -64,6 +64,10 @@ const commands: Record<string, () => Promise<void>> = {
     process.stdout.write(`${text}\n`);
   },
   operator: () => operate(...rest),
+  accept: async () => {
+    const { execAccept } = await import("./operator.ts");
+    execAccept();
+  },
   fault: async () => {
     const { fault, wishOf } = await import("./fault.ts");
     const wish = wishOf(process.env);

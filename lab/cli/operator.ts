@@ -7,7 +7,7 @@ import { builtEtcd, defaultEtcd } from "../toolchain/artifacts.ts";
 import { repository } from "../toolchain/engine.ts";
 
 /**
- * Splits a line of arguments as a shell would, quotes included, without running one: `ARGS` is data.
+ * Splits a line of arguments by a POSIX shell's rules for blanks, quotes and backslashes. Nothing is expanded or executed: `ARGS` is data.
  *
  * @throws when a quote is not closed
  */
@@ -17,16 +17,18 @@ export function splitArguments(line: string): string[] {
   let quote: string | undefined;
   for (let index = 0; index < line.length; index += 1) {
     const character = line.charAt(index);
-    if (quote !== undefined) {
-      if (character === quote) quote = undefined;
-      else if (character === "\\" && quote === '"') word = (word ?? "") + line.charAt((index += 1));
-      else word = (word ?? "") + character;
-    } else if (character === "'" || character === '"') {
+    const next = line.charAt(index + 1);
+    const escapes = quote === undefined ? next !== "" : quote === '"' && /[$`"\\\n]/.test(next);
+    if (character === "\\" && escapes) {
+      index += 1;
+      // Before a line's end, it joins two lines.
+      if (next !== "\n") word = (word ?? "") + next;
+    } else if (character === quote) {
+      quote = undefined;
+    } else if (quote === undefined && /['"]/.test(character)) {
       quote = character;
       word ??= "";
-    } else if (character === "\\") {
-      word = (word ?? "") + line.charAt((index += 1));
-    } else if (/\s/.test(character)) {
+    } else if (quote === undefined && /[ \t\n]/.test(character)) {
       if (word !== undefined) words.push(word);
       word = undefined;
     } else {
@@ -36,6 +38,14 @@ export function splitArguments(line: string): string[] {
   if (quote !== undefined) throw new Error(`ARGS: the quote ${quote} is not closed in: ${line}`);
   if (word !== undefined) words.push(word);
   return words;
+}
+
+/** Replaces this process by the acceptance run, so that signals and a closed output reach the run itself, which has to clean up. */
+export function execAccept(): void {
+  const script = join(repository, "scripts", "accept", "accept.ts");
+  const words = [...process.execArgv, script, ...splitArguments(process.env["ARGS"] ?? "")];
+  if (process.execve === undefined) throw new Error(`on this system, run: node ${script}`);
+  process.execve(process.execPath, [process.execPath, ...words], process.env);
 }
 
 /**

@@ -2,7 +2,7 @@
 
 import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { pkiFiles } from "./lib/machine.ts";
-import { main, options, splitOwn } from "./lib/main.ts";
+import { main, options, splitOwn, UsageError } from "./lib/main.ts";
 import { remoteCommand, Way } from "./lib/ssh.ts";
 import { memberNamed, readStack } from "./lib/stack.ts";
 
@@ -10,6 +10,11 @@ const usage = `etcdctl.ts [--member m1] [--] ETCDCTL-ARGUMENTS
 Runs etcdctl on a member (the first one that can be reached, unless you name one) with that member's agent certificate, against all members
 unless the arguments name endpoints. Input and output are this terminal's, and \`snapshot save FILE\` writes the file here.
 On a terminal, control characters are shown by their numbers; a file or pipe gets them unchanged.`;
+
+/** The arguments before `--`. Those after it are keys and values, whatever they look like. */
+function beforeDashes(args: readonly string[]): readonly string[] {
+  return args.includes("--") ? args.slice(0, args.indexOf("--")) : args;
+}
 
 /**
  * Adds the options that the caller did not give. (They are not set as ETCDCTL_ variables, because etcdctl refuses a setting given both
@@ -23,7 +28,7 @@ export function completed(args: readonly string[], addresses: readonly string[])
     "--key": pkiFiles.agentKey,
   };
   const missing = Object.entries(defaults).filter(
-    ([name]) => !args.some((word) => word === name || word.startsWith(`${name}=`)),
+    ([name]) => !beforeDashes(args).some((word) => word === name || word.startsWith(`${name}=`)),
   );
   return [...missing.map(([name, value]) => `${name}=${value}`), ...args];
 }
@@ -32,7 +37,11 @@ export function completed(args: readonly string[], addresses: readonly string[])
 export function snapshotOf(
   args: readonly string[],
 ): { file: string; rest: readonly string[] } | undefined {
-  const at = 2 + args.findIndex((word, index) => word === "snapshot" && args[index + 1] === "save");
+  const at =
+    2 +
+    beforeDashes(args).findIndex(
+      (word, index) => word === "snapshot" && args[index + 1] === "save",
+    );
   const file = args[at];
   return at < 2 || file === undefined || file.startsWith("-")
     ? undefined
@@ -68,6 +77,13 @@ async function etcdctl(): Promise<number> {
   if (values.help === true || rest.length === 0) {
     process.stdout.write(`${usage}\n`);
     return values.help === true ? 0 : 2;
+  }
+  // Node has replaced such bytes by U+FFFD, so etcd would get another key or value than was typed.
+  const damaged = rest.findIndex((word) => word.includes("\uFFFD"));
+  if (damaged >= 0) {
+    throw new UsageError(
+      `argument ${damaged + 1} is not UTF-8, or contains U+FFFD: give a binary value on standard input (put KEY < FILE), and use a binary key from a shell on a member (make ssh)`,
+    );
   }
   const stack = await readStack();
   const way = new Way(stack);
