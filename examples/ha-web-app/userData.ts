@@ -2,7 +2,8 @@
 
 /** What a web machine is started with. It holds no secret, and nothing of a release: a release does not replace machines. */
 export function userData(script: string, values: Readonly<Record<string, string>>): string {
-  const filled = script.replace(/@([A-Z]+)@/g, (_, name: string) => {
+  // git on Windows may have changed the line ends.
+  const filled = script.replaceAll("\r\n", "\n").replace(/@([A-Z]+)@/g, (_, name: string) => {
     const value = values[name];
     if (value === undefined || !/^[A-Za-z0-9/._-]+$/.test(value)) {
       throw new Error(`${JSON.stringify(value)} cannot stand for @${name}@ in a script`);

@@ -196,7 +196,9 @@ export interface BootSettings {
 }
 
 /** User data for cloud-init: the scripts, their units, and where everything else is. JSON is YAML. `read` gives a file of machine/. */
-export function userData(settings: BootSettings, read: (name: string) => string): string {
+export function userData(settings: BootSettings, readFile: (name: string) => string): string {
+  // git on Windows may have changed the line ends.
+  const read = (name: string): string => readFile(name).replaceAll("\r\n", "\n");
   const { scope, machine, region, volumeId } = settings;
   const files = Object.fromEntries(
     Object.entries(machineFiles).map(([name, place]) => [

@@ -30,10 +30,13 @@ const commonJs = [
   "const __dirname = import.meta.dirname;",
 ].join("\n");
 
-/** Files of a folder by their name in the archive. */
+/** Text files of a folder by their name in the archive. Line ends are LF, whatever git or an editor made of them. */
 function filesOf(folder, prefix) {
   return Object.fromEntries(
-    readdirSync(folder).map((name) => [`${prefix}/${name}`, readFileSync(join(folder, name))]),
+    readdirSync(folder).map((name) => [
+      `${prefix}/${name}`,
+      readFileSync(join(folder, name), "utf8").replaceAll("\r\n", "\n"),
+    ]),
   );
 }
 

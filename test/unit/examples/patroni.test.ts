@@ -68,6 +68,11 @@ describe("connections", () => {
 describe("AWS's limits", () => {
   const boot = { scope: "patroni", machine: "pg2", region: "eu-central-1", volumeId: "vol-0123" };
 
+  test("files with CRLF give the same user data", () => {
+    const withCrlf = (name: string): string => machineFile(name).replaceAll("\n", "\r\n");
+    expect(userData(boot, withCrlf)).toBe(userData(boot, machineFile));
+  });
+
   test("user data is within the limit, and has no secret", () => {
     const text = userData(boot, machineFile);
     expect(Buffer.byteLength(text)).toBeLessThan(16 * 1024);

@@ -149,3 +149,7 @@ test("values with shell syntax are refused", () => {
   expect(() => userData("a='@A@'", { A: "x'; reboot" })).toThrow("cannot stand for @A@");
   expect(() => userData("a='@A@'", {})).toThrow("undefined cannot stand for @A@");
 });
+
+test("a boot script with CRLF gives the same user data", () => {
+  expect(userData("#!/bin/sh\r\ntrue\r\n", {})).toBe(userData("#!/bin/sh\ntrue\n", {}));
+});
