@@ -18,13 +18,17 @@ const agentSchema = z.object({
   reason: z.string().optional(),
 });
 
+const defragmentationSchema = z.object({ at: z.number(), said: z.string() });
+
 /** Results of the last upkeep there. */
 const upkeepSchema = z.object({
   at: z.number(),
   problems: z.record(word, z.string()),
   newest: z.object({ key: word, takenAt: z.number() }).optional(),
   drill: z.object({ at: z.number(), ok: z.boolean(), by: word, said: z.string() }).optional(),
-  defragmentation: z.object({ at: z.number(), said: z.string() }).optional(),
+  defragmentation: defragmentationSchema.optional(),
+  /** The same under its earlier name, which scripts may still read. */
+  budget: defragmentationSchema.optional(),
 });
 
 /** The agent's report on its machine and member, as complete as it can be. */
@@ -70,6 +74,9 @@ export interface MemberRow {
 export function rowOf(member: Member, outcome: RemoteOutcome): MemberRow {
   const facts = answerOf(outcome, factsSchema);
   const known: z.infer<typeof factsSchema> = typeof facts === "string" ? {} : facts;
+  // An older agent knows only one of the two names.
+  const last = known.upkeep?.defragmentation ?? known.upkeep?.budget;
+  const bothNames = last === undefined ? {} : { defragmentation: last, budget: last };
   const silent = outcome.code === sshFailed || outcome.timedOut ? "unreachable: " : "";
   return {
     name: member.name,
@@ -86,7 +93,7 @@ export function rowOf(member: Member, outcome: RemoteOutcome): MemberRow {
     health: typeof facts === "string" ? `${silent}${facts}` : (facts.health ?? "unknown"),
     agent: known.agent ?? null,
     notice: known.notice ?? null,
-    upkeep: known.upkeep ?? null,
+    upkeep: known.upkeep === undefined ? null : { ...known.upkeep, ...bothNames },
   };
 }
 
