@@ -198,8 +198,8 @@ test("the table at the end has a row per fault", () => {
   assert.equal(
     resultTable([result]),
     [
-      "fault  acknowledged  lost  only on destroyed  writes resumed  full redundancy",
-      "zone   1200          0     0                  1.3 s           -",
+      "fault  acknowledged  lost  only on destroyed  longest gap  all healthy after",
+      "zone   1200          0     0                  1.2 s        -",
     ].join("\n"),
   );
 });

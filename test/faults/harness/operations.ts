@@ -2,8 +2,9 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { format, resolveConfig } from "prettier";
 import { repository } from "../../lab/support.ts";
-import { keptFaults, type Result } from "./results.ts";
+import { keptFaults, longestGapSeconds, type Result } from "./results.ts";
 
 const page = join(repository, "docs", "reference", "faults.md");
 
@@ -24,14 +25,14 @@ function operationsTable(results: readonly Result[]): string {
       each.then,
       String(each.acknowledged),
       lost,
-      seconds(each.resumedSeconds),
+      seconds(longestGapSeconds(each)),
       seconds(each.redundantSeconds),
       `\`${each.line}\``,
     ];
   });
   const header = [
     ...["fault", "what happens", "acknowledged", "lost"],
-    ...["writes resumed after", "full redundancy after", "name"],
+    ...["longest gap in writes", "all healthy after", "name"],
   ];
   return [header, header.map(() => "---"), ...rows]
     .map((cells) => `| ${cells.join(" | ")} |`)
@@ -46,23 +47,27 @@ function withDeaths({ what, notes }: Result): string {
   return `${what}: ${points.join(", ")}`;
 }
 
-/** The page with the rows of another table: they replace those with the same last cell, and new ones go to the end. */
-export function withTable(text: string, table: string): string {
+/** The page with the rows of some results: they replace those of the same name, new ones go to the end, and all others stay. */
+export function withFigures(text: string, results: readonly Result[]): string {
   const from = text.indexOf(begin);
   const to = text.indexOf(end);
   if (from < 0 || to < from)
     throw new Error(`docs/reference/faults.md has no place for the figures`);
   const rowsOf = (markdown: string): string[] => markdown.match(/^\|.*$/gm) ?? [];
-  const all = [...rowsOf(text.slice(from, to)).slice(2), ...rowsOf(table).slice(2)];
-  const rows = new Map(all.map((row) => [row.split("|").at(-2)?.trim(), row]));
-  const merged = [...rowsOf(table).slice(0, 2), ...rows.values()].join("\n");
+  const [header = "", rule = "", ...measured] = rowsOf(operationsTable(results));
+  const [oldHeader = header, , ...kept] = rowsOf(text.slice(from, to));
+  if (oldHeader.replaceAll(/ +/g, " ") !== header) {
+    throw new Error(
+      `docs/reference/faults.md has other columns than ${header}: convert its rows, or delete the table`,
+    );
+  }
+  const rows = new Map([...kept, ...measured].map((row) => [row.split("|").at(-2)?.trim(), row]));
+  const merged = [header, rule, ...rows.values()].join("\n");
   return `${text.slice(0, from)}${begin}\n\n${merged}\n\n${text.slice(to)}`;
 }
 
 if (import.meta.main) {
-  const text = withTable(
-    readFileSync(page, "utf8"),
-    operationsTable(Object.values(keptFaults.read()).sort((one, other) => one.order - other.order)),
-  );
-  writeFileSync(page, text);
+  const results = Object.values(keptFaults.read()).sort((one, other) => one.order - other.order);
+  const text = withFigures(readFileSync(page, "utf8"), results);
+  writeFileSync(page, await format(text, { ...(await resolveConfig(page)), filepath: page }));
 }

@@ -16,7 +16,7 @@ export interface Result {
   /** Acknowledged writes that only disks destroyed by the fault held. */
   readonly onlyOnDestroyed: number;
   readonly unknown: number;
-  /** Seconds from the fault until writes were acknowledged again; absent if they never stopped. */
+  /** Seconds from the fault to the end of the longest gap, which may begin much later: not an outage's length. Null if no gap was measured. */
   readonly resumedSeconds: number | null;
   /** The longest time without any acknowledgement. */
   readonly silenceSeconds: number;
@@ -31,16 +31,21 @@ export interface Result {
 /** The latest figures of each line, for docs/reference/faults.md. */
 export const keptFaults = new Kept<Result>("faults", ({ line }) => line);
 
+/** The longest time without an acknowledged write; null for a scenario that does not measure it. */
+export function longestGapSeconds({ resumedSeconds, silenceSeconds }: Result): number | null {
+  return resumedSeconds === null ? null : silenceSeconds;
+}
+
 /** A table for the end of a run. */
 export function resultTable(results: readonly Result[]): string {
   const seconds = (value: number | null): string =>
     value === null ? "-" : `${value.toFixed(1)} s`;
   return table(
-    ["fault", "acknowledged", "lost", "only on destroyed", "writes resumed", "full redundancy"],
+    ["fault", "acknowledged", "lost", "only on destroyed", "longest gap", "all healthy after"],
     results.map((each) => [
       each.line,
       ...[each.acknowledged, each.lost, each.onlyOnDestroyed].map(String),
-      ...[each.resumedSeconds, each.redundantSeconds].map(seconds),
+      ...[longestGapSeconds(each), each.redundantSeconds].map(seconds),
     ]),
   );
 }
