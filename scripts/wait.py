@@ -1,11 +1,14 @@
 """Waits until a member's sshd shows the host key that Pulumi made. Ends early, with the reason, if its group cannot get a machine.
 
-`pulumi up` runs it on the bastion, which reads it from standard input:
+`pulumi up` runs it on the bastion, or without one on its own machine, from standard input. Either may be years older than the members:
     python3 - MEMBER ADDRESS HOST-KEY GROUP REGION SECONDS
 """
 
+import http.client
 import json
 import os
+import shutil
+import socket
 import subprocess
 import sys
 import time
@@ -14,6 +17,8 @@ import xml.etree.ElementTree as xml
 
 member, address, host_key, group, region, seconds = sys.argv[1:]
 metadata = os.environ.get("ETCD_WAIT_METADATA", "http://169.254.169.254/latest")
+# The switch by which AWS's own tools are told not to use the machine's role.
+may_use_role = os.environ.get("AWS_EC2_METADATA_DISABLED", "").lower() != "true"
 suffix = ".cn" if region.startswith("cn-") else ""
 api = os.environ.get("ETCD_WAIT_API", f"https://autoscaling.{region}.amazonaws.com{suffix}/")
 # Seconds for which a group may fail to launch a machine: it retries by itself, and what was lacking may be available again.
@@ -38,7 +43,8 @@ remedies = {
 
 def look(path, **options):
     request = urllib.request.Request(f"{metadata}/{path}", **options)
-    return urllib.request.urlopen(request, timeout=5).read().decode()
+    without_proxy = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    return without_proxy.open(request, timeout=5).read().decode()
 
 
 def ask(action, **query):
@@ -60,6 +66,8 @@ def ask(action, **query):
 
 def machine_or_reason():
     """The group's machine, and why there is none; neither if AWS does not answer."""
+    if not may_use_role:
+        return None, None
     try:
         found = ask("DescribeAutoScalingGroups", **{"AutoScalingGroupNames.member.1": group})
         machine = found.findtext(".//{*}Instances/{*}member/{*}InstanceId")
@@ -80,20 +88,33 @@ def machine_or_reason():
             return None, None
         remedy = next((text for words, text in remedies.items() if words in said), "See the group's activities")
         return None, f"EC2 Auto Scaling says: {said}\nRemedy: {remedy}"
-    except (OSError, ValueError, subprocess.SubprocessError, xml.ParseError):
+    except (OSError, ValueError, KeyError, http.client.HTTPException, subprocess.SubprocessError, xml.ParseError):
         return None, None
 
 
+def scan():
+    """The host keys that the member's sshd shows, and ssh-keyscan's last complaint."""
+    # Lines with "#" name the server's version: on standard error before OpenSSH 9.8, then on standard output. Older ones have no -q.
+    command = ["ssh-keyscan", "-T", "2", "-t", "ed25519", address]
+    done = subprocess.run(command, capture_output=True, text=True)
+    keys, complaints = ([line for line in text.splitlines() if line and line[0] != "#"] for text in (done.stdout, done.stderr))
+    return [line.partition(" ")[2] for line in keys], "".join(complaints[-1:]).strip()
+
+
 def main():
+    if shutil.which("ssh-keyscan") is None:
+        return (
+            f"cannot wait for {member}: {socket.gethostname()} has no ssh-keyscan. "
+            "Install OpenSSH's client there, and run `pulumi up` again."
+        )
     started = time.monotonic()
-    shown, machine, asked, stuck = "nothing", None, None, None
+    other_key, machine, asked, stuck = False, None, None, None
     while True:
-        scan = ["ssh-keyscan", "-q", "-T", "2", "-t", "ed25519", address]
-        answer = subprocess.run(scan, capture_output=True, text=True).stdout.strip()
-        if answer == f"{address} {host_key}":
+        keys, complaint = scan()
+        if host_key in keys:
             print(json.dumps({"member": member, "sshd": "ready"}))
             return None
-        shown = "another host key" if answer else shown
+        other_key = other_key or bool(keys)
         now = time.monotonic()
         if asked is None or now - asked >= look_every:
             asked = now
@@ -104,6 +125,7 @@ def main():
         if now - started >= int(seconds):
             break
         time.sleep(0.5)
+    shown = "another host key" if other_key else f"nothing (ssh-keyscan: {complaint})" if complaint else "nothing"
     return (
         f"{member} ({address}): sshd did not show its host key within {seconds} s; seen: {shown}.\n"
         + (
