@@ -78,11 +78,15 @@ export class BackupCopy extends pulumi.ComponentResource {
         trust: pulumi.output(copyTrustPolicy()),
         policyName: "copy",
         policy: pulumi
-          .all([partition, original.bucketArn, keyArn, copy.bucketArn, copyKeyArn])
-          .apply(([inPartition, bucketArn, ofOriginal, copyArn, ofCopy]) =>
+          .all([original.bucketArn, keyArn, copy.bucketArn, copyKeyArn])
+          .apply(([bucketArn, ofOriginal, copyArn, ofCopy]) =>
             copyRolePolicy({
-              ...{ partition: inPartition, region, bucketArn, keyArn: ofOriginal },
-              ...{ secondRegion, copyArn, copyKeyArn: ofCopy },
+              region,
+              bucketArn,
+              keyArn: ofOriginal,
+              secondRegion,
+              copyArn,
+              copyKeyArn: ofCopy,
             }),
           ),
         ...{ options, tags },

@@ -246,7 +246,6 @@ export interface RoleScope {
 /** A machine reads its own parameters, and nothing else. */
 export function machinePolicy(where: RoleScope): string {
   const { partition, region, accountId, scope, machine, keyArn } = where;
-  const suffix = partition === "aws-cn" ? "amazonaws.com.cn" : "amazonaws.com";
   return JSON.stringify({
     Version: "2012-10-17",
     Statement: [
@@ -261,7 +260,7 @@ export function machinePolicy(where: RoleScope): string {
         Effect: "Allow",
         Action: "kms:Decrypt",
         Resource: keyArn,
-        Condition: { StringEquals: { "kms:ViaService": `ssm.${region}.${suffix}` } },
+        Condition: { StringEquals: { "kms:ViaService": `ssm.${region}.amazonaws.com` } },
       },
     ],
   });

@@ -4,7 +4,7 @@ import { recoveryPrefixes } from "../../contract/storage";
 import { policy, via, type PolicyDocument, type Scope } from "./policyDocument";
 
 /** What S3 copies, and where to. */
-export interface CopyScope extends Pick<Scope, "partition" | "region"> {
+export interface CopyScope extends Pick<Scope, "region"> {
   readonly bucketArn: string;
   readonly keyArn: string;
   readonly secondRegion: string;
@@ -24,7 +24,7 @@ export function copyTrustPolicy(): PolicyDocument {
 
 /** The role with which S3 copies: it reads what is needed to recover, and writes that to the copy. It deletes nothing there. */
 export function copyRolePolicy(scope: CopyScope): PolicyDocument {
-  const { partition, region, secondRegion, bucketArn, copyArn } = scope;
+  const { region, secondRegion, bucketArn, copyArn } = scope;
   const within = (bucket: string): string[] =>
     Object.values(recoveryPrefixes).map((prefix) => `${bucket}/${prefix}*`);
   return policy(
@@ -55,7 +55,7 @@ export function copyRolePolicy(scope: CopyScope): PolicyDocument {
       Effect: "Allow",
       Action: "kms:Decrypt",
       Resource: scope.keyArn,
-      Condition: { StringEquals: { "kms:ViaService": via("s3", { partition, region }) } },
+      Condition: { StringEquals: { "kms:ViaService": via("s3", region) } },
     },
     {
       // With an S3 Bucket Key, encrypting is not enough: S3 generates that key, and decrypts it to check it.
@@ -64,7 +64,7 @@ export function copyRolePolicy(scope: CopyScope): PolicyDocument {
       Action: ["kms:Decrypt", "kms:Encrypt", "kms:GenerateDataKey"],
       Resource: scope.copyKeyArn,
       Condition: {
-        StringEquals: { "kms:ViaService": via("s3", { partition, region: secondRegion }) },
+        StringEquals: { "kms:ViaService": via("s3", secondRegion) },
       },
     },
   );

@@ -246,7 +246,9 @@ function decryption(scope: Scope, keyArn: string, ...services: readonly string[]
     Effect: "Allow",
     Action: "kms:Decrypt",
     Resource: keyArn,
-    Condition: { StringEquals: { "kms:ViaService": services.map((name) => via(name, scope)) } },
+    Condition: {
+      StringEquals: { "kms:ViaService": services.map((name) => via(name, scope.region)) },
+    },
   };
 }
 
@@ -262,7 +264,7 @@ export function memberRolePolicy(scope: MemberScope): PolicyDocument {
       Effect: "Allow",
       Action: "kms:GenerateDataKey",
       Resource: scope.keyArn,
-      Condition: { StringEquals: { "kms:ViaService": via("s3", scope) } },
+      Condition: { StringEquals: { "kms:ViaService": via("s3", scope.region) } },
     },
     {
       // CloudWatch has no resource-level permissions for metrics.
@@ -277,7 +279,7 @@ export function memberRolePolicy(scope: MemberScope): PolicyDocument {
       Effect: "Allow",
       Action: ["kms:DescribeKey", "kms:Decrypt", "kms:GenerateDataKeyWithoutPlaintext"],
       Resource: scope.keyArn,
-      Condition: { StringEquals: { "kms:ViaService": via("ec2", scope) } },
+      Condition: { StringEquals: { "kms:ViaService": via("ec2", scope.region) } },
     },
     {
       // EC2 needs a grant to decrypt the volume for the machine, created in the name of the role that attaches it.
@@ -287,7 +289,7 @@ export function memberRolePolicy(scope: MemberScope): PolicyDocument {
       Resource: scope.keyArn,
       Condition: {
         Bool: { "kms:GrantIsForAWSResource": "true" },
-        StringEquals: { "kms:ViaService": via("ec2", scope) },
+        StringEquals: { "kms:ViaService": via("ec2", scope.region) },
       },
     },
   );

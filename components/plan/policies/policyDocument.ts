@@ -33,8 +33,7 @@ export interface Scope {
   readonly cluster: string;
 }
 
-/** Host name under which a service calls KMS for its caller. */
-export function via(service: string, scope: Pick<Scope, "partition" | "region">): string {
-  const suffix = scope.partition === "aws-cn" ? "amazonaws.com.cn" : "amazonaws.com";
-  return `${service}.${scope.region}.${suffix}`;
+/** Name under which a service calls KMS for its caller. Unlike host names, it ends the same in every partition. */
+export function via(service: string, region: string): string {
+  return `${service}.${region}.amazonaws.com`;
 }

@@ -112,6 +112,18 @@ describe("AWS's limits", () => {
       },
     ]);
   });
+
+  test("in China the parameter store calls KMS under the same name as elsewhere", () => {
+    const where = {
+      accountId: "123456789012",
+      keyArn: "arn:key",
+      scope: "patroni",
+      machine: "pg2",
+    };
+    expect(machinePolicy({ ...where, partition: "aws-cn", region: "cn-north-1" })).toContain(
+      '"kms:ViaService":"ssm.cn-north-1.amazonaws.com"',
+    );
+  });
 });
 
 test("a database's name that PostgreSQL or Patroni use themselves is refused", () => {

@@ -172,12 +172,16 @@ describe("IAM documents", () => {
     });
   });
 
-  test("China has its own partition and host names", () => {
+  test("China has its own partition, but services call KMS under the same names as elsewhere", () => {
     const text = canonicalJson(
       memberRolePolicy({ ...member, partition: "aws-cn", region: "cn-north-1" }),
     );
     expect(text).toContain("arn:aws-cn:ssm:cn-north-1:");
-    expect(text).toContain("s3.cn-north-1.amazonaws.com.cn");
+    expect([...new Set(text.match(/\w+\.cn-north-1\.amazonaws[\w.]*/g))].sort()).toEqual([
+      "ec2.cn-north-1.amazonaws.com",
+      "s3.cn-north-1.amazonaws.com",
+      "ssm.cn-north-1.amazonaws.com",
+    ]);
   });
 });
 
