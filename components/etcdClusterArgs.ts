@@ -115,8 +115,8 @@ export interface EtcdClusterArgs {
    */
   maxTxnOps?: number | undefined;
   /**
-   * Version of etcd, changed by one minor at a time. Defaults to 3.6.17 for a new cluster, which can start with 3.5.36, 3.6.17, 3.7.3 or
-   * newer patches of these; an existing cluster keeps its version.
+   * Version of etcd, changed by one minor at a time. Defaults to 3.6.17 for a new cluster; an existing cluster keeps its version.
+   * Patches older than 3.5.36, 3.6.17 and 3.7.3 get a warning, those older than 3.5.33, 3.6.14 and 3.7.1 are refused.
    */
   etcdVersion?: string | undefined;
   /**

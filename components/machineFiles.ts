@@ -9,12 +9,12 @@ import { sha256, type Artifact, type ArtifactSource } from "./plan/machine/artif
 /** Whether this is the compiled package, which contains all files for the machines, or a checkout, where they are in their own folders. */
 const compiled = basename(__dirname) === "dist";
 
-/** Reads a script that runs on the machines, or that Pulumi runs for them. */
+/** Reads a script that runs on the machines, or that Pulumi runs for them. Line ends are LF, whatever git or an editor made of them. */
 export function machineScript(name: "boot.sh" | "bastion.sh" | "wait.py" | "reach.mjs"): string {
   return readFileSync(
     compiled ? join(__dirname, name) : join(__dirname, "..", "scripts", name),
     "utf8",
-  );
+  ).replaceAll("\r\n", "\n");
 }
 
 /** The agent's bundle. In a checkout `npm ci` builds it. */

@@ -211,7 +211,7 @@ export class Transition {
             ? volumeProblems(lost, home.members.length, accountId)
             : await this.earlierCluster(settings, accountId, found),
         );
-        const warning = etcdVersionWarning(found.shape, etcdVersion);
+        const warning = etcdVersionWarning(etcdVersion);
         if (warning !== undefined) await pulumi.log.warn(warning);
         const volumes = Object.fromEntries(
           Object.entries(found.volumes).filter(

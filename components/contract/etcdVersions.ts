@@ -10,7 +10,7 @@ interface Bound {
 interface Minor {
   /** Oldest patch that may run. It never rises, so that no running cluster is forced to upgrade. */
   readonly oldest: Bound;
-  /** Oldest patch for a new cluster. A cluster that runs an older one keeps it, with a warning. */
+  /** Oldest recommended patch. A cluster with an older one, new or running, gets a warning. */
   readonly floor: Bound;
   /** Oldest version of the previous minor from which a cluster can be upgraded to this one, and why. */
   readonly from?: { readonly version: string; readonly reason: string };
@@ -62,7 +62,7 @@ interface VersionProblem {
   readonly remedy: string;
 }
 
-const remedy = `choose ${defaultEtcdVersion}, or another version; the oldest for new clusters are ${Object.entries(
+const remedy = `choose ${defaultEtcdVersion}, or another version; the oldest recommended ones are ${Object.entries(
   minors,
 )
   .map(([minor, { floor }]) => `${minor}.${floor.patch}`)
@@ -91,13 +91,13 @@ export function etcdVersionProblem(version: string): VersionProblem | undefined 
     : undefined;
 }
 
-/** Why a new cluster cannot start with a version, although it may run; undefined if it can. */
+/** Why a version is not recommended, although it may run; undefined if it is. */
 export function etcdFloorProblem(version: string): VersionProblem | undefined {
   const minor = etcdMinor(version);
   const { patch, reason } = minors[minor]?.floor ?? { patch: 0, reason: "" };
   return compareEtcdVersions(version, `${minor}.${patch}`) < 0
     ? {
-        rule: `the oldest patch of ${minor} for a new cluster is ${minor}.${patch}: ${reason}`,
+        rule: `the oldest recommended patch of ${minor} is ${minor}.${patch}: ${reason}`,
         remedy,
       }
     : undefined;

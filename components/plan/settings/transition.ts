@@ -58,13 +58,10 @@ export function etcdVersionFor(asked: string | undefined, before: Recorded): str
   return asked ?? before.etcdVersion ?? defaultEtcdVersion;
 }
 
-/** A warning for a running cluster whose version of etcd is too old for new clusters. */
-export function etcdVersionWarning(before: Recorded, after: string): string | undefined {
-  const problem = before.etcdVersion === undefined ? undefined : etcdFloorProblem(after);
-  return (
-    problem &&
-    `etcdVersion is ${after}: ${problem.rule}. The cluster keeps running; ${problem.remedy}`
-  );
+/** A warning for a cluster, new or running, whose patch of etcd is older than the recommended one. */
+export function etcdVersionWarning(version: string): string | undefined {
+  const problem = etcdFloorProblem(version);
+  return problem && `etcdVersion is ${version}: ${problem.rule}. It is accepted; ${problem.remedy}`;
 }
 
 /** All problems with changing a cluster from one shape to another. */
@@ -82,10 +79,8 @@ export function transitionProblems(before: Recorded, after: Shape): Problem[] {
 }
 
 function version(before: string | undefined, after: string): Problem[] {
-  const problem = before === undefined ? etcdFloorProblem(after) : etcdStep(before, after);
-  return problem === undefined || typeof problem === "string"
-    ? []
-    : [{ path: "etcdVersion", value: after, ...problem }];
+  const problem = etcdStep(before ?? after, after);
+  return typeof problem === "string" ? [] : [{ path: "etcdVersion", value: after, ...problem }];
 }
 
 function size(before: number, after: number): Problem[] {

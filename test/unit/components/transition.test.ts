@@ -212,7 +212,7 @@ describe("etcd's version", () => {
     expect(installed).toEqual(["3.6.14"]);
     expect(warnings).toEqual([
       expect.stringMatching(
-        /^etcdVersion is 3\.6\.14: the oldest patch of 3\.6 for a new cluster is 3\.6\.17/,
+        /^etcdVersion is 3\.6\.14: the oldest recommended patch of 3\.6 is 3\.6\.17/,
       ),
     ]);
   });
@@ -239,13 +239,9 @@ describe("etcd's version", () => {
     },
   );
 
-  test("a new cluster has the default, and none below the floor", async () => {
+  test("a new cluster has the default; with the default of an earlier release it gets the warning", async () => {
     expect(await asked({})).toEqual({ refusal: "", installed: ["3.6.17"], warnings: [] });
-    const { refusal, installed } = await asked({}, { etcdVersion: "3.6.16" });
-    expect(refusal).toMatch(
-      /\(1 problem\)[^]*etcdVersion is "3.6.16": the oldest patch of 3.6 for a new cluster is 3.6.17/,
-    );
-    expect(installed).toEqual([]);
+    expect(await asked({}, { etcdVersion: "3.6.14" })).toEqual(await asked(runs.last));
   });
 
   test("the hash of another release than the one that runs is refused", async () => {

@@ -35,17 +35,11 @@ describe("the version of etcd", () => {
     ["3.5.35", "3.5.36"],
     ["3.6.16", "3.6.17"],
     ["3.7.2", "3.7.3"],
-  ])("no new cluster begins with %s; a running one continues, with a warning", (below, floor) => {
-    const begun = transitionProblems({}, { ...shape, etcdVersion: below });
-    expect(begun).toMatchObject([{ path: "etcdVersion", value: below }]);
-    expect(begun[0]?.rule).toContain(`is ${floor}: `);
-    expect(transitionProblems({}, { ...shape, etcdVersion: floor })).toEqual([]);
-    expect(etcdVersionWarning({}, below)).toBeUndefined();
+  ])("a new or running cluster may have %s, with a warning", (below, floor) => {
+    expect(transitionProblems({}, { ...shape, etcdVersion: below })).toEqual([]);
     expect(problems({ etcdVersion: below }, { etcdVersion: below })).toEqual([]);
-    expect(etcdVersionWarning({ etcdVersion: below }, below)).toContain(
-      `is ${below}: the oldest patch of`,
-    );
-    expect(etcdVersionWarning({ etcdVersion: below }, floor)).toBeUndefined();
+    expect(etcdVersionWarning(below)).toContain(`is ${floor}: `);
+    expect(etcdVersionWarning(floor)).toBeUndefined();
     // The way back after an upgrade.
     expect(problems({ etcdVersion: floor }, { etcdVersion: below })).toEqual([]);
   });
