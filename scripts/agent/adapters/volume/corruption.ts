@@ -6,6 +6,8 @@
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 
+import { z } from "zod";
+
 import type { Reached } from "../../cluster/memberReports";
 import { checkDatabase, readDatabase } from "../datadir/database";
 import { readLog, type LogFacts } from "../datadir/wal/log";
@@ -127,12 +129,32 @@ export async function examine(log: Log): Promise<string | undefined> {
   );
 }
 
-/** etcd's last lines of output, the newest first. Stack traces are long. */
+/** An entry of systemd's journal. Each start of a unit has an id, which systemd's own lines have in one field and etcd's in another. */
+const entrySchema = z.object({
+  MESSAGE: z.string().catch(""),
+  INVOCATION_ID: z.string().optional(),
+  _SYSTEMD_INVOCATION_ID: z.string().optional(),
+});
+
+/**
+ * etcd's output in the runs that have just crashed, the newest line first. systemd counts restarts from the agent's last start, so these
+ * runs were on the present data; an earlier one may have been on data that was set aside, or on a disk that has recovered.
+ */
 async function lastWords(): Promise<string[]> {
+  // Stack traces are long.
   const { stdout } = await run("journalctl", [
-    ...["--unit=etcd.service", "--boot", "--lines=1000", "--output=cat", "--no-pager", "--reverse"],
+    ...["--unit=etcd.service", "--boot", "--lines=1000", "--no-pager", "--reverse", "--all"],
+    ...["--output=json", `--output-fields=${Object.keys(entrySchema.shape).join(",")}`],
   ]);
-  return stdout.split("\n");
+  const runs = new Set<string>();
+  const lines: string[] = [];
+  for (const text of stdout.split("\n").filter((each) => each.startsWith("{"))) {
+    const entry = entrySchema.parse(JSON.parse(text));
+    const id = entry._SYSTEMD_INVOCATION_ID ?? entry.INVOCATION_ID;
+    if (id !== undefined && runs.add(id).size > restartsBeforeLooking) break;
+    lines.push(entry.MESSAGE);
+  }
+  return lines;
 }
 
 /** Why a log is an older copy of this member's data; undefined when it is not, or when it has another member id. */
