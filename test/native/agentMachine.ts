@@ -63,6 +63,7 @@ export function called(changes: Partial<ClusterRecord> = {}): ClusterRecord {
 interface Library {
   nextAction(facts: unknown): Action;
   runAction(action: Action, context: unknown): Promise<void>;
+  propose(context: unknown, record: unknown, source: unknown, damaged: true): Promise<string>;
   readRecord(bucket: unknown): Promise<RecordView>;
   readAttestations(bucket: unknown, record: ClusterRecord, epoch: number): Promise<unknown[]>;
   backupFacts(bucket: unknown, generation: number): Promise<unknown[]>;
@@ -89,6 +90,7 @@ interface Library {
 const modules = {
   nextAction: "decisions/nextAction",
   runAction: "member/runAction",
+  propose: "recovery/newGeneration",
   readRecord: "adapters/aws/recordStore",
   readAttestations: "adapters/aws/reportStore",
   backupFacts: "backup/store",
@@ -178,6 +180,8 @@ export class AgentMachine {
   readonly memory: Memory;
   readonly bucket: unknown;
   readonly #etcdFolder: string;
+  /** What the last round acted with. */
+  #context: unknown;
 
   constructor(base: string, name: string, s3: S3, etcdFolder: string) {
     const number = Number(name.slice(1));
@@ -276,13 +280,19 @@ export class AgentMachine {
       },
     };
     const action = changes.action ?? agent.nextAction(facts);
-    await agent.runAction(action, {
+    this.#context = {
       machine: { bucket, cluster: "test", member: name },
       desired: { config: this.config(), sha256: "3".repeat(64) },
       facts,
       memory,
       status: undefined,
-    });
+    };
+    await agent.runAction(action, this.#context);
     return action;
+  }
+
+  /** Proposes a copy as an operator's `restore --copy` does, which accepts damage. */
+  async chooseDamaged({ record, source }: Action): Promise<void> {
+    await this.agent.propose(this.#context, record, source, true);
   }
 }

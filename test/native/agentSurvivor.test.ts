@@ -336,7 +336,11 @@ await forEachMinor((version, programs) => {
     const log = await agent.readLog(dataDirectory);
     assert.ok(log.index < whole.index);
     const { index, revision } = await agent.recoverSurvivor(accepted);
-    assert.equal(index, log.index);
+    const database = await agent.readDatabase(join(dataDirectory, "member", "snap", "db"));
+    assert.equal(
+      index,
+      database.consistentIndex > log.index ? database.consistentIndex : log.index,
+    );
     // Key 20 is the damaged one; the database may be ahead of where the log breaks off.
     assert.ok(revision >= 21n && revision <= 31n, `${revision}`);
 

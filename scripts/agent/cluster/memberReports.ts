@@ -14,7 +14,7 @@ const epoch = z.int().min(1);
 const sha256 = z.string().regex(/^[0-9a-f]{64}$/);
 const ids = z.array(memberId).max(64);
 
-/** Schema of the state of one copy of the data, read from its log while etcd is stopped. */
+/** Schema of the state of one copy of the data, read while etcd is stopped. Its rank is the database's if the log falls short of that. */
 export const holdingSchema = rankSchema.extend({
   /** The member id of this copy. */
   id: memberId.optional(),

@@ -4,7 +4,8 @@ import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 
 import { putAttestation } from "../adapters/aws/reportStore";
-import { readLog, type LogFacts } from "../adapters/datadir/wal/log";
+import { lastApplied } from "../adapters/datadir/database";
+import { readLog } from "../adapters/datadir/wal/log";
 import { step } from "../adapters/os/failpoint";
 import { readIfThere } from "../adapters/os/files";
 import { withLock } from "../adapters/os/lock";
@@ -14,6 +15,7 @@ import { stopEtcd } from "../adapters/os/systemd";
 import { damageOf, Log } from "../adapters/volume/corruption";
 import { isMounted } from "../adapters/volume/device";
 import { foldersSetAside, inspectFolder, readMarker } from "../adapters/volume/filesystem";
+import { lastEntry, shortfall } from "../cluster/logPosition";
 import type { Attestation, Holding } from "../cluster/memberReports";
 import type { ClusterRecord } from "../cluster/record";
 import type { Disk, Marker } from "../cluster/volumeMarker";
@@ -27,7 +29,7 @@ const uploadSeconds = 5;
 const setAsideLimit = 64;
 
 /**
- * Attests in a roll call what this member holds, read from its logs while etcd is stopped and no upload is running: the member must never
+ * Attests in a roll call what this member holds, read from its files while etcd is stopped and no upload is running: the member must never
  * offer data that it did not attest.
  */
 export async function attest(context: Context, record: ClusterRecord): Promise<void> {
@@ -65,10 +67,9 @@ async function attestationOf(context: Context, record: ClusterRecord): Promise<A
   };
 }
 
-/** A log that cannot be read now is an error, and is tried again. If it were attested as missing, its data would be lost. */
+/** A file that cannot be read now is an error, and is tried again. If it were attested as missing, its data would be lost. */
 async function ownData({ marker, damage }: Extract<Disk, { kind: "data" }>): Promise<Holding> {
-  const facts = await readLog(paths.data);
-  return holdingOf(marker, facts, damage ?? (await damageOf(new Log())));
+  return holdingOf(marker, paths.data, damage ?? (await damageOf(new Log())));
 }
 
 async function allSetAside(member: string, clusterUid: string): Promise<Holding[]> {
@@ -85,7 +86,7 @@ async function allSetAside(member: string, clusterUid: string): Promise<Holding[
         throw new Error(`it belongs to ${marker.member} of cluster ${marker.clusterUid}`);
       }
       const damage = (await readIfThere(join(place, "etcd-cluster.damage")))?.trim();
-      const holding = holdingOf(marker, await readLog(place), damage);
+      const holding = await holdingOf(marker, place, damage);
       holdings.push({ ...holding, setAside: folder });
     } catch (error) {
       say(`${folder} is not attested: ${reasonOf(error)}`);
@@ -94,9 +95,17 @@ async function allSetAside(member: string, clusterUid: string): Promise<Holding[
   return holdings;
 }
 
-function holdingOf({ generation }: Marker, log: LogFacts, noted: string | undefined): Holding {
-  const { term, index, commit, memberId, votersAtCommit, votersAtLast, removed } = log;
-  const damage = (noted ?? log.damage)?.slice(0, 500);
+/** A database that is ahead of its log counts: what it has applied was committed, and may be nowhere else. */
+async function holdingOf(
+  { generation }: Marker,
+  folder: string,
+  noted: string | undefined,
+): Promise<Holding> {
+  const log = await readLog(folder);
+  const applied = await lastApplied(folder);
+  const { term, index } = lastEntry(log, applied);
+  const { commit, memberId, votersAtCommit, votersAtLast, removed } = log;
+  const damage = (noted ?? log.damage ?? shortfall(log, applied))?.slice(0, 500);
   return {
     generation,
     term: safe(term),

@@ -5,7 +5,12 @@ import { existsSync } from "node:fs";
 import { copyFile, mkdir, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
-import { checkDatabase, readDatabase, type DatabaseFacts } from "../adapters/datadir/database";
+import {
+  checkDatabase,
+  lastApplied,
+  readDatabase,
+  type DatabaseFacts,
+} from "../adapters/datadir/database";
 import { seal } from "../adapters/datadir/snapshotFile";
 import { lowerVersions } from "../adapters/datadir/versions";
 import { copyLog } from "../adapters/datadir/wal/copy";
@@ -14,13 +19,14 @@ import { indexBefore } from "../adapters/datadir/wal/records";
 import { replay, type ReplayOptions } from "../adapters/etcd/replay";
 import { syncFolder } from "../adapters/os/files";
 import { reasonOf } from "../adapters/os/log";
+import { lastEntry, shortfall, type Entry } from "../cluster/logPosition";
 
 /** A survivor's data, as one file from which a cluster can be restored. */
 export interface RecoveredSurvivor {
   /** A file beside the work folder, named after it; the caller moves or removes it. */
   readonly file: string;
   readonly sha256: string;
-  /** Position of the last entry in the member's log. The snapshot holds all of them; the file's own index is a few entries higher. */
+  /** Position of the last entry in the member's log or database. The snapshot holds all up to it; the file's own index may be higher. */
   readonly term: bigint;
   readonly index: bigint;
   readonly revision: bigint;
@@ -67,19 +73,20 @@ export class SurvivorRefusal extends Error {
 export async function recoverSurvivor(options: SurvivorOptions): Promise<RecoveredSurvivor> {
   const { dataDirectory, workFolder, etcdFolder, log } = options;
   const facts = await readLog(dataDirectory);
-  refuseUnusable(facts, options.acceptDamage === true);
+  const last = lastEntry(facts, await lastApplied(dataDirectory));
+  refuseUnusable(facts, last, options.acceptDamage === true);
   await rm(workFolder, { recursive: true, force: true });
   await mkdir(workFolder, { recursive: true, mode: 0o700 });
   try {
     await refuseWithoutSpace(dataDirectory, workFolder);
     const database = await makeDatabase(options, facts);
-    const found = await verify(database, facts, etcdFolder);
+    const found = await verify(database, last, etcdFolder);
     const sha256 = await seal(database);
     const file = `${workFolder}.db`;
     await rename(database, file);
     await syncFolder(dirname(file));
     log(`${basename(file)} holds revision ${found.revision}`);
-    return { file, sha256, term: facts.term, index: facts.index, revision: found.revision };
+    return { file, sha256, ...last, revision: found.revision };
   } finally {
     await rm(workFolder, { recursive: true, force: true });
   }
@@ -96,15 +103,17 @@ async function makeDatabase(
   // A log that starts at the first entry needs no database.
   const isWhole =
     facts.snapshotIndex === 0n && (await indexBefore(logFolder(dataDirectory))) === 0n;
-  const applied = isWhole && !existsSync(database) ? 0n : await appliedIn(database);
-  // The log ends before the database does. etcd would take new entries for ones that it has already applied.
-  if (applied > facts.index || (facts.damage !== undefined && applied === facts.index)) {
-    log(`the database has all ${facts.index} entries that can be read, up to ${applied}`);
+  const applied =
+    isWhole && !existsSync(database) ? { term: 0n, index: 0n } : await appliedIn(database);
+  // etcd would take new entries for ones that it has already applied, or apply some that were never committed.
+  const isShort = shortfall(facts, applied) !== undefined;
+  if (isShort || (facts.damage !== undefined && applied.index === facts.index)) {
+    log(`the log adds nothing to the database, which has the entries up to ${applied.index}`);
     return database;
   }
   log(`copying ${dataDirectory}, up to entry ${facts.index} of term ${facts.term}`);
   await copyLog(dataDirectory, copy, newMemberId(facts));
-  if (applied > 0n) await lowerVersions(database, etcdFolder);
+  if (applied.index > 0n) await lowerVersions(database, etcdFolder);
   log("replays the log in a copy of the data, with a separate etcd");
   const how = { dataDirectory: copy, folder: workFolder, etcdFolder, index: facts.index };
   if (facts.index > facts.snapshotIndex) await applyLog(how);
@@ -122,19 +131,20 @@ export async function applyLog(options: ReplayOptions): Promise<void> {
 }
 
 /** The last entry that a database contains. */
-async function appliedIn(database: string): Promise<bigint> {
+async function appliedIn(database: string): Promise<Entry> {
   try {
-    return (await readDatabase(database)).consistentIndex;
+    const { term, consistentIndex } = await readDatabase(database);
+    return { term, index: consistentIndex };
   } catch (error) {
     throw new SurvivorRefusal("survivorDoesNotReplay", reasonOf(error));
   }
 }
 
-function refuseUnusable(facts: LogFacts, acceptDamage: boolean): void {
+function refuseUnusable(facts: LogFacts, last: Entry, acceptDamage: boolean): void {
   if (facts.damage !== undefined && !acceptDamage) {
     throw new SurvivorRefusal("survivorIsDamaged", facts.damage);
   }
-  if (facts.index === 0n || facts.memberId === undefined) {
+  if (last.index === 0n) {
     throw new SurvivorRefusal("survivorIsEmpty", "the log holds no entry");
   }
 }
@@ -188,7 +198,7 @@ async function copySnapshots(from: string, to: string): Promise<void> {
 
 async function verify(
   database: string,
-  facts: LogFacts,
+  last: Entry,
   etcdFolder: string,
 ): Promise<DatabaseFacts & { revision: bigint }> {
   const problem = await checkDatabase(database, etcdFolder);
@@ -196,8 +206,8 @@ async function verify(
     throw new SurvivorRefusal("survivorDoesNotReplay", problem);
   }
   const found = await readDatabase(database);
-  if (found.consistentIndex < facts.index) {
-    const reason = `the database ends at entry ${found.consistentIndex}, and the log at ${facts.index}`;
+  if (found.consistentIndex < last.index) {
+    const reason = `the database ends at entry ${found.consistentIndex}, and the log at ${last.index}`;
     throw new SurvivorRefusal("survivorDoesNotReplay", reason);
   }
   // A database without a key is at revision 1.

@@ -216,6 +216,9 @@ export class Log {
 
 export const damageOf = (): Promise<undefined> => done(undefined);
 
+/** A database is never ahead of its log here. test/native/agentShortLog.test.ts has that. */
+export const lastApplied = (): Promise<undefined> => done(undefined);
+
 export async function readLog(path: string): Promise<object> {
   await pause("reads a log");
   const folder = folderAt(path);

@@ -5,7 +5,9 @@ import { join } from "node:path";
 
 import { z } from "zod";
 
+import type { Entry } from "../../cluster/logPosition";
 import { Bolt, MalformedDatabase, type Bucket } from "./bbolt";
+import { isErrno } from "../os/files";
 import { blamesInput, run } from "../os/process";
 
 /** What etcd's database file says about itself. */
@@ -44,6 +46,23 @@ export async function readDatabase(file: string): Promise<DatabaseFacts> {
       damagedMeta: bolt.damagedMeta,
     };
   });
+}
+
+/**
+ * The last entry in the database of a data directory; undefined if the database is missing or malformed. Throws if it cannot be read now,
+ * which says nothing about its content.
+ */
+export async function lastApplied(dataDirectory: string): Promise<Entry | undefined> {
+  try {
+    const { term, consistentIndex } = await readDatabase(
+      join(dataDirectory, "member", "snap", "db"),
+    );
+    return { term, index: consistentIndex };
+  } catch (error) {
+    const isOfDisk = typeof error === "object" && error !== null && "syscall" in error;
+    if (isOfDisk && !isErrno(error, "ENOENT")) throw error;
+    return undefined;
+  }
 }
 
 async function number(bucket: Bucket, key: string): Promise<bigint | undefined> {

@@ -8,8 +8,9 @@ import { join } from "node:path";
 
 import { z } from "zod";
 
+import { shortfall } from "../../cluster/logPosition";
 import type { Reached } from "../../cluster/memberReports";
-import { checkDatabase, readDatabase } from "../datadir/database";
+import { checkDatabase, lastApplied } from "../datadir/database";
 import { readLog, type LogFacts } from "../datadir/wal/log";
 import { readIfThere, writeDurably } from "../os/files";
 import { reasonOf, say } from "../os/log";
@@ -66,24 +67,12 @@ export async function damageOf(log: Log, reached?: Reached): Promise<string | un
   if (facts.index < committed) {
     return `the write-ahead log ends at entry ${facts.index}, but entry ${committed} was committed`;
   }
-  const applied = await appliedIndex();
-  return facts.index < applied
-    ? `the write-ahead log ends at entry ${facts.index}, but the database has entries up to ${applied}`
-    : olderThanReached(facts, reached);
-}
-
-/**
- * The last entry in the database must be in the log too. There is one exception, which looks like a log that lost its end: the machine lost
- * power while it was still writing an entry that the others had already committed (etcd 3.6 and 3.7 apply such entries at once). Then an
- * intact member re-joins needlessly; the opposite mistake could lose an acknowledged write.
- */
-async function appliedIndex(): Promise<bigint> {
-  try {
-    return (await readDatabase(paths.database)).consistentIndex;
-  } catch {
-    // Missing or malformed: etcd fails on it when it starts, and the files are checked then.
-    return 0n;
-  }
+  // If the database cannot be read, etcd fails on it when it starts, and the files are checked then.
+  const applied = await lastApplied(paths.data).catch(() => undefined);
+  // One case only looks like a log that lost its end: the machine lost power while it was still writing an entry that the others had
+  // already committed (etcd 3.6 and 3.7 apply such entries at once). Then an intact member re-joins needlessly; the opposite mistake could
+  // lose an acknowledged write.
+  return shortfall(facts, applied) ?? olderThanReached(facts, reached);
 }
 
 /** Writes down why etcd must not start on the data. */
