@@ -271,7 +271,12 @@ function* begin(
   const key = storage.source(sha256);
   world.bucket.put(key, sha256, "any");
   const heard = attestations(world, record);
-  const next = world.rules.transitions.nextGeneration(record, heard, { key, sha256, rank });
+  const next = world.rules.transitions.nextGeneration(record, heard, {
+    key,
+    sha256,
+    rank,
+    bump: 1,
+  });
   yield* putRecord(world, who, next, etag, how);
 }
 

@@ -13,7 +13,6 @@ import { FakeS3 } from "./fakeS3.ts";
 import { agent, putBackup, statusOf, type JournalObject, type Status } from "./journalSupport.ts";
 
 const base = mkdtempSync(join(tmpdir(), "etcd-agent-journal-"));
-const bump = 1_000_000_000n;
 
 describe("all volumes are blank", { timeout: 180_000 }, () => {
   let takeStubsAway: () => void;
@@ -102,10 +101,12 @@ describe("all volumes are blank", { timeout: 180_000 }, () => {
   };
   const record = (): ClusterRecord => s3.json("control/cluster.json") as ClusterRecord;
 
-  const revisionAfterRestore = async (machine: AgentMachine): Promise<bigint | undefined> => {
+  /** The revision of the restored data, without the record's bump. */
+  const revisionAfterRestore = async (machine: AgentMachine): Promise<bigint> => {
     assert.equal((await machine.round()).kind, "restore");
     const file = machine.at("var/lib/etcd/data/member/snap/db");
-    return (await machine.agent.readDatabase(file)).revision;
+    const { revision = 0n } = await machine.agent.readDatabase(file);
+    return revision - BigInt((record()["source"] as { readonly bump: number }).bump);
   };
 
   it("the next generation has the last write that reached the bucket", async () => {
@@ -113,7 +114,7 @@ describe("all volumes are blank", { timeout: 180_000 }, () => {
     const source = record()["source"] as { readonly rank: object };
     assert.equal(record().generation, 2);
     assert.deepEqual(source.rank, pieces.at(-1)?.rank);
-    assert.equal(await revisionAfterRestore(machine), (revisions[2] ?? 0n) + bump);
+    assert.equal(await revisionAfterRestore(machine), revisions[2]);
   });
 
   it("a torn piece is found out, and the next look begins with what is before it", async () => {
@@ -126,7 +127,7 @@ describe("all volumes are blank", { timeout: 180_000 }, () => {
     assert.equal((await machine.round()).kind, "propose");
     const source = record()["source"] as { readonly rank: object };
     assert.deepEqual(source.rank, before.rank);
-    assert.equal(await revisionAfterRestore(machine), (revisions[1] ?? 0n) + bump);
+    assert.equal(await revisionAfterRestore(machine), revisions[1]);
   });
 
   it("an operator goes back to a moment: the log is cut there, and its revision has to be right", async () => {
@@ -152,6 +153,50 @@ describe("all volumes are blank", { timeout: 180_000 }, () => {
     assert.equal(record().generation, 1);
     await begin(expected);
     assert.equal(record().generation, 2);
-    assert.equal(await revisionAfterRestore(machine), BigInt(expected) + bump);
+    assert.equal(await revisionAfterRestore(machine), BigInt(expected));
+  });
+
+  it("going back far, and then again: no revision is handed out twice", async () => {
+    const [machine] = machines;
+    assert.ok(machine !== undefined);
+    const [backup] = (await machine.agent.backupFacts(machine.bucket, 1)) as { sha256: string }[];
+    assert.ok(backup !== undefined);
+    /** Restores the backup, and returns the revision of a first write to a real etcd. */
+    const goBack = async (generation: number): Promise<bigint> => {
+      const roster = [{ name: "m1", address: machine.address, volumeId: machine.volumeId }];
+      const now = { ...record(), phase: "rollCall", roster };
+      s3.objects.set("control/cluster.json", Buffer.from(JSON.stringify(now)));
+      await machine.round({
+        action: { kind: "propose", record: now, source: { kind: "backup", backup } },
+      });
+      assert.equal(record().generation, generation);
+      if ((await machine.round()).kind === "setAside") await machine.round();
+      const etcd = new EtcdProcesses(join(base, "next"), etcdFolder, "127.78.2.1");
+      const member = { ...(await etcd.member("m1")), data: machine.at("var/lib/etcd/data") };
+      try {
+        etcd.start(member, [member], "existing");
+        await etcd.serving(member);
+        return await etcd.put(member, "key", "after");
+      } finally {
+        await etcd.end();
+      }
+    };
+    // 12 days at 1,000 writes a second, of which nothing is left: it is lost, or was not imported.
+    const second = await goBack(2);
+    assert.ok(second > 1_036_800_000n, `${second}`);
+    const third = await goBack(3);
+    assert.ok(third > second, `${third} after ${second}`);
+    // A backup of a generation whose clock was a year ahead.
+    const revision = Number(third) + 3_153_600_000_000;
+    const rank = { generation: 3, term: 2, index: 9 };
+    const key = agent.backupKey({
+      member: "m1",
+      rank,
+      revision,
+      takenAt: 0,
+      sha256: backup.sha256,
+    });
+    s3.objects.set(key, Buffer.alloc(0));
+    assert.equal(await goBack(4), BigInt(revision) + 1_000_000_001n);
   });
 });

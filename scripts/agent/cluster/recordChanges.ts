@@ -114,17 +114,14 @@ export function withCorrected(
   };
 }
 
-/**
- * Added to every revision by a restore, once for each generation since the copy was made. Clients may have seen revisions that are lost
- * now, and must never see them again for other writes. At ten thousand writes a second it takes more than a day to use up this margin.
- */
-export const revisionBump = 1_000_000_000;
+/** The data with which a generation is about to begin, and what is added to its revision. */
+export type NextSource = NamedSource & { readonly bump: number };
 
 /** The record of the next generation, without leaving members, and with the volumes that the members attested. `joined` is empty. */
 export function nextGeneration(
   record: ClusterRecord,
   attestations: readonly Pick<Attestation, "member" | "volumeId">[],
-  source: NamedSource | "new",
+  source: NextSource | "new",
 ): RecordContent {
   const generation = record.generation + 1;
   const roster = record.roster
@@ -145,14 +142,7 @@ export function nextGeneration(
     roster,
     joined: [],
     formed: false,
-    source:
-      source === "new"
-        ? { kind: "new" }
-        : {
-            kind: "snapshot",
-            ...source,
-            bump: revisionBump * (generation - source.rank.generation),
-          },
+    source: source === "new" ? { kind: "new" } : { kind: "snapshot", ...source },
     earlierSources:
       before.kind === "new"
         ? record.earlierSources

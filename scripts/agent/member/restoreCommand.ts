@@ -138,7 +138,11 @@ export async function begin(
     );
   }
   const attestations = answer.attested as readonly Attestation[];
-  const roll = { ...context.facts.roll, attestations };
+  // With fenced members the roll call is never complete, so the facts have no backups. They show which revisions were handed out.
+  const backups = answer.candidates.flatMap(({ source }) =>
+    source.kind === "backup" ? [source.backup] : [],
+  );
+  const roll = { ...context.facts.roll, attestations, backups };
   const rolled = { ...context, facts: { ...context.facts, roll } };
   const outcome = await propose(rolled, record, chosen.source, acceptDamage);
   if (outcome === "unusable") {

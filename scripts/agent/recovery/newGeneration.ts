@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { storage } from "../../../components/contract/storage";
 import { insist } from "../adapters/aws/insist";
 import { WrongContent } from "../adapters/aws/objectStore";
+import { readDatabase } from "../adapters/datadir/database";
 import { restoreSnapshot } from "../adapters/etcd/snapshot";
 import { step } from "../adapters/os/failpoint";
 import { say } from "../adapters/os/log";
@@ -17,8 +18,9 @@ import { fetchBackup, fetchVerified } from "../backup/store";
 import { compareRanks, type Rank } from "../cluster/logPosition";
 import { peerUrlOf } from "../cluster/memberList";
 import { formatRefusal, type ClusterRecord, type NamedSource } from "../cluster/record";
-import { nextGeneration, revisionBump } from "../cluster/recordChanges";
+import { nextGeneration, type NextSource } from "../cluster/recordChanges";
 import type { Source } from "../decisions/facts";
+import { revisionBump, type Evidence } from "../decisions/revisionBump";
 import { putRecord, type Context } from "./context";
 import { recoverFromJournal } from "./fromJournal";
 import { atWork } from "./rollCall";
@@ -44,11 +46,27 @@ export async function propose(
   if (named === undefined) {
     return "unusable";
   }
-  const next = nextGeneration(record, context.facts.roll.attestations, named);
+  const { roll } = context.facts;
+  const next = nextGeneration(
+    record,
+    roll.attestations,
+    named === "new" ? named : bumped(named, record, roll),
+  );
   say(
     `beginning generation ${next.generation} ${named === "new" ? "without data" : `from ${source.kind} ${named.sha256}`}`,
   );
   return step("propose:put", () => putRecord(context, next));
+}
+
+/** A source that is in the bucket and was restored once, and its revision. */
+type Proven = NamedSource & { readonly revision: number };
+
+function bumped(
+  { revision, ...named }: Proven,
+  record: ClusterRecord,
+  evidence: Evidence,
+): NextSource {
+  return { ...named, bump: revisionBump(revision, record, evidence, Date.now()) };
 }
 
 /** Uploads the source, fetches it back and restores it once. Undefined when it cannot be used, which is remembered. */
@@ -57,7 +75,7 @@ async function prepare(
   record: ClusterRecord,
   source: Exclude<Source, { kind: "new" }>,
   acceptDamage: boolean,
-): Promise<NamedSource | undefined> {
+): Promise<Proven | undefined> {
   const { disk, self } = context.facts;
   if (disk.kind !== "blank" && disk.kind !== "data") {
     // A blank volume is formatted now; nothing else is touched.
@@ -80,8 +98,7 @@ async function prepare(
             ? await copyOf(context, source.backup, folder)
             : await withLog(context, source, folder);
         case "named":
-          await proven(context, source, folder);
-          return { key: source.key, sha256: source.sha256, rank: source.rank };
+          return await proven(context, source, folder);
       }
     } catch (error) {
       if (error instanceof WrongContent && source.kind !== "own") {
@@ -105,7 +122,7 @@ async function ownCopy(
   { folder: aside, rank }: Extract<Source, { kind: "own" }>,
   folder: string,
   acceptDamage: boolean,
-): Promise<NamedSource> {
+): Promise<Proven> {
   const recovered = await step("propose:recover", () =>
     recoverSurvivor({
       dataDirectory: aside === undefined ? paths.data : join(paths.mount, aside),
@@ -129,7 +146,7 @@ async function copyOf(
   context: Context,
   backup: Extract<Source, { kind: "backup" }>["backup"],
   folder: string,
-): Promise<NamedSource> {
+): Promise<Proven> {
   const file = join(folder, "backup.db");
   await step("propose:fetch", () =>
     fetchBackup(context.machine.bucket, backup, file, paths.etcdFolder),
@@ -142,7 +159,7 @@ async function withLog(
   context: Context,
   { backup, upTo = backup.rank, cut }: Extract<Source, { kind: "backup" }>,
   folder: string,
-): Promise<NamedSource | undefined> {
+): Promise<Proven | undefined> {
   const { end, unreadable, recovered } = await step("propose:recover", () =>
     recoverFromJournal(
       context.machine.bucket,
@@ -167,13 +184,12 @@ async function stored(
   { file, sha256 }: { readonly file: string; readonly sha256: string },
   rank: Rank,
   folder: string,
-): Promise<NamedSource> {
+): Promise<Proven> {
   const named: NamedSource = { key: await put(context, file, sha256), sha256, rank };
   // Frees the space that the fetched file needs.
   await rm(file);
   // A failure here would repeat the replay and the upload.
-  await insist(() => proven(context, named, folder));
-  return named;
+  return insist(() => proven(context, named, folder));
 }
 
 /**
@@ -199,30 +215,34 @@ async function put({ machine }: Context, file: string, sha256: string): Promise<
 
 async function proven(
   context: Context,
-  source: { readonly key: string; readonly sha256: string },
+  { key, sha256, rank }: NamedSource,
   folder: string,
-): Promise<void> {
+): Promise<Proven> {
   const file = join(folder, "fetched.db");
   await step("propose:verify", () =>
-    fetchVerified(context.machine.bucket, source, file, paths.etcdFolder, () =>
-      tryRestore(file, folder, paths.etcdFolder, revisionBump),
+    fetchVerified(context.machine.bucket, { key, sha256 }, file, paths.etcdFolder, () =>
+      tryRestore(file, folder, paths.etcdFolder),
     ),
   );
+  // A database without a key is at revision 1.
+  const { revision = 1n } = await readDatabase(file);
+  return { key, sha256, rank, revision: Number(revision) };
 }
 
 /** Test-restores the source before the new generation depends on it. */
-async function tryRestore(
-  file: string,
-  folder: string,
-  etcdFolder: string,
-  bump: number,
-): Promise<void> {
+async function tryRestore(file: string, folder: string, etcdFolder: string): Promise<void> {
   const dataDirectory = join(folder, "tried");
   const peerUrl = peerUrlOf("127.0.0.1");
   try {
     await restoreSnapshot({
-      ...{ file, dataDirectory, etcdFolder, bump, peerUrl, token: "tried" },
-      ...{ member: "m1", initialCluster: `m1=${peerUrl}` },
+      file,
+      dataDirectory,
+      etcdFolder,
+      bump: 1,
+      peerUrl,
+      token: "tried",
+      member: "m1",
+      initialCluster: `m1=${peerUrl}`,
     });
   } finally {
     await rm(dataDirectory, { recursive: true, force: true });

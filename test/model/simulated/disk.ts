@@ -219,6 +219,9 @@ export const damageOf = (): Promise<undefined> => done(undefined);
 /** A database is never ahead of its log here. test/native/agentShortLog.test.ts has that. */
 export const lastApplied = (): Promise<undefined> => done(undefined);
 
+/** The model has no revisions. */
+export const readDatabase = (): Promise<object> => done({});
+
 export async function readLog(path: string): Promise<object> {
   await pause("reads a log");
   const folder = folderAt(path);

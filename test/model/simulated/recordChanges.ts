@@ -16,4 +16,3 @@ export const withRollClosed = change("withRollClosed");
 export const withCorrected: Changes["withCorrected"] = (lastGood, wrong) =>
   rules().withCorrected(lastGood, wrong, 1000 * acting().world.now);
 export const nextGeneration = change("nextGeneration");
-export const revisionBump = 1;

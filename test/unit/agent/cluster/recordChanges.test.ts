@@ -4,7 +4,6 @@ import { clusterRecordSchema, quorumOf } from "../../../../scripts/agent/cluster
 import {
   firstRecord,
   nextGeneration,
-  revisionBump,
   withCorrected,
   withJoined,
   withRollCalled,
@@ -16,11 +15,12 @@ import { config } from "../config";
 import { attestation, record, roll, volumes } from "../facts";
 
 const nonce = record().nonce;
-const source = {
+const named = {
   key: `control/sources/${"5".repeat(64)}`,
   sha256: "5".repeat(64),
   rank: { generation: 1, term: 2, index: 50 },
 };
+const source = { ...named, bump: 7 };
 
 it.each([
   [1, 1],
@@ -83,21 +83,12 @@ describe("the next generation", () => {
       initial: ["m1", "m2", "m3"],
       joined: [],
       formed: false,
-      source: { kind: "snapshot", ...source, bump: revisionBump },
+      source: { kind: "snapshot", ...named, bump: 7 },
       earlierSources: [],
     });
     expect(next.token).not.toBe(called.token);
     expect(() => clusterRecordSchema.parse({ ...next, nonce })).not.toThrow();
     expect(nextGeneration(called, [], "new").source).toEqual({ kind: "new" });
-  });
-
-  it("begins far beyond every revision that a watcher can have seen since the copy", () => {
-    const bumps = [2, 3, 4].map((generation) => {
-      const { source: next } = nextGeneration({ ...called, generation }, [], source);
-      return next.kind === "snapshot" ? next.bump : 0;
-    });
-    expect(source.rank.generation).toBe(1);
-    expect(bumps).toEqual([2 * revisionBump, 3 * revisionBump, 4 * revisionBump]);
   });
 
   it("excludes leaving members, and has the attested volumes", () => {
@@ -117,8 +108,11 @@ describe("the next generation", () => {
     const second = { ...nextGeneration(called, [], source), nonce };
     const other = { ...source, sha256: "6".repeat(64) };
     const third = nextGeneration(second, [], other);
-    expect(third.earlierSources).toEqual([source]);
-    expect(nextGeneration({ ...third, nonce }, [], "new").earlierSources).toEqual([source, other]);
+    expect(third.earlierSources).toEqual([named]);
+    expect(nextGeneration({ ...third, nonce }, [], "new").earlierSources).toEqual([
+      named,
+      { ...named, sha256: other.sha256 },
+    ]);
   });
 });
 
