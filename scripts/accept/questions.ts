@@ -78,8 +78,14 @@ export const questions = {
   },
   volumeDetached: { asks: "From asking for a volume to be detached until it is", lab: [0, 10] },
   volumeGone: {
-    asks: "From the deletion of a volume until `DescribeVolumes` no longer lists it",
+    asks: "From the deletion of a volume until `DescribeVolumes` no longer lists it, or lists it as `deleted`",
     lab: [0, 5],
+  },
+  balancerLeft: {
+    asks: "From a member's leaving the balancer until it gets no more new connections",
+    // As long as a member waits before its etcd stops.
+    lab: [0, 16],
+    then: "during a change, clients of the balancer are refused for the difference; give them the members' own endpoints",
   },
   machineEnded: { asks: "From the termination of a machine until it is terminated", lab: [0, 15] },
   interfaceFree: {

@@ -37,6 +37,11 @@ export const steps = {
     proves: "the answers are among those below",
     minutes: 4,
   },
+  balancer: {
+    does: "connect through the balancer while a follower leaves it and comes back",
+    proves: "clients reach the members through it, and accept their certificates",
+    minutes: 1,
+  },
   machine: {
     does: "terminate a follower's machine",
     proves: "its group launches another one, which is the same member with its data",

@@ -4,7 +4,7 @@ import { type Filter } from "@aws-sdk/client-ec2";
 import { clusterTag, memberTag } from "../../operator/lib/inventory.ts";
 import { secondsUntil, stopwatch } from "./clock.ts";
 import { membersOf, type Context } from "./context.ts";
-import { deleteVolume } from "./machines.ts";
+import { deleteVolume, secondsUntilGone } from "./machines.ts";
 
 /** The longest time that AWS may take for one of them, in seconds. */
 const limit = 600;
@@ -17,7 +17,17 @@ zeros = data.count(0) / len(data)
 print("zeros" if zeros == 1 else "noise" if zeros < 0.01 else "partly zeros")
 `;
 
-async function bastionOf({ ec2, stack }: Context) {
+/** The bastion's machine. */
+interface Bastion {
+  readonly id: string;
+  readonly zone: string | undefined;
+  readonly vpcId: string;
+  /** Its private one. */
+  readonly address: string;
+}
+
+/** Finds the run's bastion. */
+export async function bastionOf({ ec2, stack }: Context): Promise<Bastion> {
   const Filters = [
     { Name: `tag:${clusterTag}`, Values: [stack.cluster] },
     { Name: "instance-state-name", Values: ["running"] },
@@ -27,7 +37,8 @@ async function bastionOf({ ec2, stack }: Context) {
     ({ Tags = [] }) => !Tags.some(({ Key }) => Key === memberTag),
   );
   if (found?.InstanceId === undefined) throw new Error("the bastion does not run");
-  return { id: found.InstanceId, zone: found.Placement?.AvailabilityZone };
+  const { InstanceId: id, VpcId: vpcId = "", PrivateIpAddress: address = "" } = found;
+  return { id, zone: found.Placement?.AvailabilityZone, vpcId, address };
 }
 
 async function volumeBy({ ec2 }: Context, ...Filters: Filter[]) {
@@ -76,7 +87,8 @@ export async function tryVolume(context: Context): Promise<string> {
 
   await ec2.detachVolume({ VolumeId });
   answer("volumeDetached", await wait(stopwatch(), "detached", isFree));
-  answer("volumeGone", await deleteVolume(context, VolumeId));
+  await deleteVolume(context, VolumeId);
+  answer("volumeGone", await secondsUntilGone(context, VolumeId));
   return read;
 }
 

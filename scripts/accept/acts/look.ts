@@ -74,20 +74,30 @@ async function offeredZones(ec2: EC2): Promise<Record<string, string[]>> {
   return zones;
 }
 
-async function deniedTo(arn: string): Promise<string[]> {
+/** The needed actions that IAM's simulator denies to a caller in a region. */
+export async function deniedTo(iam: IAM, arn: string, region: string): Promise<string[]> {
   // Root may do everything, and IAM does not simulate it.
   if (arn.endsWith(":root")) return [];
-  const iam = new IAM({});
   const RoleName = roleOf(arn);
   const PolicySourceArn =
     RoleName === undefined ? arn : (await iam.getRole({ RoleName })).Role?.Arn;
   const { EvaluationResults = [] } = await iam.simulatePrincipalPolicy({
     PolicySourceArn,
     ActionNames: [...actionsNeeded],
+    // Without it, a rule that allows only some regions denies everything.
+    ContextEntries: [
+      {
+        ContextKeyName: "aws:RequestedRegion",
+        ContextKeyType: "string",
+        ContextKeyValues: [region],
+      },
+    ],
   });
-  return EvaluationResults.filter(({ EvalDecision }) => EvalDecision !== "allowed").map(
-    ({ EvalActionName = "" }) => EvalActionName,
-  );
+  // The simulator cannot judge a condition on something that it was not told, such as the caller's address or second factor.
+  return EvaluationResults.filter(
+    ({ EvalDecision, MissingContextValues = [] }) =>
+      EvalDecision !== "allowed" && MissingContextValues.length === 0,
+  ).map(({ EvalActionName = "" }) => EvalActionName);
 }
 
 /** All facts. Fails when AWS does not accept the credentials. */
@@ -111,7 +121,7 @@ export async function look(ec2: EC2): Promise<Facts> {
       used: (await ec2.describeVpcs({})).Vpcs?.length ?? 0,
     })),
     hasImage: await orUnknown(async () => (await imagesOf(ec2)).length > 0),
-    denied: await orUnknown(() => deniedTo(arn)),
+    denied: await orUnknown(() => deniedTo(new IAM({ region }), arn, region)),
     credentialMinutes: await credentialMinutes(ec2),
     clockAhead: await orUnknown(() => clockAhead(region)),
   };

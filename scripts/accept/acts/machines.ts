@@ -24,11 +24,11 @@ async function volumeExists({ ec2 }: Context, id: string): Promise<boolean> {
   const { Volumes = [] } = await ec2.describeVolumes({
     Filters: [{ Name: "volume-id", Values: [id] }],
   });
-  return Volumes.some(({ State }) => State !== "deleting" && State !== "deleted");
+  return Volumes.some(({ State }) => State !== "deleted");
 }
 
-/** Deletes a volume as soon as AWS releases it. Returns for how many seconds AWS lists it then. */
-export async function deleteVolume(context: Context, VolumeId: string): Promise<number> {
+/** Deletes a volume as soon as AWS releases it. */
+export async function deleteVolume(context: Context, VolumeId: string): Promise<void> {
   await until(`${VolumeId} is deleted`, limit, context.signal, async () => {
     try {
       await context.ec2.deleteVolume({ VolumeId });
@@ -38,6 +38,10 @@ export async function deleteVolume(context: Context, VolumeId: string): Promise<
       return error.name.endsWith("NotFound") ? true : undefined;
     }
   });
+}
+
+/** Seconds from now until a deleted volume is gone; `deleting` is the time to measure. */
+export function secondsUntilGone(context: Context, VolumeId: string): Promise<number> {
   return secondsUntil(stopwatch(), `${VolumeId} is gone`, limit, context.signal, async () =>
     (await volumeExists(context, VolumeId)) ? undefined : true,
   );

@@ -112,6 +112,11 @@ export class Stack {
     rmSync(this.#file, { force: true });
   }
 
+  /** The stack's outputs, without the secret ones' values. */
+  async outputs(): Promise<unknown> {
+    return JSON.parse((await this.#must(["pulumi", "stack", "output", "--json"])).stdout);
+  }
+
   /** Runs one of the operator's scripts; returns its output. */
   async operator(name: string, ...args: readonly string[]): Promise<string> {
     const script = join(project, "scripts", "operator", `${name}.ts`);

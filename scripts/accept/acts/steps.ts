@@ -2,6 +2,7 @@
 
 import { changes, versions } from "../settings.ts";
 import type { StepName } from "../steps.ts";
+import { tryBalancer } from "./balancer.ts";
 import { membersOf, verify, type Context } from "./context.ts";
 import { restoreBackup, stopLeader } from "./data.ts";
 import { tryDoubts } from "./doubts.ts";
@@ -59,6 +60,7 @@ export const acts: Readonly<Record<Exclude<StepName, "destroy" | "left">, Act>> 
     return changed ? `differs from the program: ${changed}` : (hitch ?? retried(refreshed));
   },
   doubts: plain(tryDoubts),
+  balancer: plain(tryBalancer),
   machine: plain(loseMachine),
   volume: plain(loseVolume),
   leader: plain(stopLeader),

@@ -22,7 +22,7 @@ const good: Facts = {
   networks: { most: 5, used: 4 },
   hasImage: true,
   denied: [],
-  credentialMinutes: 118,
+  credentialMinutes: 119,
   clockAhead: -5,
 };
 
@@ -42,7 +42,7 @@ test.each<[string, Partial<Facts>, RegExp]>([
   ["no VPC left", { networks: { most: 5, used: 5 } }, /^VPCs: 1 are needed/],
   ["two zones", { offered: { ...good.offered, "t3.micro": ["eu-central-1a"] } }, /only 1 zones/],
   ["no image", { hasImage: false }, /^image: /],
-  ["credentials that end too early", { credentialMinutes: 117.9 }, /end in 117 minutes, but 118 /],
+  ["credentials that end too early", { credentialMinutes: 118.9 }, /end in 118 minutes, but 119 /],
   ["a clock that is fast", { clockAhead: 61 }, /^clock: .* by 61 s/],
   ["a reader's credentials", { denied: ["iam:CreateRole"] }, /may not do iam:CreateRole\. /],
 ])("%s", (_, bad, message) => {
@@ -57,7 +57,7 @@ test("a fact that AWS does not reveal is no obstacle, and is listed", () => {
   expect(unknowns(silent)).toEqual([
     "the quota of vCPUs",
     "whether Debian has an image",
-    expect.stringMatching(/^how long these credentials last, .* 118 minutes are needed; /),
+    expect.stringMatching(/^how long these credentials last, .* 119 minutes are needed; /),
   ]);
 });
 

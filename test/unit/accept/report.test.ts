@@ -1,5 +1,6 @@
 /** Tests the report of `make accept`. */
 
+import { leavingSeconds } from "../../../components/contract/balancerCheck";
 import { questions, verdictOn } from "../../../scripts/accept/questions";
 import { hasPassed, jsonOf, markdownOf, type Result } from "../../../scripts/accept/report";
 import { duration } from "../../../scripts/operator/lib/table";
@@ -115,4 +116,9 @@ test.each([
   [125, "2 min 5 s"],
 ])("%s seconds: %s", (seconds, text) => {
   expect(duration(seconds)).toBe(text);
+});
+
+test("a balancer that takes longer than a leaving member waits is harder than the lab", () => {
+  expect(verdictOn(questions.balancerLeft, leavingSeconds)).toBe("as the lab");
+  expect(verdictOn(questions.balancerLeft, leavingSeconds + 0.1)).toBe("harder");
 });
