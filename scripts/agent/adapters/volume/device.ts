@@ -163,8 +163,8 @@ export async function contentOf(device: string): Promise<string | undefined> {
 }
 
 /**
- * After a failed write, Linux keeps showing the data as if it had been written: etcd would read log entries that are on no disk, and
- * acknowledge them. With data_err=abort the file system stops instead, until it is mounted again.
+ * With data_err=abort the file system stops after a failed write, until it is mounted again. In Debian 13's kernel that covers neither
+ * overwrites nor reserved space, which is how etcd writes; for those, etcd.service drops the cached pages.
  */
 async function mount(device: string): Promise<void> {
   const options = "noatime,nodev,nosuid,noexec,data_err=abort";
