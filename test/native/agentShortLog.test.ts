@@ -142,6 +142,13 @@ describe("a database that is ahead of its log", { timeout: 240_000 }, () => {
       assert.equal((await m1.round()).kind, "propose");
       assert.deepEqual(await keysOfNextGeneration(), keys);
     });
+
+    it(`no log at all in ${folder}: the same`, async () => {
+      rmSync(logOf(give(m1, newer, folder)), { recursive: true });
+      await callTheRoll();
+      assert.equal((await m1.round()).kind, "propose");
+      assert.deepEqual(await keysOfNextGeneration(), keys);
+    });
   }
 
   it("a longer log that lost the entries which replaced its end: it is not replayed", async () => {

@@ -27,7 +27,7 @@ export const holdingSchema = rankSchema.extend({
   removed: z.boolean().optional(),
   /** Why the copy is damaged; absent when it is intact. */
   damage: z.string().max(500).optional(),
-  /** Name of the folder, for data that was set aside; absent for the data that would be started. */
+  /** Name of the folder, for data that was set aside; absent for what is in the data directory. */
   setAside: z
     .string()
     .regex(/^set-aside-[0-9A-Za-z.-]{1,80}$/)
@@ -70,7 +70,7 @@ export const attestationSchema = z.strictObject({
   ...common,
   /** The data that would be started, or undefined for a blank volume. */
   data: holdingSchema.optional(),
-  /** Data that was set aside on the same volume. It is never started again, but the next generation may begin from it. */
+  /** Data that was set aside on the same volume, or has no log. It is never started again, but the next generation may begin from it. */
   setAside: z.array(holdingSchema).max(64),
 });
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 
 import { putAttestation } from "../adapters/aws/reportStore";
 import { lastApplied } from "../adapters/datadir/database";
-import { readLog } from "../adapters/datadir/wal/log";
+import { readLogIfAny } from "../adapters/datadir/wal/log";
 import { step } from "../adapters/os/failpoint";
 import { readIfThere } from "../adapters/os/files";
 import { withLock } from "../adapters/os/lock";
@@ -63,13 +63,26 @@ async function attestationOf(context: Context, record: ClusterRecord): Promise<A
     ...{ schema: 1, clusterUid, member, epoch, instanceId, volumeId },
     ...unreadableSource(context, record),
     ...(disk.kind === "data" ? { data: await ownData(disk) } : {}),
-    setAside: mounted ? await allSetAside(member, clusterUid) : [],
+    setAside: mounted
+      ? [...(await allSetAside(member, clusterUid)), ...(await withoutLog(disk))].slice(
+          -setAsideLimit,
+        )
+      : [],
   };
 }
 
 /** A file that cannot be read now is an error, and is tried again. If it were attested as missing, its data would be lost. */
 async function ownData({ marker, damage }: Extract<Disk, { kind: "data" }>): Promise<Holding> {
   return holdingOf(marker, paths.data, damage ?? (await damageOf(new Log())));
+}
+
+/** A database whose log is gone. etcd never starts on it, so the volume is blank, but the next generation may begin from it. */
+async function withoutLog(disk: Disk): Promise<Holding[]> {
+  return disk.kind === "blank" &&
+    disk.marker !== undefined &&
+    (await lastApplied(paths.data)) !== undefined
+    ? [await holdingOf(disk.marker, paths.data, undefined)]
+    : [];
 }
 
 async function allSetAside(member: string, clusterUid: string): Promise<Holding[]> {
@@ -101,7 +114,7 @@ async function holdingOf(
   folder: string,
   noted: string | undefined,
 ): Promise<Holding> {
-  const log = await readLog(folder);
+  const log = await readLogIfAny(folder);
   const applied = await lastApplied(folder);
   const { term, index } = lastEntry(log, applied);
   const { commit, memberId, votersAtCommit, votersAtLast, removed } = log;

@@ -14,7 +14,7 @@ import {
 import { seal } from "../adapters/datadir/snapshotFile";
 import { lowerVersions } from "../adapters/datadir/versions";
 import { copyLog } from "../adapters/datadir/wal/copy";
-import { logFolder, readLog, type LogFacts } from "../adapters/datadir/wal/log";
+import { logFolder, readLogIfAny, type LogFacts } from "../adapters/datadir/wal/log";
 import { indexBefore } from "../adapters/datadir/wal/records";
 import { replay, type ReplayOptions } from "../adapters/etcd/replay";
 import { syncFolder } from "../adapters/os/files";
@@ -72,7 +72,7 @@ export class SurvivorRefusal extends Error {
  */
 export async function recoverSurvivor(options: SurvivorOptions): Promise<RecoveredSurvivor> {
   const { dataDirectory, workFolder, etcdFolder, log } = options;
-  const facts = await readLog(dataDirectory);
+  const facts = await readLogIfAny(dataDirectory);
   const last = lastEntry(facts, await lastApplied(dataDirectory));
   refuseUnusable(facts, last, options.acceptDamage === true);
   await rm(workFolder, { recursive: true, force: true });
@@ -102,9 +102,10 @@ async function makeDatabase(
   const database = join(copy, "member", "snap", "db");
   // A log that starts at the first entry needs no database.
   const isWhole =
-    facts.snapshotIndex === 0n && (await indexBefore(logFolder(dataDirectory))) === 0n;
-  const applied =
-    isWhole && !existsSync(database) ? { term: 0n, index: 0n } : await appliedIn(database);
+    !existsSync(database) &&
+    facts.snapshotIndex === 0n &&
+    (await indexBefore(logFolder(dataDirectory))) === 0n;
+  const applied = isWhole ? { term: 0n, index: 0n } : await appliedIn(database);
   // etcd would take new entries for ones that it has already applied, or apply some that were never committed.
   const isShort = shortfall(facts, applied) !== undefined;
   if (isShort || (facts.damage !== undefined && applied.index === facts.index)) {
@@ -171,7 +172,7 @@ async function sizeOf(folder: string): Promise<number> {
 
 /** Space for the copy, and for what etcd adds while it applies the log: at most the log once more, and a segment that it reserves. */
 async function refuseWithoutSpace(dataDirectory: string, workFolder: string): Promise<void> {
-  const log = await sizeOf(logFolder(dataDirectory));
+  const log = existsSync(logFolder(dataDirectory)) ? await sizeOf(logFolder(dataDirectory)) : 0;
   const snapshots = await sizeOf(join(dataDirectory, "member", "snap"));
   const needed = snapshots + 2 * log + 2 * 64 * 2 ** 20;
   const { bavail, bsize } = await statfs(workFolder);

@@ -209,7 +209,7 @@ export async function withScratch<T>(
 
 // What is in a data directory.
 
-/** The log is read by `readLog` below; faults record any other damage themselves. */
+/** The log is read by `readLogIfAny` below; faults record any other damage themselves. */
 export class Log {
   readonly facts = undefined;
 }
@@ -222,7 +222,7 @@ export const lastApplied = (): Promise<undefined> => done(undefined);
 /** The model has no revisions. */
 export const readDatabase = (): Promise<object> => done({});
 
-export async function readLog(path: string): Promise<object> {
+export async function readLogIfAny(path: string): Promise<object> {
   await pause("reads a log");
   const folder = folderAt(path);
   if (folder?.wal === undefined) {

@@ -2,7 +2,8 @@
 
 import { join } from "node:path";
 
-import { indexBefore, walkRecords } from "./records";
+import { isErrno } from "../../os/files";
+import { indexBefore, segmentNames, walkRecords } from "./records";
 import { LogState } from "./summary";
 
 /** The contents of a write-ahead log and of the snapshots that it names. Ids are hexadecimal, as etcdctl prints them. */
@@ -68,3 +69,28 @@ export async function readLog(dataDirectory: string): Promise<LogFacts> {
     ...(damage === undefined ? {} : { damage }),
   };
 }
+
+/** Like `readLog`, but a log whose files are all gone counts as empty: the database beside it may still be the newest copy. */
+export async function readLogIfAny(dataDirectory: string): Promise<LogFacts> {
+  const names = await segmentNames(logFolder(dataDirectory)).catch((error: unknown) => {
+    if (isErrno(error, "ENOENT")) return [];
+    throw error;
+  });
+  return names.length > 0 ? readLog(dataDirectory) : noLog;
+}
+
+const noLog: LogFacts = {
+  clusterId: undefined,
+  memberId: undefined,
+  term: 0n,
+  index: 0n,
+  commit: 0n,
+  vote: "0",
+  snapshotIndex: 0n,
+  votersAtCommit: [],
+  learnersAtCommit: [],
+  votersAtLast: [],
+  learnersAtLast: [],
+  removed: false,
+  tornTail: false,
+};
