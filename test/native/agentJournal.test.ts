@@ -170,7 +170,8 @@ describe("all volumes are blank", { timeout: 180_000 }, () => {
         action: { kind: "propose", record: now, source: { kind: "backup", backup } },
       });
       assert.equal(record().generation, generation);
-      if ((await machine.round()).kind === "setAside") await machine.round();
+      await machine.round({ action: { kind: "setAside", generation: generation - 1 } });
+      assert.equal((await machine.round()).kind, "restore");
       const etcd = new EtcdProcesses(join(base, "next"), etcdFolder, "127.78.2.1");
       const member = { ...(await etcd.member("m1")), data: machine.at("var/lib/etcd/data") };
       try {

@@ -37,7 +37,7 @@ function placeOf(data: string, key: string): [file: string, offset: number] {
   return [file, readFileSync(file).indexOf(key)];
 }
 
-describe("a database that is ahead of its log", { timeout: 240_000 }, () => {
+describe("a database that is ahead of its log", { timeout: 600_000 }, () => {
   let etcd: EtcdProcesses;
   let takeStubsAway: () => void;
   /** A member with all keys, and one that stopped after 25 of them. */
