@@ -159,10 +159,12 @@ describe("all volumes are blank", { timeout: 180_000 }, () => {
   it("going back far, and then again: no revision is handed out twice", async () => {
     const [machine] = machines;
     assert.ok(machine !== undefined);
-    const [backup] = (await machine.agent.backupFacts(machine.bucket, 1)) as { sha256: string }[];
-    assert.ok(backup !== undefined);
-    /** Restores the backup, and returns the revision of a first write to a real etcd. */
-    const goBack = async (generation: number): Promise<bigint> => {
+    const [oldest] = (await machine.agent.backupFacts(machine.bucket, 1)) as { sha256: string }[];
+    assert.ok(oldest !== undefined);
+    /** The last generation's backup from before its first write. */
+    let unwritten: object = {};
+    /** Restores a backup, and returns the revision of a first write to a real etcd. */
+    const goBack = async (generation: number, backup: object = oldest): Promise<bigint> => {
       const roster = [{ name: "m1", address: machine.address, volumeId: machine.volumeId }];
       const now = { ...record(), phase: "rollCall", roster };
       s3.objects.set("control/cluster.json", Buffer.from(JSON.stringify(now)));
@@ -177,6 +179,7 @@ describe("all volumes are blank", { timeout: 180_000 }, () => {
       try {
         etcd.start(member, [member], "existing");
         await etcd.serving(member);
+        unwritten = await putBackup(etcd, member, generation, s3);
         return await etcd.put(member, "key", "after");
       } finally {
         await etcd.end();
@@ -187,17 +190,19 @@ describe("all volumes are blank", { timeout: 180_000 }, () => {
     assert.ok(second > 1_036_800_000n, `${second}`);
     const third = await goBack(3);
     assert.ok(third > second, `${third} after ${second}`);
+    const fourth = await goBack(4, unwritten);
+    assert.ok(fourth > third, `${fourth} after ${third}`);
     // A backup of a generation whose clock was a year ahead.
-    const revision = Number(third) + 3_153_600_000_000;
-    const rank = { generation: 3, term: 2, index: 9 };
+    const revision = Number(fourth) + 3_153_600_000_000;
+    const rank = { generation: 4, term: 2, index: 99 };
     const key = agent.backupKey({
       member: "m1",
       rank,
       revision,
       takenAt: 0,
-      sha256: backup.sha256,
+      sha256: oldest.sha256,
     });
     s3.objects.set(key, Buffer.alloc(0));
-    assert.equal(await goBack(4), BigInt(revision) + 1_000_000_001n);
+    assert.equal(await goBack(5), BigInt(revision) + 1_000_000_001n);
   });
 });

@@ -29,7 +29,7 @@ export type Evidence = Pick<Roll, "attestations" | "backups">;
 /**
  * What to add to the revision of the next generation's source.
  *
- * @param revision the source's own
+ * @param revision that of the source's last key
  * @param now in milliseconds since 1970
  */
 export function revisionBump(

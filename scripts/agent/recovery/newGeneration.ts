@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { storage } from "../../../components/contract/storage";
 import { insist } from "../adapters/aws/insist";
 import { WrongContent } from "../adapters/aws/objectStore";
-import { readDatabase } from "../adapters/datadir/database";
+import { lastKeyRevision } from "../adapters/datadir/database";
 import { restoreSnapshot } from "../adapters/etcd/snapshot";
 import { step } from "../adapters/os/failpoint";
 import { say } from "../adapters/os/log";
@@ -58,7 +58,7 @@ export async function propose(
   return step("propose:put", () => putRecord(context, next));
 }
 
-/** A source that is in the bucket and was restored once, and its revision. */
+/** A source that is in the bucket and was restored once, and its last key's revision. */
 type Proven = NamedSource & { readonly revision: number };
 
 function bumped(
@@ -224,9 +224,7 @@ async function proven(
       tryRestore(file, folder, paths.etcdFolder),
     ),
   );
-  // A database without a key is at revision 1.
-  const { revision = 1n } = await readDatabase(file);
-  return { key, sha256, rank, revision: Number(revision) };
+  return { key, sha256, rank, revision: Number(await lastKeyRevision(file)) };
 }
 
 /** Test-restores the source before the new generation depends on it. */

@@ -220,7 +220,7 @@ export const damageOf = (): Promise<undefined> => done(undefined);
 export const lastApplied = (): Promise<undefined> => done(undefined);
 
 /** The model has no revisions. */
-export const readDatabase = (): Promise<object> => done({});
+export const lastKeyRevision = (): Promise<bigint> => done(0n);
 
 export async function readLogIfAny(path: string): Promise<object> {
   await pause("reads a log");

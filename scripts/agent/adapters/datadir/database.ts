@@ -65,6 +65,12 @@ export async function lastApplied(dataDirectory: string): Promise<Entry | undefi
   }
 }
 
+/** The revision to which etcdutl adds a bump: the last key's, even if a compaction's is higher, and 0 without keys. */
+export async function lastKeyRevision(file: string): Promise<bigint> {
+  const key = await Bolt.with(file, async (bolt) => (await bolt.bucket("key"))?.lastKey());
+  return key === undefined ? 0n : revisionIn(key);
+}
+
 async function number(bucket: Bucket, key: string): Promise<bigint | undefined> {
   const value = await bucket.get(key);
   if (value !== undefined && value.length !== 8) {
