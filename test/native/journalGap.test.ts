@@ -71,7 +71,9 @@ it("the log does not count as current until a backup covers the gap", async (t) 
   const before = { reachedAt, committedAt: seconds().at(-1)?.committedAt };
 
   // S3 is away, and etcd begins another file of its log and deletes the first.
-  for (let n = 0; n < 80; n += 1) await etcd.put(m1, "large", "x".repeat(1_000_000));
+  const large = { request_put: { key: "AA==", value: Buffer.alloc(1_000_000).toString("base64") } };
+  // The branch is not taken, so the database stays small.
+  for (let n = 0; n < 80; n += 1) await etcd.call(m1, "kv/txn", { failure: [large] });
   await until("etcd deletes its first log", () =>
     readdirSync(logFolder).every((name) => !name.startsWith("0000000000000000-")),
   );

@@ -58,7 +58,7 @@ interface Revision {
   readonly user?: string;
 }
 
-interface Library {
+interface Library extends Pick<typeof agent, "Bucket"> {
   findMoment(
     bucket: Bucket,
     cluster: Cluster,
@@ -104,6 +104,7 @@ interface Library {
 }
 
 const library = bundled([
+  "scripts/agent/adapters/aws/s3",
   "scripts/agent/adapters/datadir/bbolt",
   "scripts/agent/adapters/datadir/revisions",
   "scripts/agent/recovery/fromJournal",
@@ -140,7 +141,7 @@ await forEachMinor((version, programs) => {
   const etcd = new EtcdProcesses(folder, programs, "127.78.3.1");
   let later: EtcdProcesses | undefined;
   const s3 = new FakeS3();
-  const bucket = new agent.Bucket({ s3: () => Promise.resolve(s3.client) }, "bucket");
+  const bucket = new library.Bucket({ s3: () => Promise.resolve(s3.client) }, "bucket");
   const workshop = { folder, etcdFolder: programs, log: () => undefined };
   const cluster = { generation: 1, roster: ["m1", "m2", "m3"].map((name) => ({ name })) };
   const pick = random(seed);

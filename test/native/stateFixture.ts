@@ -1,7 +1,9 @@
-/** Records and reads the Pulumi states of earlier versions. */
+/** Records and reads what earlier versions stored: the Pulumi state, and the data in the bucket. */
 
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { gunzipSync, gzipSync } from "node:zlib";
 
 import { S3 } from "@aws-sdk/client-s3";
 import { execa } from "execa";
@@ -35,6 +37,24 @@ export interface PastState {
 
 /** Where the recorded clusters are. */
 export const pastFolder = join(repository, "test", "fixtures", "states");
+
+/** Where the backups and logs of the recorded clusters are. */
+export const pastBuckets = join(repository, "test", "fixtures", "buckets");
+
+/** What is written to a cluster before its bucket is recorded: one key before the last backup, and the rest only in the log. */
+const writes = [
+  ["etcdctl", "ARGS=put /app/backed-up one"],
+  ["backup"],
+  ["etcdctl", "ARGS=put /app/logged two"],
+  ["etcdctl", "ARGS=del /app/backed-up"],
+];
+
+/** Reads the objects of a recorded bucket, by their keys. */
+export function readPastBucket(file: string): Map<string, Buffer> {
+  const text = gunzipSync(readFileSync(join(pastBuckets, file))).toString();
+  const objects = Object.entries(JSON.parse(text) as Record<string, string>);
+  return new Map(objects.map(([key, base64]) => [key, Buffer.from(base64, "base64")]));
+}
 
 /** Facts of a resource that no preview looks at. */
 const idle = ["created", "modified", "sourcePosition", "stackTrace"];
@@ -113,7 +133,14 @@ async function record(): Promise<string> {
   const state = JSON.parse(exported.stdout) as PastState;
   const file = join(pastFolder, `${git.stdout}.json`);
   mkdirSync(pastFolder, { recursive: true });
-  writeFileSync(file, written({ state, control: await controlObjects(bucketOf(state)) }));
+  const bucket = bucketOf(state);
+  writeFileSync(file, written({ state, control: await objects(bucket, ["control/"], "utf8") }));
+  for (const words of writes) await execa("make", words, { cwd: repository });
+  // The log's lasting copy follows within a minute.
+  await sleep(65_000);
+  const data = await objects(bucket, ["control/cluster.json", "backups/", "journal/"], "base64");
+  mkdirSync(pastBuckets, { recursive: true });
+  writeFileSync(join(pastBuckets, `${git.stdout}.json.gz`), gzipSync(JSON.stringify(data)));
   return file;
 }
 
@@ -124,17 +151,23 @@ export function bucketOf(state: PastState): string {
   return bucket.id;
 }
 
-async function controlObjects(Bucket: string): Promise<Record<string, string>> {
+async function objects(
+  Bucket: string,
+  prefixes: readonly string[],
+  encoding: "utf8" | "base64",
+): Promise<Record<string, string>> {
   const s3 = new S3({
     ...{ endpoint: frontEndpoint, region: "eu-central-1", forcePathStyle: true },
     credentials: adminCredentials,
   });
-  const { Contents = [] } = await s3.listObjectsV2({ Bucket, Prefix: "control/" });
+  const lists = await Promise.all(prefixes.map((Prefix) => s3.listObjectsV2({ Bucket, Prefix })));
   const read = async ({ Key = "" }): Promise<[string, string]> => {
     const { Body } = await s3.getObject({ Bucket, Key });
-    return [Key, (await Body?.transformToString()) ?? ""];
+    return [Key, (await Body?.transformToString(encoding)) ?? ""];
   };
-  return Object.fromEntries(await Promise.all(Contents.map(read)));
+  return Object.fromEntries(
+    await Promise.all(lists.flatMap(({ Contents = [] }) => Contents.map(read))),
+  );
 }
 
 if (import.meta.main) {
