@@ -118,6 +118,7 @@ for (const gibibytes of sizes) {
       readonly count: string;
     };
     assert.equal(Number(count), Math.min(1000, puts) + 1);
-    assert.equal(Number(header.revision), 1_000_000_000 + backup.revision + puts + 1);
+    const { source } = s3.json("control/cluster.json") as { source: { bump: number } };
+    assert.equal(Number(header.revision), source.bump + backup.revision + puts + 1);
   });
 }
