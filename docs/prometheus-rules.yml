@@ -121,7 +121,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "etcd has raised its NOSPACE alarm and accepts no writes. Compacting and defragmenting did not help."
-          description: "The leader's agent compacts, defragments and disarms the alarm, and tries again at least every five minutes; `make status` says why that failed. If live data fills the quota, delete keys (`make etcdctl ARGS=\"del --prefix <prefix>\"`), or raise `backendQuotaGiB` (8 at most, and a third of `volumeSizeGiB` at most) and run `pulumi up`."
+          description: "The leader's agent checks every five seconds: it compacts, defragments, and disarms the alarm as soon as every member that answers has room; `make status` says why the alarm stays. If live data fills the quota, delete keys (`make etcdctl ARGS=\"del --prefix <prefix>\"`), or raise `backendQuotaGiB` (8 at most, and a third of `volumeSizeGiB` at most) and run `pulumi up`."
           runbook: "docs/operations.md#no-space"
       - alert: EtcdFsyncSlow
         expr: "max(histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=\"etcd\"}[5m]))) > 0.01"

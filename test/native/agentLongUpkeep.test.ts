@@ -9,6 +9,7 @@ import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { stallDrill } from "../faults/harness/stalledDrill.ts";
 import { waitFor } from "../lab/support.ts";
+import { BootedAgent } from "./bootedAgent.ts";
 import { UpkeepCluster } from "./upkeepCluster.ts";
 
 async function untilClientsWrite(cluster: UpkeepCluster): Promise<void> {
@@ -32,18 +33,21 @@ describe("a leader", { concurrency: true }, () => {
     await cluster.start();
     const drill = stallDrill(cluster.root("m1"));
     const upkeep = cluster.upkeep("m1");
+    let agent: BootedAgent | undefined;
     try {
       await waitFor("the drill", 40, () => Promise.resolve(drill.hasBegun() || undefined));
       await cluster.etcdctl("m1", "auth", "enable");
       await assert.rejects(async () => {
         for (let at = 0; at < 50; at += 1)
-          await cluster.write("m1", "history", "v".repeat(500_000));
+          await cluster.write("m1", "history", "v".repeat(300_000));
       }, /database space exceeded/);
       // A volume of five quotas, as in both shipped stacks, has three left beside the log, the database and the drill's first copy.
       const { bavail, bsize } = statfsSync(volume);
       execFileSync("fallocate", ["-l", String(bavail * bsize - 2 ** 29 - 3 * 2 ** 23), ballast]);
+      agent = new BootedAgent(cluster, "m1");
       await untilClientsWrite(cluster);
     } finally {
+      await agent?.stop();
       rmSync(ballast, { force: true });
       drill.release();
       await upkeep;

@@ -1,147 +1,176 @@
-/** Tests compaction and defragmentation with three real etcds that reach their quota under load. */
+/**
+ * Tests how soon NOSPACE ends, with three real etcds and the agents' own loops and timers. `QUOTA_MIB=2048` measures it at the default
+ * quota.
+ */
 
 import assert from "node:assert/strict";
 import { renameSync } from "node:fs";
 import { join } from "node:path";
-import { after, before, describe, it } from "node:test";
+import { afterEach, beforeEach, describe, it, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { waitFor } from "../lab/support.ts";
+import { BootedAgent } from "./bootedAgent.ts";
 import { eventually, UpkeepCluster } from "./upkeepCluster.ts";
 
-const quotaBytes = 2 ** 26;
-const cluster = new UpkeepCluster("127.80.0", 3, quotaBytes);
+const quotaMiB = Number(process.env["QUOTA_MIB"] ?? 32);
+const quotaBytes = quotaMiB * 2 ** 20;
+const names = ["m1", "m2", "m3"];
+
+/** Writes have to be back this long after NOSPACE can be cleared. */
+const boundSeconds = 30;
+
+let cluster: UpkeepCluster;
+const agents = new Map<string, BootedAgent>();
+
+function startAgents(): void {
+  for (const name of names) agents.set(name, new BootedAgent(cluster, name, { runsUpkeep: true }));
+}
+
+async function restart(name: string, ...flags: readonly string[]): Promise<void> {
+  await cluster.kill(name);
+  cluster.startEtcd(name, undefined, ...flags);
+  agents.get(name)?.say("active", cluster.pidOf(name));
+  await cluster.serving(name);
+}
 
 /** Writes until etcd takes no more. */
-async function fill(bytes: number, keyOf: (at: number) => string): Promise<void> {
-  const value = "v".repeat(bytes);
-  for (let at = 0; at < quotaBytes / bytes + 1; at += 1) {
+async function fill(through: string, keyOf: (at: number) => string): Promise<void> {
+  for (let at = 0; at < 3 * quotaMiB; at += 1) {
     try {
-      await cluster.write("m1", keyOf(at), value);
+      await cluster.write(through, keyOf(at), "v".repeat(1_000_000));
     } catch (error) {
-      assert.match(String(error), /database space exceeded/);
-      return;
+      if (/database space exceeded/.test(String(error))) return;
+      assert.match(String(error), /deadline exceeded|timed out|leader changed/);
     }
   }
   assert.fail("etcd has no quota");
 }
 
-async function databaseBytes(): Promise<number[]> {
+/** Fills the database with keys that are all wanted, and waits until the leader's agent has found that out. */
+async function fillWithLiveData(): Promise<void> {
+  startAgents();
+  // Again whenever a defragmentation has made room.
+  await untilProblem(/is used up by live data, even after defragmentation: m\d has \d+ MiB/, () =>
+    fill("m1", (at) => `kept-${at % 2}-${Date.now()}`),
+  );
+}
+
+async function upkeepOf(name: string): Promise<{
+  problems?: Record<string, string>;
+  failedCures?: number;
+  defragmentation?: { said: string };
+}> {
+  const text = (await agents.get(name)?.status()) ?? "";
+  return (JSON.parse(text) as { upkeep?: object }).upkeep ?? {};
+}
+
+async function untilProblem(problem: RegExp, meanwhile = () => sleep(1000)): Promise<void> {
+  await waitFor(`the problem ${problem.source}`, 120 + quotaMiB / 2, async () => {
+    await meanwhile();
+    const { problems } = await upkeepOf(await cluster.leader());
+    return problem.test(problems?.["defragmentation"] ?? "") || undefined;
+  });
+}
+
+/** Waits for a write through each of these members, and reports how long that took. */
+async function writesAreBack(context: TestContext, after: string, through = names): Promise<void> {
+  const began = performance.now();
+  await waitFor(`a write after ${after}`, boundSeconds, async () => {
+    await sleep(200);
+    for (const name of through) await cluster.write(name, "beat", "1");
+    return true;
+  });
+  context.diagnostic(`${((performance.now() - began) / 1000).toFixed(1)} s after ${after}`);
+  assert.equal(await cluster.etcdctl(through[0] ?? "", "alarm", "list"), "");
+}
+
+/** How often the members have been defragmented since they started. */
+async function defragmentations(): Promise<number[]> {
   return Promise.all(
-    cluster.members.map(async ({ name }) => {
-      const text = await cluster.etcdctl(name, "endpoint", "status", "-w", "json");
-      const [answer] = JSON.parse(text) as [{ Status: { dbSize: number } }];
-      return answer.Status.dbSize;
+    cluster.members.map(async ({ address }) => {
+      const text = await (await fetch(`http://${address}:2381/metrics`)).text();
+      return Number(/^etcd_disk_backend_defrag_duration_seconds_count (\d+)$/m.exec(text)?.[1]);
     }),
   );
 }
 
-/** Raises NOSPACE, and lets the leader's first attempt fail on m2; repeated if an election comes in between. Returns the leader. */
-async function failedAttempt(): Promise<string> {
-  // Defragmentation writes its copy into this folder.
-  const folder = join(cluster.root("m2"), "var/lib/etcd/data/member/snap");
-  return eventually(async () => {
-    await fill(1_000_000, () => "history");
-    for (const { name } of cluster.members) cluster.forget(name);
+describe("NOSPACE", { timeout: 600_000 + 1000 * quotaMiB }, () => {
+  beforeEach(async () => {
+    cluster = new UpkeepCluster("127.80.0", 3, quotaBytes);
+    await cluster.start();
+  });
+  afterEach(async () => {
+    for (const agent of agents.values()) await agent.stop();
+    agents.clear();
+    await cluster.stop();
+  });
+
+  it("ends without a silent member, and again when that one answers", async (context) => {
     const leader = await cluster.leader();
+    const [silent = "", other = ""] = names.filter((name) => name !== leader);
+    // The same key again and again: nothing but history.
+    await fill(leader, () => "history");
+    await cluster.serving(silent);
+    process.kill(cluster.pidOf(silent), "SIGSTOP");
+    try {
+      startAgents();
+      await writesAreBack(context, "the agents started", [leader, other]);
+    } finally {
+      process.kill(cluster.pidOf(silent), "SIGCONT");
+    }
+    // Its file is still full, so it raises the alarm for all.
+    await eventually(() =>
+      assert.rejects(cluster.write(silent, "beat", "1"), /database space exceeded/),
+    );
+    await writesAreBack(context, "the silent member answered");
+    assert.deepEqual(await defragmentations(), [1, 1, 1]);
+    assert.equal(
+      (await upkeepOf(await cluster.leader())).defragmentation?.said,
+      `the quota was used up: compacted, defragmented ${silent}; etcd accepts writes again`,
+    );
+  });
+
+  it("stays for live data, without defragmenting again and again, and ends when keys are deleted", async (context) => {
+    await fillWithLiveData();
+    const leader = await cluster.leader();
+    const before = await defragmentations();
+    const { failedCures = 0 } = await upkeepOf(leader);
+    await eventually(async () => {
+      assert.ok(((await upkeepOf(leader)).failedCures ?? 0) >= failedCures + 2);
+    });
+    assert.deepEqual(await defragmentations(), before);
+    assert.match(await cluster.etcdctl("m1", "alarm", "list"), /NOSPACE/);
+    // Every second key.
+    await cluster.etcdctl("m1", "del", "--prefix", "kept-0-");
+    await writesAreBack(context, "keys were deleted");
+    assert.equal((await upkeepOf(leader)).problems?.["defragmentation"], undefined);
+  });
+
+  it("ends when the last member has a larger quota, not before, and without a defragmentation", async (context) => {
+    await fillWithLiveData();
+    const larger = `--quota-backend-bytes=${2 * quotaBytes}`;
+    await restart("m1", larger);
+    await restart("m2", larger);
+    await untilProblem(/used up by live data, even after defragmentation: m3 has/);
+    assert.match(await cluster.etcdctl("m1", "alarm", "list"), /NOSPACE/);
+    await restart("m3", larger);
+    await writesAreBack(context, "the last restart");
+    assert.deepEqual(await defragmentations(), [0, 0, 0]);
+  });
+
+  it("ends when a member that has failed to defragment can do it", async (context) => {
+    // etcd would end if it looked for old snapshots while their folder is gone.
+    await restart("m2", "--max-snapshots=0");
+    await fill("m1", () => "history");
+    // Defragmentation writes its copy into this folder.
+    const folder = join(cluster.root("m2"), "var/lib/etcd/data/member/snap");
     renameSync(folder, `${folder}.away`);
     try {
-      const { problems } = await cluster.upkeep(leader);
-      assert.match(problems["defragmentation"] ?? "", /no such file or directory/);
-      return leader;
+      startAgents();
+      await untilProblem(/no such file or directory/);
     } finally {
       renameSync(`${folder}.away`, folder);
     }
-  });
-}
-
-describe("a database that has reached its quota", { timeout: 300_000 }, () => {
-  before(async () => cluster.start());
-  after(async () => cluster.stop());
-
-  it("clears NOSPACE by itself, while a client keeps writing", async () => {
-    // The same key again and again: nothing but history.
-    await fill(1_000_000, () => "history");
-    assert.match(await cluster.etcdctl("m1", "alarm", "list"), /NOSPACE/);
-    let resumed = false;
-    const writer = (async () => {
-      while (!resumed) {
-        resumed = await cluster.write("m1", "beat", "1").then(
-          () => true,
-          () => false,
-        );
-        await sleep(100);
-      }
-    })();
-    const leader = await cluster.leader();
-    for (const { name } of cluster.members.filter((each) => each.name !== leader)) {
-      assert.deepEqual((await cluster.upkeep(name)).done, []);
-    }
-    assert.equal(resumed, false);
-    const { done, problems } = await cluster.upkeep(leader);
-    assert.equal(problems["defragmentation"], undefined);
-    assert.match(
-      done.join("\n"),
-      /compacted, defragmented m\d, m\d, m\d; etcd accepts writes again/,
-    );
-    await writer;
-    assert.equal(await cluster.etcdctl("m1", "alarm", "list"), "");
-    for (const bytes of await databaseBytes()) assert.ok(bytes < quotaBytes / 4, `${bytes}`);
-    // Before it was cured it was reported.
-    const told = cluster.cloud.calls.some(({ MetricData }) =>
-      MetricData.some(({ MetricName, Value }) => MetricName === "noSpace" && Value === 1),
-    );
-    assert.equal(told, true);
-  });
-
-  it("reports when no space can be reclaimed, and does not defragment again and again", async () => {
-    // Every time another key: all of it is wanted. (Larger values leave more air in the file.)
-    await fill(200_000, (at) => `kept-${at}`);
-    const leader = await cluster.leader();
-    assert.ok(Math.max(...(await databaseBytes())) > 0.95 * quotaBytes);
-    // The last cure was a moment ago, as far as this machine knows.
-    await cluster.upkeep(leader);
-    assert.match(await cluster.etcdctl("m1", "alarm", "list"), /NOSPACE/);
-    // A little can still be given back, as often as it is worth it; then it is said that nothing can.
-    let said: string | undefined;
-    for (let round = 0; round < 4 && said === undefined; round += 1) {
-      cluster.forget(leader);
-      said = (await cluster.upkeep(leader)).problems["defragmentation"];
-      if (said === undefined) await fill(200_000, (at) => `kept-${round}-${at}`);
-    }
-    assert.match(said ?? "", /is used up by live data, even after defragmentation: m\d, m\d, m\d$/);
-    assert.match(await cluster.etcdctl("m1", "alarm", "list"), /NOSPACE/);
-    // After the clients have deleted keys, it is cleared again.
-    await cluster.etcdctl("m1", "del", "--prefix", "kept-");
-    cluster.forget(leader);
-    const again = await cluster.upkeep(leader);
-    assert.equal(again.problems["defragmentation"], undefined);
-    assert.equal(await cluster.etcdctl("m1", "alarm", "list"), "");
-  });
-
-  describe("when a member has failed to defragment", () => {
-    before(async () => {
-      // etcd would end if it looked for old snapshots while their folder is gone.
-      await cluster.kill("m2");
-      cluster.startEtcd("m2", undefined, "--max-snapshots=0");
-      await cluster.serving("m2");
-    });
-
-    it("tries again at the next check", async () => {
-      await failedAttempt();
-      // Far less than the five minutes between later attempts.
-      await eventually(async () => {
-        await cluster.upkeep(await cluster.leader());
-        assert.equal(await cluster.etcdctl("m1", "alarm", "list"), "");
-      });
-    });
-
-    it("forgets the failure once the alarm is cleared by hand", async () => {
-      const leader = await failedAttempt();
-      assert.equal(cluster.remembered(leader).failedCures, 1);
-      await eventually(async () => {
-        await cluster.etcdctl("m1", "alarm", "disarm");
-        await cluster.look(leader);
-        assert.equal(cluster.remembered(leader).failedCures, 0);
-      });
-    });
+    await writesAreBack(context, "the failure ended");
   });
 });

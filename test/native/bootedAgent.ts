@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { execa } from "execa";
 import { pretendVolume } from "./agentMachine.ts";
 import type { UpkeepCluster } from "./upkeepCluster.ts";
 
@@ -28,8 +29,13 @@ function unitEnvironment(): Record<string, string> {
 export class BootedAgent {
   readonly process: ChildProcess;
   readonly #root: string;
+  readonly #program: string;
+  readonly #environment: Record<string, string>;
+  readonly #systemd: NodeJS.Timeout | undefined;
+  #upkeep: ChildProcess | undefined;
 
-  constructor(cluster: UpkeepCluster, name: string) {
+  /** With `runsUpkeep`, upkeep is started when the agent asks systemd for it. */
+  constructor(cluster: UpkeepCluster, name: string, { runsUpkeep = false } = {}) {
     this.#root = cluster.root(name);
     mkdirSync(this.at("bin"));
     writeFileSync(
@@ -43,15 +49,35 @@ export class BootedAgent {
     writeFileSync(this.at("etc/etcd-cluster/applied"), approved);
     pretendVolume(this.#root, `vol-0000000${name.slice(1)}`);
     this.say("active", cluster.pidOf(name));
-    this.process = spawn(process.execPath, [cluster.agentProgram, "boot"], {
-      env: {
-        ...cluster.environment(name),
-        ...unitEnvironment(),
-        PATH: `${this.at("bin")}:${process.env["PATH"] ?? ""}`,
-      },
+    this.#program = cluster.agentProgram;
+    this.#environment = {
+      ...cluster.environment(name),
+      PATH: `${this.at("bin")}:${process.env["PATH"] ?? ""}`,
+    };
+    this.process = spawn(process.execPath, [this.#program, "boot"], {
+      env: { ...this.#environment, ...unitEnvironment() },
       stdio: ["ignore", "ignore", "pipe"],
     });
     this.process.stderr?.resume();
+    this.#systemd = runsUpkeep ? this.#startUpkeepWhenAsked() : undefined;
+  }
+
+  #startUpkeepWhenAsked(): NodeJS.Timeout {
+    let seen = 0;
+    return setInterval(() => {
+      const asked = this.calls().filter((call) => /start .*etcd-upkeep/.test(call)).length;
+      if (asked > seen && !runs(this.#upkeep)) {
+        const options = { env: this.#environment, stdio: "ignore", detached: true } as const;
+        this.#upkeep = spawn(process.execPath, [this.#program, "upkeep"], options);
+      }
+      seen = asked;
+    }, 200);
+  }
+
+  /** What `etcd-agent status` prints on its machine. */
+  async status(): Promise<string> {
+    const options = { env: this.#environment };
+    return (await execa(process.execPath, [this.#program, "status"], options)).stdout;
   }
 
   /** A file of the machine. */
@@ -75,9 +101,21 @@ export class BootedAgent {
 
   /** Ends it. */
   async stop(): Promise<void> {
-    if (this.process.exitCode !== null || this.process.signalCode !== null) return;
-    const exit = once(this.process, "exit");
-    this.process.kill("SIGKILL");
-    await exit;
+    clearInterval(this.#systemd);
+    // With its group, which may hold a drill's etcd.
+    if (runs(this.#upkeep)) await kill(this.#upkeep, -1);
+    if (runs(this.process)) await kill(this.process, 1);
   }
+}
+
+function runs(child: ChildProcess | undefined): child is ChildProcess {
+  return child?.pid !== undefined && child.exitCode === null && child.signalCode === null;
+}
+
+/** Kills a process, or with -1 the group that it leads. */
+async function kill(child: ChildProcess, sign: 1 | -1): Promise<void> {
+  if (child.pid === undefined) return;
+  const exit = once(child, "exit");
+  process.kill(sign * child.pid, "SIGKILL");
+  await exit;
 }

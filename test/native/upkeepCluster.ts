@@ -296,7 +296,6 @@ export class UpkeepCluster {
     readonly at: number;
     readonly problems: Record<string, string>;
     readonly drilled?: object;
-    readonly failedCures?: number;
   } {
     const file = join(this.root(name), "run/etcd-cluster/upkeep.json");
     return JSON.parse(readFileSync(file, "utf8")) as ReturnType<UpkeepCluster["remembered"]>;

@@ -232,7 +232,7 @@ function diskAlarms({ clusterName, backendQuotaGiB }: AlarmBasis): Alarm[] {
       meaning:
         "etcd has raised its NOSPACE alarm and accepts no writes. Compacting and defragmenting did not help.",
       action:
-        'The leader\'s agent compacts, defragments and disarms the alarm, and tries again at least every five minutes; `make status` says why that failed. If live data fills the quota, delete keys (`make etcdctl ARGS="del --prefix <prefix>"`), or raise `backendQuotaGiB` (8 at most, and a third of `volumeSizeGiB` at most) and run `pulumi up`.',
+        'The leader\'s agent checks every five seconds: it compacts, defragments, and disarms the alarm as soon as every member that answers has room; `make status` says why the alarm stays. If live data fills the quota, delete keys (`make etcdctl ARGS="del --prefix <prefix>"`), or raise `backendQuotaGiB` (8 at most, and a third of `volumeSizeGiB` at most) and run `pulumi up`.',
       ...{ metric: "noSpace", scope: "cluster", statistic: "Maximum", comparison: ">" },
       ...{ threshold: 0, unit: "no or yes", periodSeconds: minute, periods: 10 },
       source: "two cures (scripts/agent/decisions/defragment.ts)",

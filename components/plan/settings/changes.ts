@@ -68,7 +68,7 @@ export const changes: Readonly<Record<Setting, Change>> = {
   volumeSizeGiB: { kind: "inPlace", note: "it can grow, but not shrink" },
   volumeIops: inPlace,
   volumeThroughputMiBps: inPlace,
-  backendQuotaGiB: rolls,
+  backendQuotaGiB: { kind: "rolls", note: "a lower one is refused unless every database fits" },
   grpcGateway: rolls,
   maxRequestMiB: rolls,
   maxTxnOps: rolls,

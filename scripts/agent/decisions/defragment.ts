@@ -1,6 +1,6 @@
 /**
- * Decides when to defragment a member, and what to do about a NOSPACE alarm. etcd compacts every hour and stops accepting writes at its
- * quota (both are in its settings). Only defragmentation returns the free space inside the file, and a member serves no requests during it.
+ * Decides when to defragment a member. etcd compacts every hour and stops accepting writes at its quota (both are in its settings).
+ * Only defragmentation returns the free space inside the file, and a member serves no requests during it.
  *
  * Only the leader's agent acts, on one member at a time. If leadership moves, the new leader's agent sees that the member being
  * defragmented is not healthy, and waits.
@@ -14,9 +14,6 @@ const worthShare = 0.45;
 
 /** Minimum time between two defragmentations of a member. */
 const againMs = 3_600_000;
-
-/** Minimum time between two attempts to clear NOSPACE. */
-const cureAgainMs = 5 * 60_000;
 
 /** A member, as its own etcd reports it. */
 export interface DefragMember {
@@ -38,11 +35,8 @@ export interface DefragFacts {
   /** Number of members in the roster. */
   readonly expected: number;
   readonly alarms: readonly Alarm[];
-  /** When members were last defragmented, and NOSPACE was last handled, as far as this machine knows. */
+  /** When members were last defragmented, as far as this machine knows. */
   readonly defragmentedAt: Readonly<Record<string, number>>;
-  readonly curedAt: number | undefined;
-  /** Attempts to clear NOSPACE that have failed since the alarm was raised. */
-  readonly failedCures: number;
   readonly now: number;
 }
 
@@ -51,9 +45,7 @@ export type DefragAction =
   | { readonly kind: "idle"; readonly reason: string }
   | { readonly kind: "defragment"; readonly member: string }
   /** The leader is next: it hands leadership over first. */
-  | { readonly kind: "handOver"; readonly to: string }
-  /** Compact, defragment these one after the other, disarm the alarm. */
-  | { readonly kind: "cure"; readonly members: readonly string[] };
+  | { readonly kind: "handOver"; readonly to: string };
 
 const idle = (reason: string): DefragAction => ({ kind: "idle", reason });
 
@@ -74,7 +66,7 @@ export function defragAction(facts: DefragFacts): DefragAction {
     return idle("a CORRUPT alarm is raised");
   }
   if (alarms.some(({ kind }) => kind === "Nospace")) {
-    return cure(facts);
+    return idle("a NOSPACE alarm is being cleared");
   }
   if (members.length < facts.expected || members.some(({ healthy }) => !healthy)) {
     return idle("not all members are healthy");
@@ -102,28 +94,4 @@ function isWorthIt(
     (dbBytes - inUseBytes) / dbBytes >= worthShare &&
     (last === undefined || now < last || now - last >= againMs)
   );
-}
-
-/**
- * etcd accepts no writes now, so do not wait for a missing member. The first failure is retried at once, because an election or a restart
- * may have interrupted the attempt.
- */
-function cure({ members, curedAt, failedCures, now }: DefragFacts): DefragAction {
-  const isRecent = curedAt !== undefined && now >= curedAt && now - curedAt < cureAgainMs;
-  if (isRecent && failedCures !== 1) {
-    return idle("the quota is used up, and the last attempt to free space was a moment ago");
-  }
-  const able = inTurn(members.filter(({ healthy, isLearner }) => healthy && !isLearner));
-  return { kind: "cure", members: able.map(({ name }) => name) };
-}
-
-/** Above this share of the quota, disarming the alarm would only raise it again. */
-const fullShare = 0.95;
-
-/** Members whose database is still almost as large as the quota. */
-export function stillFull(
-  members: readonly Pick<DefragMember, "name" | "dbBytes">[],
-  quotaBytes: number,
-): string[] {
-  return members.filter(({ dbBytes }) => dbBytes >= fullShare * quotaBytes).map(({ name }) => name);
 }

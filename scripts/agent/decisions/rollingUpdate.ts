@@ -8,6 +8,7 @@ import { etcdStep } from "../../../components/contract/etcdVersions";
 import type { ClusterVersion, FirstStep } from "../cluster/clusterVersion";
 import type { NamedEntry } from "../cluster/memberList";
 import { quorumOf, type ClusterRecord } from "../cluster/record";
+import { whyNotLower, type DatabaseSize } from "./noSpace";
 
 /** What a new desired state changes. */
 export interface Change {
@@ -19,6 +20,8 @@ export interface Change {
   readonly version: { readonly from: string; readonly to: string };
   /** The quota grows, which can clear a NOSPACE alarm. */
   readonly moreQuota: boolean;
+  /** The new quota in bytes, if it is lower. */
+  readonly lowerQuota?: number;
   /** The volume grows; nothing is stopped for it. */
   readonly grows: boolean;
   /** The member's certificates change. */
@@ -53,6 +56,8 @@ export interface TurnFacts {
   readonly list: readonly NamedEntry[] | { readonly failure: string };
   /** The answers of all members in the roster, this one included, after a linearizable read; or the error. */
   readonly voices: ReadonlyMap<string, Voice | { readonly failure: string }>;
+  /** The databases of the members that answer, and this member's even if it is down. */
+  readonly sizes: readonly DatabaseSize[];
   /** Read only when the version is to change. */
   readonly cluster: ClusterVersion | undefined;
 }
@@ -74,6 +79,12 @@ const wait = (needs: string): Turn => ({ kind: "wait", needs });
 /** Decides whether the member may change now. */
 export function turn(facts: TurnFacts): Turn {
   const { change, running } = facts;
+  // Every member counts, so that the first turn is refused and not a later one. A single full member stops all writes.
+  const tooLow =
+    change.lowerQuota === undefined ? undefined : whyNotLower(change.lowerQuota, facts.sizes);
+  if (tooLow !== undefined) {
+    return refuse(tooLow);
+  }
   if (!running) {
     // The change may be the repair, and the member is out of the quorum already.
     return (

@@ -41,11 +41,9 @@ const schema = z.object({
   /** The last drill here: in words, and its result. */
   drill: z.object({ at: time, ok: z.boolean(), by: z.string(), said: text }).optional(),
   drilled: drillResultSchema.optional(),
-  /** The last defragmentation, or clearing of NOSPACE, by this member. */
+  /** The last defragmentation by this member. */
   defragmentation: z.object({ at: time, said: text }).optional(),
   defragmentedAt: z.record(z.string(), time),
-  curedAt: time.optional(),
-  failedCures: z.int().min(0).optional(),
   /** What access control was last found to match: a hash of the desired state, and etcd's number for users and roles. */
   access: z.object({ desired: z.string(), revision: z.string() }).optional(),
 });
@@ -62,17 +60,47 @@ const noState: UpkeepState = {
   defragmentedAt: {},
 };
 
+async function read<T>(file: string, form: z.ZodType<T>, none: T): Promise<T> {
+  try {
+    return form.parse(JSON.parse((await readIfThere(file)) ?? "null"));
+  } catch {
+    return none;
+  }
+}
+
 /** Reads it. */
 export async function readUpkeepState(): Promise<UpkeepState> {
-  try {
-    const parsed = schema.safeParse(JSON.parse((await readIfThere(paths.upkeepState)) ?? "null"));
-    return parsed.success ? parsed.data : noState;
-  } catch {
-    return noState;
-  }
+  return read(paths.upkeepState, schema, noState);
 }
 
 /** Writes it. */
 export async function writeUpkeepState(state: UpkeepState): Promise<void> {
   await writeDurably(paths.upkeepState, `${JSON.stringify(state)}\n`, { mode: 0o644 });
+}
+
+const noSpaceSchema = z.object({
+  /** How this member last cleared the alarm. */
+  defragmentation: schema.shape.defragmentation,
+  /** When it last tried. */
+  curedAt: time.optional(),
+  /** Why the alarm stays, and after how many attempts. */
+  problem: text.optional(),
+  failedCures: z.int().min(0).optional(),
+});
+
+/** The results of clearing NOSPACE. They have a file of their own, because upkeep may run at the same time. */
+export type NoSpaceState = z.infer<typeof noSpaceSchema>;
+
+/** Reads them. */
+export async function readNoSpaceState(): Promise<NoSpaceState> {
+  return read(paths.noSpaceState, noSpaceSchema, {});
+}
+
+/** Changes some of them; writes only if that makes a difference. */
+export async function noteNoSpace(change: (before: NoSpaceState) => NoSpaceState): Promise<void> {
+  const before = await readNoSpaceState();
+  const after = JSON.stringify({ ...before, ...change(before) });
+  if (after !== JSON.stringify(before)) {
+    await writeDurably(paths.noSpaceState, `${after}\n`, { mode: 0o644 });
+  }
 }

@@ -154,7 +154,7 @@ const valueOf = <T>(result: PromiseSettledResult<T> | undefined): T | undefined 
   result?.status === "fulfilled" ? result.value : undefined;
 
 /** While a quorum confirms this member's data, the record that matched it is used, whatever a member writes into the bucket. */
-async function recordFor(
+export async function recordFor(
   { bucket }: Machine,
   confirmed: Marker | undefined,
 ): Promise<ClusterRecord | undefined> {

@@ -12,11 +12,10 @@ import {
   type EtcdEndpoint,
 } from "../adapters/etcd/client";
 import { approvedState, thisMachine, type Machine } from "../adapters/machine/desiredState";
-import { quotaOf } from "../adapters/machine/etcdEnvironment";
 import { withLock } from "../adapters/os/lock";
 import { reasonOf, say } from "../adapters/os/log";
 import { paths } from "../adapters/os/paths";
-import { dropWork, mustHaveRoom } from "../adapters/volume/scratch";
+import { dropWork } from "../adapters/volume/scratch";
 import { markJournal } from "../backup/journalStore";
 import { markExpendable } from "../backup/store";
 import { takeBackup } from "../backup/take";
@@ -120,9 +119,6 @@ class Run {
         // After a long backup, another member may lead.
         await this.#part("defragmentation", async () => this.#defragment(await this.#look()));
       }
-      meanwhile.push(
-        this.#everyMinute("defragmentation", (now) => this.#clearNoSpace(now), ended.signal),
-      );
       await this.#part("drill", () => this.#drill(view));
       await this.#part("thinning", () => this.#thinOut(view));
       await this.#part("journal", () => this.#markJournal(view));
@@ -153,10 +149,6 @@ class Run {
       ...(newest === undefined ? {} : { newest: { key: newest.key, takenAt: newest.takenAt } }),
       ...{ since: leadsNow === leads ? Math.min(since, now) : now, leads: leadsNow },
     };
-    if (this.#state.failedCures && view.alarms?.every(({ kind }) => kind !== "Nospace")) {
-      // Another leader or an operator has cleared it.
-      this.#state = { ...this.#state, curedAt: undefined, failedCures: 0 };
-    }
     if (newest !== undefined && counters?.logBytes !== undefined) {
       const { startedAt, logBytes: written } = counters;
       const reading = { after: newest.key, startedAt, written };
@@ -198,16 +190,6 @@ class Run {
   ): Promise<void> {
     while (await sleep(minuteMs, true, { signal }).catch(() => false)) {
       await this.#part(name, async () => task(await this.#look()));
-    }
-  }
-
-  /** Cannot wait for the end of a drill, because etcd accepts no writes meanwhile. */
-  async #clearNoSpace(view: UpkeepView): Promise<void> {
-    if (this.#defragAction(view).kind === "cure") {
-      const quotaBytes = quotaOf(view.config);
-      // Defragmentation writes a copy, and the drill may be using the room for it.
-      await mustHaveRoom({ dbBytes: quotaBytes, quotaBytes, copies: 1 });
-      await this.#defragment(view);
     }
   }
 
@@ -310,27 +292,18 @@ class Run {
           ...{ self: this.#machine.member, alarms, now, expected: view.members.length },
           members: defragMembers(view),
           defragmentedAt: this.#state.defragmentedAt,
-          curedAt: this.#state.curedAt,
-          failedCures: this.#state.failedCures ?? 0,
         });
   }
 
   async #defragment(view: UpkeepView): Promise<void> {
-    const { config } = view;
     const action = this.#defragAction(view);
     const tls = await tlsIfThere();
     if (action.kind === "idle" || tls === undefined) {
       return;
     }
-    if (action.kind === "cure") {
-      // It counts as failed until it has worked.
-      const failedCures = (this.#state.failedCures ?? 0) + 1;
-      this.#state = { ...this.#state, curedAt: Date.now(), failedCures };
-    }
     const done = await runDefrag(action, {
       self: this.#machine.member,
       tls,
-      quotaBytes: quotaOf(config),
       targets: view.members.flatMap(({ name, address, status }) =>
         status === undefined ? [] : [{ name, address, id: status.id, dbBytes: status.dbSizeBytes }],
       ),
@@ -341,7 +314,6 @@ class Run {
     this.#state = {
       ...this.#state,
       defragmentation: { at, said: done.said },
-      failedCures: 0,
       defragmentedAt: { ...this.#state.defragmentedAt, ...again },
     };
   }

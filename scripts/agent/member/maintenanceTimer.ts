@@ -7,6 +7,7 @@ import { Busy } from "../adapters/os/lock";
 import type { Machine } from "../adapters/machine/desiredState";
 import { must } from "../adapters/os/process";
 import { reasonOf, say } from "../adapters/os/log";
+import { keepWritable } from "../maintenance/noSpace";
 import { look } from "../maintenance/tasks";
 
 /** Milliseconds between two rounds, and until the first one. */
@@ -22,6 +23,8 @@ const spreadMs = 15_000;
  * throws: a failure must not disturb the loop that keeps etcd running.
  */
 export async function watch(machine: Machine): Promise<never> {
+  // It has its own, faster pace.
+  void keepWritable(machine);
   const offset = Math.random() * spreadMs;
   await sleep(soonMs);
   for (;;) {

@@ -9,7 +9,7 @@ import { paths } from "../adapters/os/paths";
 import { reasonOf } from "../adapters/os/log";
 import { etcdState } from "../adapters/os/systemd";
 import { announced } from "../adapters/machine/agentState";
-import { readUpkeepState } from "../maintenance/lastRun";
+import { readNoSpaceState, readUpkeepState } from "../maintenance/lastRun";
 
 /**
  * Collects what `status` prints about this machine and its member, whatever state they are in. A value that is unknown is left out, or
@@ -25,7 +25,7 @@ export async function status(): Promise<Record<string, unknown>> {
     etcdState(),
     readIfThere(paths.applied),
     volumeInUse(),
-    readUpkeepState(),
+    upkeepFacts(),
     etcdFacts(config.address),
   ]);
   return {
@@ -38,10 +38,29 @@ export async function status(): Promise<Record<string, unknown>> {
     ...(notice === undefined ? {} : { notice: notice.trim() }),
     service,
     configSha256: applied?.trim(),
-    // `budget` is the earlier name, which scripts may still read.
-    ...(upkeep.at === 0 ? {} : { upkeep: { ...upkeep, budget: upkeep.defragmentation } }),
+    ...(upkeep === undefined ? {} : { upkeep }),
     ...etcd,
   };
+}
+
+/** The results of upkeep and of clearing NOSPACE, as one. */
+async function upkeepFacts(): Promise<Record<string, unknown> | undefined> {
+  const [upkeep, { problem, ...noSpace }] = await Promise.all([
+    readUpkeepState(),
+    readNoSpaceState(),
+  ]);
+  const at = upkeep.at || noSpace.curedAt;
+  const [defragmentation] = [upkeep.defragmentation, noSpace.defragmentation]
+    .filter((each) => each !== undefined)
+    .sort((a, b) => b.at - a.at);
+  const problems = {
+    ...upkeep.problems,
+    ...(problem === undefined ? {} : { defragmentation: problem }),
+  };
+  // `budget` is the earlier name, which scripts may still read.
+  return at === undefined
+    ? undefined
+    : { ...upkeep, ...noSpace, at, problems, defragmentation, budget: defragmentation };
 }
 
 async function etcdFacts(address: string): Promise<Record<string, unknown>> {

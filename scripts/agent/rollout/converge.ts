@@ -174,6 +174,7 @@ export function changeOf(
     ...(replaced === undefined ? {} : { machine: replaced }),
     version: { from: old.artifacts.etcd.version, to: desired.artifacts.etcd.version },
     moreQuota: quotaOf(desired) > quotaOf(old),
+    ...(quotaOf(desired) < quotaOf(old) ? { lowerQuota: quotaOf(desired) } : {}),
     grows: desired.volume.sizeGiB > old.volume.sizeGiB,
     certificates: canonicalJson(old.certificates) !== canonicalJson(desired.certificates),
   };

@@ -1,5 +1,7 @@
 /** Gathers the facts for decisions/rollingUpdate.ts. */
 
+import { stat } from "node:fs/promises";
+
 import type { MemberConfig } from "../../../components/contract/memberConfig";
 import {
   agentTls,
@@ -10,9 +12,11 @@ import {
 } from "../adapters/etcd/client";
 import { clusterVersion } from "../adapters/etcd/etcdctl";
 import { reasonOf } from "../adapters/os/log";
+import { paths } from "../adapters/os/paths";
 import { readMarker } from "../adapters/volume/filesystem";
 import { namedEntries } from "../cluster/memberList";
 import type { ClusterRecord } from "../cluster/record";
+import type { DatabaseSize } from "../decisions/noSpace";
 import type { Change, TurnFacts, Voice } from "../decisions/rollingUpdate";
 
 /** Milliseconds for one call. */
@@ -37,11 +41,21 @@ export async function turnFacts(
     readMarker(),
     running && change.version.from !== change.version.to ? versions(config.address) : undefined,
   ]);
+  const sizes = [...voices].flatMap(([name, answer]) =>
+    "failure" in answer ? [] : [{ name, dbBytes: answer.dbBytes, inUseBytes: answer.inUseBytes }],
+  );
   return {
+    sizes: running ? sizes : [...sizes, ...(await sizeOnVolume(config.member))],
     member: config.member,
     ...{ change, running, record, list, voices, cluster },
     generation: marker?.generation,
   };
+}
+
+/** The size of this member's database file, if there is one. */
+async function sizeOnVolume(name: string): Promise<DatabaseSize[]> {
+  const file = await stat(paths.database).catch(() => undefined);
+  return file === undefined ? [] : [{ name, dbBytes: file.size, inUseBytes: undefined }];
 }
 
 /** During an election etcd does not report its version; then there is nothing to decide either. */
@@ -66,12 +80,14 @@ async function listed(
   }
 }
 
-async function voice(endpoint: EtcdEndpoint): Promise<Voice> {
+async function voice(endpoint: EtcdEndpoint): Promise<Voice & Omit<DatabaseSize, "name">> {
   await endpoint.linearizableRead();
   const [status, alarms] = await Promise.all([endpoint.status(), endpoint.alarms()]);
   const { id, clusterId, version, leader, isLearner } = status;
   return {
     ...{ id, clusterId, version, leader, isLearner, alarms },
+    dbBytes: status.dbSizeBytes,
+    inUseBytes: status.dbInUseBytes,
     committed: status.raftIndex,
     applied: status.raftAppliedIndex,
   };

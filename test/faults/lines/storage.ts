@@ -22,7 +22,7 @@ export function storageLines(): void {
     name: "nospace",
     what: "the database is filled up to its quota under load",
     then: "etcd refuses writes; the agents compact, defragment one after the other and disarm",
-    withinSeconds: 420,
+    withinSeconds: 60,
     act: async ({ cluster, note }) => {
       const { followers } = await cluster.roles();
       const [through] = followers;
@@ -30,10 +30,12 @@ export function storageLines(): void {
       const started = now();
       await fill(through, () => undefined);
       note("filled in, s", ((now() - started) / 1000).toFixed(0));
-      return { at: now(), inEffectAt: now(), broken: true };
+      // Not `broken`: the alarm is raised by now, and may be over before the next check of the members.
+      return { at: now(), inEffectAt: now() };
     },
     check: (_, { result }) => {
       assert.ok(result.resumedSeconds !== null, "no write was acknowledged any more");
+      assert.ok(result.silenceSeconds <= 30, `no write for ${result.silenceSeconds} s`);
     },
   });
 }

@@ -1,11 +1,15 @@
 /**
  * Reads disk latencies and leader changes from the plaintext listener of etcd's metrics. etcd counts since its start; CloudWatch gets the
- * difference between two readings.
+ * difference between two readings. Also reads the quota of any member.
  */
+
+import type { IncomingMessage } from "node:http";
+import { get } from "node:https";
 
 import { z } from "zod";
 
 import { ports } from "../../../../components/contract/ports";
+import type { ClientTls } from "./client";
 
 /** Largest answer that is read, in bytes; etcd's extensive metrics are a tenth of it. */
 const maxBytes = 4 * 2 ** 20;
@@ -43,17 +47,19 @@ export interface EtcdRates {
   readonly leaderChanges: number;
 }
 
+function valueOf(name: string, lines: readonly string[]): number {
+  const line = lines.find((each) => each.startsWith(`${name} `));
+  const value = Number(line?.slice(name.length + 1));
+  if (line === undefined || !Number.isFinite(value)) {
+    throw new Error(`etcd's metrics have no ${name}`);
+  }
+  return value;
+}
+
 /** Parses the counts in etcd's answer. Throws when one is missing. */
 export function parseCounters(text: string): EtcdCounters {
   const lines = text.split("\n");
-  const single = (name: string): number => {
-    const line = lines.find((each) => each.startsWith(`${name} `));
-    const value = Number(line?.slice(name.length + 1));
-    if (line === undefined || !Number.isFinite(value)) {
-      throw new Error(`etcd's metrics have no ${name}`);
-    }
-    return value;
-  };
+  const single = (name: string): number => valueOf(name, lines);
   const histogram = (name: string): Histogram => {
     const prefix = `${name}_bucket{le="`;
     const buckets = lines
@@ -126,14 +132,33 @@ export async function readCounters(address: string): Promise<EtcdCounters> {
   if (!response.ok || response.body === null) {
     throw new Error(`etcd's metrics listener answered ${response.status}`);
   }
+  return parseCounters(await textOf(response.body as AsyncIterable<Uint8Array>));
+}
+
+/**
+ * The quota that a member's etcd runs with, in bytes. etcd 3.5 has it in its metrics only, and other members reach those only through the
+ * port for clients.
+ */
+export async function readQuota(
+  address: string,
+  { ca, certificate, key }: ClientTls,
+): Promise<number> {
+  const options = { ca, cert: certificate, key, agent: false, signal: AbortSignal.timeout(askMs) };
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    get(`https://${address}:${ports.client}/metrics`, options, resolve).on("error", reject);
+  });
+  return valueOf("etcd_server_quota_backend_bytes", (await textOf(response)).split("\n"));
+}
+
+async function textOf(body: AsyncIterable<Uint8Array>): Promise<string> {
   const parts: Uint8Array[] = [];
   let bytes = 0;
-  for await (const part of response.body as AsyncIterable<Uint8Array>) {
+  for await (const part of body) {
     bytes += part.length;
     if (bytes > maxBytes) {
       throw new Error(`etcd's metrics are larger than ${maxBytes} bytes`);
     }
     parts.push(part);
   }
-  return parseCounters(Buffer.concat(parts).toString());
+  return Buffer.concat(parts).toString();
 }

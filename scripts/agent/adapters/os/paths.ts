@@ -86,6 +86,8 @@ export const paths = {
   journalGap: `${root}/run/etcd-cluster/journal-gap`,
   /** Results of the last upkeep, for `status` and for the next run. */
   upkeepState: `${root}/run/etcd-cluster/upkeep.json`,
+  /** How the last NOSPACE alarm was cleared, or why it stays, for `status`. */
+  noSpaceState: `${root}/run/etcd-cluster/no-space.json`,
   /** etcd's own folder; its write-ahead log distinguishes data from a blank disk. */
   writeAheadLog: `${root}${dataDirectory}/member/wal`,
   /** The database, with the entries that etcd has applied. */

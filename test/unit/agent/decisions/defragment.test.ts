@@ -1,8 +1,7 @@
-/** Tests when members are defragmented, and how NOSPACE is cleared. */
+/** Tests when members are defragmented. */
 
 import {
   defragAction,
-  stillFull,
   type DefragFacts,
   type DefragMember,
 } from "../../../../scripts/agent/decisions/defragment";
@@ -32,8 +31,6 @@ function facts(changes: Partial<DefragFacts> = {}): DefragFacts {
     expected: 3,
     alarms: [],
     defragmentedAt: {},
-    curedAt: undefined,
-    failedCures: 0,
     now,
     ...changes,
   };
@@ -93,6 +90,7 @@ describe("defragmentation", () => {
       { members: [member("m1"), member("m2"), member("m3", { isLearner: true })] },
       /learner/,
     ],
+    ["while NOSPACE is being cleared", { alarms: [noSpace] }, /NOSPACE/],
     ["while CORRUPT is raised", { alarms: [{ memberId: "m3", kind: "Corrupt" }] }, /CORRUPT/],
     [
       "of a member that had its turn within the hour",
@@ -111,50 +109,5 @@ describe("defragmentation", () => {
     for (const at of [now - 3_600_000, now + 1]) {
       expect(defragAction(facts({ members, defragmentedAt: { m2: at } })).kind).toBe("defragment");
     }
-  });
-});
-
-describe("NOSPACE", () => {
-  it("is cleared by all members, the leader last", () => {
-    const members = [idleMember("m1"), idleMember("m3"), idleMember("m2")];
-    expect(defragAction(facts({ members, alarms: [noSpace] }))).toEqual({
-      kind: "cure",
-      members: ["m2", "m3", "m1"],
-    });
-  });
-
-  it("does not wait for a member that is away", () => {
-    const members = [member("m1"), member("m2", { healthy: false }), member("m3")];
-    expect(defragAction(facts({ members, alarms: [noSpace] }))).toEqual({
-      kind: "cure",
-      members: ["m3", "m1"],
-    });
-  });
-
-  it.each<[string, Partial<DefragFacts>]>([
-    ["by a follower", { self: "m2" }],
-    ["while CORRUPT is raised as well", { alarms: [noSpace, { memberId: "m1", kind: "Corrupt" }] }],
-    ["again at once when that did not help", { curedAt: now - 299_999 }],
-    ["again at once after a second failure", { curedAt: now - 299_999, failedCures: 2 }],
-  ])("is not cured %s", (_, changes) => {
-    expect(defragAction(facts({ alarms: [noSpace], ...changes })).kind).toBe("idle");
-  });
-
-  it("is tried again at once after a first failure", () => {
-    const failed = facts({ alarms: [noSpace], curedAt: now - 1, failedCures: 1 });
-    expect(defragAction(failed).kind).toBe("cure");
-  });
-
-  it("is tried again after a while", () => {
-    expect(defragAction(facts({ alarms: [noSpace], curedAt: now - 300_000 })).kind).toBe("cure");
-  });
-
-  it("is over only when every member that was asked has space", () => {
-    const sizes = [
-      { name: "m1", dbBytes: 950 },
-      { name: "m2", dbBytes: 949 },
-    ];
-    expect(stillFull(sizes, 1000)).toEqual(["m1"]);
-    expect(stillFull([], 1000)).toEqual([]);
   });
 });

@@ -69,6 +69,7 @@ function facts(over: Partial<TurnFacts> = {}, members: readonly string[] = names
     generation: 2,
     list: members.map((name) => ({ id: idOf(name), name, isLearner: false })),
     voices: new Map(members.map((name) => [name, voiceOf(name)])),
+    sizes: [],
     cluster: undefined,
     ...over,
   };
@@ -252,6 +253,19 @@ describe("changes that need no turn", () => {
     expect(decide("3.7.3", "3.7.3")).toMatch(/^refuse: m1 is down, and the others run 3\.7\.3/);
     expect(decide("3.7.3", "3.6.14")).toBe("apply");
     expect(decide()).toBe("apply");
+  });
+
+  test("a quota that any member's database does not fit is refused, even to a member that is down", () => {
+    const lower = { ...change, lowerQuota: 2 ** 28 };
+    const small = { name: "m1", dbBytes: 20_480, inUseBytes: 20_480 };
+    const sizes = [small, { name: "m3", dbBytes: 280_000_000, inUseBytes: 279_000_000 }];
+    for (const running of [true, false]) {
+      expect(words(turn(facts({ running, change: lower, sizes })))).toMatch(
+        /^refuse: backendQuotaGiB is 0\.25 .* m3 has 268 MiB, of which 267 MiB are in use/,
+      );
+      expect(turn(facts({ running, change: lower, sizes: [small] })).kind).toBe("apply");
+      expect(turn(facts({ running, sizes })).kind).toBe("apply");
+    }
   });
 
   test("a larger quota is allowed during NOSPACE, and during no other alarm", () => {

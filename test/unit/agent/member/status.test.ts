@@ -1,6 +1,11 @@
 /** Tests what the command `status` says of upkeep. */
 
-import { readUpkeepState, type UpkeepState } from "../../../../scripts/agent/maintenance/lastRun";
+import {
+  readNoSpaceState,
+  readUpkeepState,
+  type NoSpaceState,
+  type UpkeepState,
+} from "../../../../scripts/agent/maintenance/lastRun";
 import { status } from "../../../../scripts/agent/member/status";
 
 jest.mock("../../../../scripts/agent/adapters/aws/imds", () => ({
@@ -17,11 +22,15 @@ jest.mock("../../../../scripts/agent/adapters/machine/desiredState", () => ({
 jest.mock("../../../../scripts/agent/adapters/os/files", () => ({ readIfThere: jest.fn() }));
 jest.mock("../../../../scripts/agent/adapters/os/systemd", () => ({ etcdState: jest.fn() }));
 jest.mock("../../../../scripts/agent/adapters/volume/device", () => ({ volumeInUse: jest.fn() }));
-jest.mock("../../../../scripts/agent/maintenance/lastRun", () => ({ readUpkeepState: jest.fn() }));
+jest.mock("../../../../scripts/agent/maintenance/lastRun", () => ({
+  readUpkeepState: jest.fn(),
+  readNoSpaceState: jest.fn(),
+}));
 
 const state: UpkeepState = { schema: 1, at: 9, problems: {}, newestSeen: {}, defragmentedAt: {} };
 
-async function printed(upkeep: UpkeepState): Promise<unknown> {
+async function printed(upkeep: UpkeepState, noSpace: NoSpaceState = {}): Promise<unknown> {
+  jest.mocked(readNoSpaceState).mockResolvedValue(noSpace);
   jest.mocked(readUpkeepState).mockResolvedValue(upkeep);
   return JSON.parse(JSON.stringify((await status())["upkeep"]));
 }
@@ -32,6 +41,33 @@ test("the last defragmentation is also printed under its earlier name, budget", 
     ...state,
     defragmentation: last,
     budget: last,
+  });
+});
+
+test("the later of a defragmentation and a cleared NOSPACE is printed", async () => {
+  const [early, late] = [
+    { at: 7, said: "early" },
+    { at: 8, said: "late" },
+  ];
+  for (const [one, other] of [
+    [early, late],
+    [late, early],
+  ]) {
+    expect(await printed({ ...state, defragmentation: one }, { defragmentation: other })).toEqual({
+      ...state,
+      defragmentation: late,
+      budget: late,
+    });
+  }
+});
+
+test("why NOSPACE stays is a problem of defragmentation, even before the first upkeep", async () => {
+  const attempts = { curedAt: 5, failedCures: 2 };
+  expect(await printed({ ...state, at: 0 }, { ...attempts, problem: "live data" })).toEqual({
+    ...state,
+    ...attempts,
+    at: 5,
+    problems: { defragmentation: "live data" },
   });
 });
 

@@ -36,7 +36,11 @@ describe("what a change means", () => {
       { ...old, etcd: quota(4) },
     ];
     expect(changeOf(small, large, undefined)).toEqual({ ...none, restart: true, moreQuota: true });
-    expect(changeOf(large, small, undefined)).toEqual({ ...none, restart: true });
+    expect(changeOf(large, small, undefined)).toEqual({
+      ...none,
+      restart: true,
+      lowerQuota: 2 ** 30,
+    });
   });
 
   test("another version, and another build of the same", () => {

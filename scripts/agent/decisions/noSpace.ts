@@ -1,0 +1,94 @@
+/**
+ * Decides how a NOSPACE alarm is cleared. A member raises it at any write while its database file, free space included, has reached its own
+ * quota. So it can be disarmed as soon as every member that answers has room; one that comes back full raises it again.
+ */
+
+import { byNumber, type MemberStatus } from "../cluster/memberList";
+
+/** Room below the quota without which the alarm would only be raised again. More than the largest request, less than a step of the setting. */
+const roomShare = 0.05;
+const mostRoomBytes = 100_000_000;
+
+/** Whether a database of this size leaves room for writes. */
+export function hasRoom(dbBytes: number, quotaBytes: number): boolean {
+  return quotaBytes - dbBytes > Math.min(roomShare * quotaBytes, mostRoomBytes);
+}
+
+/** Whether this member's agent has to clear NOSPACE: it leads, and CORRUPT is not raised as well. */
+export function clearsNoSpace(status: Pick<MemberStatus, "id" | "leader" | "errors">): boolean {
+  const raised = (kind: string): boolean => status.errors.some((error) => error.includes(kind));
+  return status.leader === status.id && raised("NOSPACE") && !raised("CORRUPT");
+}
+
+/** A voter that has a quorum. */
+export interface SpaceMember {
+  readonly name: string;
+  readonly isLeader: boolean;
+  readonly dbBytes: number;
+  /** The quota that its etcd runs with; during a rolling change the members differ. */
+  readonly quotaBytes: number;
+}
+
+/** The members to compact and defragment before the alarm is disarmed: followers by name, then the leader. */
+export function fullMembers<T extends SpaceMember>(members: readonly T[]): T[] {
+  return members
+    .filter(({ dbBytes, quotaBytes }) => !hasRoom(dbBytes, quotaBytes))
+    .sort((a, b) => Number(a.isLeader) - Number(b.isLeader) || byNumber(a.name, b.name));
+}
+
+/** What a compacted database holds. */
+export interface Contents {
+  readonly dbBytes: number;
+  readonly inUseBytes: number;
+  /** Deleting small keys here and there frees no page, so only their number shows it. */
+  readonly keys: number;
+}
+
+/** A smaller change, such as a few expired leases, is not worth a defragmentation. */
+const changedShare = 0.01;
+
+/**
+ * Whether to defragment a full member, which serves no requests meanwhile.
+ * @param inVain what it held after a defragmentation that left it full
+ */
+export function mayHelp(now: Contents, inVain: Contents | undefined): boolean {
+  return (
+    inVain === undefined ||
+    (["dbBytes", "inUseBytes", "keys"] as const).some(
+      (figure) => Math.abs(now[figure] - inVain[figure]) > changedShare * inVain[figure],
+    )
+  );
+}
+
+/** A size for messages, rounded up. */
+export function inMebibytes(bytes: number): string {
+  return `${Math.ceil(bytes / 2 ** 20)} MiB`;
+}
+
+/** The size of a member's database. */
+export interface DatabaseSize {
+  readonly name: string;
+  readonly dbBytes: number;
+  /** Unknown while its etcd is down. */
+  readonly inUseBytes: number | undefined;
+}
+
+/** `backendQuotaGiB` is set in quarters. */
+const quotaStepBytes = 2 ** 28;
+
+/** Why the quota cannot be lowered to this value, with the remedy; undefined when every member would have room. */
+export function whyNotLower(
+  quotaBytes: number,
+  sizes: readonly DatabaseSize[],
+): string | undefined {
+  const [largest] = [...sizes].sort((a, b) => b.dbBytes - a.dbBytes);
+  if (largest === undefined || hasRoom(largest.dbBytes, quotaBytes)) {
+    return undefined;
+  }
+  const { name, dbBytes, inUseBytes } = largest;
+  const next = Math.ceil(dbBytes / quotaStepBytes) * quotaStepBytes;
+  const least = hasRoom(dbBytes, next) ? next : next + quotaStepBytes;
+  const inUse = inUseBytes === undefined ? "" : `, of which ${inMebibytes(inUseBytes)} are in use`;
+  const first = hasRoom(inUseBytes ?? dbBytes, quotaBytes) ? "" : "delete keys, compact and ";
+  return `backendQuotaGiB is ${quotaBytes / 2 ** 30} (${inMebibytes(quotaBytes)}), but the database of ${name} has ${inMebibytes(dbBytes)}${inUse}: etcd accepts no writes once a database reaches its quota. Remedy: set backendQuotaGiB to ${least / 2 ** 30} or more, or first ${first}defragment (\`make etcdctl ARGS="defrag --cluster"\`)`;
+}

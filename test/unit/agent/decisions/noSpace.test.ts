@@ -1,0 +1,104 @@
+/** Tests how NOSPACE is cleared, and which quotas would cause it. */
+
+import {
+  clearsNoSpace,
+  fullMembers,
+  hasRoom,
+  mayHelp,
+  whyNotLower,
+  type Contents,
+  type SpaceMember,
+} from "../../../../scripts/agent/decisions/noSpace";
+
+const mebibyte = 2 ** 20;
+const gibibyte = 2 ** 30;
+
+test("a database has room below 95 % of its quota, or 100 MB below it", () => {
+  expect([949, 950].map((bytes) => hasRoom(bytes, 1000))).toEqual([true, false]);
+  const limit = 8 * gibibyte - 100_000_000;
+  expect([limit - 1, limit].map((bytes) => hasRoom(bytes, 8 * gibibyte))).toEqual([true, false]);
+});
+
+test("the next larger quota always makes room", () => {
+  for (let full = 0.25; full < 8; full += 0.25) {
+    expect(hasRoom(full * gibibyte + 10 * mebibyte, (full + 0.25) * gibibyte)).toBe(true);
+  }
+});
+
+test("only the leader clears NOSPACE, and not while CORRUPT is raised", () => {
+  const errors = ["memberID:7 alarm:NOSPACE "];
+  const leader = { id: "a1", leader: "a1", errors };
+  expect(clearsNoSpace(leader)).toBe(true);
+  expect(clearsNoSpace({ ...leader, leader: "a2" })).toBe(false);
+  expect(clearsNoSpace({ ...leader, errors: [] })).toBe(false);
+  expect(clearsNoSpace({ ...leader, errors: [...errors, "alarm:CORRUPT "] })).toBe(false);
+});
+
+describe("the members to defragment", () => {
+  const names = (...members: (Partial<SpaceMember> & { name: string })[]): string[] =>
+    fullMembers(
+      members.map((each) => ({
+        isLeader: each.name === "m1",
+        dbBytes: 1000,
+        quotaBytes: 1000,
+        ...each,
+      })),
+    ).map(({ name }) => name);
+
+  it("are the followers by number, then the leader", () => {
+    expect(names({ name: "m1" }, { name: "m10" }, { name: "m2" })).toEqual(["m2", "m10", "m1"]);
+  });
+
+  it("are only those that are full by their own quota", () => {
+    expect(
+      names({ name: "m1", quotaBytes: 2000 }, { name: "m2", dbBytes: 10 }, { name: "m3" }),
+    ).toEqual(["m3"]);
+  });
+});
+
+describe("a defragmentation", () => {
+  const inVain: Contents = { dbBytes: 1000, inUseBytes: 1000, keys: 1000 };
+
+  it("is tried once, even if all pages are in use", () => {
+    expect(mayHelp(inVain, undefined)).toBe(true);
+  });
+
+  it.each<[string, Partial<Contents>, boolean]>([
+    ["nothing has changed", {}, false],
+    ["a few leases have expired", { inUseBytes: 990, keys: 990 }, false],
+    ["large values were deleted", { inUseBytes: 989 }, true],
+    ["small keys were deleted, which freed no page", { keys: 989 }, true],
+    ["the file has grown", { dbBytes: 1011 }, true],
+  ])("after one in vain, when %s", (_, changes, again) => {
+    expect(mayHelp({ ...inVain, ...changes }, inVain)).toBe(again);
+  });
+});
+
+describe("a lower quota", () => {
+  const why = (dbMiB: number, inUseMiB?: number): string | undefined =>
+    whyNotLower(0.25 * gibibyte, [
+      { name: "m1", dbBytes: mebibyte, inUseBytes: mebibyte },
+      { name: "m2", dbBytes: dbMiB * mebibyte, inUseBytes: inUseMiB && inUseMiB * mebibyte },
+    ]);
+
+  it("is allowed if every database has room", () => {
+    expect(why(243, 243)).toBeUndefined();
+    expect(whyNotLower(0.25 * gibibyte, [])).toBeUndefined();
+  });
+
+  it("is refused with the sizes and the lowest quota that fits", () => {
+    expect(why(268, 267)).toBe(
+      'backendQuotaGiB is 0.25 (256 MiB), but the database of m2 has 268 MiB, of which 267 MiB are in use: etcd accepts no writes once a database reaches its quota. Remedy: set backendQuotaGiB to 0.5 or more, or first delete keys, compact and defragment (`make etcdctl ARGS="defrag --cluster"`)',
+    );
+    expect(why(244, 244)).toMatch(/to 0\.5 or more/);
+    expect(why(500, 500)).toMatch(/to 0\.75 or more/);
+  });
+
+  it("is refused for free space in the file too, which etcd counts", () => {
+    expect(why(268, 20)).toMatch(/of which 20 MiB are in use: .* or first defragment /);
+  });
+
+  it("names the file's size alone for a member that is down", () => {
+    expect(why(268)).toMatch(/m2 has 268 MiB: /);
+  });
+});
