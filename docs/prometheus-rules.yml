@@ -151,7 +151,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "Writes no longer reach the bucket. If all volumes were lost now, every write since the newest backup could be lost."
-          description: "`make status` names the leader, and `make logs MEMBER=<leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. If it cannot keep up, look at its network and for a client that writes too much."
+          description: "`make status` names the leader, and `make logs MEMBER=<leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. After a gap in the log the leader takes a backup, and the alarm stands until that exists. If it cannot keep up, look at its network and for a client that writes too much."
           runbook: "docs/operations.md#journal-old"
       - alert: EtcdBackupOld
         expr: "max(etcdcluster_backup_age_maximum{cluster=\"etcd\",member=\"\"}) > 15300 or absent(etcdcluster_backup_age_maximum{cluster=\"etcd\",member=\"\"})"

@@ -2,12 +2,15 @@
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { BootedAgent } from "./bootedAgent.ts";
 import { eventually, UpkeepCluster } from "./upkeepCluster.ts";
 
 const cluster = new UpkeepCluster("127.81.0", 1, 2 ** 28);
+const abandoned = join(cluster.root("m1"), "var/lib/etcd/upkeep/history");
+
 describe("etcd-agent boot, once the member is up", { timeout: 240_000 }, () => {
   let agent: BootedAgent;
   const calls = (): string[] => agent.calls();
@@ -15,6 +18,7 @@ describe("etcd-agent boot, once the member is up", { timeout: 240_000 }, () => {
 
   before(async () => {
     await cluster.start();
+    mkdirSync(abandoned, { recursive: true });
     agent = new BootedAgent(cluster, "m1");
   });
   after(async () => {
@@ -33,6 +37,10 @@ describe("etcd-agent boot, once the member is up", { timeout: 240_000 }, () => {
       assert.equal(names.find(({ MetricName }) => MetricName === "healthy")?.Value, 1);
       return Promise.resolve();
     });
+  });
+
+  it("has removed the work folder of a command that was killed", () => {
+    assert.equal(existsSync(abandoned), false);
   });
 
   it("starts upkeep as a separate process when something is due", async () => {

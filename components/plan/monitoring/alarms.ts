@@ -291,7 +291,7 @@ function copyAlarms({ clusterName, monitoring, backup }: AlarmBasis): Alarm[] {
             meaning:
               "Writes no longer reach the bucket. If all volumes were lost now, every write since the newest backup could be lost.",
             action:
-              "`make status` names the leader, and `make logs MEMBER=<leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. If it cannot keep up, look at its network and for a client that writes too much.",
+              "`make status` names the leader, and `make logs MEMBER=<leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. After a gap in the log the leader takes a backup, and the alarm stands until that exists. If it cannot keep up, look at its network and for a client that writes too much.",
             ...{ metric: "journalAge", scope: "cluster", statistic: "Maximum", comparison: ">" },
             ...{ threshold: journalAge, unit: "s", periodSeconds: minute, periods: 5 },
             source: "`backup.journalSeconds` and a minute; five looks, because S3 may be away",

@@ -240,7 +240,7 @@ export function metricFacts(
       config.backup.journalSeconds === undefined
         ? undefined
         : isLeader
-          ? since(lastDone(view.journaledAt))
+          ? since(view.journalGapSince ?? lastDone(view.journaledAt))
           : 0,
     drillAgeSeconds: drills && since(lastDone(drilled?.provenAt)),
     drillOk: drills && (drilled === undefined || drillOk(drilled)),

@@ -60,6 +60,8 @@ export interface UpkeepView {
   readonly bucketProblem: string | undefined;
   /** When the bucket last had every committed entry, in milliseconds since 1970; undefined until then. */
   readonly journaledAt: number | undefined;
+  /** How far a restore would reach, in milliseconds since 1970, while the log in the bucket has a gap that no backup covers. */
+  readonly journalGapSince: number | undefined;
   readonly agent: AgentState | undefined;
   readonly certificateDaysLeft: number | undefined;
   /** Milliseconds since 1970. */
@@ -98,6 +100,7 @@ export async function lookAround(
     ...{ members: [own, ...others], alarms, memberCount },
     certificateDaysLeft: await certificateDaysLeft(Date.now()),
     journaledAt: (await stat(paths.journal).catch(() => undefined))?.mtimeMs,
+    journalGapSince: (await stat(paths.journalGap).catch(() => undefined))?.mtimeMs,
     now: Date.now(),
   };
 }

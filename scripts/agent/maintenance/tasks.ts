@@ -203,6 +203,8 @@ class Run {
           ...{ status, newest, own, since, now, everyMinutes: config.backup.everyMinutes },
           generation: confirmedGeneration(view),
           log: config.backup.journalSeconds === undefined ? undefined : log,
+          hasLogGap:
+            config.backup.journalSeconds !== undefined && view.journalGapSince !== undefined,
           corrupt: mayBeCorrupt(alarms ?? [], status?.id),
         })
       : undefined;

@@ -7,6 +7,7 @@ import { Busy } from "../adapters/os/lock";
 import type { Machine } from "../adapters/machine/desiredState";
 import { must } from "../adapters/os/process";
 import { reasonOf, say } from "../adapters/os/log";
+import { dropAbandonedWork } from "../adapters/volume/scratch";
 import { keepWritable } from "../maintenance/noSpace";
 import { look } from "../maintenance/tasks";
 
@@ -28,6 +29,9 @@ export async function watch(machine: Machine): Promise<never> {
   const offset = Math.random() * spreadMs;
   await sleep(soonMs);
   for (;;) {
+    await dropAbandonedWork().catch((error: unknown) => {
+      say(`cannot remove the work of a command that was killed: ${reasonOf(error)}`);
+    });
     try {
       // A machine that is shutting down detaches its volume, so nothing may start to use it.
       if ((await look(machine)) && (await leaving()) === undefined) {

@@ -1,11 +1,17 @@
 /** Tests the metrics that members send. */
 
-import { metricData, type MetricFacts } from "../../../../scripts/agent/maintenance/metrics";
+import {
+  metricData,
+  metricFacts,
+  type MetricFacts,
+} from "../../../../scripts/agent/maintenance/metrics";
 import {
   parseCounters,
   ratesBetween,
   type EtcdCounters,
 } from "../../../../scripts/agent/adapters/etcd/metrics";
+import type { UpkeepView } from "../../../../scripts/agent/maintenance/observe";
+import { config } from "../config";
 import { knownFacts as facts } from "../metricFacts";
 
 /** Two bounds are enough to tell how percentiles are made. */
@@ -172,4 +178,28 @@ describe("metrics for CloudWatch", () => {
     const waits = said({ wait: "rollCall" }).filter((line) => line.startsWith("waiting"));
     expect(waits).toEqual(["waiting {m1} = 1", "waiting {} = 1", "waiting {m1,rollCall} = 1"]);
   });
+});
+
+test("the journal is as old as its gap, even for a new leader that uploads", () => {
+  const now = 10_000_000;
+  const earlier = {
+    since: now - 60_000,
+    counters: undefined,
+    newestAt: undefined,
+    ownAt: undefined,
+  };
+  const age = (journalGapSince: number | undefined): number | undefined => {
+    const view = {
+      machine: {},
+      config: { ...config(), backup: { ...config().backup, journalSeconds: 1 } },
+      own: { status: { id: "a", leader: "a", errors: [] } },
+      members: [],
+      journaledAt: now - 1000,
+      journalGapSince,
+      now,
+    };
+    return metricFacts(view as unknown as UpkeepView, earlier, undefined).journalAgeSeconds;
+  };
+  expect(age(undefined)).toBe(1);
+  expect(age(now - 3_600_000)).toBe(3600);
 });
