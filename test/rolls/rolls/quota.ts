@@ -1,8 +1,9 @@
 /** Changes of the quota of a database that is full, or would be. No load runs, because etcd refuses writes for a while. */
 
 import assert from "node:assert/strict";
+import { inside } from "../../../lab/cli/fault/inside.ts";
 import type { Member } from "../../../lab/cli/fault/members.ts";
-import { etcdctl, memberNow, on } from "../../faults/harness/machine.ts";
+import { etcdctl, memberNow } from "../../faults/harness/machine.ts";
 import { now } from "../../faults/writer/clock.ts";
 import { waitFor } from "../../lab/support.ts";
 import { bringTo, rolls } from "../harness/roll.ts";
@@ -25,14 +26,14 @@ for at in $(seq "$2"); do
   echo "$said" >&2
   exit 1
 done`;
-  await on(member, ["bash", "-c", script, "store", `${prefix}${name}/`, String(megabytes)], 600);
+  const argv = ["bash", "-c", script, "store", `${prefix}${name}/`, String(megabytes)];
+  await inside(member, argv, { timeoutSeconds: 600 });
 }
 
 /** A quota below the size in use is refused; a larger one ends NOSPACE. */
 export function quotaRolls(): void {
   rolls.step("quota", async (context) => {
     const stack = await rolls.lab();
-    const original = stack.settings[quota];
     await bringTo(stack, { [quota]: 0.5 });
     const m1 = await memberNow(stack.cluster, "m1");
     await store(m1, "first", 280);
@@ -70,12 +71,11 @@ export function quotaRolls(): void {
     assert.equal(ending.code, 0, ending.output);
     assert.equal(await etcdctl(m1, "alarm", "list"), "");
 
-    // The rolls after this one get a small database again.
+    // Leaves a small database for whatever runs next.
     const deleted = await etcdctl(m1, "del", "--prefix", prefix, "--write-out=json");
     const { header } = JSON.parse(deleted) as { header: { revision: number } };
     await etcdctl(m1, "compact", "--physical", String(header.revision));
     await etcdctl(m1, "defrag", "--cluster", "--command-timeout=60s");
-    await bringTo(stack, { [quota]: original });
     await stack.cluster.verify();
   });
 }
