@@ -171,7 +171,7 @@ async function runLine(
     },
   };
   const { clusters = 1, served = false } = definition;
-  // Revisions jump by a billion to a next generation, and etcd's validators list them one by one. There the history begins after the jump.
+  // Revisions jump far ahead in a next generation, and etcd's validators list them one by one. There the history begins after the jump.
   if (clusters === 1) await startJudge();
   const { value: start } = await waitFor("a healthy cluster that takes writes", 120, () => {
     const lines = writer.journal.read();
