@@ -41,6 +41,8 @@ export function roleWithPolicy(
     {
       name: args.roleName,
       assumeRolePolicy: args.trust.apply(canonicalJson),
+      // IAM deletes no role that has a policy, and evicting a member adds one.
+      forceDetachPolicies: true,
       ...pathOf(args.options),
       ...(permissionsBoundary === undefined ? {} : { permissionsBoundary }),
       tags: args.tags,
