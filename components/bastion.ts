@@ -109,8 +109,9 @@ export class Bastion extends pulumi.ComponentResource {
         parent: this,
         // An interface can be attached to one machine at a time.
         deleteBeforeReplace: true,
-        // A newer default image must not replace the bastion during an unrelated update.
-        ignoreChanges: args.imageIsPinned ? [] : ["ami"],
+        // A disk cannot shrink, so its size is for the next machine. A newer default image must not replace this one during an unrelated
+        // update.
+        ignoreChanges: ["rootBlockDevice.volumeSize", ...(args.imageIsPinned ? [] : ["ami"])],
         dependsOn: [...args.bootNeeds, role.policy, parameter, address],
       },
     );

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, test } from "node:test";
 
 import { type VolumeType } from "@aws-sdk/client-ec2";
-import { parse } from "yaml";
+import { parse, stringify } from "yaml";
 
 import { mergeConfig } from "../../lab/cli/stackConfig.ts";
 import { repository } from "../../lab/toolchain/engine.ts";
@@ -46,19 +46,58 @@ interface State {
   readonly inputs?: Readonly<Record<string, unknown>>;
 }
 
-/** What a new version may do to a cluster that runs. Everything else is an accident, or belongs in this list with its reason. */
-const expected: readonly {
+/** A change that is intended. */
+interface Intended {
   readonly op: string;
   readonly type: string;
   /** Logical names; without them, all of the type. A replacement or deletion needs them. */
   readonly names?: RegExp;
+  /** The only arguments that may differ; without them, any. */
+  readonly only?: readonly string[];
   readonly reason: string;
-}[] = [
+}
+
+/** What this version may do to any cluster that runs. Everything else is an accident, or belongs in these lists with its reason. */
+const expected: readonly Intended[] = [
   {
-    ...{ op: "replace", type: "command:remote:Command" },
+    op: "replace",
+    type: "command:remote:Command",
     names: /^etcd-m[123]-(wait|repair|converge|back|bootstrap|verify)$/,
     reason: "nothing at AWS: the command runs again on its member, which applies what is new",
   },
+  {
+    op: "replace",
+    type: "command:local:Command",
+    names: /^etcd-reach$/,
+    reason: "nothing at AWS: it asks again whether the bastion answers",
+  },
+  {
+    op: "replace",
+    type: "aws:s3/bucketObjectv2:BucketObjectv2",
+    names: /^etcd-(backup-artifact-agent|m[123]-config)$/,
+    reason: "a new agent, and documents that name it; the old objects stay in the bucket",
+  },
+  {
+    op: "update",
+    type: "aws:s3/bucketObjectv2:BucketObjectv2",
+    names: /^etcd-m[123]-wanted$/,
+    reason: "it names the new document",
+  },
+  {
+    op: "update",
+    type: "aws:iam/role:Role",
+    only: ["forceDetachPolicies"],
+    reason: "nothing at AWS: the provider reads it when it deletes the role",
+  },
+  { op: "update", type: "aws:cloudwatch/metricAlarm:MetricAlarm", reason: "texts and thresholds" },
+  { op: "update", type: "aws:cloudwatch/dashboard:Dashboard", reason: "the same figures" },
+];
+
+/** The recorded clusters that are older than 5541cc0. */
+const older: readonly string[] = ["a4414f4.json", "8a4a535.json"];
+
+/** What it may do to those as well. */
+const expectedOfOlder: readonly Intended[] = [
   {
     ...{ op: "update", type: "command:remote:Command" },
     names: /^etcd-resize$/,
@@ -75,25 +114,15 @@ const expected: readonly {
     reason: "sshd's limits are in its boot script; its address and its host key stay",
   },
   {
-    ...{ op: "replace", type: "aws:s3/bucketObjectv2:BucketObjectv2" },
-    names: /^etcd-(backup-artifact-agent|m[123]-config)$/,
-    reason: "a new agent, and documents that name it; the old objects stay in the bucket",
-  },
-  {
     ...{ op: "update", type: "aws:s3/bucketObjectv2:BucketObjectv2" },
     names: /^etcd-backup-artifact-(etcd|node)$/,
     reason: "the same files, now with the name of the key that encrypts them",
-  },
-  {
-    ...{ op: "update", type: "aws:cloudwatch/metricAlarm:MetricAlarm" },
-    reason: "texts and thresholds",
   },
   {
     ...{ op: "create", type: "aws:cloudwatch/metricAlarm:MetricAlarm" },
     names: /^etcd-monitoring-(m[123]-member-distrusted|journal-old)$/,
     reason: "new alarms",
   },
-  { ...{ op: "update", type: "aws:cloudwatch/dashboard:Dashboard" }, reason: "the same figures" },
   {
     ...{ op: "create", type: "etcd-cluster:index:Begun" },
     reason: "nothing at AWS: what a run leaves for the next one",
@@ -128,10 +157,14 @@ const expected: readonly {
   },
 ];
 
-function isExpected({ op, urn }: Step): boolean {
+function isExpected(file: string, { op, urn, detailedDiff }: Step): boolean {
   const [type, name] = kindAndName(urn);
-  return expected.some(
-    (one) => one.op === op && one.type === type && (one.names?.test(name) ?? true),
+  return [...expected, ...(older.includes(file) ? expectedOfOlder : [])].some(
+    (one) =>
+      one.op === op &&
+      one.type === type &&
+      (one.names?.test(name) ?? true) &&
+      Object.keys(detailedDiff ?? {}).every((path) => one.only?.includes(path) ?? true),
   );
 }
 
@@ -165,7 +198,7 @@ void describe("a new version changes no cluster by accident", () => {
   for (const file of readdirSync(pastFolder)) {
     void test(`one that ${file.replace(/\.json$/, "")} made`, async () => {
       const steps = await previewOver(readPast(file));
-      assert.deepEqual(steps.filter((step) => !isExpected(step)).map(told), []);
+      assert.deepEqual(steps.filter((step) => !isExpected(file, step)).map(told), []);
       const documents = steps.filter(({ urn }) => /-m\d-config$/.test(urn));
       assert.equal(documents.length, 3);
       for (const { oldState, newState } of documents) {
@@ -175,8 +208,22 @@ void describe("a new version changes no cluster by accident", () => {
   }
 });
 
-/** Everything that a preview of today's program over this cluster would change. */
-async function previewOver(past: PastCluster): Promise<Step[]> {
+void test("another rootVolumeSizeGiB is for new machines: the bastion keeps its disk, which could not shrink", async () => {
+  const file = "5541cc0.json";
+  const steps = await previewOver(readPast(file), { "etcd-cluster:rootVolumeSizeGiB": 10 });
+  assert.deepEqual(
+    steps
+      .filter((step) => !isExpected(file, step))
+      .map(({ op, urn }) => [op, ...kindAndName(urn)].join(" "))
+      .sort(),
+    ["aws:autoscaling/group:Group", "aws:ec2/launchTemplate:LaunchTemplate"].flatMap((type) =>
+      ["m1", "m2", "m3"].map((member) => `update ${type} etcd-${member}`),
+    ),
+  );
+});
+
+/** Everything that a preview of today's program over this cluster would change, with these settings changed. */
+async function previewOver(past: PastCluster, changed: object = {}): Promise<Step[]> {
   const folder = join(engine.folder, "past");
   mkdirSync(folder);
   writeFileSync(join(folder, "Pulumi.yaml"), "name: etcd-cluster\nruntime: nodejs\n");
@@ -196,7 +243,10 @@ async function previewOver(past: PastCluster): Promise<Step[]> {
   const state = join(folder, "state.json");
   writeFileSync(state, JSON.stringify(await settled(past, salt.encryptionsalt)));
   await run(folder, ["stack", "import", "--file", state]);
-  const tracked = readFileSync(join(repository, "Pulumi.dev.yaml"), "utf8");
+  const dev = parse(readFileSync(join(repository, "Pulumi.dev.yaml"), "utf8")) as {
+    config: object;
+  };
+  const tracked = stringify({ ...dev, config: { ...dev.config, ...changed } });
   const config = join(folder, "config.yaml");
   writeFileSync(config, mergeConfig(tracked, "etcd-cluster", salt.encryptionsalt, artifacts));
   const answer = await run(repository, ["preview", "--json", "--config-file", config], {

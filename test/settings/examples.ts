@@ -63,7 +63,7 @@ export const examples: Readonly<Record<Setting, Example>> = {
   memberAddresses: { refused: { m1: "10.42.0.77" } },
   adminCidrs: { first: ["198.18.0.0/15", "203.0.113.0/24"] },
   allowAdminFromAnywhere: { second: true, needs: { adminCidrs: ["0.0.0.0/0"] } },
-  // The lab's host reaches members through the bastion only; test/unit/components/access.test.ts has the rest.
+  // These need another network: test/examples/no-bastion.test.ts and own-bastion.test.ts.
   "bastion.create": {},
   "bastion.host": {},
   "bastion.port": {},
@@ -78,7 +78,7 @@ export const examples: Readonly<Record<Setting, Example>> = {
   bastionInstanceType: { second: "t3.small" },
   amiId: { restarts: "ami-0deb1a13000000001" },
   spot: { third: true },
-  rootVolumeSizeGiB: { first: 10 },
+  rootVolumeSizeGiB: { first: 10, second: 8 },
   volumeSizeGiB: { third: 12 },
   volumeIops: { first: 3500 },
   volumeThroughputMiBps: { first: 150 },
