@@ -23,6 +23,10 @@ export interface Vpc {
   balancers: Balancer[];
   /** Availability zones that reach nothing outside themselves and are reached by nothing. */
   cutZones: string[];
+  /** The host reaches its private addresses, as through a VPN. */
+  vpn?: boolean;
+  /** Its DNS servers are its owner's, as with a DHCP option set: security groups apply to them. */
+  ownDns?: boolean;
 }
 
 /** A part of a VPC in one availability zone, with its way out. */

@@ -35,6 +35,7 @@ export function computeWorld(snapshot: Snapshot, options: WorldOptions): World {
     region,
     vpcs: ec2.vpcs.map((vpc) => {
       const id = vpc.VpcId ?? "";
+      const tagged = (key: string): boolean => vpc.Tags?.some(({ Key }) => Key === key) === true;
       return {
         id,
         cidr: vpc.CidrBlock ?? "",
@@ -44,6 +45,8 @@ export function computeWorld(snapshot: Snapshot, options: WorldOptions): World {
         zones: zonesOf(snapshot, id),
         balancers: balancersOf(snapshot, id),
         cutZones: [...options.cutZones].sort(),
+        ...(tagged("lab:vpn") && { vpn: true }),
+        ...(tagged("lab:own-dns") && { ownDns: true }),
       } satisfies Vpc;
     }),
     machines: machinesOf(snapshot),

@@ -196,17 +196,20 @@ export class Reconciler {
   }
 
   async #applyRoutes(world: World): Promise<void> {
-    const publicAddresses = world.vpcs.flatMap((vpc) => {
+    const reached = world.vpcs.flatMap((vpc) => {
       const link = this.#routers.get(vpc.id)?.link;
       if (!link) return [];
-      return vpc.interfaces.flatMap(({ publicAddress }) =>
-        publicAddress === undefined ? [] : [{ address: publicAddress, link }],
-      );
+      return vpc.interfaces
+        .flatMap(({ address, publicAddress }) => [
+          publicAddress,
+          vpc.vpn === true ? address : undefined,
+        ])
+        .flatMap((address) => (address === undefined ? [] : [{ address, link }]));
     });
     const ranges = world.vpcs.filter(isInUse).map(({ cidr }) => cidr);
-    const wanted = JSON.stringify([ranges, publicAddresses]);
+    const wanted = JSON.stringify([ranges, reached]);
     if (this.#routes === wanted) return;
-    await applyHostRoutes(ranges, publicAddresses, this.#log);
+    await applyHostRoutes(ranges, reached, this.#log);
     this.#routes = wanted;
   }
 

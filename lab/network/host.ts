@@ -96,12 +96,12 @@ function linkAt(index: number, vpcId: string): HostLink {
 }
 
 /**
- * The host's routes: every public address through its router, and nowhere else for the lab's ranges. Without
+ * The host's routes: every address that it may reach through its router, and nowhere else for the lab's ranges. Without
  * the unreachable ones, packets for a range that is not there (yet, or any more) leave by the default route.
  */
 export async function applyHostRoutes(
   ranges: readonly string[],
-  publicAddresses: readonly { address: string; link: HostLink }[],
+  reached: readonly { address: string; link: HostLink }[],
   log: (line: string) => void,
 ): Promise<void> {
   const present = await allRoutes();
@@ -121,7 +121,7 @@ export async function applyHostRoutes(
     else if (!standing)
       lines.push(`route add unreachable ${range} metric ${lastResort} ${protocol}`);
   }
-  for (const { address, link } of publicAddresses) {
+  for (const { address, link } of reached) {
     const standing = own.some(({ dst, dev }) => dst === address && dev === link.name);
     if (!standing)
       lines.push(`route replace ${address}/32 via ${link.router} dev ${link.name} ${protocol}`);
@@ -130,7 +130,7 @@ export async function applyHostRoutes(
     if (type === "unreachable") {
       if (!wantedRanges.includes(dst))
         lines.push(`route del unreachable ${dst} metric ${lastResort}`);
-    } else if (!publicAddresses.some(({ address }) => address === dst)) {
+    } else if (!reached.some(({ address }) => address === dst)) {
       lines.push(`route del ${dst} ${protocol}`);
     }
   }

@@ -23,7 +23,7 @@ export function renderRules(vpc: Vpc): string {
       antiSpoofing(vpc),
       "type filter hook prerouting priority -300; policy accept;",
     ),
-    ...chain("forward", forward, "type filter hook forward priority 0; policy drop;"),
+    ...chain("forward", forward(vpc), "type filter hook forward priority 0; policy drop;"),
     ...chain("input", input(vpc), "type filter hook input priority 0; policy drop;"),
     ...chain("output", output, "type filter hook output priority 0; policy accept;"),
     ...chain(
@@ -45,16 +45,18 @@ export function vethName(interfaceId: string): string {
 /** The router's link to the host. */
 export const uplink = "uplink";
 
-const forward = [
-  "ct state established,related accept",
-  "ct state invalid drop",
-  // Nothing a machine starts leaves the lab, and from the host only public addresses are reached.
-  `oifname "${uplink}" drop`,
-  `iifname "${uplink}" ct status & dnat != dnat drop`,
-  "jump egress",
-  "jump ingress",
-  "ip daddr @interfaces accept",
-];
+function forward(vpc: Vpc): string[] {
+  return [
+    "ct state established,related accept",
+    "ct state invalid drop",
+    // Nothing a machine starts leaves the lab, and without a VPN the host reaches only public addresses.
+    `oifname "${uplink}" drop`,
+    ...(vpc.vpn === true ? [] : [`iifname "${uplink}" ct status & dnat != dnat drop`]),
+    "jump egress",
+    "jump ingress",
+    "ip daddr @interfaces accept",
+  ];
+}
 
 const output = [
   // On EC2 a missing machine does not answer; the kernel's router would say "unreachable".
@@ -70,7 +72,8 @@ function input(vpc: Vpc): string[] {
     'iifname "lo" accept',
     "ct state established,related accept",
     "ct state invalid drop",
-    // Security groups do not apply to the resolver and to the metadata service.
+    // Security groups do not apply to Amazon's resolver and to the metadata service.
+    ...(vpc.ownDns === true ? [`ip daddr ${resolver} jump egress`] : []),
     `ip daddr ${resolver} meta l4proto { tcp, udp } th dport 53 accept`,
     `ip daddr ${metadata} tcp dport 80 accept`,
     `ip daddr ${awsApi} ip saddr != @reaches_api drop`,
