@@ -12,6 +12,10 @@ export * as s3 from "@pulumi/aws/s3";
 export * as sns from "@pulumi/aws/sns";
 export * as ssm from "@pulumi/aws/ssm";
 export * as vpc from "@pulumi/aws/vpc";
+export {
+  getAvailabilityZones,
+  type GetAvailabilityZonesResult,
+} from "@pulumi/aws/getAvailabilityZones";
 export { getCallerIdentity, type GetCallerIdentityResult } from "@pulumi/aws/getCallerIdentity";
 export { getDefaultTags, type GetDefaultTagsResult } from "@pulumi/aws/getDefaultTags";
 export { getPartitionOutput } from "@pulumi/aws/getPartition";

@@ -5,6 +5,7 @@ import * as pulumi from "@pulumi/pulumi";
 import * as aws from "./aws";
 import { ports } from "./contract/ports";
 import { after } from "./order";
+import { mostZoneTags, surplusTagPaths, zoneTagKeys } from "./plan/settings/zoneTags";
 
 /** What a Discovery needs. */
 export interface DiscoveryArgs {
@@ -18,6 +19,8 @@ export interface DiscoveryArgs {
   /** What has to be done before clients find out about a change of members. */
   inService: readonly pulumi.Resource[];
   tags: Record<string, pulumi.Input<string>>;
+  /** Default tags of the AWS provider. */
+  defaultTags: pulumi.Output<Readonly<Record<string, string>>>;
 }
 
 /**
@@ -39,12 +42,14 @@ export class Discovery extends pulumi.ComponentResource {
       this.registerOutputs({});
       return;
     }
-    const zoneId = args.hostedZone ?? this.zone(name, args).zoneId;
+    // Names are created once the members serve them, and old ones are deleted last. The provider by itself would delete those first.
+    const order = { parent: this, dependsOn: after(args.inService), deleteBeforeReplace: false };
+    const zoneId = args.hostedZone ?? this.zone(name, args, order).zoneId;
     const record = (what: string, host: string, type: string, records: pulumi.Input<string>[]) =>
       new aws.route53.Record(
         `${name}-${what}`,
         { zoneId, name: `${host}.${args.domain}`, type, ttl, records },
-        { parent: this, dependsOn: after(args.inService) },
+        order,
       );
     for (const { member, address } of args.members) {
       record(member, member, "A", [address]);
@@ -61,16 +66,32 @@ export class Discovery extends pulumi.ComponentResource {
     this.registerOutputs({});
   }
 
-  private zone(name: string, args: DiscoveryArgs): aws.route53.Zone {
+  private zone(
+    name: string,
+    args: DiscoveryArgs,
+    order: pulumi.CustomResourceOptions,
+  ): aws.route53.Zone {
+    const keys = Object.keys(args.tags);
+    const tags = args.defaultTags.apply(async (defaults) => {
+      const kept = zoneTagKeys(keys, Object.keys(defaults));
+      const others = keys.filter((key) => !kept.includes(key));
+      if (others.length > 0) {
+        await pulumi.log.warn(
+          `Route 53 takes ${mostZoneTags} tags at once, default tags included, so the zone ${args.domain} does not get ${others.join(", ")}. List first in \`tags\` what it has to have.`,
+          this,
+        );
+      }
+      return Object.fromEntries(Object.entries(args.tags).filter(([key]) => kept.includes(key)));
+    });
     return new aws.route53.Zone(
       name,
       {
         name: args.domain,
         vpcs: [{ vpcId: args.vpcId }],
         comment: "etcd members",
-        tags: args.tags,
+        tags,
       },
-      { parent: this },
+      { ...order, ignoreChanges: surplusTagPaths(keys) },
     );
   }
 }

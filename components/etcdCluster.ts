@@ -170,6 +170,7 @@ export class EtcdCluster extends pulumi.ComponentResource {
       {
         ...{ region, etcdVersion: options.etcdVersion, ownProvider: provided === undefined },
         tagNames: Object.keys(options.tags),
+        ownZone: options.hostedZone === undefined,
         hostProblems: (version) => hostProblems(options, version),
       },
     );
@@ -217,6 +218,7 @@ export class EtcdCluster extends pulumi.ComponentResource {
         ...options,
         allowed,
         vpcId: network.vpcId,
+        existingVpc: args.existingNetwork !== undefined,
         endpointSecurityGroupId: network.endpointSecurityGroupId,
         tags,
       },
@@ -325,6 +327,7 @@ export class EtcdCluster extends pulumi.ComponentResource {
       {
         ...{ vpcId: network.vpcId, domain: options.domain, members: nodes.identities, tags },
         hostedZone: options.hostedZone,
+        defaultTags: defaults,
         inService: nodes.inService,
       },
       inside,

@@ -56,7 +56,8 @@ export interface EtcdClusterArgs {
   clientCidrs?: string[] | undefined;
   /**
    * Domain of the private DNS zone, for this cluster only. Defaults to `<clusterName>.internal`. In the VPC the zone hides every other name
-   * below the domain, so do not take one that is in use, like `corp.example`.
+   * below the domain, so do not take one that is in use, like `corp.example`. When it changes, the members' certificates lose the
+   * old names before the new ones resolve: keep `*.<old domain>` in `endpointNames` until clients use the new ones.
    */
   domain?: string | undefined;
   /**
@@ -87,7 +88,7 @@ export interface EtcdClusterArgs {
    * stays on its volumes. Not with `deletionProtection`.
    */
   spot?: boolean | undefined;
-  /** Size of the members' root disks in GiB, 8 to 1024. Defaults to 8. */
+  /** Size of the root disks of members and bastion in GiB, 8 to 1024. Defaults to 8. */
   rootVolumeSizeGiB?: number | undefined;
   /** Size of the members' data volumes in GiB, 3 to 65536 and at least three times the quota. Defaults to 20. It can grow, not shrink. */
   volumeSizeGiB?: number | undefined;
@@ -168,7 +169,8 @@ export interface EtcdClusterArgs {
   permissionsBoundary?: string | undefined;
   /**
    * Tags for all resources that can have them, at most 45, except objects in the bucket. Defaults to none beside the cluster's own.
-   * Machines, their disks, and volumes that a member creates also get the default tags of the AWS provider.
+   * Machines, their disks, and volumes that a member creates also get the default tags of the AWS provider. The hosted zone gets only the
+   * first nine, less one for each default tag, because Route 53 takes ten at once.
    */
   tags?: Record<string, pulumi.Input<string>> | undefined;
   /**
@@ -180,11 +182,14 @@ export interface EtcdClusterArgs {
 
 /** How SSH reaches the members. */
 export interface BastionOptions {
-  /** Whether the cluster creates a bastion. Defaults to true, or with `host` to false. */
+  /**
+   * Whether the cluster creates a bastion. Defaults to true, or with `host` to false. Without any, the machine that runs Pulumi needs
+   * Python 3.7 or later and `ssh-keyscan`.
+   */
   create?: boolean | undefined;
   /**
-   * Name or IPv4 address of your own bastion. Defaults to none. It needs Python 3 and `ssh-keyscan`, and has to forward TCP connections to
-   * the members.
+   * Name or IPv4 address of your own bastion. Defaults to none. It needs Python 3.7 or later and `ssh-keyscan`, and has to forward TCP
+   * connections to the members.
    */
   host?: string | undefined;
   /** Its port. Defaults to 22. */

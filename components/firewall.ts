@@ -16,6 +16,8 @@ export interface FirewallArgs {
   /** Fails when the requested change of the cluster is not allowed. */
   allowed: pulumi.Output<pulumi.Resource[]>;
   vpcId: pulumi.Input<string>;
+  /** Whether the VPC was there before the cluster. */
+  existingVpc?: boolean;
   region: string;
   clusterName: string;
   /** Blocks from which administrators reach the bastion. */
@@ -73,7 +75,7 @@ export class Firewall extends pulumi.ComponentResource {
       {
         securityGroupId: this.groupIds[rule.group],
         description: rule.description,
-        ipProtocol: "tcp",
+        ipProtocol: rule.protocol ?? "tcp",
         fromPort: rule.port,
         toPort: rule.port,
         ...this.peer(rule.peer, args),

@@ -39,6 +39,14 @@ export class Inventory {
     );
   }
 
+  /** The account's zones in the region, in whatever state; undefined if these credentials may not read them. */
+  async zones(): Promise<string[] | undefined> {
+    const answer: Partial<aws.GetAvailabilityZonesResult> = await aws
+      .getAvailabilityZones({}, this.inside)
+      .catch(() => ({}));
+    return answer.names;
+  }
+
   /** The zones that have an instance type, by type; undefined if these credentials may not read that. */
   async offered(types: readonly string[]): Promise<Record<string, string[]> | undefined> {
     const filters = [{ name: "instance-type", values: [...new Set(types)] }];

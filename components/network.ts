@@ -4,6 +4,7 @@ import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "./aws";
 import { zoneSubnets, type Places } from "./plan/network/layout";
+import { endpointService } from "./plan/network/regions";
 import { Egress } from "./plan/settings/options";
 import { ports } from "./contract/ports";
 import { foundation } from "./replacements";
@@ -352,7 +353,7 @@ export class Network extends pulumi.ComponentResource {
           `${this.base}-${service}`,
           {
             vpcId: vpc.id,
-            serviceName: `com.amazonaws.${args.region}.${service}`,
+            serviceName: endpointService(args.region, service),
             vpcEndpointType: "Interface",
             privateDnsEnabled: true,
             subnetIds: this.idsOf("privateSubnetId").apply((ids) => Object.values(ids)),

@@ -13,7 +13,13 @@ import { earlierClusterProblems } from "./plan/settings/earlierCluster";
 import type { Problem } from "./contract/problems";
 import type { MemberSummary, Places } from "./plan/network/layout";
 import { physicalNames } from "./plan/names";
-import { imageProblems, launches, offeringProblems, type Launch } from "./plan/settings/offerings";
+import {
+  imageProblems,
+  launches,
+  offeringProblems,
+  zoneProblems,
+  type Launch,
+} from "./plan/settings/offerings";
 import type { ResolvedOptions } from "./plan/settings/options";
 import {
   askedValues,
@@ -33,6 +39,7 @@ import {
   type Shape,
 } from "./plan/settings/transition";
 import { volumeProblems, type LostVolume } from "./plan/settings/volumes";
+import { zoneTagProblems } from "./plan/settings/zoneTags";
 import { regionProblems } from "./providerRegion";
 import { refuse } from "./refusal";
 
@@ -118,6 +125,8 @@ export interface Surroundings {
   etcdVersion: string | undefined;
   /** Names of the configured tags. */
   tagNames: readonly string[];
+  /** Whether the cluster creates its hosted zone. */
+  ownZone: boolean;
   /** Whether the component was given an AWS provider, whose region is known only now. */
   ownProvider: boolean;
   /** Problems on the machine that runs this program, including the archives for the members. */
@@ -173,14 +182,18 @@ export class Transition {
   /** Compares the configuration with what exists. The components must not register outputs before `allowed` resolves. */
   ask(asked: pulumi.Output<Asked>, from: Remembering, surroundings: Surroundings): void {
     const first = this.look(from, surroundings);
-    const { tagNames } = surroundings;
+    const { tagNames, ownZone } = surroundings;
     const all = pulumi.output(first.then(() => undefined)).apply(() => asked);
     this.decide(
       all.apply(async ({ shape: wanted, settings }) => {
         const { found, etcdVersion } = await first;
         const shape = { ...wanted, etcdVersion };
         const defaultTags = await this.aws.defaultTags();
-        refuse(defaultTagProblems(defaultTags, tagNames));
+        const isNewZone = ownZone && found.finished.length === 0;
+        refuse([
+          ...defaultTagProblems(defaultTags, tagNames),
+          ...(isNewZone ? zoneTagProblems(Object.keys(defaultTags)) : []),
+        ]);
         const allowed = {
           defaultTags,
           shape,
@@ -199,7 +212,11 @@ export class Transition {
           ...transitionProblems(found.shape, shape),
           ...fixedProblems(valuesOf(home), askedValues(settings)),
           ...placeProblems(home, places, settings),
-          ...(await this.notOffered(launches(found.shape, found.finished, shape, places))),
+          ...(await this.notOffered(
+            launches(found.shape, found.finished, shape, places),
+            settings,
+            found,
+          )),
         ]);
         // Not earlier, because with a wrong name or region nothing would be found.
         const lost =
@@ -348,9 +365,16 @@ export class Transition {
     });
   }
 
-  private async notOffered(wanted: readonly Launch[]): Promise<Problem[]> {
-    return wanted.length === 0
-      ? []
+  /** Zones that the account lacks; if there are none, instance types that their zones lack. */
+  private async notOffered(
+    wanted: readonly Launch[],
+    settings: PlaceSettings,
+    { network }: Found,
+  ): Promise<Problem[]> {
+    const fresh = settings.zones.filter((zone) => !(zone in network.privateSubnetIds));
+    const zones = fresh.length === 0 ? [] : zoneProblems(settings, fresh, await this.aws.zones());
+    return zones.length > 0 || wanted.length === 0
+      ? zones
       : offeringProblems(wanted, await this.aws.offered(wanted.map(({ type }) => type)));
   }
 

@@ -1,5 +1,6 @@
 /** Mocks the aws, tls and command providers, for exactly the resource types that the component may use. */
 
+import { knownRegions } from "../../components/plan/network/regions";
 import { createHash } from "node:crypto";
 
 import type { Answers, Outputs } from "./recordingMocks";
@@ -125,6 +126,9 @@ export const answers: Answers = {
   "aws:index/getRegion:getRegion": () => ({ region: "eu-central-1" }),
   "aws:index/getPartition:getPartition": () => ({ partition: "aws", dnsSuffix: "amazonaws.com" }),
   "aws:index/getDefaultTags:getDefaultTags": () => ({ tags: {} }),
+  "aws:index/getAvailabilityZones:getAvailabilityZones": () => ({
+    names: knownRegions.flatMap((region) => Array.from("abcdefgh", (letter) => region + letter)),
+  }),
   "aws:ec2/getAmi:getAmi": ({ filters }) =>
     JSON.stringify(filters).includes("arm64")
       ? { id: "ami-0debian13arm64000", architecture: "arm64" }

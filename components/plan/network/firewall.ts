@@ -20,11 +20,13 @@ export type Peer =
   | { readonly kind: "s3" }
   | { readonly kind: "endpoints" };
 
-/** One rule; all are TCP. */
+/** One rule. */
 export interface FirewallRule {
   readonly name: string;
   readonly group: GroupName;
   readonly direction: "ingress" | "egress";
+  /** TCP, unless it is given. */
+  readonly protocol?: "tcp" | "udp";
   readonly port: number;
   readonly peer: Peer;
   readonly description: string;
@@ -36,6 +38,8 @@ export interface FirewallOptions {
   readonly clientCidrs: readonly string[];
   /** True if AWS is reached through VPC endpoints, and nothing else outside can be reached. */
   readonly closed: boolean;
+  /** Whether the VPC is somebody else's, who decides on its DNS and time servers. */
+  readonly existingVpc?: boolean;
   /** Whether there is a bastion; without one, administrators reach the members directly. */
   readonly bastion?: { readonly create: boolean };
 }
@@ -82,9 +86,31 @@ function toAws(group: GroupName, closed: boolean): FirewallRule[] {
   }));
 }
 
+/**
+ * DNS and time. Only Amazon's own servers bypass security groups, not those of a DHCP option set. To any address, like HTTPS in such a VPC:
+ * its owner may name other servers at any time, and a machine that is launched then has to find AWS without a `pulumi up`.
+ */
+function toVpcServers(group: GroupName): FirewallRule[] {
+  const ways = [
+    ["dns", "udp", 53],
+    ["dns", "tcp", 53],
+    ["ntp", "udp", 123],
+  ] as const;
+  return ways.map(([what, protocol, port]) => ({
+    name: `${group}-to-${what}-${protocol}`,
+    group,
+    direction: "egress",
+    protocol,
+    port,
+    peer: { kind: "cidr", cidr: "0.0.0.0/0" },
+    description: `${what} servers of the VPC`,
+  }));
+}
+
 /** The table. No rule allows access from everywhere, unless `adminCidrs` does. */
 export function firewall(options: FirewallOptions): FirewallRule[] {
   const { create: hasBastion } = options.bastion ?? { create: true };
+  const machines: GroupName[] = hasBastion ? ["members", "bastion"] : ["members"];
   return [
     ...between("members", "members", "client", ports.client),
     ...between("members", "members", "peer", ports.peer),
@@ -98,6 +124,7 @@ export function firewall(options: FirewallOptions): FirewallRule[] {
     ...(hasBastion ? toAws("bastion", options.closed) : []).filter(
       (rule) => rule.peer.kind !== "s3",
     ),
+    ...(options.existingVpc === true ? machines.flatMap(toVpcServers) : []),
     ...options.adminCidrs.map((cidr): FirewallRule => ({
       name: hasBastion ? `bastion-from-${slug(cidr)}` : `members-ssh-from-${slug(cidr)}`,
       group: hasBastion ? "bastion" : "members",

@@ -1,6 +1,6 @@
 /** The AWS regions and their zones. */
 
-/** AWS regions and the zone letters that new accounts see there; "abc" where nothing else is known. */
+/** AWS regions and the zone letters that new accounts see there; "abc" where nothing else is known. An account may have others. */
 const zoneLetters: Readonly<Record<string, string>> = {
   "af-south-1": "abc",
   "ap-east-1": "abc",
@@ -19,7 +19,7 @@ const zoneLetters: Readonly<Record<string, string>> = {
   "ap-southeast-7": "abc",
   "ca-central-1": "abd",
   "ca-west-1": "abc",
-  "cn-north-1": "abc",
+  "cn-north-1": "abd",
   "cn-northwest-1": "abc",
   "eu-central-1": "abc",
   "eu-central-2": "abc",
@@ -61,6 +61,12 @@ export function isRegionName(region: string): boolean {
 /** A region's partition. Neither accounts nor replication cross partitions. */
 export function partitionOf(region: string): "aws" | "aws-cn" | "aws-us-gov" {
   return region.startsWith("cn-") ? "aws-cn" : region.startsWith("us-gov-") ? "aws-us-gov" : "aws";
+}
+
+/** Name of the service behind an interface endpoint. In China some have a prefix. */
+export function endpointService(region: string, service: "ec2" | "monitoring" | "ssm"): string {
+  const prefix = partitionOf(region) === "aws-cn" && service !== "ssm" ? "cn." : "";
+  return `${prefix}com.amazonaws.${region}.${service}`;
 }
 
 /** Whether Debian publishes its images in a region: in all public ones, but not in China or GovCloud. */

@@ -1,8 +1,9 @@
-/** Checks that AWS offers the configured instance types and images. */
+/** Checks that AWS offers the configured zones, instance types and images. */
 
 import type { Problem } from "../../contract/problems";
 import { architectureOf, type Architecture } from "../machine/artifacts";
 import type { Places } from "../network/layout";
+import { isZoneOf } from "../network/regions";
 
 /** The settings that name an instance type. */
 const typeSettings = ["instanceType", "bastionInstanceType"] as const;
@@ -48,6 +49,31 @@ export function launches(
 }
 
 /**
+ * Zones that the account does not have: in us-west-1, for instance, one has a and c, another b and c. EC2 would report that only when it
+ * creates their subnets.
+ * @param fresh the configured zones that the cluster does not use yet
+ * @param available the account's zones, local ones included; undefined if they cannot be read
+ */
+export function zoneProblems(
+  { region, zones }: { readonly region: string; readonly zones: readonly string[] },
+  fresh: readonly string[],
+  available: readonly string[] | undefined,
+): Problem[] {
+  const there = (available ?? []).filter((zone) => isZoneOf(zone, region)).sort();
+  const missing = fresh.filter((zone) => !there.includes(zone));
+  return there.length === 0 || missing.length === 0
+    ? []
+    : [
+        {
+          path: "zones",
+          value: zones,
+          rule: `this account does not have ${missing.join(" or ")}`,
+          remedy: `set \`zones\` to some of ${there.join(", ")}`,
+        },
+      ];
+}
+
+/**
  * Instance types that are not offered in their zones. EC2 would report that only after the rest of the cluster was built, or after a
  * member's machine was terminated to be replaced.
  * @param offered the zones that have a type, by type; undefined if that cannot be read
@@ -60,13 +86,17 @@ export function offeringProblems(
     const there = offered?.[type] ?? [];
     const needed = [...new Set(zones)].sort();
     const without = needed.filter((zone) => !there.includes(zone));
+    const otherType = `choose a type that is offered in ${needed.join(", ")}`;
     return offered === undefined || without.length === 0
       ? []
       : [
           {
             ...{ path, value: type },
             rule: `${without.join(" and ")} ${without.length === 1 ? "does" : "do"} not have it; in this account ${there.length === 0 ? "no zone of the region does" : `${[...there].sort().join(", ")} ${there.length === 1 ? "does" : "do"}`}`,
-            remedy: `choose a type that is offered in ${needed.join(", ")}; other zones help only before there is a cluster: once any member has started, all keep their zones`,
+            remedy:
+              there.length === 0
+                ? otherType
+                : `set \`zones\` to those that have it, or ${otherType}; once any member has started, all keep their zones, and only another type helps`,
           },
         ];
   });

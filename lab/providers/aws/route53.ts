@@ -26,6 +26,8 @@ export const zone = awsResource({
     vpcs: set(object({ vpcId: text({ required: true }), vpcRegion: text() })),
   },
   computed: ["arn", "zoneId", "nameServers", "primaryNameServer"],
+  // Like everything that the program names, and so do records.
+  deleteBeforeReplace: true,
   isGlobal: true,
   normalize: (inputs) => ({ comment: "Managed by Pulumi", forceDestroy: false, ...inputs }),
   missing: ["NoSuchHostedZone"],
@@ -122,6 +124,7 @@ export const record = awsResource({
   type: "aws:route53/record:Record",
   fields: recordFields,
   computed: ["fqdn"],
+  deleteBeforeReplace: true,
   isGlobal: true,
   missing: ["NoSuchHostedZone"],
   create: async (inputs, { aws, context }) => {

@@ -70,7 +70,7 @@ export function diffResource<E>(
     changed: changes.length > 0 || hidden !== undefined,
     deleteBeforeReplace:
       replaces.length > 0 &&
-      (resource.deleteBeforeReplace === true || keepsName(resource, olds, news)),
+      (resource.deleteBeforeReplace === true || hasGivenName(resource, news)),
   };
 }
 
@@ -87,14 +87,9 @@ function leftToAws<E>(resource: AnyResource<E>, olds: Values, state: Values, new
   return { ...without(olds, new Set(leftOut)), ...Object.fromEntries(named) };
 }
 
-/** Two resources cannot have one name at the same time; a generated name changes with the replacement. */
-function keepsName<E>(resource: AnyResource<E>, olds: Values, news: Values): boolean {
-  const { autoname } = resource;
-  return (
-    autoname !== undefined &&
-    !wasNamed(autoname, news) &&
-    equal(olds[autoname.field], news[autoname.field])
-  );
+/** The real provider deletes first whatever the program has named, even if the name is what changes. */
+function hasGivenName<E>({ autoname }: AnyResource<E>, news: Values): boolean {
+  return autoname !== undefined && !wasNamed(autoname, news);
 }
 
 function tail(path: string, prefix: string): string {

@@ -30,7 +30,7 @@ export const network: readonly Control<Declared>[] = [
   },
   {
     id: "one-port-a-rule",
-    what: "every rule is TCP on one port with one peer: clients 2379, peers 2380, the balancer's check 2381, SSH 22 from the bastion, 443 to AWS",
+    what: "in the cluster's own VPC every rule is TCP on one port with one peer: clients 2379, peers 2380, the balancer's check 2381, SSH 22 from the bastion, 443 to AWS",
     sources: ["DESIGN 3"],
     check: (resources) =>
       each(resources, [type.ingress, type.egress], {

@@ -1,8 +1,9 @@
-/** Tests the ways to reach members: by an existing bastion, directly, and by DNS name. */
+/** Tests the ways to reach members: by an existing bastion, directly, and by DNS name; and their ways out. */
 
-import type { EtcdClusterArgs } from "../../../components/index";
-import { recordCluster } from "../../support/cluster";
-import { resolve } from "../../support/recordingMocks";
+import { EtcdCluster, type EtcdClusterArgs } from "../../../components/index";
+import { answers, outputs } from "../../support/awsMocks";
+import { leastArgs, recordCluster } from "../../support/cluster";
+import { record, resolve } from "../../support/recordingMocks";
 
 jest.mock("../../../components/machineFiles", () => ({
   ...jest.requireActual<object>("../../../components/machineFiles"),
@@ -126,4 +127,65 @@ test("a reworded description replaces no security group", async () => {
   const { resources } = await recordCluster({ egress: "vpcEndpoints" });
   const groups = resources.filter(({ type }) => type === "aws:ec2/securityGroup:SecurityGroup");
   expect(groups.map(({ ignoreChanges }) => ignoreChanges)).toEqual(Array(5).fill(["description"]));
+});
+
+test("in an existing VPC, machines may ask its DNS and time servers, wherever they are", async () => {
+  const ways = async (args: Partial<EtcdClusterArgs>): Promise<string[]> =>
+    (await recordCluster(args))
+      .all("aws:vpc/securityGroupEgressRule:SecurityGroupEgressRule")
+      .map(({ inputs }) => inputs)
+      .filter(({ cidrIpv4, toPort }) => cidrIpv4 !== undefined && toPort !== 443)
+      .map((rule) =>
+        ["securityGroupId", "ipProtocol", "fromPort", "toPort", "cidrIpv4"]
+          .map((part) => String(rule[part]))
+          .join(" "),
+      )
+      .sort();
+  const of = (group: string): string[] =>
+    ["tcp 53 53", "udp 123 123", "udp 53 53"].map(
+      (way) => `etcd-firewall-${group}-id ${way} 0.0.0.0/0`,
+    );
+  const { vpcId, subnets } = vpc.existingNetwork;
+  const withPublic = subnets.map((each) => ({ ...each, publicSubnetId: "subnet-00000009" }));
+  expect(await ways({ existingNetwork: { vpcId, subnets: withPublic } })).toEqual([
+    ...of("bastion"),
+    ...of("members"),
+  ]);
+  expect(await ways({ ...vpc, bastion: theirs })).toEqual(of("members"));
+  expect(await ways({})).toEqual([]);
+});
+
+test("China: the zones and endpoint services that it has", async () => {
+  const region = "cn-north-1";
+  const found = await record(
+    () =>
+      new EtcdCluster("etcd", {
+        ...leastArgs,
+        region,
+        amiId: "ami-0123456789abcdef0",
+        egress: "vpcEndpoints",
+      }),
+    outputs,
+    {
+      ...answers,
+      "aws:index/getRegion:getRegion": () => ({ region }),
+      "aws:ec2/getInstanceTypeOfferings:getInstanceTypeOfferings": () => ({}),
+    },
+  );
+  expect(
+    found
+      .all("aws:ec2/vpcEndpoint:VpcEndpoint")
+      .map(({ inputs }) => inputs["serviceName"])
+      .sort(),
+  ).toEqual([
+    "cn.com.amazonaws.cn-north-1.ec2",
+    "cn.com.amazonaws.cn-north-1.monitoring",
+    "com.amazonaws.cn-north-1.s3",
+    "com.amazonaws.cn-north-1.ssm",
+  ]);
+  expect(Object.keys(found.result.privateSubnetIds)).toEqual([
+    "cn-north-1a",
+    "cn-north-1b",
+    "cn-north-1d",
+  ]);
 });

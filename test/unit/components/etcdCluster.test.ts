@@ -78,6 +78,7 @@ describe("what is registered", () => {
       "aws:ec2/getAmi:getAmi",
       // Whether its zones have its types of machines.
       "aws:ec2/getInstanceTypeOfferings:getInstanceTypeOfferings",
+      "aws:index/getAvailabilityZones:getAvailabilityZones",
       "aws:index/getCallerIdentity:getCallerIdentity",
       // They do not reach what AWS and the agents create.
       "aws:index/getDefaultTags:getDefaultTags",
@@ -161,7 +162,9 @@ describe("a member", () => {
       expect(template.inputs["imageId"]).toBe("ami-0123456789abcdef0");
       expect(template.ignoreChanges).toEqual([]);
     }
-    expect(recording.find("aws:ec2/instance:Instance", "etcd-bastion").ignoreChanges).toEqual([]);
+    expect(recording.find("aws:ec2/instance:Instance", "etcd-bastion").ignoreChanges).toEqual([
+      "rootBlockDevice.volumeSize",
+    ]);
   });
 
   test.each(memberNames)("%s: group of exactly one, replaced delete-first", (member) => {

@@ -106,7 +106,9 @@ test("S3 takes ten tags: a provider with more keeps them from the objects", asyn
   const many = Object.fromEntries(Array.from({ length: 11 }, (_, index) => [`t${index}`, "x"]));
   const config = (recording: Recording<EtcdCluster>) =>
     recording.find("aws:s3/bucketObjectv2:BucketObjectv2", "etcd-m1-config").inputs;
-  expect(config(await build({}, many))["overrideProvider"]).toEqual({ defaultTags: { tags: {} } });
+  expect(config(await build({ hostedZone: "none" }, many))["overrideProvider"]).toEqual({
+    defaultTags: { tags: {} },
+  });
   expect(config(cluster)).not.toHaveProperty("overrideProvider");
 });
 
@@ -115,5 +117,42 @@ test("default tags of the provider that AWS would refuse half-way are refused be
     /\(2 problems\); nothing was changed\.\n.*"costcenter": .* from CostCenter\.\n.*\n.*"name": .* from Name\./,
   );
   const many = Object.fromEntries(Array.from({ length: 47 }, (_, index) => [`t${index}`, "x"]));
-  expect(await unhandled(() => build({}, many))).toMatch(/1 problem.*\n.*"51 tags": .* 50 /);
+  expect(await unhandled(() => build({ hostedZone: "none" }, many))).toMatch(
+    /1 problem.*\n.*"51 tags": .* 50 /,
+  );
+});
+
+/** So many tags, from `<prefix>0` on. */
+function some(prefix: string, length: number): Record<string, string> {
+  return Object.fromEntries(Array.from({ length }, (_, index) => [`${prefix}${index}`, "x"]));
+}
+
+test.each([
+  [9, 0, 9],
+  [45, 0, 9],
+  [6, 4, 5],
+  [1, 9, 0],
+])(
+  "Route 53 takes ten tags: of %i, beside %i default ones, the zone gets %i",
+  async (asked, theirs, kept) => {
+    const built = await build({ tags: some("own", asked) }, some("default", theirs));
+    expect(built.find("aws:route53/zone:Zone", "etcd-names").inputs["tags"]).toEqual({
+      "etcd-cluster:cluster": "etcd",
+      ...some("own", kept),
+    });
+  },
+);
+
+test("a tag that overrides a default one takes no room in the zone", async () => {
+  const built = await build({ tags: { more: "x", default3: "ours" } }, some("default", 9));
+  expect(built.find("aws:route53/zone:Zone", "etcd-names").inputs["tags"]).toEqual({
+    "etcd-cluster:cluster": "etcd",
+    default3: "ours",
+  });
+});
+
+test("default tags that leave the zone no room are refused before anything is built", async () => {
+  expect(await unhandled(() => build({}, some("default", 10)))).toMatch(
+    /1 problem.*\n.*aws:defaultTags is "10 tags": Route 53 takes 10 tags .*\n.*hostedZone/,
+  );
 });

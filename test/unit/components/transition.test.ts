@@ -280,6 +280,49 @@ test("a type that a member's zone does not have is refused before anything is be
   expect(made).toEqual([]);
 });
 
+/** An account that has these zones. */
+function withZones(others: Answers, ...names: string[]): Answers {
+  return { ...others, "aws:index/getAvailabilityZones:getAvailabilityZones": () => ({ names }) };
+}
+
+test.each([
+  ["a zone without a member, which would get subnets", "a", "b"],
+  ["the member's zone", "b", "a"],
+])("%s is refused if the account does not have it", async (_, has, lacks) => {
+  const there = [`us-west-1${has}`, "us-west-1c"];
+  const ec2 = {
+    ...withZones(answers, ...there, "us-west-1-lax-1a"),
+    "aws:index/getRegion:getRegion": () => ({ region: "us-west-1" }),
+    "aws:ec2/getInstanceTypeOfferings:getInstanceTypeOfferings": () => ({
+      instanceTypes: ["m7i.large", "m7i.large", "t3.micro", "t3.micro"],
+      locations: [...there, ...there],
+    }),
+  };
+  const { refusal, made } = await run({ region: "us-west-1", size: 1 }, {}, ec2);
+  expect(refusal).toContain("(1 problem)");
+  expect(refusal).toContain(
+    `zones is ["us-west-1a","us-west-1b"]: this account does not have us-west-1${lacks}`,
+  );
+  expect(refusal).toContain(`et \`zones\` to some of ${there.join(", ")}.`);
+  expect(made).toEqual([]);
+  expect((await run({ region: "us-west-1", size: 1, zones: there }, {}, ec2)).refusal).toBe("");
+});
+
+test("a zone that has the cluster's subnets is not checked again", async () => {
+  const privateSubnetIds = Object.fromEntries(members.map(({ zone }) => [zone, "subnet-1"]));
+  const remembered = {
+    ...runs.last,
+    "etcd-cluster:index:Network": { vpcId: "vpc-1", privateSubnetIds },
+  };
+  expect((await run({}, remembered, withZones(formed, "eu-central-1a"))).refusal).toBe("");
+});
+
+test("more default tags than a new hosted zone takes do not stop a cluster that runs", async () => {
+  const tags = Object.fromEntries(Array.from({ length: 12 }, (_, index) => [`t${index}`, "x"]));
+  const ec2 = { ...formed, "aws:index/getDefaultTags:getDefaultTags": () => ({ tags }) };
+  expect((await run({}, runs.last, ec2)).refusal).toBe("");
+});
+
 test("a cluster that formed without one member is told to change the type, not the zone", async () => {
   const zones = ["a", "b", "d"].map((letter) => `eu-central-1${letter}`);
   const ec2 = {

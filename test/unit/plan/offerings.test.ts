@@ -24,7 +24,10 @@ test("a zone without the type is named, with those that have it; missing answers
       ...{ path: "instanceType", value: "t3.small" },
       rule: "e does not have it; in this account a, b, c do",
       remedy:
-        "choose a type that is offered in a, c, e; other zones help only before there is a cluster: once any member has started, all keep their zones",
+        "set `zones` to those that have it, or choose a type that is offered in a, c, e; once any member has started, all keep their zones, and only another type helps",
     },
+  ]);
+  expect(offeringProblems(wanted, { "t3.small": [] }).map(({ remedy }) => remedy)).toEqual([
+    "choose a type that is offered in a, c, e",
   ]);
 });
