@@ -37,15 +37,16 @@ export function mustBeWithin(
   }
 }
 
-/** Most tags a resource may have. */
+/** Most tags a resource may have, beside AWS's own. */
 const maxTags = 50;
 
 /** AWS's rules for tags: lengths, number, no reserved prefix (except for AWS's own services). */
 export function checkTags(tags: readonly Params[], caller: Call["caller"]): void {
-  if (tags.length > maxTags)
+  const counted = tags.filter((tag) => tag.text("Key")?.startsWith("aws:") !== true).length;
+  if (counted > maxTags)
     throw new AwsError(
       "TagLimitExceeded",
-      `A resource has at most ${maxTags} tags; these are ${tags.length}.`,
+      `A resource has at most ${maxTags} tags; these are ${counted}.`,
     );
   const keys = new Set<string>();
   for (const tag of tags) {
