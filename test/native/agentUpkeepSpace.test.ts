@@ -4,7 +4,15 @@
  */
 
 import assert from "node:assert/strict";
-import { renameSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, it, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -85,6 +93,26 @@ async function writesAreBack(context: TestContext, after: string, through = name
   assert.equal(await cluster.etcdctl(through[0] ?? "", "alarm", "list"), "");
 }
 
+/** Makes a member's snapshots stop half-way, as if they were large. Returns a file that exists from then on. */
+function stallSnapshots(name: string): string {
+  const current = join(cluster.root(name), "opt/etcd-cluster/etcd/current");
+  const real = readlinkSync(current);
+  rmSync(current);
+  mkdirSync(current);
+  for (const program of ["etcd", "etcdutl"])
+    symlinkSync(join(real, program), join(current, program));
+  const script = `#!/bin/sh
+case "$*" in *"snapshot save"*)
+  for file; do :; done
+  mkfifo "$file.part"
+  { head -c 1 > "$0.byte"; : > "$0.begun"; sleep 600; } < "$file.part" &
+esac
+exec '${real}/etcdctl' "$@"
+`;
+  writeFileSync(join(current, "etcdctl"), script, { mode: 0o755 });
+  return join(current, "etcdctl.begun");
+}
+
 /** How often the members have been defragmented since they started. */
 async function defragmentations(): Promise<number[]> {
   return Promise.all(
@@ -163,6 +191,16 @@ describe("NOSPACE", { timeout: 600_000 + 1000 * quotaMiB }, () => {
     await restart("m3", larger);
     await writesAreBack(context, "the last restart");
     assert.deepEqual(await defragmentations(), [0, 0, 0]);
+  });
+
+  it("ends although the leader is taking a snapshot, for which its defragmentation would wait", async (context) => {
+    const leader = await cluster.leader();
+    for (let at = 0; at < 0.7 * quotaMiB; at += 1) await cluster.write(leader, "history", value);
+    const begun = names.map(stallSnapshots);
+    startAgents();
+    await waitFor("the snapshot", 90, () => Promise.resolve(begun.some(existsSync) || undefined));
+    await fill(await cluster.leader(), () => "history");
+    await writesAreBack(context, "the alarm");
   });
 
   it("ends when a member that has failed to defragment can do it", async (context) => {

@@ -34,7 +34,7 @@ export class BootedAgent {
   readonly #systemd: NodeJS.Timeout | undefined;
   #upkeep: ChildProcess | undefined;
 
-  /** With `runsUpkeep`, upkeep is started when the agent asks systemd for it. */
+  /** With `runsUpkeep`, upkeep is started and stopped when the agent asks systemd for it. */
   constructor(cluster: UpkeepCluster, name: string, { runsUpkeep = false } = {}) {
     this.#root = cluster.root(name);
     mkdirSync(this.at("bin"));
@@ -59,18 +59,21 @@ export class BootedAgent {
       stdio: ["ignore", "ignore", "pipe"],
     });
     this.process.stderr?.resume();
-    this.#systemd = runsUpkeep ? this.#startUpkeepWhenAsked() : undefined;
+    this.#systemd = runsUpkeep ? this.#runUpkeepAsAsked() : undefined;
   }
 
-  #startUpkeepWhenAsked(): NodeJS.Timeout {
+  #runUpkeepAsAsked(): NodeJS.Timeout {
     let seen = 0;
     return setInterval(() => {
-      const asked = this.calls().filter((call) => /start .*etcd-upkeep/.test(call)).length;
-      if (asked > seen && !runs(this.#upkeep)) {
+      const calls = this.calls().filter((call) => call.endsWith(" etcd-upkeep.service"));
+      const verb = calls.slice(seen).at(-1)?.split(" ")[1];
+      seen = calls.length;
+      if (runs(this.#upkeep)) {
+        if (verb === "stop") void kill(this.#upkeep, -1);
+      } else if (verb === "start") {
         const options = { env: this.#environment, stdio: "ignore", detached: true } as const;
         this.#upkeep = spawn(process.execPath, [this.#program, "upkeep"], options);
       }
-      seen = asked;
     }, 200);
   }
 

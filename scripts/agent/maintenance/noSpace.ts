@@ -3,6 +3,8 @@
  * for the next minute, nor for a backup, a drill or the bucket.
  */
 
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import type { MemberConfig } from "../../../components/contract/memberConfig";
@@ -18,6 +20,7 @@ import { approvedState, type Machine } from "../adapters/machine/desiredState";
 import { Busy, withLock } from "../adapters/os/lock";
 import { reasonOf, say } from "../adapters/os/log";
 import { paths } from "../adapters/os/paths";
+import { run } from "../adapters/os/process";
 import { readMarker } from "../adapters/volume/filesystem";
 import { mustHaveRoom } from "../adapters/volume/scratch";
 import type { RosterMember } from "../cluster/record";
@@ -62,6 +65,7 @@ class Clearer {
   /** What members held when a defragmentation left them full. */
   readonly #inVain = new Map<string, Contents>();
   readonly #defragmented = new Set<string>();
+  #hasStoppedBackup = false;
   #config: MemberConfig | undefined;
   /** Stays open, because a handshake in every round would cost more than all else. */
   #own: EtcdEndpoint | undefined;
@@ -97,6 +101,7 @@ class Clearer {
   /** The alarm is over, or another member's concern. */
   async #end(result: NoSpaceState): Promise<void> {
     this.#defragmented.clear();
+    this.#hasStoppedBackup = false;
     await noteNoSpace(() => ({ ...result, problem: undefined, failedCures: undefined }));
   }
 
@@ -133,6 +138,19 @@ class Clearer {
     return `the quota was used up: ${how}; etcd accepts writes again`;
   }
 
+  /**
+   * A defragmentation waits for a snapshot that is being read, and etcd serves nothing meanwhile. The backup stays due. It is stopped only
+   * once for an alarm, so that one that cannot be cleared does not prevent backups.
+   */
+  async #stopSnapshot(): Promise<void> {
+    // etcdctl renames this file when the snapshot is complete.
+    if (!this.#hasStoppedBackup && existsSync(join(paths.upkeep, "backup", "snapshot.db.part"))) {
+      this.#hasStoppedBackup = true;
+      say("stopping the backup, which would delay the end of NOSPACE; it is taken again");
+      await run("systemctl", ["stop", "etcd-upkeep.service"]);
+    }
+  }
+
   /** Throws unless the member has room afterwards. */
   async #makeRoom(member: Target, tls: ClientTls): Promise<void> {
     const { name, address, quotaBytes } = member;
@@ -142,7 +160,10 @@ class Clearer {
       },
     );
     if (mayHelp(contents, this.#inVain.get(name))) {
-      if (name === this.#machine.member) await mustHaveRoomBesideUpkeep(contents);
+      if (name === this.#machine.member) {
+        await this.#stopSnapshot();
+        await mustHaveRoomBesideUpkeep(contents);
+      }
       const { after } = await defragment(member, tls);
       this.#defragmented.add(name);
       contents = { ...contents, dbBytes: after.dbSizeBytes, inUseBytes: after.dbInUseBytes };
