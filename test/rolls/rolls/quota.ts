@@ -30,29 +30,21 @@ done`;
   await inside(member, argv, { timeoutSeconds: 600 });
 }
 
-/** A quota below the size in use is refused; a larger one ends NOSPACE. */
+/**
+ * A larger quota ends NOSPACE; one below the size in use is refused. In this order one fill serves both: etcd keeps recent entries in memory,
+ * and twice as much would exhaust a t3.small.
+ */
 export function quotaRolls(): void {
   rolls.step("quota", async (context) => {
     const stack = await rolls.lab();
-    await bringTo(stack, { [quota]: 0.5 });
+    await bringTo(stack, { [quota]: 0.25 });
     const m1 = await memberNow(stack.cluster, "m1");
-    await store(m1, "first", 280);
-
-    const before = await traces(stack);
-    stack.set({ [quota]: 0.25 });
-    const refusal =
-      /m1: refused, nothing was changed: backendQuotaGiB is 0\.25 \(256 MiB\), but the database of m\d has 2\d\d MiB, of which 2\d\d MiB are in use.*set backendQuotaGiB to 0\.5 or more/;
-    const { output } = await stack.refusedUp(refusal);
-    context.diagnostic(refusal.exec(output)?.[0] ?? "");
-    assert.deepEqual(await traces(stack), before);
-    await etcdctl(m1, "put", `${prefix}beat`, "1");
-
     // Again whenever a defragmentation has made room.
     await waitFor("the report that live data fills the quota", 600, async () => {
       await store(m1, `more-${Date.now()}`, 300);
       return (await stack.cluster.statusText()).includes("used up by live data") || undefined;
     });
-    stack.set({ [quota]: 0.75 });
+    stack.set({ [quota]: 0.5 });
     const up = stack.start();
     // The restart is the last thing that this command does.
     await up.until("the restart of m3", 400, (steps) =>
@@ -71,11 +63,21 @@ export function quotaRolls(): void {
     assert.equal(ending.code, 0, ending.output);
     assert.equal(await etcdctl(m1, "alarm", "list"), "");
 
+    await store(m1, "beyond", 20);
+    const before = await traces(stack);
+    stack.set({ [quota]: 0.25 });
+    const refusal =
+      /m1: refused, nothing was changed: backendQuotaGiB is 0\.25 \(256 MiB\), but the database of m\d has [23]\d\d MiB, of which [23]\d\d MiB are in use.*set backendQuotaGiB to 0\.5 or more/;
+    const { output } = await stack.refusedUp(refusal);
+    context.diagnostic(refusal.exec(output)?.[0] ?? "");
+    assert.deepEqual(await traces(stack), before);
+    await etcdctl(m1, "put", `${prefix}beat`, "3");
+
     // Leaves a small database for whatever runs next.
     const deleted = await etcdctl(m1, "del", "--prefix", prefix, "--write-out=json");
     const { header } = JSON.parse(deleted) as { header: { revision: number } };
     await etcdctl(m1, "compact", "--physical", String(header.revision));
     await etcdctl(m1, "defrag", "--cluster", "--command-timeout=60s");
-    await stack.cluster.verify();
+    await bringTo(stack, { [quota]: 0.5 });
   });
 }
