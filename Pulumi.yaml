@@ -5,5 +5,5 @@ runtime:
   name: nodejs
   options:
     packagemanager: npm
-    typescript: true
-    tsconfig: tsconfig.json
+    # Node strips the types itself.
+    typescript: false

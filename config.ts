@@ -4,8 +4,8 @@ import { readFileSync } from "node:fs";
 
 import * as pulumi from "@pulumi/pulumi";
 
-import type { EtcdClusterArgs } from "./components/index";
-import { sha256 } from "./components/plan/machine/artifacts";
+import type { EtcdClusterArgs } from "./components/index.ts";
+import { sha256 } from "./components/plan/machine/artifacts.ts";
 import {
   forms,
   readForms,
@@ -14,10 +14,10 @@ import {
   type FormName,
   type FormValues,
   type FormWords,
-} from "./components/plan/settings/forms";
-import { resolveOptions } from "./components/plan/settings/options";
-import { describeProblems, type Problem } from "./components/contract/problems";
-import { validate } from "./components/plan/settings/validate";
+} from "./components/plan/settings/forms.ts";
+import { resolveOptions } from "./components/plan/settings/options.ts";
+import { describeProblems, type Problem } from "./components/contract/problems.ts";
+import { validate } from "./components/plan/settings/validate.ts";
 
 /** What the stack's configuration asks for. */
 export interface StackConfig {

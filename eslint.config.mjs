@@ -2,7 +2,7 @@
 
 import tseslint from "typescript-eslint";
 
-/** typescript-eslint's strictest type-checked rules over everything; the two projects are explained in their tsconfig files. */
+/** typescript-eslint's strictest type-checked rules over everything. */
 export default tseslint.config(
   { ignores: ["**/dist/**", "**/node_modules/**", "**/*.js", "**/*.cjs", "**/*.mjs"] },
   ...tseslint.configs.strictTypeChecked,
@@ -10,7 +10,7 @@ export default tseslint.config(
     files: ["**/*.ts"],
     languageOptions: {
       parserOptions: {
-        project: ["./tsconfig.json", "./tsconfig.native.json"],
+        project: "./tsconfig.json",
         tsconfigRootDir: import.meta.dirname,
       },
     },
@@ -21,18 +21,6 @@ export default tseslint.config(
         { considerDefaultExhaustiveForUnions: true },
       ],
       "@typescript-eslint/no-explicit-any": "error",
-      "no-restricted-imports": [
-        "error",
-        {
-          patterns: [
-            {
-              regex: "/components$",
-              message:
-                "Import components/index: the folder's package.json leads to the types of the last `npm pack`.",
-            },
-          ],
-        },
-      ],
       // node:test keeps track of the promises that these return.
       "@typescript-eslint/no-floating-promises": [
         "error",
@@ -45,6 +33,24 @@ export default tseslint.config(
       // Index signatures are read with brackets on purpose (noPropertyAccessFromIndexSignature).
       "@typescript-eslint/dot-notation": "off",
       "@typescript-eslint/restrict-template-expressions": ["error", { allowNumber: true }],
+    },
+  },
+  {
+    files: ["**/*.ts"],
+    // These are users' programs, as `pulumi new` sets them up.
+    ignores: ["examples/**", "**/programs/**"],
+    rules: {
+      "no-restricted-imports": [
+        "error",
+        {
+          patterns: [
+            {
+              regex: "^\\.\\.?/.*(?<!\\.(ts|mjs|json))$",
+              message: "Node needs the file's whole name: end it in .ts.",
+            },
+          ],
+        },
+      ],
     },
   },
 );

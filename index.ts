@@ -1,9 +1,11 @@
 /** The Pulumi program: one cluster from the stack's settings, and its outputs. */
 
+import "./scripts/program/stackTraces.ts";
+
 import * as pulumi from "@pulumi/pulumi";
 
-import { EtcdCluster } from "./components/index";
-import { readStackConfig } from "./config";
+import { EtcdCluster } from "./components/index.ts";
+import { readStackConfig } from "./config.ts";
 
 const { name, args } = readStackConfig();
 const cluster = new EtcdCluster(name, args);

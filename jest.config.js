@@ -13,7 +13,7 @@ const stepwise = {
 
 const simulated = "<rootDir>/test/model/simulated";
 
-module.exports = {
+export default {
   // Against tests that never end: beside the lab, one may get no processor for seconds.
   testTimeout: 120_000,
   projects: [
@@ -31,13 +31,13 @@ module.exports = {
       // What the agent's own functions touch is simulated; they themselves are the delivered ones.
       moduleNameMapper: {
         "^@swc/helpers/_/_async_to_generator$": "<rootDir>/test/model/coroutines.ts",
-        "^(\\.\\./)+cluster/recordChanges$": `${simulated}/recordChanges.ts`,
-        "/adapters/aws/|/backup/store$|/snapshotFromWal$": `${simulated}/bucket.ts`,
-        "/backup/journalSource$": `${simulated}/journal.ts`,
-        "/adapters/etcd/client$": `${simulated}/etcd.ts`,
-        "/adapters/os/(failpoint|lock|log|process|systemd)$": `${simulated}/machine.ts`,
-        "/adapters/machine/(?!etcdEnvironment$)|/adapters/volume/grow$": `${simulated}/machine.ts`,
-        "/adapters/(volume|datadir)/|/adapters/os/files$|/adapters/etcd/snapshot$": `${simulated}/disk.ts`,
+        "^(\\.\\./)+cluster/recordChanges\\.ts$": `${simulated}/recordChanges.ts`,
+        "/adapters/aws/|/backup/store\\.ts$|/snapshotFromWal\\.ts$": `${simulated}/bucket.ts`,
+        "/backup/journalSource\\.ts$": `${simulated}/journal.ts`,
+        "/adapters/etcd/client\\.ts$": `${simulated}/etcd.ts`,
+        "/adapters/os/(failpoint|lock|log|process|systemd)\\.ts$": `${simulated}/machine.ts`,
+        "/adapters/machine/(?!etcdEnvironment\\.ts$)|/adapters/volume/grow\\.ts$": `${simulated}/machine.ts`,
+        "/adapters/(volume|datadir)/|/adapters/os/files\\.ts$|/adapters/etcd/snapshot\\.ts$": `${simulated}/disk.ts`,
         "^node:fs(/promises)?$": `${simulated}/disk.ts`,
       },
     },

@@ -2,14 +2,14 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import * as aws from "./aws";
-import type { Artifact } from "./plan/machine/artifacts";
-import { storage } from "./contract/storage";
-import { lockedBucket } from "./lockedBucket";
-import { after } from "./order";
-import { bucketPolicy } from "./plan/policies/iamDocuments";
-import { lifecycleRules } from "./plan/lifecycle";
-import type { FurtherTags, GivenTags } from "./tags";
+import * as aws from "./aws.ts";
+import type { Artifact } from "./plan/machine/artifacts.ts";
+import { storage } from "./contract/storage.ts";
+import { lockedBucket } from "./lockedBucket.ts";
+import { after } from "./order.ts";
+import { bucketPolicy } from "./plan/policies/iamDocuments.ts";
+import { lifecycleRules } from "./plan/lifecycle.ts";
+import type { FurtherTags, GivenTags } from "./tags.ts";
 
 /** What a BackupBucket needs. */
 export interface BackupBucketArgs {

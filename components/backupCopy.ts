@@ -2,20 +2,20 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import * as aws from "./aws";
-import type { BackupBucket } from "./backupBucket";
-import { keyWithAlias } from "./clusterKey";
-import { recoveryPrefixes } from "./contract/storage";
-import { identityTags } from "./contract/tags";
-import { lockedBucket } from "./lockedBucket";
-import { roleWithPolicy } from "./machineRole";
-import { copyRolePolicy, copyTrustPolicy } from "./plan/policies/copyPolicies";
-import { accountDecides, copyBucketPolicy } from "./plan/policies/iamDocuments";
-import { copyLifecycleRules } from "./plan/lifecycle";
-import { physicalNames } from "./plan/names";
-import type { ResolvedOptions } from "./plan/settings/options";
-import { policy } from "./plan/policies/policyDocument";
-import type { GivenTags } from "./tags";
+import * as aws from "./aws.ts";
+import type { BackupBucket } from "./backupBucket.ts";
+import { keyWithAlias } from "./clusterKey.ts";
+import { recoveryPrefixes } from "./contract/storage.ts";
+import { identityTags } from "./contract/tags.ts";
+import { lockedBucket } from "./lockedBucket.ts";
+import { roleWithPolicy } from "./machineRole.ts";
+import { copyRolePolicy, copyTrustPolicy } from "./plan/policies/copyPolicies.ts";
+import { accountDecides, copyBucketPolicy } from "./plan/policies/iamDocuments.ts";
+import { copyLifecycleRules } from "./plan/lifecycle.ts";
+import { physicalNames } from "./plan/names.ts";
+import type { ResolvedOptions } from "./plan/settings/options.ts";
+import { policy } from "./plan/policies/policyDocument.ts";
+import type { GivenTags } from "./tags.ts";
 
 /** What a BackupCopy needs. */
 export interface BackupCopyArgs {

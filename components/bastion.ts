@@ -3,18 +3,18 @@
 import * as pulumi from "@pulumi/pulumi";
 import * as tls from "@pulumi/tls";
 
-import * as aws from "./aws";
-import { ports } from "./contract/ports";
-import { machineUser, type Gate } from "./gate";
-import { machineScript } from "./machineFiles";
-import { MachineRole } from "./machineRole";
-import { suffixOf } from "./plan/machine/artifacts";
-import { bastionRolePolicy } from "./plan/policies/iamDocuments";
-import { physicalNames } from "./plan/names";
-import type { ResolvedOptions } from "./plan/settings/options";
-import { memberSecrets, parameterName } from "./contract/storage";
-import type { FurtherTags, GivenTags } from "./tags";
-import { renderUserData } from "./plan/machine/userData";
+import * as aws from "./aws.ts";
+import { ports } from "./contract/ports.ts";
+import { machineUser, type Gate } from "./gate.ts";
+import { machineScript } from "./machineFiles.ts";
+import { MachineRole } from "./machineRole.ts";
+import { suffixOf } from "./plan/machine/artifacts.ts";
+import { bastionRolePolicy } from "./plan/policies/iamDocuments.ts";
+import { physicalNames } from "./plan/names.ts";
+import type { ResolvedOptions } from "./plan/settings/options.ts";
+import { memberSecrets, parameterName } from "./contract/storage.ts";
+import type { FurtherTags, GivenTags } from "./tags.ts";
+import { renderUserData } from "./plan/machine/userData.ts";
 
 /** What a Bastion needs. */
 export interface BastionArgs {

@@ -2,13 +2,13 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import * as aws from "./aws";
-import { canonicalJson } from "./contract/canonicalJson";
-import { keyPolicy } from "./plan/policies/iamDocuments";
-import { kmsKeyProblem } from "./plan/settings/kmsKey";
-import type { PolicyDocument, Scope } from "./plan/policies/policyDocument";
-import { refuse } from "./refusal";
-import { foundation } from "./replacements";
+import * as aws from "./aws.ts";
+import { canonicalJson } from "./contract/canonicalJson.ts";
+import { keyPolicy } from "./plan/policies/iamDocuments.ts";
+import { kmsKeyProblem } from "./plan/settings/kmsKey.ts";
+import type { PolicyDocument, Scope } from "./plan/policies/policyDocument.ts";
+import { refuse } from "./refusal.ts";
+import { foundation } from "./replacements.ts";
 
 /** What a key needs. */
 export interface KeyArgs {

@@ -2,7 +2,7 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import type { IssuedCertificate } from "./tlsAuthority";
+import type { IssuedCertificate } from "./tlsAuthority.ts";
 
 /** Everything that a client needs, in the form that its library takes. */
 export interface EtcdConnection {

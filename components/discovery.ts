@@ -2,10 +2,10 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import * as aws from "./aws";
-import { ports } from "./contract/ports";
-import { after } from "./order";
-import { mostZoneTags, surplusTagPaths, zoneTagKeys } from "./plan/settings/zoneTags";
+import * as aws from "./aws.ts";
+import { ports } from "./contract/ports.ts";
+import { after } from "./order.ts";
+import { mostZoneTags, surplusTagPaths, zoneTagKeys } from "./plan/settings/zoneTags.ts";
 
 /** What a Discovery needs. */
 export interface DiscoveryArgs {

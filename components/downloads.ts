@@ -9,8 +9,8 @@ import { Readable, Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import type { Problem } from "./contract/problems";
-import { withoutKeys, type ArtifactSource } from "./plan/machine/artifacts";
+import type { Problem } from "./contract/problems.ts";
+import { withoutKeys, type ArtifactSource } from "./plan/machine/artifacts.ts";
 
 /** Milliseconds between attempts to download a file. */
 const pauses = [1000, 3000];

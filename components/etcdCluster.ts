@@ -3,45 +3,45 @@
 import * as pulumi from "@pulumi/pulumi";
 import * as tls from "@pulumi/tls";
 
-import * as aws from "./aws";
-import { BackupBucket } from "./backupBucket";
-import { BackupCopy } from "./backupCopy";
-import { Bastion } from "./bastion";
-import { ClusterKey } from "./clusterKey";
-import { connectionOf, type EtcdConnection } from "./connection";
-import { consumerNameProblem, operator as operatorName } from "./contract/accessControl";
-import { ports } from "./contract/ports";
-import { describeProblems, type Problem } from "./contract/problems";
-import { identityTags } from "./contract/tags";
-import { Discovery } from "./discovery";
-import { artifactProblems } from "./downloads";
-import type { BastionOptions, EtcdClusterArgs } from "./etcdClusterArgs";
-import { EtcdNodeGroup } from "./etcdNodeGroup";
-import { Firewall } from "./firewall";
-import { machineUser, type Gate } from "./gate";
-import { LoadBalancer } from "./loadBalancer";
-import { agentArtifact, machineScript, resolveArtifact } from "./machineFiles";
-import { Monitoring } from "./monitoring";
-import { Network } from "./network";
-import { architectureOf, sourcesOf } from "./plan/machine/artifacts";
-import { forms, readForms, withoutBroken, type FormWords } from "./plan/settings/forms";
-import type { MemberHealth } from "./plan/machine/health";
-import type { MemberSummary } from "./plan/network/layout";
-import { physicalNames } from "./plan/names";
-import { resolveOptions, type ResolvedOptions } from "./plan/settings/options";
-import { prometheusRules } from "./plan/monitoring/prometheusRules";
-import { validate } from "./plan/settings/validate";
-import { validateArtifacts } from "./plan/settings/validateArtifacts";
-import { knownRegion, regionProblems } from "./providerRegion";
-import { sshAgentProblems } from "./sshAgent";
-import { furtherTags } from "./tags";
+import * as aws from "./aws.ts";
+import { BackupBucket } from "./backupBucket.ts";
+import { BackupCopy } from "./backupCopy.ts";
+import { Bastion } from "./bastion.ts";
+import { ClusterKey } from "./clusterKey.ts";
+import { connectionOf, type EtcdConnection } from "./connection.ts";
+import { consumerNameProblem, operator as operatorName } from "./contract/accessControl.ts";
+import { ports } from "./contract/ports.ts";
+import { describeProblems, type Problem } from "./contract/problems.ts";
+import { identityTags } from "./contract/tags.ts";
+import { Discovery } from "./discovery.ts";
+import { artifactProblems } from "./downloads.ts";
+import type { BastionOptions, EtcdClusterArgs } from "./etcdClusterArgs.ts";
+import { EtcdNodeGroup } from "./etcdNodeGroup.ts";
+import { Firewall } from "./firewall.ts";
+import { machineUser, type Gate } from "./gate.ts";
+import { LoadBalancer } from "./loadBalancer.ts";
+import { agentArtifact, machineScript, resolveArtifact } from "./machineFiles.ts";
+import { Monitoring } from "./monitoring.ts";
+import { Network } from "./network.ts";
+import { architectureOf, sourcesOf } from "./plan/machine/artifacts.ts";
+import { forms, readForms, withoutBroken, type FormWords } from "./plan/settings/forms.ts";
+import type { MemberHealth } from "./plan/machine/health.ts";
+import type { MemberSummary } from "./plan/network/layout.ts";
+import { physicalNames } from "./plan/names.ts";
+import { resolveOptions, type ResolvedOptions } from "./plan/settings/options.ts";
+import { prometheusRules } from "./plan/monitoring/prometheusRules.ts";
+import { validate } from "./plan/settings/validate.ts";
+import { validateArtifacts } from "./plan/settings/validateArtifacts.ts";
+import { knownRegion, regionProblems } from "./providerRegion.ts";
+import { sshAgentProblems } from "./sshAgent.ts";
+import { furtherTags } from "./tags.ts";
 import {
   TlsAuthority,
   type ClientCertificateOptions,
   type IssuedCertificate,
-} from "./tlsAuthority";
-import { DeletionProtection, Replacements } from "./replacements";
-import { askedOf, Transition } from "./transition";
+} from "./tlsAuthority.ts";
+import { DeletionProtection, Replacements } from "./replacements.ts";
+import { askedOf, Transition } from "./transition.ts";
 
 /** Signs certificates for a cluster's clients. It is not a field, because other languages see every field as an output, even a private one. */
 const signers = new WeakMap<EtcdCluster, TlsAuthority>();

@@ -2,10 +2,10 @@
 
 import type * as pulumi from "@pulumi/pulumi";
 
-import type { ExistingNetworkArgs } from "./network";
-import type { AccessControlOptions } from "./contract/accessControl";
-import type { ArtifactSource } from "./plan/machine/artifacts";
-import type { Egress, RecoveryMode } from "./plan/settings/options";
+import type { ExistingNetworkArgs } from "./network.ts";
+import type { AccessControlOptions } from "./contract/accessControl.ts";
+import type { ArtifactSource } from "./plan/machine/artifacts.ts";
+import type { Egress, RecoveryMode } from "./plan/settings/options.ts";
 
 /**
  * The arguments of an EtcdCluster. A value that decides which resources exist is plain; one that is only passed through is an `Input`. All

@@ -3,19 +3,19 @@
 import * as command from "@pulumi/command";
 import * as pulumi from "@pulumi/pulumi";
 
-import { bring, resize, timeouts, verify, waitForSsh } from "./plan/machine/commands";
-import { firstMembersFor, type FirstMember } from "./plan/machine/firstMembers";
-import { parseHealth, type MemberHealth } from "./plan/machine/health";
-import { memberNames, type MemberSummary } from "./plan/network/layout";
-import { ports } from "./contract/ports";
-import { machineUser, type Gate } from "./gate";
-import { machineScript } from "./machineFiles";
-import { MemberIdentity, type MemberFoundation } from "./memberIdentity";
-import { MemberMachine, type MachineFoundation } from "./memberMachine";
-import type { Network } from "./network";
-import { after } from "./order";
-import { physicalNames } from "./plan/names";
-import { keepVolumes } from "./replacements";
+import { bring, resize, timeouts, verify, waitForSsh } from "./plan/machine/commands.ts";
+import { firstMembersFor, type FirstMember } from "./plan/machine/firstMembers.ts";
+import { parseHealth, type MemberHealth } from "./plan/machine/health.ts";
+import { memberNames, type MemberSummary } from "./plan/network/layout.ts";
+import { ports } from "./contract/ports.ts";
+import { machineUser, type Gate } from "./gate.ts";
+import { machineScript } from "./machineFiles.ts";
+import { MemberIdentity, type MemberFoundation } from "./memberIdentity.ts";
+import { MemberMachine, type MachineFoundation } from "./memberMachine.ts";
+import type { Network } from "./network.ts";
+import { after } from "./order.ts";
+import { physicalNames } from "./plan/names.ts";
+import { keepVolumes } from "./replacements.ts";
 
 /** How Pulumi's remote commands reach the members. */
 export interface SshWay {

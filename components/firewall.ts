@@ -2,14 +2,14 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import * as aws from "./aws";
+import * as aws from "./aws.ts";
 import {
   firewall,
   securityGroups,
   type FirewallRule,
   type GroupName,
   type Peer,
-} from "./plan/network/firewall";
+} from "./plan/network/firewall.ts";
 
 /** What a Firewall needs. */
 export interface FirewallArgs {

@@ -1,7 +1,7 @@
 /** The package's public API. */
 
-export type { EtcdConnection } from "./connection";
-export { EtcdCluster, type BastionLogin, type ClientCertificate } from "./etcdCluster";
+export type { EtcdConnection } from "./connection.ts";
+export { EtcdCluster, type BastionLogin, type ClientCertificate } from "./etcdCluster.ts";
 export type {
   ArtifactsArgs,
   BackupArgs,
@@ -9,10 +9,10 @@ export type {
   EtcdClusterArgs,
   MonitoringArgs,
   RecoveryArgs,
-} from "./etcdClusterArgs";
-export type { ExistingNetworkArgs, ExistingSubnetsArgs } from "./network";
-export type { ArtifactSource } from "./plan/machine/artifacts";
-export { MemberRole, type MemberHealth } from "./plan/machine/health";
-export type { MemberSummary } from "./plan/network/layout";
-export { Egress, RecoveryMode } from "./plan/settings/options";
-export type { ClientCertificateOptions, IssuedCertificate } from "./tlsAuthority";
+} from "./etcdClusterArgs.ts";
+export type { ExistingNetworkArgs, ExistingSubnetsArgs } from "./network.ts";
+export type { ArtifactSource } from "./plan/machine/artifacts.ts";
+export { MemberRole, type MemberHealth } from "./plan/machine/health.ts";
+export type { MemberSummary } from "./plan/network/layout.ts";
+export { Egress, RecoveryMode } from "./plan/settings/options.ts";
+export type { ClientCertificateOptions, IssuedCertificate } from "./tlsAuthority.ts";

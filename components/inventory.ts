@@ -2,12 +2,12 @@
 
 import type * as pulumi from "@pulumi/pulumi";
 
-import * as aws from "./aws";
-import { storage } from "./contract/storage";
-import { identityTags } from "./contract/tags";
-import type { Architecture } from "./plan/machine/artifacts";
-import { debian, hiddenImages, imageArchitectures } from "./plan/settings/offerings";
-import { refuse } from "./refusal";
+import * as aws from "./aws.ts";
+import { storage } from "./contract/storage.ts";
+import { identityTags } from "./contract/tags.ts";
+import type { Architecture } from "./plan/machine/artifacts.ts";
+import { debian, hiddenImages, imageArchitectures } from "./plan/settings/offerings.ts";
+import { refuse } from "./refusal.ts";
 
 /** Looks up in AWS what exists of a cluster, with the component's own provider. */
 export class Inventory {

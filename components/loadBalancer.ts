@@ -2,10 +2,10 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import * as aws from "./aws";
-import { balancerCheck } from "./contract/balancerCheck";
-import { ports } from "./contract/ports";
-import { after } from "./order";
+import * as aws from "./aws.ts";
+import { balancerCheck } from "./contract/balancerCheck.ts";
+import { ports } from "./contract/ports.ts";
+import { after } from "./order.ts";
 
 /** What a LoadBalancer needs. */
 export interface LoadBalancerArgs {

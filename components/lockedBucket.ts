@@ -2,11 +2,11 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import * as aws from "./aws";
-import { canonicalJson } from "./contract/canonicalJson";
-import type { PolicyDocument } from "./plan/policies/policyDocument";
-import { foundation } from "./replacements";
-import type { GivenTags } from "./tags";
+import * as aws from "./aws.ts";
+import { canonicalJson } from "./contract/canonicalJson.ts";
+import type { PolicyDocument } from "./plan/policies/policyDocument.ts";
+import { foundation } from "./replacements.ts";
+import type { GivenTags } from "./tags.ts";
 
 /** What a locked bucket needs. */
 export interface LockedBucketArgs {

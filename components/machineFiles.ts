@@ -3,23 +3,25 @@
 import { existsSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 
-import { downloadPath } from "./downloads";
-import { sha256, type Artifact, type ArtifactSource } from "./plan/machine/artifacts";
+import { downloadPath } from "./downloads.ts";
+import { sha256, type Artifact, type ArtifactSource } from "./plan/machine/artifacts.ts";
 
 /** Whether this is the compiled package, which contains all files for the machines, or a checkout, where they are in their own folders. */
-const compiled = basename(__dirname) === "dist";
+const compiled = basename(import.meta.dirname) === "dist";
 
 /** Reads a script that runs on the machines, or that Pulumi runs for them. Line ends are LF, whatever git or an editor made of them. */
 export function machineScript(name: "boot.sh" | "bastion.sh" | "wait.py" | "reach.mjs"): string {
   return readFileSync(
-    compiled ? join(__dirname, name) : join(__dirname, "..", "scripts", name),
+    compiled ? join(import.meta.dirname, name) : join(import.meta.dirname, "..", "scripts", name),
     "utf8",
   ).replaceAll("\r\n", "\n");
 }
 
 /** The agent's bundle. In a checkout `npm ci` builds it. */
 export function agentArtifact(): Artifact {
-  const path = compiled ? join(__dirname, "agent.tar.gz") : join(__dirname, "dist", "agent.tar.gz");
+  const path = compiled
+    ? join(import.meta.dirname, "agent.tar.gz")
+    : join(import.meta.dirname, "dist", "agent.tar.gz");
   if (!existsSync(path)) {
     throw new Error(`${path} is missing: the agent was not built. Run \`npm ci\` again`);
   }

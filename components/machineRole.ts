@@ -2,11 +2,11 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import * as aws from "./aws";
-import { canonicalJson } from "./contract/canonicalJson";
-import { machineTrustPolicy } from "./plan/policies/iamDocuments";
-import type { ResolvedOptions } from "./plan/settings/options";
-import type { PolicyDocument } from "./plan/policies/policyDocument";
+import * as aws from "./aws.ts";
+import { canonicalJson } from "./contract/canonicalJson.ts";
+import { machineTrustPolicy } from "./plan/policies/iamDocuments.ts";
+import type { ResolvedOptions } from "./plan/settings/options.ts";
+import type { PolicyDocument } from "./plan/policies/policyDocument.ts";
 
 /** What a role needs. */
 export interface RoleArgs {

@@ -3,18 +3,18 @@
 import * as pulumi from "@pulumi/pulumi";
 import * as tls from "@pulumi/tls";
 
-import * as aws from "./aws";
-import { agentOf } from "./contract/accessControl";
-import type { MemberConfig } from "./contract/memberConfig";
-import { memberSecrets, parameterName } from "./contract/storage";
-import { MachineRole } from "./machineRole";
-import { memberRolePolicy } from "./plan/policies/iamDocuments";
-import { parseAddress } from "./plan/network/ipv4";
-import { physicalNames } from "./plan/names";
-import type { ResolvedOptions } from "./plan/settings/options";
-import { memberTags, type GivenTags } from "./tags";
-import type { Allowed } from "./transition";
-import { ofAuthority, type IssuedForMember, type TlsAuthority } from "./tlsAuthority";
+import * as aws from "./aws.ts";
+import { agentOf } from "./contract/accessControl.ts";
+import type { MemberConfig } from "./contract/memberConfig.ts";
+import { memberSecrets, parameterName } from "./contract/storage.ts";
+import { MachineRole } from "./machineRole.ts";
+import { memberRolePolicy } from "./plan/policies/iamDocuments.ts";
+import { parseAddress } from "./plan/network/ipv4.ts";
+import { physicalNames } from "./plan/names.ts";
+import type { ResolvedOptions } from "./plan/settings/options.ts";
+import { memberTags, type GivenTags } from "./tags.ts";
+import type { Allowed } from "./transition.ts";
+import { ofAuthority, type IssuedForMember, type TlsAuthority } from "./tlsAuthority.ts";
 
 /** The secrets that belong to a certificate. */
 const memberKeys = ["serverKey", "peerKey", "agentKey"] as const;

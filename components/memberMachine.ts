@@ -2,18 +2,18 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import * as aws from "./aws";
-import { architectureOf, sha256, suffixOf, type Artifact } from "./plan/machine/artifacts";
-import { etcdEnvironment } from "./plan/machine/etcdEnvironment";
-import { renderMemberConfig, type MemberConfig } from "./contract/memberConfig";
-import { physicalNames } from "./plan/names";
-import type { ResolvedOptions } from "./plan/settings/options";
-import { followsWanted, storage } from "./contract/storage";
-import { renderUserData } from "./plan/machine/userData";
-import type { MemberIdentity } from "./memberIdentity";
-import { identityTags } from "./contract/tags";
-import { memberTags, type FurtherTags, type GivenTags } from "./tags";
-import type { Allowed } from "./transition";
+import * as aws from "./aws.ts";
+import { architectureOf, sha256, suffixOf, type Artifact } from "./plan/machine/artifacts.ts";
+import { etcdEnvironment } from "./plan/machine/etcdEnvironment.ts";
+import { renderMemberConfig, type MemberConfig } from "./contract/memberConfig.ts";
+import { physicalNames } from "./plan/names.ts";
+import type { ResolvedOptions } from "./plan/settings/options.ts";
+import { followsWanted, storage } from "./contract/storage.ts";
+import { renderUserData } from "./plan/machine/userData.ts";
+import type { MemberIdentity } from "./memberIdentity.ts";
+import { identityTags } from "./contract/tags.ts";
+import { memberTags, type FurtherTags, type GivenTags } from "./tags.ts";
+import type { Allowed } from "./transition.ts";
 
 /** What the machines of all members share. */
 export interface MachineFoundation {

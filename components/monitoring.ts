@@ -2,16 +2,16 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import * as aws from "./aws";
-import { alarmTopicPolicy } from "./plan/policies/alarmPolicies";
-import { alarms, type AlarmBasis } from "./plan/monitoring/alarms";
-import { canonicalJson } from "./contract/canonicalJson";
-import { cloudWatchAlarms } from "./plan/monitoring/cloudWatchAlarms";
-import { dashboard } from "./plan/monitoring/dashboard";
-import { topicProblems } from "./plan/settings/monitoring";
-import { physicalNames } from "./plan/names";
-import { after } from "./order";
-import { refuse } from "./refusal";
+import * as aws from "./aws.ts";
+import { alarmTopicPolicy } from "./plan/policies/alarmPolicies.ts";
+import { alarms, type AlarmBasis } from "./plan/monitoring/alarms.ts";
+import { canonicalJson } from "./contract/canonicalJson.ts";
+import { cloudWatchAlarms } from "./plan/monitoring/cloudWatchAlarms.ts";
+import { dashboard } from "./plan/monitoring/dashboard.ts";
+import { topicProblems } from "./plan/settings/monitoring.ts";
+import { physicalNames } from "./plan/names.ts";
+import { after } from "./order.ts";
+import { refuse } from "./refusal.ts";
 
 /** What a Monitoring needs. */
 export interface MonitoringArgs {

@@ -2,12 +2,12 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import * as aws from "./aws";
-import { zoneSubnets, type Places } from "./plan/network/layout";
-import { endpointService } from "./plan/network/regions";
-import { Egress } from "./plan/settings/options";
-import { ports } from "./contract/ports";
-import { foundation } from "./replacements";
+import * as aws from "./aws.ts";
+import { zoneSubnets, type Places } from "./plan/network/layout.ts";
+import { endpointService } from "./plan/network/regions.ts";
+import { Egress } from "./plan/settings/options.ts";
+import { ports } from "./contract/ports.ts";
+import { foundation } from "./replacements.ts";
 
 /** An existing VPC to build in. */
 export interface ExistingNetworkArgs {

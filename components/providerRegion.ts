@@ -2,8 +2,8 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import * as aws from "./aws";
-import type { Problem } from "./contract/problems";
+import * as aws from "./aws.ts";
+import type { Problem } from "./contract/problems.ts";
 
 /**
  * The region of a component's AWS provider, if it is known without a call to AWS: for the default provider, it is in the config or the

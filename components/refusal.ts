@@ -2,7 +2,7 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { describeProblems, type Problem } from "./contract/problems";
+import { describeProblems, type Problem } from "./contract/problems.ts";
 
 /** Ends the program with all problems as its message, if there are any. For problems that are found only while the program runs. */
 export function refuse(problems: readonly Problem[]): void {

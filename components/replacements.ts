@@ -2,9 +2,9 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import type { Problem } from "./contract/problems";
-import { idOf } from "./memory";
-import { refuse, stop } from "./refusal";
+import type { Problem } from "./contract/problems.ts";
+import { idOf } from "./memory.ts";
+import { refuse, stop } from "./refusal.ts";
 
 /**
  * Resources that hold the data or the identity of the whole cluster, by type and the end of the name. They are never replaced while the

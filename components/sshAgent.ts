@@ -2,7 +2,7 @@
 
 import { connect } from "node:net";
 
-import type { Problem } from "./contract/problems";
+import type { Problem } from "./contract/problems.ts";
 
 /**
  * What is wrong with the shell's SSH agent. Pulumi's command provider connects to it before every command, even if it has a key, and this

@@ -2,7 +2,7 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { identityTags, mostObjectTags } from "./contract/tags";
+import { identityTags, mostObjectTags } from "./contract/tags.ts";
 
 /** Tags that a program gives. */
 export type GivenTags = Record<string, pulumi.Input<string>>;

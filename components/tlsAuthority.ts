@@ -3,7 +3,7 @@
 import * as pulumi from "@pulumi/pulumi";
 import * as tls from "@pulumi/tls";
 
-import { authoritiesOf, type Authorities } from "./contract/authorities";
+import { authoritiesOf, type Authorities } from "./contract/authorities.ts";
 
 /** What a TlsAuthority needs. */
 export interface TlsAuthorityArgs {

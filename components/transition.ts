@@ -3,24 +3,24 @@
 import * as pulumi from "@pulumi/pulumi";
 import { z } from "zod";
 
-import type { EtcdClusterArgs } from "./etcdClusterArgs";
-import { Inventory } from "./inventory";
-import { lastOutputs, Memory } from "./memory";
-import type { Architecture } from "./plan/machine/artifacts";
-import { fixedProblems } from "./plan/settings/changes";
-import { defaultTagProblems } from "./plan/settings/defaultTags";
-import { earlierClusterProblems } from "./plan/settings/earlierCluster";
-import type { Problem } from "./contract/problems";
-import type { MemberSummary, Places } from "./plan/network/layout";
-import { physicalNames } from "./plan/names";
+import type { EtcdClusterArgs } from "./etcdClusterArgs.ts";
+import { Inventory } from "./inventory.ts";
+import { lastOutputs, Memory } from "./memory.ts";
+import type { Architecture } from "./plan/machine/artifacts.ts";
+import { fixedProblems } from "./plan/settings/changes.ts";
+import { defaultTagProblems } from "./plan/settings/defaultTags.ts";
+import { earlierClusterProblems } from "./plan/settings/earlierCluster.ts";
+import type { Problem } from "./contract/problems.ts";
+import type { MemberSummary, Places } from "./plan/network/layout.ts";
+import { physicalNames } from "./plan/names.ts";
 import {
   imageProblems,
   launches,
   offeringProblems,
   zoneProblems,
   type Launch,
-} from "./plan/settings/offerings";
-import type { ResolvedOptions } from "./plan/settings/options";
+} from "./plan/settings/offerings.ts";
+import type { ResolvedOptions } from "./plan/settings/options.ts";
 import {
   askedValues,
   placeProblems,
@@ -30,18 +30,18 @@ import {
   valuesOf,
   type Home,
   type PlaceSettings,
-} from "./plan/settings/places";
+} from "./plan/settings/places.ts";
 import {
   etcdVersionFor,
   etcdVersionWarning,
   recordedShape,
   transitionProblems,
   type Shape,
-} from "./plan/settings/transition";
-import { volumeProblems, type LostVolume } from "./plan/settings/volumes";
-import { zoneTagProblems } from "./plan/settings/zoneTags";
-import { regionProblems } from "./providerRegion";
-import { refuse } from "./refusal";
+} from "./plan/settings/transition.ts";
+import { volumeProblems, type LostVolume } from "./plan/settings/volumes.ts";
+import { zoneTagProblems } from "./plan/settings/zoneTags.ts";
+import { regionProblems } from "./providerRegion.ts";
+import { refuse } from "./refusal.ts";
 
 /** The configured values that are compared with the existing cluster. */
 export interface Asked {

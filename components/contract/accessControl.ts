@@ -3,8 +3,8 @@
  * access, and every other user has the configured permissions.
  */
 
-import type { Problem } from "./problems";
-import { memberNames } from "./storage";
+import type { Problem } from "./problems.ts";
+import { memberNames } from "./storage.ts";
 
 /** Access to keys. */
 export const KeyAccess = {

@@ -10,7 +10,7 @@
  * | `2` | 2 | 2 | drop the old one: certificates signed by 1 are rejected |
  */
 
-import type { Problem } from "./problems";
+import type { Problem } from "./problems.ts";
 
 /** Value of a new cluster. */
 export const firstAuthorities = "1";

@@ -7,9 +7,9 @@
 import { createHash } from "node:crypto";
 import { z } from "zod";
 
-import { KeyAccess, userName, type Access } from "./accessControl";
-import { parseAuthorities } from "./authorities";
-import { canonicalJson } from "./canonicalJson";
+import { KeyAccess, userName, type Access } from "./accessControl.ts";
+import { parseAuthorities } from "./authorities.ts";
+import { canonicalJson } from "./canonicalJson.ts";
 
 const accessSchema: z.ZodType<Access> = z.strictObject({
   enabled: z.boolean(),

@@ -1,6 +1,6 @@
 /** The lifecycle rules of the bucket and its copy. */
 
-import { expiryTag, memberNames, storage, thinnedTag } from "../contract/storage";
+import { expiryTag, memberNames, storage, thinnedTag } from "../contract/storage.ts";
 
 /** Days after which an overwritten or deleted backup is gone for good. */
 const noncurrentDays = 30;

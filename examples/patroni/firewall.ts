@@ -25,13 +25,11 @@ export class PatroniFirewall extends pulumi.ComponentResource {
   readonly groupId: pulumi.Output<string>;
   /** All rules, for what must not start before they stand. */
   readonly rules: pulumi.Resource[] = [];
+  private readonly base: string;
 
-  constructor(
-    private readonly base: string,
-    args: PatroniFirewallArgs,
-    opts?: pulumi.ComponentResourceOptions,
-  ) {
+  constructor(base: string, args: PatroniFirewallArgs, opts?: pulumi.ComponentResourceOptions) {
     super("patroni:index:PatroniFirewall", base, {}, opts);
+    this.base = base;
     this.groupId = new aws.ec2.SecurityGroup(
       base,
       {

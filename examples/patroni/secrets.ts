@@ -26,12 +26,11 @@ export class PatroniSecrets extends pulumi.ComponentResource {
 
   private readonly authority: tls.PrivateKey;
   private readonly seed: tls.PrivateKey;
+  private readonly base: string;
 
-  constructor(
-    private readonly base: string,
-    opts?: pulumi.ComponentResourceOptions,
-  ) {
+  constructor(base: string, opts?: pulumi.ComponentResourceOptions) {
     super("patroni:index:PatroniSecrets", base, {}, opts);
+    this.base = base;
     this.authority = this.key("ca");
     this.seed = new tls.PrivateKey(`${base}-passwords`, { algorithm: "ED25519" }, { parent: this });
     this.caCertificate = new tls.SelfSignedCert(

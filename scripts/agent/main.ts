@@ -7,9 +7,9 @@
 
 import { setFlagsFromString } from "node:v8";
 
-import { leavingSeconds } from "../../components/contract/balancerCheck";
-import { reasonOf, say } from "./adapters/os/log";
-import { bounded, until } from "./adapters/os/retry";
+import { leavingSeconds } from "../../components/contract/balancerCheck.ts";
+import { reasonOf, say } from "./adapters/os/log.ts";
+import { bounded, until } from "./adapters/os/retry.ts";
 
 const usage = `etcd-agent boot
 etcd-agent repair|converge|bootstrap --config SHA256 --timeout-seconds N

@@ -1,4 +1,4 @@
-// Loads a module of the component, whose imports Node alone does not resolve.
+// Loads a module of the component, also with a Node that cannot strip types.
 import { dirname, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";

@@ -1,10 +1,11 @@
 // Builds components/dist, all that `npm pack` puts into the package: the compiled component with its types, and beside it what machines
 // run. `npm pack` runs it (prepack). JavaScript, because npm runs it with the host's Node.
 import { execFileSync } from "node:child_process";
-import { copyFileSync, mkdirSync, readdirSync, rmSync } from "node:fs";
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { transformFileSync } from "@swc/core";
 
 const repository = resolve(dirname(fileURLToPath(import.meta.url)), "..", "..");
 const components = join(repository, "components");
@@ -13,6 +14,30 @@ const dist = join(components, "dist");
 function node(...args) {
   // stdout is npm's: `npm pack --json` is read by programs.
   execFileSync(process.execPath, args, { cwd: repository, stdio: ["ignore", 2, "inherit"] });
+}
+
+/**
+ * Writes CommonJS beside every declaration, because Pulumi's own template and jest load packages with `require()`. The sources are ES
+ * modules, whose `import.meta` TypeScript's compiler does not translate.
+ */
+function compile() {
+  writeFileSync(join(dist, "package.json"), '{ "type": "commonjs" }\n');
+  for (const name of readdirSync(dist, { recursive: true })) {
+    if (!name.endsWith(".d.ts")) continue;
+    const stem = name.slice(0, -".d.ts".length);
+    const { code } = transformFileSync(join(components, `${stem}.ts`), {
+      swcrc: false,
+      jsc: {
+        target: "es2023",
+        parser: { syntax: "typescript" },
+        rewriteRelativeImportExtensions: true,
+      },
+      module: { type: "commonjs", exportInteropAnnotation: true },
+    });
+    writeFileSync(join(dist, `${stem}.js`), code);
+    const types = readFileSync(join(dist, name), "utf8");
+    writeFileSync(join(dist, name), types.replaceAll(/("\.\.?\/[^"]*)\.ts"/g, '$1.js"'));
+  }
 }
 
 try {
@@ -24,6 +49,7 @@ try {
   node(join(repository, "scripts", "build", "agent.mjs"));
   const tsc = createRequire(import.meta.url).resolve("typescript/lib/tsc.js");
   node(tsc, "-p", components);
+  compile();
   for (const name of ["boot.sh", "bastion.sh", "wait.py", "reach.mjs"]) {
     copyFileSync(join(repository, "scripts", name), join(dist, name));
   }

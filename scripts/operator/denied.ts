@@ -3,22 +3,12 @@
 import { text } from "node:stream/consumers";
 import { STS } from "@aws-sdk/client-sts";
 import { z } from "zod";
+import { denialsIn, describeDenial } from "../../components/contract/denial.ts";
 import { main, options } from "./lib/main.ts";
 
 const usage = `denied.ts < OUTPUT
 Lists what the account's policies have denied in the output of \`pulumi up\`: each action once, with the statement that is missing or that
 denies it. EC2 encodes that statement; it is decoded if your credentials allow it (sts:DecodeAuthorizationMessage).`;
-
-/**
- * The agent's messages about denials are read too. The component's files are compiled by their own rules, so this one is not imported by
- * name.
- */
-const contract = new URL("../../components/contract/denial.ts", import.meta.url).href;
-
-interface Contract {
-  denialsIn(text: string): readonly { readonly encoded: string | undefined }[];
-  describeDenial(denial: object): string;
-}
 
 const list = <T extends z.ZodType>(item: T) => z.object({ items: z.array(item) });
 const values = list(z.object({ value: z.string() }));
@@ -62,13 +52,10 @@ async function denied(): Promise<number> {
     process.stdout.write(`${usage}\n`);
     return 0;
   }
-  // Node warns about files that are CommonJS too, as the component's are.
-  process.removeAllListeners("warning");
-  const denials = (await import(contract)) as Contract;
-  const found = denials.denialsIn(await text(process.stdin));
+  const found = denialsIn(await text(process.stdin));
   for (const denial of found) {
     const more = denial.encoded === undefined ? [] : await decoded(denial.encoded);
-    process.stdout.write(`${[denials.describeDenial(denial), ...more].join("\n")}\n`);
+    process.stdout.write(`${[describeDenial(denial), ...more].join("\n")}\n`);
   }
   if (found.length === 0) process.stdout.write("no policy has denied anything in this output\n");
   return 0;

@@ -1,12 +1,13 @@
 /**
- * Makes the program a third faster; ts-node loads it, see tsconfig.json.
+ * Makes the program a third faster.
  *
  * Pulumi's SDK takes a stack trace for every promise, some 17,000 in one run, to name those that never end. Here it names them without one.
  */
 
-import * as debuggable from "@pulumi/pulumi/runtime/debuggable";
+import { createRequire } from "node:module";
 
-const sdk = debuggable as unknown as {
+// An imported module cannot be changed, and the SDK calls itself through this object.
+const sdk = createRequire(import.meta.url)("@pulumi/pulumi/runtime/debuggable.js") as {
   debuggablePromise: <Value>(promise: Promise<Value>, context: string) => Promise<Value>;
 };
 const { debuggablePromise } = sdk;

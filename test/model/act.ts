@@ -1,14 +1,14 @@
 /** Carries out the agent's actions in the simulation. */
 
-import type { Context } from "../../scripts/agent/recovery/context";
-import { runAction } from "../../scripts/agent/member/runAction";
-import { perform } from "./coroutines";
-import type { Agent, Decision } from "./gather";
-import { positionAt } from "./log";
-import { hashOf, head, upload } from "./simulated/bucket";
-import { Violation } from "./ledger";
-import { readMembers } from "./requests";
-import type { Steps } from "./store";
+import type { Context } from "../../scripts/agent/recovery/context.ts";
+import { runAction } from "../../scripts/agent/member/runAction.ts";
+import { perform } from "./coroutines.ts";
+import type { Agent, Decision } from "./gather.ts";
+import { positionAt } from "./log.ts";
+import { hashOf, head, upload } from "./simulated/bucket.ts";
+import { Violation } from "./ledger.ts";
+import { readMembers } from "./requests.ts";
+import type { Steps } from "./store.ts";
 
 /** No member sets data aside because of what a hostile one claims: not while its own etcd has a quorum, nor as removed when it was not. */
 function mayGiveUp({ world, machine: { member, etcd } }: Agent, because: string): void {

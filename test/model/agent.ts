@@ -1,14 +1,14 @@
 /** The agent's processes: the loop that lives as long as the machine, a bootstrap beside it, and a backup. */
 
-import { storage } from "../../components/contract/storage";
-import { act } from "./act";
-import { Abandoned } from "./etcd";
-import { gather, type Agent } from "./gather";
-import { journal } from "./journal";
-import { Violation } from "./ledger";
-import { positionAt, writesOf } from "./log";
-import { mayUpload, put, read } from "./store";
-import type { Machine, Memory, Process, Program, World } from "./world";
+import { storage } from "../../components/contract/storage.ts";
+import { act } from "./act.ts";
+import { Abandoned } from "./etcd.ts";
+import { gather, type Agent } from "./gather.ts";
+import { journal } from "./journal.ts";
+import { Violation } from "./ledger.ts";
+import { positionAt, writesOf } from "./log.ts";
+import { mayUpload, put, read } from "./store.ts";
+import type { Machine, Memory, Process, Program, World } from "./world.ts";
 
 /** Rounds after which a bootstrap gives up. */
 const bootstrapRounds = 12;

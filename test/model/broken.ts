@@ -1,12 +1,12 @@
 /** Ways to break the rules: false facts, other decisions, or effects in another order. */
 
-import type { Attestation, Holding } from "../../scripts/agent/cluster/memberReports";
-import type { Action, Facts } from "../../scripts/agent/decisions/facts";
-import type { Disk } from "../../scripts/agent/cluster/volumeMarker";
-import type { ClusterRecord } from "../../scripts/agent/cluster/record";
-import type { ResizeFacts } from "../../scripts/agent/decisions/resize";
-import { done } from "./coroutines";
-import { realRules, type Order, type Rules } from "./rules";
+import type { Attestation, Holding } from "../../scripts/agent/cluster/memberReports.ts";
+import type { Action, Facts } from "../../scripts/agent/decisions/facts.ts";
+import type { Disk } from "../../scripts/agent/cluster/volumeMarker.ts";
+import type { ClusterRecord } from "../../scripts/agent/cluster/record.ts";
+import type { ResizeFacts } from "../../scripts/agent/decisions/resize.ts";
+import { done } from "./coroutines.ts";
+import { realRules, type Order, type Rules } from "./rules.ts";
 
 /** Effects that do not keep one of their promises. */
 export const order = (changes: Partial<Order>): Rules => ({

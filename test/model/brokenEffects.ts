@@ -1,15 +1,15 @@
 /** Faulty versions of the agent's effects, for the broken variants. */
 
-import { peerUrlOf, type ListedMember } from "../../scripts/agent/cluster/memberList";
-import type { ClusterRecord } from "../../scripts/agent/cluster/record";
-import { acting, done } from "./coroutines";
-import { Abandoned } from "./etcd";
-import { askOthers } from "./gather";
-import { Violation } from "./ledger";
-import type { Rules } from "./rules";
-import { volume } from "./simulated/disk";
-import { membersOf } from "./simulated/etcd";
-import type { Machine } from "./world";
+import { peerUrlOf, type ListedMember } from "../../scripts/agent/cluster/memberList.ts";
+import type { ClusterRecord } from "../../scripts/agent/cluster/record.ts";
+import { acting, done } from "./coroutines.ts";
+import { Abandoned } from "./etcd.ts";
+import { askOthers } from "./gather.ts";
+import { Violation } from "./ledger.ts";
+import type { Rules } from "./rules.ts";
+import { volume } from "./simulated/disk.ts";
+import { membersOf } from "./simulated/etcd.ts";
+import type { Machine } from "./world.ts";
 
 type Effects = Rules["effects"];
 

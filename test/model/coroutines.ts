@@ -3,9 +3,9 @@
  * returns is a coroutine in place of a promise: between any two of its effects the world may move on, or the process may die.
  */
 
-import { Violation } from "./ledger";
-import type { Agent, Decision } from "./gather";
-import type { Steps } from "./store";
+import { Violation } from "./ledger.ts";
+import type { Agent, Decision } from "./gather.ts";
+import type { Steps } from "./store.ts";
 
 /** An async function that was called. */
 class Coroutine {

@@ -1,8 +1,8 @@
 /** Volumes and what is on them. */
 
-import type { ClusterRecord } from "../../scripts/agent/cluster/record";
-import type { Disk, Intent, Marker } from "../../scripts/agent/cluster/volumeMarker";
-import type { Wal } from "./log";
+import type { ClusterRecord } from "../../scripts/agent/cluster/record.ts";
+import type { Disk, Intent, Marker } from "../../scripts/agent/cluster/volumeMarker.ts";
+import type { Wal } from "./log.ts";
 
 /** One data directory. */
 export interface Folder {

@@ -1,7 +1,7 @@
 /** A running etcd process, and raft among them: elections, replication, changes of the configuration that take effect when applied. */
 
-import { quorumOf } from "../../scripts/agent/cluster/record";
-import type { Folder } from "./disk";
+import { quorumOf } from "../../scripts/agent/cluster/record.ts";
+import type { Folder } from "./disk.ts";
 import {
   changed,
   configurationAt,
@@ -9,8 +9,8 @@ import {
   type Configuration,
   type Entry,
   type Wal,
-} from "./log";
-import type { Random } from "./random";
+} from "./log.ts";
+import type { Random } from "./random.ts";
 
 /** A running etcd process. */
 export class Etcd {

@@ -3,14 +3,14 @@
  * nothing.
  */
 
-import { Abandoned, campaign, leaderOf, replicate, sync, type Etcd } from "./etcd";
-import { idOf } from "./firstLog";
-import { Ledger } from "./ledger";
-import { urlOf, type AlarmKind, type Change } from "./log";
-import { changeMembers, isStarted, setAlarm, write } from "./requests";
-import { realRules } from "./rules";
-import { scenarioOf } from "./scenario";
-import { World, type Machine } from "./world";
+import { Abandoned, campaign, leaderOf, replicate, sync, type Etcd } from "./etcd.ts";
+import { idOf } from "./firstLog.ts";
+import { Ledger } from "./ledger.ts";
+import { urlOf, type AlarmKind, type Change } from "./log.ts";
+import { changeMembers, isStarted, setAlarm, write } from "./requests.ts";
+import { realRules } from "./rules.ts";
+import { scenarioOf } from "./scenario.ts";
+import { World, type Machine } from "./world.ts";
 
 /** Token of the first members. */
 const token = "test";

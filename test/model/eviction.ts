@@ -1,13 +1,13 @@
 /** Simulates the runbook that evicts a compromised member (docs/operations.md). */
 
-import { compareRanks, type Rank } from "../../scripts/agent/cluster/logPosition";
-import type { ClusterRecord } from "../../scripts/agent/cluster/record";
-import { storage } from "../../components/contract/storage";
-import type { Hostile } from "./hostile";
-import { Violation } from "./ledger";
-import { nameOf, positionAt, writesOf } from "./log";
-import { readMembers } from "./requests";
-import type { World } from "./world";
+import { compareRanks, type Rank } from "../../scripts/agent/cluster/logPosition.ts";
+import type { ClusterRecord } from "../../scripts/agent/cluster/record.ts";
+import { storage } from "../../components/contract/storage.ts";
+import type { Hostile } from "./hostile.ts";
+import { Violation } from "./ledger.ts";
+import { nameOf, positionAt, writesOf } from "./log.ts";
+import { readMembers } from "./requests.ts";
+import type { World } from "./world.ts";
 
 /** Takes its machine, volume and backups away, and its keys with them. */
 export function evict(world: World): void {

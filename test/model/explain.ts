@@ -3,9 +3,9 @@
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import type { Rules } from "./rules";
-import { run, type Outcome } from "./run";
-import type { Rates, Scenario } from "./scenario";
+import type { Rules } from "./rules.ts";
+import { run, type Outcome } from "./run.ts";
+import type { Rates, Scenario } from "./scenario.ts";
 
 /** Lines of a trace that are printed; the whole is in a file. */
 const printed = 80;

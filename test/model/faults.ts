@@ -1,13 +1,13 @@
 /** Picks the next step of a run: an agent's move, a raft message, or a fault. */
 
-import { storage } from "../../components/contract/storage";
-import { startProcess } from "./agent";
-import { campaign, replicate, sync } from "./etcd";
-import { attack } from "./hostile";
-import { copyOf, positionAt } from "./log";
-import { resize, restore } from "./operator";
-import type { Rates } from "./scenario";
-import type { Machine, Member, World } from "./world";
+import { storage } from "../../components/contract/storage.ts";
+import { startProcess } from "./agent.ts";
+import { campaign, replicate, sync } from "./etcd.ts";
+import { attack } from "./hostile.ts";
+import { copyOf, positionAt } from "./log.ts";
+import { resize, restore } from "./operator.ts";
+import type { Rates } from "./scenario.ts";
+import type { Machine, Member, World } from "./world.ts";
 
 type Event = (world: World) => void;
 

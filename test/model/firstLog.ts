@@ -3,8 +3,8 @@
  * test/native/modelAgainstEtcd.test.ts can compare them with real ones.
  */
 
-import { noMembers, urlOf, type Wal } from "./log";
-import type { Member, Settings, World } from "./world";
+import { noMembers, urlOf, type Wal } from "./log.ts";
+import type { Member, Settings, World } from "./world.ts";
 
 /** The owner of a peer address. Every member has two: its name, and its name followed by "'". */
 const ownerOf = (url: string): string => url.replace("'", "");

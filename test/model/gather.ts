@@ -1,20 +1,20 @@
 /** Gathers an agent's facts one read at a time; the world moves on in between. */
 
-import type { Attestation, Report } from "../../scripts/agent/cluster/memberReports";
-import type { Action, Facts, Live, Roll } from "../../scripts/agent/decisions/facts";
-import type { Disk } from "../../scripts/agent/cluster/volumeMarker";
-import { peerUrlOf } from "../../scripts/agent/cluster/memberList";
-import { isFirstStart } from "../../scripts/agent/decisions/nextAction";
-import { contradiction } from "../../scripts/agent/decisions/recordBelief";
-import type { ClusterRecord, RecordView } from "../../scripts/agent/cluster/record";
-import { storage } from "../../components/contract/storage";
-import { inspect } from "./disk";
-import { Abandoned, leaderOf, type Etcd } from "./etcd";
-import { withLog } from "./journal";
-import { configurationAt, nameOf, positionAt, type Configuration } from "./log";
-import { isLearner, readMembers } from "./requests";
-import { read, readRecord, type Steps } from "./store";
-import type { Machine, Memory, World } from "./world";
+import type { Attestation, Report } from "../../scripts/agent/cluster/memberReports.ts";
+import type { Action, Facts, Live, Roll } from "../../scripts/agent/decisions/facts.ts";
+import type { Disk } from "../../scripts/agent/cluster/volumeMarker.ts";
+import { peerUrlOf } from "../../scripts/agent/cluster/memberList.ts";
+import { isFirstStart } from "../../scripts/agent/decisions/nextAction.ts";
+import { contradiction } from "../../scripts/agent/decisions/recordBelief.ts";
+import type { ClusterRecord, RecordView } from "../../scripts/agent/cluster/record.ts";
+import { storage } from "../../components/contract/storage.ts";
+import { inspect } from "./disk.ts";
+import { Abandoned, leaderOf, type Etcd } from "./etcd.ts";
+import { withLog } from "./journal.ts";
+import { configurationAt, nameOf, positionAt, type Configuration } from "./log.ts";
+import { isLearner, readMembers } from "./requests.ts";
+import { read, readRecord, type Steps } from "./store.ts";
+import type { Machine, Memory, World } from "./world.ts";
 
 /** An agent process, and what it remembers. */
 export interface Agent {

@@ -1,16 +1,16 @@
 /** Simulates a compromised member's attacks. */
 
-import type { Rank } from "../../scripts/agent/cluster/logPosition";
-import type { Attestation, Holding, Report } from "../../scripts/agent/cluster/memberReports";
-import type { BackupFact } from "../../scripts/agent/decisions/facts";
-import type { ClusterRecord } from "../../scripts/agent/cluster/record";
-import { storage } from "../../components/contract/storage";
-import { startProcess, stepProcess } from "./agent";
-import { Abandoned } from "./etcd";
-import { Violation } from "./ledger";
-import { writesOf } from "./log";
-import { changeMembers, readMembers } from "./requests";
-import type { Member, World } from "./world";
+import type { Rank } from "../../scripts/agent/cluster/logPosition.ts";
+import type { Attestation, Holding, Report } from "../../scripts/agent/cluster/memberReports.ts";
+import type { BackupFact } from "../../scripts/agent/decisions/facts.ts";
+import type { ClusterRecord } from "../../scripts/agent/cluster/record.ts";
+import { storage } from "../../components/contract/storage.ts";
+import { startProcess, stepProcess } from "./agent.ts";
+import { Abandoned } from "./etcd.ts";
+import { Violation } from "./ledger.ts";
+import { writesOf } from "./log.ts";
+import { changeMembers, readMembers } from "./requests.ts";
+import type { Member, World } from "./world.ts";
 
 /**
  * A compromised member. Beside what its agent does, its role and its keys are used for whatever they allow: its own names in the bucket, the cluster

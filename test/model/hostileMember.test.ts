@@ -1,9 +1,9 @@
 /** Tests the simulated cluster with a compromised member. */
 
-import { believing, deciding, order } from "./broken";
-import { explain } from "./explain";
-import { runOf } from "./hostileMember";
-import { realRules, type Rules } from "./rules";
+import { believing, deciding, order } from "./broken.ts";
+import { explain } from "./explain.ts";
+import { runOf } from "./hostileMember.ts";
+import { realRules, type Rules } from "./rules.ts";
 
 /**
  * One member is taken over at a random moment, and writes whatever its role and its keys allow (hostile.ts), among the other faults. In the

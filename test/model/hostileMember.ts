@@ -1,8 +1,8 @@
 /** Runs in which one member is taken over at a random moment, among the other faults. */
 
-import type { Rules } from "./rules";
-import { run, type Outcome } from "./run";
-import { scenarioOf } from "./scenario";
+import type { Rules } from "./rules.ts";
+import { run, type Outcome } from "./run.ts";
+import { scenarioOf } from "./scenario.ts";
 
 const steps = Number(process.env["MODEL_STEPS"] ?? 4000);
 

@@ -1,11 +1,11 @@
 /** Tests recovery from the journal in the simulated cluster. */
 
-import type { BackupFact } from "../../scripts/agent/decisions/facts";
-import { believing } from "./broken";
-import { explain } from "./explain";
-import { realRules, type Rules } from "./rules";
-import { run, type Outcome } from "./run";
-import { scenarioOf } from "./scenario";
+import type { BackupFact } from "../../scripts/agent/decisions/facts.ts";
+import { believing } from "./broken.ts";
+import { explain } from "./explain.ts";
+import { realRules, type Rules } from "./rules.ts";
+import { run, type Outcome } from "./run.ts";
+import { scenarioOf } from "./scenario.ts";
 
 /** Leaders put their logs into the bucket, and all disks are lost. */
 const runs = Number(process.env["MODEL_RUNS"] ?? 60);

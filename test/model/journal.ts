@@ -1,14 +1,14 @@
 /** The log in the bucket: how a leader uploads it, and what a restore gets back. */
 
-import { storage } from "../../components/contract/storage";
-import { unbrokenLog } from "../../scripts/agent/cluster/journal";
-import { journalKey, type JournalObject } from "../../scripts/agent/cluster/journalKey";
-import { compareRanks, type Rank } from "../../scripts/agent/cluster/logPosition";
-import type { BackupFact } from "../../scripts/agent/decisions/facts";
-import { Abandoned, type Etcd } from "./etcd";
-import { positionAt, writesOf } from "./log";
-import { mayUpload, put, read } from "./store";
-import type { Machine, Process, Program, World } from "./world";
+import { storage } from "../../components/contract/storage.ts";
+import { unbrokenLog } from "../../scripts/agent/cluster/journal.ts";
+import { journalKey, type JournalObject } from "../../scripts/agent/cluster/journalKey.ts";
+import { compareRanks, type Rank } from "../../scripts/agent/cluster/logPosition.ts";
+import type { BackupFact } from "../../scripts/agent/decisions/facts.ts";
+import { Abandoned, type Etcd } from "./etcd.ts";
+import { positionAt, writesOf } from "./log.ts";
+import { mayUpload, put, read } from "./store.ts";
+import type { Machine, Process, Program, World } from "./world.ts";
 
 /** The writes in one object, by entry. */
 export type Piece = ReadonlyMap<number, readonly number[]>;

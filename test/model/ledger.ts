@@ -1,14 +1,14 @@
 /** The invariants, checked at every step, and the writes that the cluster has promised to keep. */
 
-import type { Attestation, Report } from "../../scripts/agent/cluster/memberReports";
-import type { ClusterRecord } from "../../scripts/agent/cluster/record";
-import { storage } from "../../components/contract/storage";
-import type { Etcd } from "./etcd";
-import type { HonestCopy } from "./eviction";
-import { idOf } from "./firstLog";
-import { assembled } from "./journal";
-import { changed, nameOf, type Configuration, type Entry, type Wal } from "./log";
-import type { World } from "./world";
+import type { Attestation, Report } from "../../scripts/agent/cluster/memberReports.ts";
+import type { ClusterRecord } from "../../scripts/agent/cluster/record.ts";
+import { storage } from "../../components/contract/storage.ts";
+import type { Etcd } from "./etcd.ts";
+import type { HonestCopy } from "./eviction.ts";
+import { idOf } from "./firstLog.ts";
+import { assembled } from "./journal.ts";
+import { changed, nameOf, type Configuration, type Entry, type Wal } from "./log.ts";
+import type { World } from "./world.ts";
 
 /** A promise that was broken. */
 export class Violation extends Error {

@@ -1,6 +1,6 @@
 /** Simulates etcd's raft log and the configurations in it, as far as recovery depends on them. */
 
-import type { Holding } from "../../scripts/agent/cluster/memberReports";
+import type { Holding } from "../../scripts/agent/cluster/memberReports.ts";
 
 /** One entry. Entries are compared by identity: two that are equal by content are still two histories. */
 export interface Entry {

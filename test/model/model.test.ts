@@ -1,9 +1,9 @@
 /** Checks the invariants over many random runs of the simulated cluster. */
 
-import { explain } from "./explain";
-import { realRules } from "./rules";
-import { run, runSeed, type Outcome } from "./run";
-import { profiles, type Profile, type Scenario } from "./scenario";
+import { explain } from "./explain.ts";
+import { realRules } from "./rules.ts";
+import { run, runSeed, type Outcome } from "./run.ts";
+import { profiles, type Profile, type Scenario } from "./scenario.ts";
 
 /**
  * The real decisions (nextAction.ts, quorumLoss.ts, resize.ts, recordChanges.ts) against a simulated world, with the eight invariants of

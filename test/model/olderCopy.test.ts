@@ -1,9 +1,9 @@
 /** Tests stale copies of volumes in the simulated cluster. */
 
-import { explain } from "./explain";
-import { realRules, type Rules } from "./rules";
-import { run, type Outcome } from "./run";
-import { scenarioOf } from "./scenario";
+import { explain } from "./explain.ts";
+import { realRules, type Rules } from "./rules.ts";
+import { run, type Outcome } from "./run.ts";
+import { scenarioOf } from "./scenario.ts";
 
 /**
  * Volumes whose content is put back to what it was a while ago, under their own ids. Among the other runs this would spoil most of

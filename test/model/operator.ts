@@ -1,16 +1,16 @@
 /** Simulates an operator who grows, shrinks, fences and restores the cluster. */
 
-import type { Attestation } from "../../scripts/agent/cluster/memberReports";
-import type { ClusterRecord, NamedSource } from "../../scripts/agent/cluster/record";
-import type { ResizeFacts, View } from "../../scripts/agent/decisions/resize";
-import { judgeRoll } from "../../scripts/agent/decisions/quorumLoss";
-import { storage } from "../../components/contract/storage";
-import { Abandoned, leaderOf } from "./etcd";
-import { assembled, withLog } from "./journal";
-import { nameOf, writesOf } from "./log";
-import { changeMembers, readMembers } from "./requests";
-import { putRecord, readRecord, type Steps } from "./store";
-import type { Member, Program, World } from "./world";
+import type { Attestation } from "../../scripts/agent/cluster/memberReports.ts";
+import type { ClusterRecord, NamedSource } from "../../scripts/agent/cluster/record.ts";
+import type { ResizeFacts, View } from "../../scripts/agent/decisions/resize.ts";
+import { judgeRoll } from "../../scripts/agent/decisions/quorumLoss.ts";
+import { storage } from "../../components/contract/storage.ts";
+import { Abandoned, leaderOf } from "./etcd.ts";
+import { assembled, withLog } from "./journal.ts";
+import { nameOf, writesOf } from "./log.ts";
+import { changeMembers, readMembers } from "./requests.ts";
+import { putRecord, readRecord, type Steps } from "./store.ts";
+import type { Member, Program, World } from "./world.ts";
 
 /** The operator's own connection to the bucket; as unreliable as a member's. */
 const outside = (world: World): Member => {

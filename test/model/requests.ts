@@ -3,9 +3,16 @@
  * called first checks against its own applied state.
  */
 
-import { quorumOf } from "../../scripts/agent/cluster/record";
-import { Abandoned, leaderOf, peer, type Etcd, type Network } from "./etcd";
-import { nameOf, urlOf, type AlarmKind, type Change, type Configuration, type Entry } from "./log";
+import { quorumOf } from "../../scripts/agent/cluster/record.ts";
+import { Abandoned, leaderOf, peer, type Etcd, type Network } from "./etcd.ts";
+import {
+  nameOf,
+  urlOf,
+  type AlarmKind,
+  type Change,
+  type Configuration,
+  type Entry,
+} from "./log.ts";
 
 /** Seconds for which a member must have been connected to count when members change. */
 const healthySeconds = 5;

@@ -1,8 +1,8 @@
 /** The code under test, and the order of the effects that the agent promises: what a broken variant replaces. */
 
-import * as transitions from "../../scripts/agent/cluster/recordChanges";
-import { nextAction } from "../../scripts/agent/decisions/nextAction";
-import { resizeStep } from "../../scripts/agent/decisions/resize";
+import * as transitions from "../../scripts/agent/cluster/recordChanges.ts";
+import { nextAction } from "../../scripts/agent/decisions/nextAction.ts";
+import { resizeStep } from "../../scripts/agent/decisions/resize.ts";
 
 /** How effects order their steps; docs/membership.md promises each of these. */
 export interface Order {

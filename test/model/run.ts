@@ -1,17 +1,17 @@
 /** One run: faults for a while, then none. Afterwards the cluster must serve, or say what it waits for. */
 
-import { stepProcess } from "./agent";
-import { campaign, leaderOf, replicate, sync } from "./etcd";
-import { evict, release, restoreOthers } from "./eviction";
-import { Chooser, happen, launch, time, write } from "./faults";
-import { besiege } from "./hostile";
-import { Violation } from "./ledger";
-import { configurationAt, holdingOf, nameOf } from "./log";
-import { settle } from "./operator";
-import { readMembers } from "./requests";
-import type { Rules } from "./rules";
-import { scenarioOf, type Profile, type Scenario } from "./scenario";
-import { World } from "./world";
+import { stepProcess } from "./agent.ts";
+import { campaign, leaderOf, replicate, sync } from "./etcd.ts";
+import { evict, release, restoreOthers } from "./eviction.ts";
+import { Chooser, happen, launch, time, write } from "./faults.ts";
+import { besiege } from "./hostile.ts";
+import { Violation } from "./ledger.ts";
+import { configurationAt, holdingOf, nameOf } from "./log.ts";
+import { settle } from "./operator.ts";
+import { readMembers } from "./requests.ts";
+import type { Rules } from "./rules.ts";
+import { scenarioOf, type Profile, type Scenario } from "./scenario.ts";
+import { World } from "./world.ts";
 
 /** How a run went. */
 export interface Outcome {

@@ -1,6 +1,6 @@
 /** Chooses which faults a run has, and how often. Each run leaves some out, so that rare combinations come up more often. */
 
-import { Random } from "./random";
+import { Random } from "./random.ts";
 
 /** How often per thousand steps each of these happens. */
 export interface Rates {

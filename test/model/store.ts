@@ -5,12 +5,12 @@ import type {
   RecordContent,
   RecordView,
   Starting,
-} from "../../scripts/agent/cluster/record";
-import { storage } from "../../components/contract/storage";
-import type { Condition } from "./bucket";
-import { Abandoned } from "./etcd";
-import { readMembers } from "./requests";
-import type { Machine, Member, World } from "./world";
+} from "../../scripts/agent/cluster/record.ts";
+import { storage } from "../../components/contract/storage.ts";
+import type { Condition } from "./bucket.ts";
+import { Abandoned } from "./etcd.ts";
+import { readMembers } from "./requests.ts";
+import type { Machine, Member, World } from "./world.ts";
 
 /** A step by step program with a result. */
 export type Steps<T> = Generator<string, T, void>;

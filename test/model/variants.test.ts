@@ -1,8 +1,8 @@
 /** Tests that the simulation detects every rule that is broken on purpose. */
 
-import { realRules } from "./rules";
-import { runSeed } from "./run";
-import { variants } from "./variants";
+import { realRules } from "./rules.ts";
+import { runSeed } from "./run.ts";
+import { variants } from "./variants.ts";
 
 /**
  * Every variant has to be found out: with the seed that is known to show it, or, should the model have changed since, within some

@@ -1,9 +1,9 @@
 /** Deliberately broken variants, each without one clause of the protocol. The model must catch every one of them. */
 
-import type { Rules } from "./rules";
-import type { Profile } from "./scenario";
-import { variantsOfRolls } from "./variantsOfRolls";
-import { variantsOfStarts } from "./variantsOfStarts";
+import type { Rules } from "./rules.ts";
+import type { Profile } from "./scenario.ts";
+import { variantsOfRolls } from "./variantsOfRolls.ts";
+import { variantsOfStarts } from "./variantsOfStarts.ts";
 
 /** One of them. */
 export interface Variant {

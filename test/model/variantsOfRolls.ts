@@ -9,9 +9,9 @@ import {
   resizing,
   withHoldings,
   without,
-} from "./broken";
-import { realRules } from "./rules";
-import type { Variant } from "./variants";
+} from "./broken.ts";
+import { realRules } from "./rules.ts";
+import type { Variant } from "./variants.ts";
 
 /** Variants that break the roll call: which copy is the newest, which members continue, and which must be accounted for. */
 export const variantsOfRolls: readonly Variant[] = [

@@ -9,10 +9,10 @@ import {
   withData,
   without,
   withRecord,
-} from "./broken";
-import { amongRoster, deletedData, joinedLast, sameId } from "./brokenEffects";
-import { realRules } from "./rules";
-import type { Variant } from "./variants";
+} from "./broken.ts";
+import { amongRoster, deletedData, joinedLast, sameId } from "./brokenEffects.ts";
+import { realRules } from "./rules.ts";
+import type { Variant } from "./variants.ts";
 
 /** Variants that break the rules for starts, identities, volumes and the record. */
 export const variantsOfStarts: readonly Variant[] = [

@@ -1,21 +1,21 @@
 /** The state of a run: bucket, members, machines, volumes and processes. */
 
-import type { Attestation } from "../../scripts/agent/cluster/memberReports";
-import type { Action, BackupFact } from "../../scripts/agent/decisions/facts";
-import type { JournalObject } from "../../scripts/agent/cluster/journalKey";
-import type { ClusterRecord } from "../../scripts/agent/cluster/record";
-import { storage } from "../../components/contract/storage";
-import { Bucket } from "./bucket";
-import { freshVolume, type Folder, type Volume } from "./disk";
-import { Etcd, lastWords, type Network } from "./etcd";
-import { firstLog } from "./firstLog";
-import type { Hostile } from "./hostile";
-import type { Piece } from "./journal";
-import { Ledger } from "./ledger";
-import { configurationAt, tear, type Configuration, type Entry } from "./log";
-import { Random } from "./random";
-import type { Rules } from "./rules";
-import type { Scenario } from "./scenario";
+import type { Attestation } from "../../scripts/agent/cluster/memberReports.ts";
+import type { Action, BackupFact } from "../../scripts/agent/decisions/facts.ts";
+import type { JournalObject } from "../../scripts/agent/cluster/journalKey.ts";
+import type { ClusterRecord } from "../../scripts/agent/cluster/record.ts";
+import { storage } from "../../components/contract/storage.ts";
+import { Bucket } from "./bucket.ts";
+import { freshVolume, type Folder, type Volume } from "./disk.ts";
+import { Etcd, lastWords, type Network } from "./etcd.ts";
+import { firstLog } from "./firstLog.ts";
+import type { Hostile } from "./hostile.ts";
+import type { Piece } from "./journal.ts";
+import { Ledger } from "./ledger.ts";
+import { configurationAt, tear, type Configuration, type Entry } from "./log.ts";
+import { Random } from "./random.ts";
+import type { Rules } from "./rules.ts";
+import type { Scenario } from "./scenario.ts";
 
 /** A step by step program: what it yields says what it is about to do. */
 export type Program = Generator<string, void, void>;

@@ -1,6 +1,5 @@
 /**
- * Parts of the agent, bundled like the real agent, for tests that run them with real etcds. The agent's sources are CommonJS with imports
- * that Node cannot run directly; the functions that the tests use are declared here.
+ * Parts of the agent, bundled like the real agent, for tests that run them with real etcds. Every bundle is an agent of its own, with its own root folder; the functions that the tests use are declared here.
  */
 
 import { createRequire } from "node:module";

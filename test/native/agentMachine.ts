@@ -1,6 +1,5 @@
 /**
- * A machine's agent in its own root folder. Its decisions and effects are real; the programs that would change this host are replaced. The
- * agent's sources are CommonJS with imports that Node cannot run directly; the functions that the tests use are declared here.
+ * A machine's agent in its own root folder. Its decisions and effects are real; the programs that would change this host are replaced. Every bundle is an agent of its own, with its own root folder; the functions that the tests use are declared here.
  */
 
 import { execFileSync } from "node:child_process";

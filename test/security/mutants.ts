@@ -3,7 +3,7 @@
  * denial. A mutant that survives all questions shows a clause without effect, or a missing question.
  */
 
-import { listOf, type PolicyDocument, type PolicyStatement } from "#security/simulator";
+import { listOf, type PolicyDocument, type PolicyStatement } from "./simulator.ts";
 
 /** A policy with one clause loosened. */
 export interface PolicyMutant {

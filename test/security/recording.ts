@@ -5,7 +5,7 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 
-import type { AccessRequest } from "#security/simulator";
+import type { AccessRequest } from "./simulator.ts";
 
 /** What the front records of a call (lab/front/callLog.ts), as far as it is read here. */
 export interface RecordedCall {

@@ -11,13 +11,13 @@ import { accountId, runFolder } from "../../lab/paths.ts";
 import { Cluster, writeConfig, type TestStack } from "../faults/harness/cluster.ts";
 import { backUp } from "../faults/harness/machine.ts";
 import { inside, must, repository, waitFor } from "../lab/support.ts";
-import { machineControls } from "#security/controls/machine";
-import { machineQuestions, readFacts } from "#security/controls/machineFacts";
-import { resourceControls } from "#security/controls/resources";
-import { callAws, connect } from "#security/lab/attempts";
-import { readStack, type DeployedStack } from "#security/lab/deployed";
-import { evaluate, policiesInForce } from "#security/lab/inForce";
-import { kindsOf, readCalls, recordedKinds } from "#security/recording";
+import { machineControls } from "./controls/machine.ts";
+import { machineQuestions, readFacts } from "./controls/machineFacts.ts";
+import { resourceControls } from "./controls/resources.ts";
+import { callAws, connect } from "./lab/attempts.ts";
+import { readStack, type DeployedStack } from "./lab/deployed.ts";
+import { evaluate, policiesInForce } from "./lab/inForce.ts";
+import { kindsOf, readCalls, recordedKinds } from "./recording.ts";
 
 /**
  * A cluster in the lab that does everything for which machines call AWS; then its state, its machines, its network and every call it

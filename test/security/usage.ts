@@ -1,6 +1,6 @@
 /** Finds the actions, resources and conditions of a policy that given calls need. */
 
-import { listOf, type AccessRequest, type PolicyDocument } from "#security/simulator";
+import { listOf, type AccessRequest, type PolicyDocument } from "./simulator.ts";
 
 /** A call, and the statements that allow it. */
 export interface AllowedCall {

@@ -1,9 +1,9 @@
 /** Mocks the aws, tls and command providers, for exactly the resource types that the component may use. */
 
-import { knownRegions } from "../../components/plan/network/regions";
+import { knownRegions } from "../../components/plan/network/regions.ts";
 import { createHash } from "node:crypto";
 
-import type { Answers, Outputs } from "./recordingMocks";
+import type { Answers, Outputs } from "./recordingMocks.ts";
 
 /** Hexadecimal digits that depend on a name only. */
 function digits(name: string, count: number): string {

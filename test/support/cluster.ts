@@ -1,8 +1,8 @@
 /** Runs the component under mocks. */
 
-import { EtcdCluster, type EtcdClusterArgs } from "../../components/index";
-import { answers, outputs } from "./awsMocks";
-import { record, type Recording } from "./recordingMocks";
+import { EtcdCluster, type EtcdClusterArgs } from "../../components/index.ts";
+import { answers, outputs } from "./awsMocks.ts";
+import { record, type Recording } from "./recordingMocks.ts";
 
 /** A cluster's minimal arguments. */
 export const leastArgs: EtcdClusterArgs = {

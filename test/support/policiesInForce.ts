@@ -5,12 +5,12 @@ import {
   bucketPolicy,
   keyPolicy,
   memberRolePolicy,
-} from "../../components/plan/policies/iamDocuments";
-import { physicalNames } from "../../components/plan/names";
-import type { PolicyDocument } from "../../components/plan/policies/policyDocument";
-import { Asker } from "../security/questions/question";
-import type { CallScope, Names } from "../security/recording";
-import type { PoliciesInForce } from "../security/simulator";
+} from "../../components/plan/policies/iamDocuments.ts";
+import { physicalNames } from "../../components/plan/names.ts";
+import type { PolicyDocument } from "../../components/plan/policies/policyDocument.ts";
+import { Asker } from "../security/questions/question.ts";
+import type { CallScope, Names } from "../security/recording.ts";
+import type { PoliciesInForce } from "../security/simulator.ts";
 
 /** The cluster whose policies are tested. */
 export const scope: CallScope = {

@@ -6,7 +6,7 @@
 import { runInThisContext } from "node:vm";
 
 import * as pulumi from "@pulumi/pulumi";
-import { MockMonitor, type MockResourceArgs } from "@pulumi/pulumi/runtime/mocks";
+import { MockMonitor, type MockResourceArgs } from "@pulumi/pulumi/runtime/mocks.js";
 
 const jests = runInThisContext("Error") as ErrorConstructor;
 

@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 
-import { publishedSums } from "./releases";
+import { publishedSums } from "./releases.ts";
 
 /** A file that machines download from the bucket and verify by its hash: either a local file or a download. */
 export interface ArtifactSource {

@@ -1,8 +1,8 @@
 /** Computes etcd's settings. */
 
-import { etcdMinor, type EtcdMinor } from "../../contract/etcdVersions";
-import { dataDirectory, pkiFiles } from "../../contract/machinePaths";
-import { ports } from "../../contract/ports";
+import { etcdMinor, type EtcdMinor } from "../../contract/etcdVersions.ts";
+import { dataDirectory, pkiFiles } from "../../contract/machinePaths.ts";
+import { ports } from "../../contract/ports.ts";
 
 /** The inputs of etcd's settings. */
 export interface EtcdSettings {

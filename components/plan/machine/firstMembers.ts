@@ -1,6 +1,6 @@
 /** Lists the members with which a cluster begins. */
 
-import type { MemberConfig } from "../../contract/memberConfig";
+import type { MemberConfig } from "../../contract/memberConfig.ts";
 
 /** One of the members with which a cluster begins. */
 export type FirstMember = MemberConfig["initialMembers"][number];

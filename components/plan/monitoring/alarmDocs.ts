@@ -1,8 +1,8 @@
 /** Makes the runbooks' list of alarms from the table; scripts/build/alarms.mjs puts it into docs/operations.md. */
 
-import { alarms, type Alarm, type AlarmBasis } from "./alarms";
-import { resolveOptions } from "../settings/options";
-import { prometheusRules } from "./prometheusRules";
+import { alarms, type Alarm, type AlarmBasis } from "./alarms.ts";
+import { resolveOptions } from "../settings/options.ts";
+import { prometheusRules } from "./prometheusRules.ts";
 
 /** Comments around the list in docs/operations.md. */
 export const marks = {

@@ -5,9 +5,9 @@
  * raises every alarm.
  */
 
-import { quorum } from "../network/layout";
-import type { ResolvedMonitoring } from "../settings/monitoring";
-import * as prometheus from "./prometheusExpressions";
+import { quorum } from "../network/layout.ts";
+import type { ResolvedMonitoring } from "../settings/monitoring.ts";
+import * as prometheus from "./prometheusExpressions.ts";
 
 /** What the table depends on. */
 export interface AlarmBasis {

@@ -5,7 +5,7 @@
  * metric `backupAge` in the namespace `EtcdCluster` `etcdcluster_backup_age_maximum`.
  */
 
-import { metricNamespace } from "../../contract/tags";
+import { metricNamespace } from "../../contract/tags.ts";
 
 /** The exporter's name for a metric. */
 export function exported(metric: string, statistic: string): string {

@@ -1,6 +1,6 @@
 /** The complete table of the cluster's security group rules. */
 
-import { ports } from "../../contract/ports";
+import { ports } from "../../contract/ports.ts";
 
 /** The cluster's security groups. */
 export const securityGroups = {

@@ -1,6 +1,6 @@
 /** Decides the subnets and the members' zones. */
 
-import { contains, formatCidr, parseAddress, parseCidr, subBlock } from "./ipv4";
+import { contains, formatCidr, parseAddress, parseCidr, subBlock } from "./ipv4.ts";
 
 /** The subnets of one zone. */
 export interface ZoneSubnets {

@@ -1,7 +1,7 @@
 /** Policies that let CloudWatch publish the cluster's alarms. */
 
-import { physicalNames } from "../names";
-import type { PolicyDocument, Scope, Statement } from "./policyDocument";
+import { physicalNames } from "../names.ts";
+import type { PolicyDocument, Scope, Statement } from "./policyDocument.ts";
 
 /** Condition that the caller is CloudWatch, for an alarm of this cluster. */
 function ofItsAlarms({

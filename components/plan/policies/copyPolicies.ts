@@ -1,7 +1,7 @@
 /** Policies by which S3 copies the bucket to another region. */
 
-import { recoveryPrefixes } from "../../contract/storage";
-import { policy, via, type PolicyDocument, type Scope } from "./policyDocument";
+import { recoveryPrefixes } from "../../contract/storage.ts";
+import { policy, via, type PolicyDocument, type Scope } from "./policyDocument.ts";
 
 /** What S3 copies, and where to. */
 export interface CopyScope extends Pick<Scope, "region"> {

@@ -3,10 +3,10 @@
  * that. Nothing allows deleting objects from the bucket.
  */
 
-import { expiryTag, storage, thinnedTag } from "../../contract/storage";
-import { identityTags, metricNamespace } from "../../contract/tags";
-import { keyForAlarms } from "./alarmPolicies";
-import { policy, via, type PolicyDocument, type Scope, type Statement } from "./policyDocument";
+import { expiryTag, storage, thinnedTag } from "../../contract/storage.ts";
+import { identityTags, metricNamespace } from "../../contract/tags.ts";
+import { keyForAlarms } from "./alarmPolicies.ts";
+import { policy, via, type PolicyDocument, type Scope, type Statement } from "./policyDocument.ts";
 
 /** The resources of a member's role. */
 export interface MemberScope extends Scope {

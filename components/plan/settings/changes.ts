@@ -2,8 +2,8 @@
 
 import type { z } from "zod";
 
-import type { Problem } from "../../contract/problems";
-import type { forms } from "./forms";
+import type { Problem } from "../../contract/problems.ts";
+import type { forms } from "./forms.ts";
 
 /** What happens when a setting of a running cluster is changed. */
 export type Change =

@@ -1,7 +1,7 @@
 /** Checks the AWS provider's default tags. */
 
-import type { Problem } from "../../contract/problems";
-import { identityTags } from "../../contract/tags";
+import type { Problem } from "../../contract/problems.ts";
+import { identityTags } from "../../contract/tags.ts";
 
 /** Most tags that a resource can have. */
 const most = 50;

@@ -1,6 +1,6 @@
 /** Refuses the name of an existing cluster, or of a destroyed one whose data was kept. */
 
-import type { Problem } from "../../contract/problems";
+import type { Problem } from "../../contract/problems.ts";
 
 /** What exists in AWS under the same cluster name, but was not built by this component. */
 export interface EarlierCluster {

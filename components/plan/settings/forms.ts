@@ -5,9 +5,9 @@
 
 import { z } from "zod";
 
-import { KeyAccess } from "../../contract/accessControl";
-import { Egress, RecoveryMode } from "./options";
-import type { Problem } from "../../contract/problems";
+import { KeyAccess } from "../../contract/accessControl.ts";
+import { Egress, RecoveryMode } from "./options.ts";
+import type { Problem } from "../../contract/problems.ts";
 
 /** Whether a value becomes known only later: an output of Pulumi, or a promise. */
 function isLater(value: unknown): boolean {

@@ -1,7 +1,7 @@
 /** Checks the setting `kmsKeyArn`. */
 
-import { kmsKeyArn } from "../../contract/memberConfig";
-import type { Problem } from "../../contract/problems";
+import { kmsKeyArn } from "../../contract/memberConfig.ts";
+import type { Problem } from "../../contract/problems.ts";
 
 /**
  * What is wrong with the ARN of an existing key; docs/security.md has what its policy must admit. Roles name the key itself, so an alias

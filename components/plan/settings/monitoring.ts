@@ -1,6 +1,6 @@
 /** Defaults and limits of the monitoring settings. */
 
-import type { Problem } from "../../contract/problems";
+import type { Problem } from "../../contract/problems.ts";
 
 /** The settings of monitoring; EtcdClusterArgs documents each. */
 export interface MonitoringOptions {

@@ -1,9 +1,9 @@
 /** Checks that AWS offers the configured zones, instance types and images. */
 
-import type { Problem } from "../../contract/problems";
-import { architectureOf, type Architecture } from "../machine/artifacts";
-import type { Places } from "../network/layout";
-import { isZoneOf } from "../network/regions";
+import type { Problem } from "../../contract/problems.ts";
+import { architectureOf, type Architecture } from "../machine/artifacts.ts";
+import type { Places } from "../network/layout.ts";
+import { isZoneOf } from "../network/regions.ts";
 
 /** The settings that name an instance type. */
 const typeSettings = ["instanceType", "bastionInstanceType"] as const;

@@ -4,13 +4,17 @@ import {
   resolveAccess,
   type Access,
   type AccessControlOptions,
-} from "../../contract/accessControl";
-import { firstAuthorities } from "../../contract/authorities";
-import type { ArtifactSource } from "../machine/artifacts";
-import { etcdLimits } from "../machine/etcdEnvironment";
-import { resolveMonitoring, type MonitoringOptions, type ResolvedMonitoring } from "./monitoring";
-import { physicalNames } from "../names";
-import { defaultZones } from "../network/regions";
+} from "../../contract/accessControl.ts";
+import { firstAuthorities } from "../../contract/authorities.ts";
+import type { ArtifactSource } from "../machine/artifacts.ts";
+import { etcdLimits } from "../machine/etcdEnvironment.ts";
+import {
+  resolveMonitoring,
+  type MonitoringOptions,
+  type ResolvedMonitoring,
+} from "./monitoring.ts";
+import { physicalNames } from "../names.ts";
+import { defaultZones } from "../network/regions.ts";
 
 /** How machines in private subnets reach the AWS API. */
 export const Egress = {

@@ -5,9 +5,9 @@
 
 import { z } from "zod";
 
-import type { Problem } from "../../contract/problems";
-import type { SettingValues } from "./changes";
-import { contains, formatCidr, isReserved, parseAddress, parseCidr } from "../network/ipv4";
+import type { Problem } from "../../contract/problems.ts";
+import type { SettingValues } from "./changes.ts";
+import { contains, formatCidr, isReserved, parseAddress, parseCidr } from "../network/ipv4.ts";
 import {
   blockOfAddress,
   maxZones,
@@ -16,8 +16,8 @@ import {
   zoneSubnets,
   type MemberSummary,
   type Places,
-} from "../network/layout";
-import { physicalNames } from "../names";
+} from "../network/layout.ts";
+import { physicalNames } from "../names.ts";
 
 /** Members in a component's outputs of an earlier run. */
 export const rememberedMembers = z.object({

@@ -5,11 +5,11 @@
 
 import { z } from "zod";
 
-import { authoritiesStepProblem } from "../../contract/authorities";
-import { defaultEtcdVersion, etcdFloorProblem, etcdStep } from "../../contract/etcdVersions";
-import { architectureOf } from "../machine/artifacts";
-import { sizes } from "../network/layout";
-import type { Problem } from "../../contract/problems";
+import { authoritiesStepProblem } from "../../contract/authorities.ts";
+import { defaultEtcdVersion, etcdFloorProblem, etcdStep } from "../../contract/etcdVersions.ts";
+import { architectureOf } from "../machine/artifacts.ts";
+import { sizes } from "../network/layout.ts";
+import type { Problem } from "../../contract/problems.ts";
 
 /** Properties of a cluster that cannot change freely. */
 export interface Shape {

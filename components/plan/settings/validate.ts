@@ -1,26 +1,26 @@
 /** The limits of the cluster's settings. */
 
-import { accessProblems } from "../../contract/accessControl";
-import { authoritiesProblem } from "../../contract/authorities";
-import { etcdVersionProblem } from "../../contract/etcdVersions";
-import { expiryTag } from "../../contract/storage";
-import { mostObjectTags } from "../../contract/tags";
-import { architectureOf } from "../machine/artifacts";
-import { kmsKeyProblem } from "./kmsKey";
-import { quorum, sizes, toleratedFailures } from "../network/layout";
-import { validateMonitoring } from "./monitoring";
-import { clusterNameProblem } from "../names";
-import { RecoveryMode, type ResolvedOptions } from "./options";
-import type { Problem } from "../../contract/problems";
+import { accessProblems } from "../../contract/accessControl.ts";
+import { authoritiesProblem } from "../../contract/authorities.ts";
+import { etcdVersionProblem } from "../../contract/etcdVersions.ts";
+import { expiryTag } from "../../contract/storage.ts";
+import { mostObjectTags } from "../../contract/tags.ts";
+import { architectureOf } from "../machine/artifacts.ts";
+import { kmsKeyProblem } from "./kmsKey.ts";
+import { quorum, sizes, toleratedFailures } from "../network/layout.ts";
+import { validateMonitoring } from "./monitoring.ts";
+import { clusterNameProblem } from "../names.ts";
+import { RecoveryMode, type ResolvedOptions } from "./options.ts";
+import type { Problem } from "../../contract/problems.ts";
 import {
   hasDebianImages,
   isKnownRegion,
   isRegionName,
   knownRegions,
   partitionOf,
-} from "../network/regions";
-import { validateArtifacts } from "./validateArtifacts";
-import { validateNetwork } from "./validateNetwork";
+} from "../network/regions.ts";
+import { validateArtifacts } from "./validateArtifacts.ts";
+import { validateNetwork } from "./validateNetwork.ts";
 
 /** A number within limits. */
 interface Range {

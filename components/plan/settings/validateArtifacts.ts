@@ -1,7 +1,7 @@
 /** Checks the setting `artifacts`. */
 
-import type { Problem } from "../../contract/problems";
-import { defaultEtcdVersion, etcdVersionProblem } from "../../contract/etcdVersions";
+import type { Problem } from "../../contract/problems.ts";
+import { defaultEtcdVersion, etcdVersionProblem } from "../../contract/etcdVersions.ts";
 import {
   architectureOf,
   mistakenFor,
@@ -10,8 +10,8 @@ import {
   withoutKeys,
   type ArtifactSource,
   type Release,
-} from "../machine/artifacts";
-import type { ResolvedOptions } from "./options";
+} from "../machine/artifacts.ts";
+import type { ResolvedOptions } from "./options.ts";
 
 /**
  * What is wrong with the sources of archives.

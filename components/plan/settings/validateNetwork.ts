@@ -1,6 +1,6 @@
 /** The limits of the network's settings. */
 
-import { formatCidr, overlaps, parseAddress, parseCidr, type Cidr } from "../network/ipv4";
+import { formatCidr, overlaps, parseAddress, parseCidr, type Cidr } from "../network/ipv4.ts";
 import {
   blockOfAddress,
   maxZones,
@@ -9,11 +9,11 @@ import {
   subnetBits,
   toleratedFailures,
   zonesNeeded,
-} from "../network/layout";
-import { domainProblem, isCertificateName } from "../names";
-import { Egress, type ResolvedOptions } from "./options";
-import type { Problem } from "../../contract/problems";
-import { isKnownRegion, isRegionName, isZoneOf } from "../network/regions";
+} from "../network/layout.ts";
+import { domainProblem, isCertificateName } from "../names.ts";
+import { Egress, type ResolvedOptions } from "./options.ts";
+import type { Problem } from "../../contract/problems.ts";
+import { isKnownRegion, isRegionName, isZoneOf } from "../network/regions.ts";
 
 /** Smallest and largest subnets and VPCs of AWS. */
 const awsPrefixes = { largestVpc: 16, smallestSubnet: 28 };

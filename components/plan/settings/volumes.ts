@@ -1,6 +1,6 @@
 /** Refuses to work on a cluster whose replaced volumes are not in Pulumi's state yet. */
 
-import type { Problem } from "../../contract/problems";
+import type { Problem } from "../../contract/problems.ts";
 
 /** A member's volume that no longer exists, and other volumes with the member's tags. */
 export interface LostVolume {

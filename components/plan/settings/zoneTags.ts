@@ -1,7 +1,7 @@
 /** Decides which tags the cluster's hosted zone gets. Route 53 adds or removes ten in a call, and the AWS provider makes only one. */
 
-import type { Problem } from "../../contract/problems";
-import { identityTags } from "../../contract/tags";
+import type { Problem } from "../../contract/problems.ts";
+import { identityTags } from "../../contract/tags.ts";
 
 /** Most tags in one call of Route 53's `ChangeTagsForResource`. */
 export const mostZoneTags = 10;

@@ -3,11 +3,11 @@
 import { readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import { NewLog } from "../adapters/datadir/wal/begin";
-import type { PlacedEntry } from "../adapters/datadir/wal/entries";
-import { logFolder } from "../adapters/datadir/wal/log";
-import { parseEntry, recordTypes } from "../adapters/datadir/wal/protobuf";
-import { walkRecords } from "../adapters/datadir/wal/records";
+import { NewLog } from "../adapters/datadir/wal/begin.ts";
+import type { PlacedEntry } from "../adapters/datadir/wal/entries.ts";
+import { logFolder } from "../adapters/datadir/wal/log.ts";
+import { parseEntry, recordTypes } from "../adapters/datadir/wal/protobuf.ts";
+import { walkRecords } from "../adapters/datadir/wal/records.ts";
 
 /** The log is applied whenever it reaches this size. Each portion costs a start of etcd, which reads the whole database. */
 const largestPortion = 128 * 2 ** 20;

@@ -3,20 +3,25 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { WrongContent } from "../adapters/aws/objectStore";
-import { readDatabase } from "../adapters/datadir/database";
-import type { EtcdEndpoint } from "../adapters/etcd/client";
-import { askRestored, drillMember, drillPeerUrl, NotStarted } from "../adapters/etcd/restoredEtcd";
-import { restoreSnapshot } from "../adapters/etcd/snapshot";
-import type { Machine } from "../adapters/machine/desiredState";
-import { quotaOf } from "../adapters/machine/etcdEnvironment";
-import { reasonOf, say } from "../adapters/os/log";
-import { paths } from "../adapters/os/paths";
-import { mustHaveRoom, withWorkFolder } from "../adapters/volume/scratch";
-import type { Backup } from "../cluster/backupKey";
-import type { KeysAtRevision } from "../cluster/memberList";
-import { compareRestored, type DrillResult } from "../decisions/drill";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { WrongContent } from "../adapters/aws/objectStore.ts";
+import { readDatabase } from "../adapters/datadir/database.ts";
+import type { EtcdEndpoint } from "../adapters/etcd/client.ts";
+import {
+  askRestored,
+  drillMember,
+  drillPeerUrl,
+  NotStarted,
+} from "../adapters/etcd/restoredEtcd.ts";
+import { restoreSnapshot } from "../adapters/etcd/snapshot.ts";
+import type { Machine } from "../adapters/machine/desiredState.ts";
+import { quotaOf } from "../adapters/machine/etcdEnvironment.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { mustHaveRoom, withWorkFolder } from "../adapters/volume/scratch.ts";
+import type { Backup } from "../cluster/backupKey.ts";
+import type { KeysAtRevision } from "../cluster/memberList.ts";
+import { compareRestored, type DrillResult } from "../decisions/drill.ts";
 import {
   backupMetadata,
   fetchBackup,
@@ -24,7 +29,7 @@ import {
   newestRestorable,
   recordedExpectation,
   tried,
-} from "./store";
+} from "./store.ts";
 
 /** What a drill works with. */
 export interface Drill {

@@ -5,16 +5,16 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { insist } from "../adapters/aws/insist";
-import type { Bucket } from "../adapters/aws/s3";
-import { LeaderLog } from "../adapters/datadir/wal/entries";
-import { unbrokenLog, type UnbrokenLog } from "../cluster/journal";
-import { journalKey } from "../cluster/journalKey";
-import type { Rank } from "../cluster/logPosition";
-import type { MemberStatus } from "../cluster/memberList";
-import { Pack, stamped, type Stamped } from "./journalPack";
-import { leadersCopy, leadersOf, type Copy } from "./journalStore";
-import { listBackups, newestBackup } from "./store";
+import { insist } from "../adapters/aws/insist.ts";
+import type { Bucket } from "../adapters/aws/s3.ts";
+import { LeaderLog } from "../adapters/datadir/wal/entries.ts";
+import { unbrokenLog, type UnbrokenLog } from "../cluster/journal.ts";
+import { journalKey } from "../cluster/journalKey.ts";
+import type { Rank } from "../cluster/logPosition.ts";
+import type { MemberStatus } from "../cluster/memberList.ts";
+import { Pack, stamped, type Stamped } from "./journalPack.ts";
+import { leadersCopy, leadersOf, type Copy } from "./journalStore.ts";
+import { listBackups, newestBackup } from "./store.ts";
 
 /** What the journal needs. */
 export interface JournalTask {

@@ -2,9 +2,9 @@
 
 import { createHash } from "node:crypto";
 
-import { entriesOf, pieceBytes, type Piece } from "../adapters/datadir/wal/entries";
-import { Frames } from "../adapters/datadir/wal/frame";
-import { recordTypes } from "../adapters/datadir/wal/protobuf";
+import { entriesOf, pieceBytes, type Piece } from "../adapters/datadir/wal/entries.ts";
+import { Frames } from "../adapters/datadir/wal/frame.ts";
+import { recordTypes } from "../adapters/datadir/wal/protobuf.ts";
 
 /** A piece, with the other fields of its key. */
 export interface Stamped extends Piece {

@@ -3,23 +3,23 @@
 import { mkdir, readFile, rename, rm, stat, truncate } from "node:fs/promises";
 import { join } from "node:path";
 
-import { insist } from "../adapters/aws/insist";
-import { WrongContent } from "../adapters/aws/objectStore";
-import type { Bucket } from "../adapters/aws/s3";
-import { sealBytes } from "../adapters/datadir/snapshotFile";
-import { entriesOf, largestPiece, type PlacedEntry } from "../adapters/datadir/wal/entries";
-import { isV2Request, setsVersion, withoutRequest } from "../adapters/datadir/wal/request";
-import { restoreSnapshot } from "../adapters/etcd/snapshot";
-import { initialCluster } from "../adapters/machine/etcdEnvironment";
-import type { Backup } from "../cluster/backupKey";
-import type { BackupFact, Birth } from "../decisions/facts";
-import { inventions, unbrokenLog } from "../cluster/journal";
-import { peerUrlOf } from "../cluster/memberList";
-import type { JournalObject } from "../cluster/journalKey";
-import type { Rank } from "../cluster/logPosition";
-import { AppliedLog, type Apply } from "./appliedLog";
-import { journalBehind } from "./journalStore";
-import { fetchBackup, fetchVerified } from "./store";
+import { insist } from "../adapters/aws/insist.ts";
+import { WrongContent } from "../adapters/aws/objectStore.ts";
+import type { Bucket } from "../adapters/aws/s3.ts";
+import { sealBytes } from "../adapters/datadir/snapshotFile.ts";
+import { entriesOf, largestPiece, type PlacedEntry } from "../adapters/datadir/wal/entries.ts";
+import { isV2Request, setsVersion, withoutRequest } from "../adapters/datadir/wal/request.ts";
+import { restoreSnapshot } from "../adapters/etcd/snapshot.ts";
+import { initialCluster } from "../adapters/machine/etcdEnvironment.ts";
+import type { Backup } from "../cluster/backupKey.ts";
+import type { BackupFact, Birth } from "../decisions/facts.ts";
+import { inventions, unbrokenLog } from "../cluster/journal.ts";
+import { peerUrlOf } from "../cluster/memberList.ts";
+import type { JournalObject } from "../cluster/journalKey.ts";
+import type { Rank } from "../cluster/logPosition.ts";
+import { AppliedLog, type Apply } from "./appliedLog.ts";
+import { journalBehind } from "./journalStore.ts";
+import { fetchBackup, fetchVerified } from "./store.ts";
 
 /** The result of joining a backup and the log after it. */
 export interface Assembled {

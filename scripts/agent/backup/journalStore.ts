@@ -2,23 +2,23 @@
 
 import { createHash } from "node:crypto";
 
-import { memberNames, storage, thinnedTag } from "../../../components/contract/storage";
-import { insist } from "../adapters/aws/insist";
-import { WrongContent } from "../adapters/aws/objectStore";
-import type { Bucket } from "../adapters/aws/s3";
-import { say } from "../adapters/os/log";
-import { inventions, lastTerms, unbrokenLog, writtenByLeaders } from "../cluster/journal";
-import { journalPosition, parseJournalKey, type JournalObject } from "../cluster/journalKey";
+import { memberNames, storage, thinnedTag } from "../../../components/contract/storage.ts";
+import { insist } from "../adapters/aws/insist.ts";
+import { WrongContent } from "../adapters/aws/objectStore.ts";
+import type { Bucket } from "../adapters/aws/s3.ts";
+import { say } from "../adapters/os/log.ts";
+import { inventions, lastTerms, unbrokenLog, writtenByLeaders } from "../cluster/journal.ts";
+import { journalPosition, parseJournalKey, type JournalObject } from "../cluster/journalKey.ts";
 import {
   leadersByMost,
   leadersPrefix,
   parseLeaderKey,
   type LeaderWord,
   type Leaders,
-} from "../cluster/leaders";
-import { compareRanks, type Rank } from "../cluster/logPosition";
-import type { ClusterRecord } from "../cluster/record";
-import type { BackupFact, Birth } from "../decisions/facts";
+} from "../cluster/leaders.ts";
+import { compareRanks, type Rank } from "../cluster/logPosition.ts";
+import type { ClusterRecord } from "../cluster/record.ts";
+import type { BackupFact, Birth } from "../decisions/facts.ts";
 
 type Keys = Pick<Bucket, "keys" | "list">;
 

@@ -5,16 +5,16 @@
 
 import { z } from "zod";
 
-import { memberNames, storage } from "../../../components/contract/storage";
-import { WrongContent } from "../adapters/aws/objectStore";
-import type { Bucket } from "../adapters/aws/s3";
-import { checkDatabase, readDatabase } from "../adapters/datadir/database";
-import { hashOfFile } from "../adapters/os/files";
-import { reasonOf, say } from "../adapters/os/log";
-import { newestFirst, parseBackupKey, type Backup } from "../cluster/backupKey";
-import type { KeysAtRevision } from "../cluster/memberList";
-import type { BackupFact } from "../decisions/facts";
-import { expendable, type Thinning } from "../decisions/thinning";
+import { memberNames, storage } from "../../../components/contract/storage.ts";
+import { WrongContent } from "../adapters/aws/objectStore.ts";
+import type { Bucket } from "../adapters/aws/s3.ts";
+import { checkDatabase, readDatabase } from "../adapters/datadir/database.ts";
+import { hashOfFile } from "../adapters/os/files.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import { newestFirst, parseBackupKey, type Backup } from "../cluster/backupKey.ts";
+import type { KeysAtRevision } from "../cluster/memberList.ts";
+import type { BackupFact } from "../decisions/facts.ts";
+import { expendable, type Thinning } from "../decisions/thinning.ts";
 
 /** All backups up to a generation, newest first. */
 export async function listBackups(bucket: Bucket, generation: number): Promise<Backup[]> {

@@ -2,22 +2,22 @@
 
 import { join } from "node:path";
 
-import { renewRecord } from "../adapters/aws/recordStore";
-import { readDatabase, type DatabaseFacts } from "../adapters/datadir/database";
-import { proveSnapshot } from "../adapters/datadir/snapshotFile";
-import { throughEndpoint, type EtcdEndpoint } from "../adapters/etcd/client";
-import { saveSnapshot } from "../adapters/etcd/snapshot";
-import { approvedState, type Machine } from "../adapters/machine/desiredState";
-import { quotaOf } from "../adapters/machine/etcdEnvironment";
-import { step } from "../adapters/os/failpoint";
-import { withLock } from "../adapters/os/lock";
-import { reasonOf, say } from "../adapters/os/log";
-import { paths } from "../adapters/os/paths";
-import { readMarker } from "../adapters/volume/filesystem";
-import { mustHaveRoom, withWorkFolder } from "../adapters/volume/scratch";
-import { backupKey, parseBackupKey, type Backup } from "../cluster/backupKey";
-import type { KeyHash } from "../cluster/memberList";
-import type { Marker } from "../cluster/volumeMarker";
+import { renewRecord } from "../adapters/aws/recordStore.ts";
+import { readDatabase, type DatabaseFacts } from "../adapters/datadir/database.ts";
+import { proveSnapshot } from "../adapters/datadir/snapshotFile.ts";
+import { throughEndpoint, type EtcdEndpoint } from "../adapters/etcd/client.ts";
+import { saveSnapshot } from "../adapters/etcd/snapshot.ts";
+import { approvedState, type Machine } from "../adapters/machine/desiredState.ts";
+import { quotaOf } from "../adapters/machine/etcdEnvironment.ts";
+import { step } from "../adapters/os/failpoint.ts";
+import { withLock } from "../adapters/os/lock.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { readMarker } from "../adapters/volume/filesystem.ts";
+import { mustHaveRoom, withWorkFolder } from "../adapters/volume/scratch.ts";
+import { backupKey, parseBackupKey, type Backup } from "../cluster/backupKey.ts";
+import type { KeyHash } from "../cluster/memberList.ts";
+import type { Marker } from "../cluster/volumeMarker.ts";
 
 /** Why a backup is taken; stored with it, for operators. */
 export const reasonPattern = /^[a-z][A-Za-z]{0,31}$/;

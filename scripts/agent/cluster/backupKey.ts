@@ -4,8 +4,8 @@
  * the bucket lists a member's backups oldest first.
  */
 
-import { storage } from "../../../components/contract/storage";
-import { compareRanks, type Rank } from "./logPosition";
+import { storage } from "../../../components/contract/storage.ts";
+import { compareRanks, type Rank } from "./logPosition.ts";
 
 /** A backup, as its key describes it. */
 export interface Backup {

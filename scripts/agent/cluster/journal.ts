@@ -1,8 +1,8 @@
 /** Finds overlaps and gaps in the journal from the keys alone, without a download. */
 
-import type { JournalObject } from "./journalKey";
-import type { Leaders } from "./leaders";
-import { compareRanks, type Rank } from "./logPosition";
+import type { JournalObject } from "./journalKey.ts";
+import type { Leaders } from "./leaders.ts";
+import { compareRanks, type Rank } from "./logPosition.ts";
 
 /** The longest unbroken log after a position. */
 export interface UnbrokenLog {

@@ -7,9 +7,9 @@
  * minute and stays until a later backup is proven. Marking each second's object for expiry would cost as much as putting it.
  */
 
-import { storage } from "../../../components/contract/storage";
-import { padded } from "./backupKey";
-import type { Rank } from "./logPosition";
+import { storage } from "../../../components/contract/storage.ts";
+import { padded } from "./backupKey.ts";
+import type { Rank } from "./logPosition.ts";
 
 /** An object of the journal, as its key describes it. */
 export interface JournalObject {

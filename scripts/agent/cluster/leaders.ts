@@ -5,9 +5,9 @@
  * generation 1.
  */
 
-import { storage } from "../../../components/contract/storage";
-import { padded } from "./backupKey";
-import { quorumOf } from "./record";
+import { storage } from "../../../components/contract/storage.ts";
+import { padded } from "./backupKey.ts";
+import { quorumOf } from "./record.ts";
 
 /** One member's report about one term. */
 export interface LeaderWord {

@@ -3,7 +3,7 @@
  * peer address.
  */
 
-import { ports } from "../../../components/contract/ports";
+import { ports } from "../../../components/contract/ports.ts";
 
 /** A member's status as it reports it. Ids are hexadecimal, as etcdctl prints them. */
 export interface MemberStatus {

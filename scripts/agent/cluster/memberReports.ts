@@ -5,7 +5,7 @@
 
 import { z } from "zod";
 
-import { rankSchema } from "./logPosition";
+import { rankSchema } from "./logPosition.ts";
 
 const name = z.string().regex(/^m[1-9][0-9]?$/);
 const volumeId = z.string().regex(/^vol-[0-9a-f]{8,17}$/);

@@ -5,8 +5,8 @@
 
 import { z } from "zod";
 
-import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { rankSchema } from "./logPosition";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { rankSchema } from "./logPosition.ts";
 
 const name = z.string().regex(/^m[1-9][0-9]?$/);
 

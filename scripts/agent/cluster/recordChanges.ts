@@ -2,8 +2,8 @@
 
 import { randomUUID } from "node:crypto";
 
-import type { MemberConfig } from "../../../components/contract/memberConfig";
-import type { Attestation } from "./memberReports";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import type { Attestation } from "./memberReports.ts";
 import {
   mostEpochs,
   quorumOf,
@@ -11,7 +11,7 @@ import {
   type NamedSource,
   type RecordContent,
   type Starting,
-} from "./record";
+} from "./record.ts";
 
 const tokenOf = (prefix: string, clusterUid: string, generation: number): string =>
   `${prefix}-${clusterUid}-${generation}`;

@@ -5,7 +5,7 @@ import {
   root,
   type Access,
   type KeyAccess,
-} from "../../../components/contract/accessControl";
+} from "../../../components/contract/accessControl.ts";
 
 /** A permission for the keys from `key` up to, but not including, `end`, as etcd keeps it; bytes in hexadecimal. */
 export interface Permission {

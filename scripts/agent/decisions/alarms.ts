@@ -1,7 +1,13 @@
 /** Decides which of etcd's alarms are real, and which the agent may disarm. */
 
-import type { Alarm, KeyHash, ListedMember, MemberList, MemberStatus } from "../cluster/memberList";
-import { quorumOf } from "../cluster/record";
+import type {
+  Alarm,
+  KeyHash,
+  ListedMember,
+  MemberList,
+  MemberStatus,
+} from "../cluster/memberList.ts";
+import { quorumOf } from "../cluster/record.ts";
 
 /** The id under which etcd raises CORRUPT when members differ and it cannot tell which of them is wrong. */
 const anyMember = "0";

@@ -2,8 +2,8 @@
 
 import { z } from "zod";
 
-import type { Backup } from "../cluster/backupKey";
-import type { MemberStatus } from "../cluster/memberList";
+import type { Backup } from "../cluster/backupKey.ts";
+import type { MemberStatus } from "../cluster/memberList.ts";
 
 /** Schema of how much log has followed a backup. It comes from etcd's own count, which costs no request to the bucket. */
 export const logGrowthSchema = z.strictObject({

@@ -6,7 +6,7 @@
  * defragmented is not healthy, and waits.
  */
 
-import { byNumber, type Alarm } from "../cluster/memberList";
+import { byNumber, type Alarm } from "../cluster/memberList.ts";
 
 /** A database is defragmented from this size and this share of free space on: OpenShift's figures (cluster-etcd-operator). */
 const worthBytes = 100_000_000;

@@ -2,8 +2,8 @@
 
 import { z } from "zod";
 
-import type { Backup } from "../cluster/backupKey";
-import type { KeysAtRevision } from "../cluster/memberList";
+import type { Backup } from "../cluster/backupKey.ts";
+import type { KeysAtRevision } from "../cluster/memberList.ts";
 
 const milliseconds = z.int().min(0);
 

@@ -1,10 +1,10 @@
 /** The facts and actions of the agent's decisions. */
 
-import type { Attestation, Report } from "../cluster/memberReports";
-import type { Disk } from "../cluster/volumeMarker";
-import type { JournalObject } from "../cluster/journalKey";
-import type { Rank } from "../cluster/logPosition";
-import type { ClusterRecord, RecordView } from "../cluster/record";
+import type { Attestation, Report } from "../cluster/memberReports.ts";
+import type { Disk } from "../cluster/volumeMarker.ts";
+import type { JournalObject } from "../cluster/journalKey.ts";
+import type { Rank } from "../cluster/logPosition.ts";
+import type { ClusterRecord, RecordView } from "../cluster/record.ts";
 
 /** Everything that a decision may depend on. Gathered again before each decision, under the machine's lock. */
 export interface Facts {
@@ -122,7 +122,7 @@ export type Action =
   | {
       readonly kind: "start";
       readonly record?: ClusterRecord;
-      readonly marker: import("../cluster/volumeMarker").Marker;
+      readonly marker: import("../cluster/volumeMarker.ts").Marker;
     }
   /** Ask etcd to promote this learner. */
   | { readonly kind: "promote" }

@@ -6,8 +6,8 @@ import {
   type KeyHash,
   type ListedMember,
   type MemberStatus,
-} from "../cluster/memberList";
-import type { RosterMember } from "../cluster/record";
+} from "../cluster/memberList.ts";
+import type { RosterMember } from "../cluster/record.ts";
 
 /** The results of one round of calls to all members. */
 export interface Observation {

@@ -3,11 +3,11 @@
  * without an action is a wait, whose text says what ends it.
  */
 
-import { formatRefusal, type ClusterRecord } from "../cluster/record";
-import type { Disk, Marker } from "../cluster/volumeMarker";
-import type { Action, Facts } from "./facts";
-import { contradiction } from "./recordBelief";
-import { afterAttesting, hasReported, withoutQuorum } from "./quorumLoss";
+import { formatRefusal, type ClusterRecord } from "../cluster/record.ts";
+import type { Disk, Marker } from "../cluster/volumeMarker.ts";
+import type { Action, Facts } from "./facts.ts";
+import { contradiction } from "./recordBelief.ts";
+import { afterAttesting, hasReported, withoutQuorum } from "./quorumLoss.ts";
 
 type WaitName = Extract<Action, { kind: "wait" }>["name"];
 type Blank = Extract<Disk, { kind: "blank" }>;

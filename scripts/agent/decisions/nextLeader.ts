@@ -1,6 +1,6 @@
 /** Decides which member takes over leadership. */
 
-import { byNumber } from "../cluster/memberList";
+import { byNumber } from "../cluster/memberList.ts";
 
 /**
  * Id of the member that should become leader before this one changes. Members change in the order of their names, so the best choice is the

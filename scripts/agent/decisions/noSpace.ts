@@ -3,7 +3,7 @@
  * quota. So it can be disarmed as soon as every member that answers has room; one that comes back full raises it again.
  */
 
-import { byNumber, type MemberStatus } from "../cluster/memberList";
+import { byNumber, type MemberStatus } from "../cluster/memberList.ts";
 
 /** Room below the quota without which the alarm would only be raised again. More than the largest request, less than a step of the setting. */
 const roomShare = 0.05;

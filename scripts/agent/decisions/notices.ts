@@ -1,7 +1,7 @@
 /** Decides what a member does when AWS announces the end of its machine. */
 
-import { leavingSeconds } from "../../../components/contract/balancerCheck";
-import type { Notices } from "../cluster/notices";
+import { leavingSeconds } from "../../../components/contract/balancerCheck.ts";
+import type { Notices } from "../cluster/notices.ts";
 
 /** What the member does about a notice. */
 export type Reaction = {

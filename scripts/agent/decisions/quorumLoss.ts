@@ -3,11 +3,11 @@
  * continue as they are, or from which copy of the data the next generation begins. While one member is silent, they only wait, and name it.
  */
 
-import { compareRanks } from "../cluster/logPosition";
-import { isIntact, type Attestation, type Report } from "../cluster/memberReports";
-import { quorumOf, type ClusterRecord } from "../cluster/record";
-import type { Action, Facts } from "./facts";
-import { copies, type Copy } from "./restoreSources";
+import { compareRanks } from "../cluster/logPosition.ts";
+import { isIntact, type Attestation, type Report } from "../cluster/memberReports.ts";
+import { quorumOf, type ClusterRecord } from "../cluster/record.ts";
+import type { Action, Facts } from "./facts.ts";
+import { copies, type Copy } from "./restoreSources.ts";
 
 /** A roll call is closed after this many seconds without news, because the member that has to act may have lost its data since. */
 const stallSeconds = 600;

@@ -3,9 +3,9 @@
  * there. But while a cluster has a quorum, its generation does not end and none of its members disappears.
  */
 
-import { peerUrlOf } from "../cluster/memberList";
-import { mostEpochs, type ClusterRecord } from "../cluster/record";
-import type { Marker } from "../cluster/volumeMarker";
+import { peerUrlOf } from "../cluster/memberList.ts";
+import { mostEpochs, type ClusterRecord } from "../cluster/record.ts";
+import type { Marker } from "../cluster/volumeMarker.ts";
 
 /**
  * Why a record cannot be right for a member whose own etcd has a quorum; undefined when it can.

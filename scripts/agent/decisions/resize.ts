@@ -3,8 +3,8 @@
  * roster only after every remaining voter has applied its removal.
  */
 
-import { byNumber, type NamedEntry } from "../cluster/memberList";
-import type { ClusterRecord, Starting } from "../cluster/record";
+import { byNumber, type NamedEntry } from "../cluster/memberList.ts";
+import type { ClusterRecord, Starting } from "../cluster/record.ts";
 
 /** A member that the cluster should have. */
 export interface DesiredMember extends Starting {

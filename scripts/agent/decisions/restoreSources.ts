@@ -1,9 +1,9 @@
 /** Ranks the copies of the data from which the next generation may begin. */
 
-import { unbrokenLog } from "../cluster/journal";
-import { compareRanks, type Rank } from "../cluster/logPosition";
-import { quorumOf, type ClusterRecord } from "../cluster/record";
-import type { BackupFact, Facts, Source } from "./facts";
+import { unbrokenLog } from "../cluster/journal.ts";
+import { compareRanks, type Rank } from "../cluster/logPosition.ts";
+import { quorumOf, type ClusterRecord } from "../cluster/record.ts";
+import type { BackupFact, Facts, Source } from "./facts.ts";
 
 /** A copy of the data from which the next generation may begin. */
 export interface Copy {

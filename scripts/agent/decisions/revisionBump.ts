@@ -7,9 +7,9 @@
  * The copies count too, in case a clock is wrong now or was at an earlier restore.
  */
 
-import { parseBackupKey } from "../cluster/backupKey";
-import type { ClusterRecord } from "../cluster/record";
-import type { Roll } from "./facts";
+import { parseBackupKey } from "../cluster/backupKey.ts";
+import type { ClusterRecord } from "../cluster/record.ts";
+import type { Roll } from "./facts.ts";
 
 /** More revisions than etcd makes in a millisecond. */
 const perMillisecond = 100;

@@ -4,11 +4,11 @@
  * of certificates.
  */
 
-import { etcdStep } from "../../../components/contract/etcdVersions";
-import type { ClusterVersion, FirstStep } from "../cluster/clusterVersion";
-import type { NamedEntry } from "../cluster/memberList";
-import { quorumOf, type ClusterRecord } from "../cluster/record";
-import { whyNotLower, type DatabaseSize } from "./noSpace";
+import { etcdStep } from "../../../components/contract/etcdVersions.ts";
+import type { ClusterVersion, FirstStep } from "../cluster/clusterVersion.ts";
+import type { NamedEntry } from "../cluster/memberList.ts";
+import { quorumOf, type ClusterRecord } from "../cluster/record.ts";
+import { whyNotLower, type DatabaseSize } from "./noSpace.ts";
 
 /** What a new desired state changes. */
 export interface Change {

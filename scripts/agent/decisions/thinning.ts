@@ -2,9 +2,9 @@
 
 import { z } from "zod";
 
-import { expiryTag, thinnedTag } from "../../../components/contract/storage";
-import { newestFirst, type Backup } from "../cluster/backupKey";
-import { compareRanks, rankSchema } from "../cluster/logPosition";
+import { expiryTag, thinnedTag } from "../../../components/contract/storage.ts";
+import { newestFirst, type Backup } from "../cluster/backupKey.ts";
+import { compareRanks, rankSchema } from "../cluster/logPosition.ts";
 
 const dayMs = 24 * 3_600_000;
 

@@ -1,13 +1,13 @@
 /** Applies the setting `accessControl` to etcd. */
 
-import { KeyAccess, type Access } from "../../../components/contract/accessControl";
-import type { AuthCalls } from "../adapters/etcd/client";
+import { KeyAccess, type Access } from "../../../components/contract/accessControl.ts";
+import type { AuthCalls } from "../adapters/etcd/client.ts";
 import {
   accessActions,
   type AccessAction,
   type AccessFacts,
   type Permission,
-} from "../decisions/accessControl";
+} from "../decisions/accessControl.ts";
 
 const types = {
   [KeyAccess.read]: "Read",

@@ -1,10 +1,10 @@
 /** Defragments members, as decisions/defragment.ts has decided. */
 
-import type { DefragAction } from "../decisions/defragment";
-import { until } from "../adapters/os/retry";
-import { throughEndpoint, type ClientTls, type EtcdEndpoint } from "../adapters/etcd/client";
-import { say } from "../adapters/os/log";
-import type { MemberStatus } from "../cluster/memberList";
+import type { DefragAction } from "../decisions/defragment.ts";
+import { until } from "../adapters/os/retry.ts";
+import { throughEndpoint, type ClientTls, type EtcdEndpoint } from "../adapters/etcd/client.ts";
+import { say } from "../adapters/os/log.ts";
+import type { MemberStatus } from "../cluster/memberList.ts";
 
 /** Milliseconds for a defragmentation: a base, and an amount per GiB; some 100 MB/s are usual. */
 const defragmentMs = (dbBytes: number): number => 60_000 + 60_000 * (dbBytes / 2 ** 30);

@@ -5,12 +5,12 @@
 
 import { z } from "zod";
 
-import { readIfThere, writeDurably } from "../adapters/os/files";
-import { etcdCountersSchema } from "../adapters/etcd/metrics";
-import { paths } from "../adapters/os/paths";
-import { logGrowthSchema } from "../decisions/backupSchedule";
-import { drillResultSchema } from "../decisions/drill";
-import { thinningSchema } from "../decisions/thinning";
+import { readIfThere, writeDurably } from "../adapters/os/files.ts";
+import { etcdCountersSchema } from "../adapters/etcd/metrics.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { logGrowthSchema } from "../decisions/backupSchedule.ts";
+import { drillResultSchema } from "../decisions/drill.ts";
+import { thinningSchema } from "../decisions/thinning.ts";
 
 const time = z.int().min(0);
 const text = z.string().max(2000);

@@ -2,23 +2,23 @@
 
 import { join } from "node:path";
 
-import { askRestored } from "../adapters/etcd/restoredEtcd";
-import { quotaOf } from "../adapters/machine/etcdEnvironment";
-import { reasonOf, say } from "../adapters/os/log";
-import { paths } from "../adapters/os/paths";
-import { mustHaveRoom, withWorkFolder } from "../adapters/volume/scratch";
-import { holdDrill, liveAt, restoreForDrill, type Drill } from "../backup/drill";
-import { journalBehind, leadersOf } from "../backup/journalStore";
-import { parseBackupKey, type Backup } from "../cluster/backupKey";
-import { unbrokenLog, writtenByLeaders } from "../cluster/journal";
+import { askRestored } from "../adapters/etcd/restoredEtcd.ts";
+import { quotaOf } from "../adapters/machine/etcdEnvironment.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { mustHaveRoom, withWorkFolder } from "../adapters/volume/scratch.ts";
+import { holdDrill, liveAt, restoreForDrill, type Drill } from "../backup/drill.ts";
+import { journalBehind, leadersOf } from "../backup/journalStore.ts";
+import { parseBackupKey, type Backup } from "../cluster/backupKey.ts";
+import { unbrokenLog, writtenByLeaders } from "../cluster/journal.ts";
 import {
   compareRestored,
   drillOk,
   withLog,
   type DrillResult,
   type LogResult,
-} from "../decisions/drill";
-import { recoverFromJournal } from "../recovery/fromJournal";
+} from "../decisions/drill.ts";
+import { recoverFromJournal } from "../recovery/fromJournal.ts";
 
 /** Half of what a recovery applies at once, because the live etcd needs the memory too. */
 const portionBytes = 64 * 2 ** 20;

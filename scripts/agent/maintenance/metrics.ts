@@ -5,14 +5,14 @@
 
 import type { MetricDatum } from "@aws-sdk/client-cloudwatch";
 
-import { metricNamespace } from "../../../components/contract/tags";
-import type { AwsClients } from "../adapters/aws/clients";
-import { ratesBetween, type EtcdCounters } from "../adapters/etcd/metrics";
-import type { AgentState } from "../adapters/machine/agentState";
-import { quotaOf } from "../adapters/machine/etcdEnvironment";
-import { clockSlackMs } from "../decisions/backupSchedule";
-import { drillOk, type DrillResult } from "../decisions/drill";
-import type { UpkeepView } from "./observe";
+import { metricNamespace } from "../../../components/contract/tags.ts";
+import type { AwsClients } from "../adapters/aws/clients.ts";
+import { ratesBetween, type EtcdCounters } from "../adapters/etcd/metrics.ts";
+import type { AgentState } from "../adapters/machine/agentState.ts";
+import { quotaOf } from "../adapters/machine/etcdEnvironment.ts";
+import { clockSlackMs } from "../decisions/backupSchedule.ts";
+import { drillOk, type DrillResult } from "../decisions/drill.ts";
+import type { UpkeepView } from "./observe.ts";
 
 /** The values to send. An unknown value is not sent, and alarms treat missing data as bad. */
 export interface MetricFacts {

@@ -7,23 +7,23 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import type { MemberConfig } from "../../../components/contract/memberConfig";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
 import {
   agentTls,
   answersOf,
   EtcdEndpoint,
   throughEndpoint,
   type ClientTls,
-} from "../adapters/etcd/client";
-import { readQuota } from "../adapters/etcd/metrics";
-import { approvedState, type Machine } from "../adapters/machine/desiredState";
-import { Busy, withLock } from "../adapters/os/lock";
-import { reasonOf, say } from "../adapters/os/log";
-import { paths } from "../adapters/os/paths";
-import { run } from "../adapters/os/process";
-import { readMarker } from "../adapters/volume/filesystem";
-import { mustHaveRoom } from "../adapters/volume/scratch";
-import type { RosterMember } from "../cluster/record";
+} from "../adapters/etcd/client.ts";
+import { readQuota } from "../adapters/etcd/metrics.ts";
+import { approvedState, type Machine } from "../adapters/machine/desiredState.ts";
+import { Busy, withLock } from "../adapters/os/lock.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { run } from "../adapters/os/process.ts";
+import { readMarker } from "../adapters/volume/filesystem.ts";
+import { mustHaveRoom } from "../adapters/volume/scratch.ts";
+import type { RosterMember } from "../cluster/record.ts";
 import {
   clearsNoSpace,
   fullMembers,
@@ -32,10 +32,10 @@ import {
   mayHelp,
   type Contents,
   type SpaceMember,
-} from "../decisions/noSpace";
-import { defragment } from "./defragment";
-import { noteNoSpace, type NoSpaceState } from "./lastRun";
-import { recordFor } from "./observe";
+} from "../decisions/noSpace.ts";
+import { defragment } from "./defragment.ts";
+import { noteNoSpace, type NoSpaceState } from "./lastRun.ts";
+import { recordFor } from "./observe.ts";
 
 /** Milliseconds between two rounds. */
 const everyMs = 5000;

@@ -2,28 +2,28 @@
 
 import { stat } from "node:fs/promises";
 
-import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { readRecord } from "../adapters/aws/recordStore";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { readRecord } from "../adapters/aws/recordStore.ts";
 import {
   answersOf,
   throughEndpoint,
   type ClientTls,
   type EtcdEndpoint,
-} from "../adapters/etcd/client";
-import { readCounters, type EtcdCounters } from "../adapters/etcd/metrics";
-import { announced, type AgentState } from "../adapters/machine/agentState";
-import type { Machine } from "../adapters/machine/desiredState";
-import { readGoodRecord } from "../adapters/machine/goodRecord";
-import { certificatesEnd } from "../adapters/machine/tlsFiles";
-import { reasonOf } from "../adapters/os/log";
-import { paths } from "../adapters/os/paths";
-import { readMarker } from "../adapters/volume/filesystem";
-import { newestBackup } from "../backup/store";
-import type { Backup } from "../cluster/backupKey";
-import type { Alarm, MemberStatus } from "../cluster/memberList";
-import type { ClusterRecord, RosterMember } from "../cluster/record";
-import type { Marker } from "../cluster/volumeMarker";
-import type { DefragMember } from "../decisions/defragment";
+} from "../adapters/etcd/client.ts";
+import { readCounters, type EtcdCounters } from "../adapters/etcd/metrics.ts";
+import { announced, type AgentState } from "../adapters/machine/agentState.ts";
+import type { Machine } from "../adapters/machine/desiredState.ts";
+import { readGoodRecord } from "../adapters/machine/goodRecord.ts";
+import { certificatesEnd } from "../adapters/machine/tlsFiles.ts";
+import { reasonOf } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { readMarker } from "../adapters/volume/filesystem.ts";
+import { newestBackup } from "../backup/store.ts";
+import type { Backup } from "../cluster/backupKey.ts";
+import type { Alarm, MemberStatus } from "../cluster/memberList.ts";
+import type { ClusterRecord, RosterMember } from "../cluster/record.ts";
+import type { Marker } from "../cluster/volumeMarker.ts";
+import type { DefragMember } from "../decisions/defragment.ts";
 
 /** Milliseconds for one call to a member. */
 const askMs = 3000;

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { canonicalJson } from "../../../components/contract/canonicalJson";
+import { canonicalJson } from "../../../components/contract/canonicalJson.ts";
 import {
   accessStatus,
   agentTls,
@@ -10,25 +10,25 @@ import {
   type AccessStatus,
   type ClientTls,
   type EtcdEndpoint,
-} from "../adapters/etcd/client";
-import { approvedState, thisMachine, type Machine } from "../adapters/machine/desiredState";
-import { withLock } from "../adapters/os/lock";
-import { reasonOf, say } from "../adapters/os/log";
-import { paths } from "../adapters/os/paths";
-import { dropWork } from "../adapters/volume/scratch";
-import { markJournal } from "../backup/journalStore";
-import { markExpendable } from "../backup/store";
-import { takeBackup } from "../backup/take";
-import { parseBackupKey, type Backup } from "../cluster/backupKey";
-import { mayBeCorrupt } from "../decisions/alarms";
-import { backupDue, grownLog } from "../decisions/backupSchedule";
-import { defragAction, type DefragAction } from "../decisions/defragment";
-import { drillDue, drillInWords, leaderDrillHours, type DrillResult } from "../decisions/drill";
-import { keepAccess } from "./accessControl";
-import { runDefrag } from "./defragment";
-import { readUpkeepState, writeUpkeepState, type UpkeepState } from "./lastRun";
-import { metricFacts, publish } from "./metrics";
-import { defragMembers, confirmedGeneration, lookAround, type UpkeepView } from "./observe";
+} from "../adapters/etcd/client.ts";
+import { approvedState, thisMachine, type Machine } from "../adapters/machine/desiredState.ts";
+import { withLock } from "../adapters/os/lock.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { dropWork } from "../adapters/volume/scratch.ts";
+import { markJournal } from "../backup/journalStore.ts";
+import { markExpendable } from "../backup/store.ts";
+import { takeBackup } from "../backup/take.ts";
+import { parseBackupKey, type Backup } from "../cluster/backupKey.ts";
+import { mayBeCorrupt } from "../decisions/alarms.ts";
+import { backupDue, grownLog } from "../decisions/backupSchedule.ts";
+import { defragAction, type DefragAction } from "../decisions/defragment.ts";
+import { drillDue, drillInWords, leaderDrillHours, type DrillResult } from "../decisions/drill.ts";
+import { keepAccess } from "./accessControl.ts";
+import { runDefrag } from "./defragment.ts";
+import { readUpkeepState, writeUpkeepState, type UpkeepState } from "./lastRun.ts";
+import { metricFacts, publish } from "./metrics.ts";
+import { defragMembers, confirmedGeneration, lookAround, type UpkeepView } from "./observe.ts";
 
 const minuteMs = 60_000;
 

@@ -4,16 +4,16 @@
  * without entries that it has acknowledged.
  */
 
-import type { ObjectStore } from "../adapters/aws/objectStore";
-import { putReport } from "../adapters/aws/reportStore";
-import { readIfThere, writeDurably } from "../adapters/os/files";
-import { reasonOf, say } from "../adapters/os/log";
-import { paths } from "../adapters/os/paths";
-import type { MemberStatus } from "../cluster/memberList";
-import type { Reached, Report } from "../cluster/memberReports";
-import type { ClusterRecord } from "../cluster/record";
-import type { Memory } from "../recovery/context";
-import { ownReport } from "../recovery/rollCall";
+import type { ObjectStore } from "../adapters/aws/objectStore.ts";
+import { putReport } from "../adapters/aws/reportStore.ts";
+import { readIfThere, writeDurably } from "../adapters/os/files.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import type { MemberStatus } from "../cluster/memberList.ts";
+import type { Reached, Report } from "../cluster/memberReports.ts";
+import type { ClusterRecord } from "../cluster/record.ts";
+import type { Memory } from "../recovery/context.ts";
+import { ownReport } from "../recovery/rollCall.ts";
 
 /** Milliseconds after which a committed entry is assumed to be on this member's disk. */
 const settledMs = 4000;

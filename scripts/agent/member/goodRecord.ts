@@ -1,10 +1,10 @@
 /** Remembers a known good cluster record, and restores it. */
 
-import { readGoodRecord, writeGoodRecord } from "../adapters/machine/goodRecord";
-import type { ClusterRecord, RecordView } from "../cluster/record";
-import type { Disk } from "../cluster/volumeMarker";
-import type { Facts, Live } from "../decisions/facts";
-import { contradiction } from "../decisions/recordBelief";
+import { readGoodRecord, writeGoodRecord } from "../adapters/machine/goodRecord.ts";
+import type { ClusterRecord, RecordView } from "../cluster/record.ts";
+import type { Disk } from "../cluster/volumeMarker.ts";
+import type { Facts, Live } from "../decisions/facts.ts";
+import { contradiction } from "../decisions/recordBelief.ts";
 
 /**
  * Keeps the last cluster record that matched this machine's data while a quorum confirmed it, so that it can be restored if a member

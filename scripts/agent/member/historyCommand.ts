@@ -1,19 +1,19 @@
 /** The commands `history` and `moment`. They read the log in the bucket on this machine, but put no load on its etcd. */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { mustReadRecord } from "../adapters/aws/recordStore";
-import { approvedState, thisMachine } from "../adapters/machine/desiredState";
-import { quotaOf } from "../adapters/machine/etcdEnvironment";
-import { withLock } from "../adapters/os/lock";
-import { say } from "../adapters/os/log";
-import { paths } from "../adapters/os/paths";
-import { Refusal } from "../adapters/os/retry";
-import { isMounted, volumeInUse } from "../adapters/volume/device";
-import { mustHaveRoom, withWorkFolder } from "../adapters/volume/scratch";
-import type { Workshop } from "../recovery/fromJournal";
-import type { Cluster } from "../recovery/history";
-import { keyChanges, type HistoryAnswer, type HistoryRequest } from "../recovery/keyChanges";
-import { findMoment, type Moment, type MomentWish } from "../recovery/moment";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { mustReadRecord } from "../adapters/aws/recordStore.ts";
+import { approvedState, thisMachine } from "../adapters/machine/desiredState.ts";
+import { quotaOf } from "../adapters/machine/etcdEnvironment.ts";
+import { withLock } from "../adapters/os/lock.ts";
+import { say } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { Refusal } from "../adapters/os/retry.ts";
+import { isMounted, volumeInUse } from "../adapters/volume/device.ts";
+import { mustHaveRoom, withWorkFolder } from "../adapters/volume/scratch.ts";
+import type { Workshop } from "../recovery/fromJournal.ts";
+import type { Cluster } from "../recovery/history.ts";
+import { keyChanges, type HistoryAnswer, type HistoryRequest } from "../recovery/keyChanges.ts";
+import { findMoment, type Moment, type MomentWish } from "../recovery/moment.ts";
 
 /** Lists who changed which key when. */
 export async function history(request: HistoryRequest): Promise<HistoryAnswer> {

@@ -1,15 +1,15 @@
 /** The command `import`: makes a backup of this cluster from what an operator has copied of another cluster's bucket. */
 
-import { storage } from "../../../components/contract/storage";
-import { mustReadRecord } from "../adapters/aws/recordStore";
-import { readDatabase } from "../adapters/datadir/database";
-import { approvedState, thisMachine } from "../adapters/machine/desiredState";
-import { quotaOf } from "../adapters/machine/etcdEnvironment";
-import { Refusal } from "../adapters/os/retry";
-import { backupOf } from "../backup/take";
-import type { Workshop } from "../recovery/fromJournal";
-import { newestCopy } from "../recovery/newestCopy";
-import { replayed } from "./historyCommand";
+import { storage } from "../../../components/contract/storage.ts";
+import { mustReadRecord } from "../adapters/aws/recordStore.ts";
+import { readDatabase } from "../adapters/datadir/database.ts";
+import { approvedState, thisMachine } from "../adapters/machine/desiredState.ts";
+import { quotaOf } from "../adapters/machine/etcdEnvironment.ts";
+import { Refusal } from "../adapters/os/retry.ts";
+import { backupOf } from "../backup/take.ts";
+import type { Workshop } from "../recovery/fromJournal.ts";
+import { newestCopy } from "../recovery/newestCopy.ts";
+import { replayed } from "./historyCommand.ts";
 
 /** What `import` prints. */
 export interface ImportAnswer {

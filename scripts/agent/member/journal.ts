@@ -3,17 +3,17 @@
 import { rename, rm, utimes, writeFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { throughEndpoint, type EtcdEndpoint } from "../adapters/etcd/client";
-import type { Machine } from "../adapters/machine/desiredState";
-import { readGoodRecord } from "../adapters/machine/goodRecord";
-import { withLock } from "../adapters/os/lock";
-import { reasonOf, say } from "../adapters/os/log";
-import { paths } from "../adapters/os/paths";
-import type { JournalTask } from "../backup/journal";
-import { leaderKey } from "../cluster/leaders";
-import { namedEntries, type MemberStatus } from "../cluster/memberList";
-import type { ClusterRecord } from "../cluster/record";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { throughEndpoint, type EtcdEndpoint } from "../adapters/etcd/client.ts";
+import type { Machine } from "../adapters/machine/desiredState.ts";
+import { readGoodRecord } from "../adapters/machine/goodRecord.ts";
+import { withLock } from "../adapters/os/lock.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import type { JournalTask } from "../backup/journal.ts";
+import { leaderKey } from "../cluster/leaders.ts";
+import { namedEntries, type MemberStatus } from "../cluster/memberList.ts";
+import type { ClusterRecord } from "../cluster/record.ts";
 
 /** Milliseconds between checks whether this member leads. */
 const lookMs = 1000;

@@ -3,11 +3,11 @@
  * until it has caught up.
  */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { throughEndpoint, type ClientTls, type EtcdEndpoint } from "../adapters/etcd/client";
-import { reasonOf, say } from "../adapters/os/log";
-import { ownerOf, peerUrlOf, type ListedMember } from "../cluster/memberList";
-import type { RosterMember } from "../cluster/record";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { throughEndpoint, type ClientTls, type EtcdEndpoint } from "../adapters/etcd/client.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import { ownerOf, peerUrlOf, type ListedMember } from "../cluster/memberList.ts";
+import type { RosterMember } from "../cluster/record.ts";
 
 /** Tries the other members in turn until one succeeds; throws all their errors if none does. */
 async function throughAnother<T>(

@@ -2,30 +2,30 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { announce } from "../adapters/machine/agentState";
+import { announce } from "../adapters/machine/agentState.ts";
 import {
   approvedState,
   runsHere,
   thisMachine,
   type Desired,
   type Machine,
-} from "../adapters/machine/desiredState";
-import { installedRelease } from "../adapters/machine/selfUpdate";
-import { openSsh } from "../adapters/machine/sshd";
-import { readIfThere } from "../adapters/os/files";
-import { withLock } from "../adapters/os/lock";
-import { reasonOf, say } from "../adapters/os/log";
-import { paths } from "../adapters/os/paths";
-import { dropIntent } from "../adapters/volume/filesystem";
-import type { Action } from "../decisions/facts";
-import { nextAction } from "../decisions/nextAction";
-import { askToLeave, leave, leaving } from "../rollout/replaceMachine";
-import { CommitKeeper, CommitReporter } from "./commitIndex";
-import { JournalWriter } from "./journal";
-import { watch } from "./maintenanceTimer";
-import { heed } from "./notices";
-import { Gatherer, type Gathered } from "./observe";
-import { runAction } from "./runAction";
+} from "../adapters/machine/desiredState.ts";
+import { installedRelease } from "../adapters/machine/selfUpdate.ts";
+import { openSsh } from "../adapters/machine/sshd.ts";
+import { readIfThere } from "../adapters/os/files.ts";
+import { withLock } from "../adapters/os/lock.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { dropIntent } from "../adapters/volume/filesystem.ts";
+import type { Action } from "../decisions/facts.ts";
+import { nextAction } from "../decisions/nextAction.ts";
+import { askToLeave, leave, leaving } from "../rollout/replaceMachine.ts";
+import { CommitKeeper, CommitReporter } from "./commitIndex.ts";
+import { JournalWriter } from "./journal.ts";
+import { watch } from "./maintenanceTimer.ts";
+import { heed } from "./notices.ts";
+import { Gatherer, type Gathered } from "./observe.ts";
+import { runAction } from "./runAction.ts";
 
 /** Seconds to wait for the lock: `bootstrap` may hold it for as long as etcd takes to stop and start. */
 const lockSeconds = 300;

@@ -2,14 +2,14 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { leaving } from "../rollout/replaceMachine";
-import { Busy } from "../adapters/os/lock";
-import type { Machine } from "../adapters/machine/desiredState";
-import { must } from "../adapters/os/process";
-import { reasonOf, say } from "../adapters/os/log";
-import { dropAbandonedWork } from "../adapters/volume/scratch";
-import { keepWritable } from "../maintenance/noSpace";
-import { look } from "../maintenance/tasks";
+import { leaving } from "../rollout/replaceMachine.ts";
+import { Busy } from "../adapters/os/lock.ts";
+import type { Machine } from "../adapters/machine/desiredState.ts";
+import { must } from "../adapters/os/process.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import { dropAbandonedWork } from "../adapters/volume/scratch.ts";
+import { keepWritable } from "../maintenance/noSpace.ts";
+import { look } from "../maintenance/tasks.ts";
 
 /** Milliseconds between two rounds, and until the first one. */
 const everyMs = 60_000;

@@ -3,18 +3,18 @@
 import { rm } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { isSpotMachine, notices } from "../adapters/aws/imds";
-import { mustReadRecord } from "../adapters/aws/recordStore";
-import { approvedState, type Machine } from "../adapters/machine/desiredState";
-import { writeDurably } from "../adapters/os/files";
-import { reasonOf, say } from "../adapters/os/log";
-import { paths } from "../adapters/os/paths";
-import { must } from "../adapters/os/process";
-import { memoized } from "../adapters/os/memoize";
-import { reactionTo, type Reaction } from "../decisions/notices";
-import { claimTurn } from "../rollout/exclusive";
-import { handOver } from "../rollout/moveLeader";
-import { askToLeave, leaving } from "../rollout/replaceMachine";
+import { isSpotMachine, notices } from "../adapters/aws/imds.ts";
+import { mustReadRecord } from "../adapters/aws/recordStore.ts";
+import { approvedState, type Machine } from "../adapters/machine/desiredState.ts";
+import { writeDurably } from "../adapters/os/files.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { must } from "../adapters/os/process.ts";
+import { memoized } from "../adapters/os/memoize.ts";
+import { reactionTo, type Reaction } from "../decisions/notices.ts";
+import { claimTurn } from "../rollout/exclusive.ts";
+import { handOver } from "../rollout/moveLeader.ts";
+import { askToLeave, leaving } from "../rollout/replaceMachine.ts";
 
 /** Milliseconds between two looks at the notices: AWS announces the end of a spot instance two minutes ahead, and everything else days ahead. */
 const spotMs = 5000;

@@ -1,36 +1,36 @@
 /** Gathers the facts for the agent's decisions. */
 
-import { canonicalJson } from "../../../components/contract/canonicalJson";
-import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { instanceId as askInstanceId } from "../adapters/aws/imds";
-import { readRecord } from "../adapters/aws/recordStore";
-import { approvedState, type Desired, type Machine } from "../adapters/machine/desiredState";
-import { installPki } from "../adapters/machine/tlsFiles";
-import { readIfThere, writeDurably } from "../adapters/os/files";
-import { reasonOf, say } from "../adapters/os/log";
-import { memoized } from "../adapters/os/memoize";
-import { paths } from "../adapters/os/paths";
-import { Restarts, ServiceWatch, type Service } from "../adapters/os/systemd";
-import { VolumeFinder } from "../adapters/volume/attach";
+import { canonicalJson } from "../../../components/contract/canonicalJson.ts";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { instanceId as askInstanceId } from "../adapters/aws/imds.ts";
+import { readRecord } from "../adapters/aws/recordStore.ts";
+import { approvedState, type Desired, type Machine } from "../adapters/machine/desiredState.ts";
+import { installPki } from "../adapters/machine/tlsFiles.ts";
+import { readIfThere, writeDurably } from "../adapters/os/files.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import { memoized } from "../adapters/os/memoize.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { Restarts, ServiceWatch, type Service } from "../adapters/os/systemd.ts";
+import { VolumeFinder } from "../adapters/volume/attach.ts";
 import {
   damageOf,
   examine,
   Log,
   noteDamage,
   restartsBeforeLooking,
-} from "../adapters/volume/corruption";
-import { inspect, volumeInUse } from "../adapters/volume/device";
-import { withJournal } from "../backup/journalStore";
-import { backupFacts } from "../backup/store";
-import type { Reached } from "../cluster/memberReports";
-import type { RecordView } from "../cluster/record";
-import type { Disk } from "../cluster/volumeMarker";
-import type { Facts, Self } from "../decisions/facts";
-import { Memory } from "../recovery/context";
-import { RollObserver } from "../recovery/observe";
-import { ownReport } from "../recovery/rollCall";
-import { GoodRecord } from "./goodRecord";
-import { LiveObserver, type LiveView } from "./observeEtcd";
+} from "../adapters/volume/corruption.ts";
+import { inspect, volumeInUse } from "../adapters/volume/device.ts";
+import { withJournal } from "../backup/journalStore.ts";
+import { backupFacts } from "../backup/store.ts";
+import type { Reached } from "../cluster/memberReports.ts";
+import type { RecordView } from "../cluster/record.ts";
+import type { Disk } from "../cluster/volumeMarker.ts";
+import type { Facts, Self } from "../decisions/facts.ts";
+import { Memory } from "../recovery/context.ts";
+import { RollObserver } from "../recovery/observe.ts";
+import { ownReport } from "../recovery/rollCall.ts";
+import { GoodRecord } from "./goodRecord.ts";
+import { LiveObserver, type LiveView } from "./observeEtcd.ts";
 
 /** Milliseconds for which the cluster record counts as read while etcd runs with a quorum. */
 const recordMs = 10_000;

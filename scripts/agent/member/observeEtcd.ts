@@ -1,18 +1,18 @@
 /** Gathers the facts that etcd has, on this machine and on others. */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { agentTls, EtcdEndpoint } from "../adapters/etcd/client";
-import { readGoodRecord } from "../adapters/machine/goodRecord";
-import { reasonOf, say } from "../adapters/os/log";
-import type { Service } from "../adapters/os/systemd";
-import type { Log } from "../adapters/volume/corruption";
-import { shownByMost, type MemberList, type MemberStatus } from "../cluster/memberList";
-import { rosterOf, type RecordView, type RosterMember } from "../cluster/record";
-import type { Disk } from "../cluster/volumeMarker";
-import { mayBeCorrupt, whyDisarm } from "../decisions/alarms";
-import type { Live } from "../decisions/facts";
-import { isFirstStart } from "../decisions/nextAction";
-import { compareKeys, confirmedByOthers, othersAgree, someoneAnswers } from "./peers";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { agentTls, EtcdEndpoint } from "../adapters/etcd/client.ts";
+import { readGoodRecord } from "../adapters/machine/goodRecord.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import type { Service } from "../adapters/os/systemd.ts";
+import type { Log } from "../adapters/volume/corruption.ts";
+import { shownByMost, type MemberList, type MemberStatus } from "../cluster/memberList.ts";
+import { rosterOf, type RecordView, type RosterMember } from "../cluster/record.ts";
+import type { Disk } from "../cluster/volumeMarker.ts";
+import { mayBeCorrupt, whyDisarm } from "../decisions/alarms.ts";
+import type { Live } from "../decisions/facts.ts";
+import { isFirstStart } from "../decisions/nextAction.ts";
+import { compareKeys, confirmedByOthers, othersAgree, someoneAnswers } from "./peers.ts";
 
 /** Milliseconds for a call to this machine's own etcd. */
 const ownMs = 3000;

@@ -2,11 +2,11 @@
 
 import { connect } from "node:net";
 
-import { ports } from "../../../components/contract/ports";
-import { throughEndpoint, type ClientTls, type EtcdEndpoint } from "../adapters/etcd/client";
-import { ownerOf, type MemberList, type MemberStatus } from "../cluster/memberList";
-import { quorumOf, type RosterMember } from "../cluster/record";
-import { comparedKeys, soundVoters, type ComparedKeys } from "../decisions/alarms";
+import { ports } from "../../../components/contract/ports.ts";
+import { throughEndpoint, type ClientTls, type EtcdEndpoint } from "../adapters/etcd/client.ts";
+import { ownerOf, type MemberList, type MemberStatus } from "../cluster/memberList.ts";
+import { quorumOf, type RosterMember } from "../cluster/record.ts";
+import { comparedKeys, soundVoters, type ComparedKeys } from "../decisions/alarms.ts";
 
 /** Milliseconds for one call. */
 const callMs = 2000;

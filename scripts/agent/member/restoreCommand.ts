@@ -2,24 +2,24 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { readAttestations } from "../adapters/aws/reportStore";
-import { agentTls } from "../adapters/etcd/client";
-import { thisMachine, type Machine } from "../adapters/machine/desiredState";
-import { withLock } from "../adapters/os/lock";
-import { say } from "../adapters/os/log";
-import { Refusal } from "../adapters/os/retry";
-import { withJournal } from "../backup/journalStore";
-import { backupFacts } from "../backup/store";
-import type { Attestation } from "../cluster/memberReports";
-import type { ClusterRecord } from "../cluster/record";
-import { withRollCalled } from "../cluster/recordChanges";
-import type { Cut } from "../decisions/facts";
-import { copies, type Copy } from "../decisions/restoreSources";
-import { putRecord, type Context } from "../recovery/context";
-import { leadersLog } from "../recovery/history";
-import { propose } from "../recovery/newGeneration";
-import { Gatherer } from "./observe";
-import { confirmedByOthers } from "./peers";
+import { readAttestations } from "../adapters/aws/reportStore.ts";
+import { agentTls } from "../adapters/etcd/client.ts";
+import { thisMachine, type Machine } from "../adapters/machine/desiredState.ts";
+import { withLock } from "../adapters/os/lock.ts";
+import { say } from "../adapters/os/log.ts";
+import { Refusal } from "../adapters/os/retry.ts";
+import { withJournal } from "../backup/journalStore.ts";
+import { backupFacts } from "../backup/store.ts";
+import type { Attestation } from "../cluster/memberReports.ts";
+import type { ClusterRecord } from "../cluster/record.ts";
+import { withRollCalled } from "../cluster/recordChanges.ts";
+import type { Cut } from "../decisions/facts.ts";
+import { copies, type Copy } from "../decisions/restoreSources.ts";
+import { putRecord, type Context } from "../recovery/context.ts";
+import { leadersLog } from "../recovery/history.ts";
+import { propose } from "../recovery/newGeneration.ts";
+import { Gatherer } from "./observe.ts";
+import { confirmedByOthers } from "./peers.ts";
 
 /** The operator's choices. */
 export interface RestoreWish {

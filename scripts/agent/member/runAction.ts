@@ -1,20 +1,20 @@
 /** Maps each action of decisions/nextAction.ts to the code that does it. */
 
-import { createRecord } from "../adapters/aws/recordStore";
-import { agentTls } from "../adapters/etcd/client";
-import { announce } from "../adapters/machine/agentState";
-import { step } from "../adapters/os/failpoint";
-import { createVolume } from "../adapters/volume/create";
-import { rosterOf } from "../cluster/record";
-import type { Action } from "../decisions/facts";
-import { attest } from "../recovery/attest";
-import type { Context } from "../recovery/context";
-import { propose } from "../recovery/newGeneration";
-import { restore } from "../recovery/restore";
-import { callRoll, closeRoll, correctRecord, report } from "../recovery/rollCall";
-import { promote } from "./learner";
-import { formFirst, letGo, rejoin, start } from "./start";
-import { hold, setAside } from "./stop";
+import { createRecord } from "../adapters/aws/recordStore.ts";
+import { agentTls } from "../adapters/etcd/client.ts";
+import { announce } from "../adapters/machine/agentState.ts";
+import { step } from "../adapters/os/failpoint.ts";
+import { createVolume } from "../adapters/volume/create.ts";
+import { rosterOf } from "../cluster/record.ts";
+import type { Action } from "../decisions/facts.ts";
+import { attest } from "../recovery/attest.ts";
+import type { Context } from "../recovery/context.ts";
+import { propose } from "../recovery/newGeneration.ts";
+import { restore } from "../recovery/restore.ts";
+import { callRoll, closeRoll, correctRecord, report } from "../recovery/rollCall.ts";
+import { promote } from "./learner.ts";
+import { formFirst, letGo, rejoin, start } from "./start.ts";
+import { hold, setAside } from "./stop.ts";
 
 /** Carries out a decision. If it throws, the next round decides again. */
 export async function runAction(action: Action, context: Context): Promise<void> {

@@ -1,30 +1,30 @@
 /** The three ways to start etcd: on existing data, as one of a generation's first members, or as a learner on an empty volume. */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { join } from "../adapters/aws/recordStore";
-import { agentTls } from "../adapters/etcd/client";
-import { announce } from "../adapters/machine/agentState";
-import { installArtifacts } from "../adapters/machine/artifacts";
-import { approve } from "../adapters/machine/desiredState";
-import { etcdEnvironmentFile, type StartAs } from "../adapters/machine/etcdEnvironment";
-import { step } from "../adapters/os/failpoint";
-import { readIfThere, writeDurably } from "../adapters/os/files";
-import { reasonOf, say } from "../adapters/os/log";
-import { paths } from "../adapters/os/paths";
-import { startEtcd, stopEtcd } from "../adapters/os/systemd";
-import { prepareBlank } from "../adapters/volume/device";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { join } from "../adapters/aws/recordStore.ts";
+import { agentTls } from "../adapters/etcd/client.ts";
+import { announce } from "../adapters/machine/agentState.ts";
+import { installArtifacts } from "../adapters/machine/artifacts.ts";
+import { approve } from "../adapters/machine/desiredState.ts";
+import { etcdEnvironmentFile, type StartAs } from "../adapters/machine/etcdEnvironment.ts";
+import { step } from "../adapters/os/failpoint.ts";
+import { readIfThere, writeDurably } from "../adapters/os/files.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { startEtcd, stopEtcd } from "../adapters/os/systemd.ts";
+import { prepareBlank } from "../adapters/volume/device.ts";
 import {
   dropIntent,
   makeDataDirectory,
   writeIntent,
   writeMarker,
-} from "../adapters/volume/filesystem";
-import { growFileSystem } from "../adapters/volume/grow";
-import type { ClusterRecord } from "../cluster/record";
-import type { Action } from "../decisions/facts";
-import { identityIn, startingOf, type Context } from "../recovery/context";
-import { replaceByLearner } from "./learner";
-import { release } from "./stop";
+} from "../adapters/volume/filesystem.ts";
+import { growFileSystem } from "../adapters/volume/grow.ts";
+import type { ClusterRecord } from "../cluster/record.ts";
+import type { Action } from "../decisions/facts.ts";
+import { identityIn, startingOf, type Context } from "../recovery/context.ts";
+import { replaceByLearner } from "./learner.ts";
+import { release } from "./stop.ts";
 
 /** Starts etcd on existing data. */
 export async function start(

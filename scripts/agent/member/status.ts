@@ -1,15 +1,15 @@
 /** The command `status`. */
 
-import { volumeInUse } from "../adapters/volume/device";
-import { throughEndpoint, type EtcdEndpoint } from "../adapters/etcd/client";
-import { readIfThere } from "../adapters/os/files";
-import { approvedState, thisMachine } from "../adapters/machine/desiredState";
-import { instanceId } from "../adapters/aws/imds";
-import { paths } from "../adapters/os/paths";
-import { reasonOf } from "../adapters/os/log";
-import { etcdState } from "../adapters/os/systemd";
-import { announced } from "../adapters/machine/agentState";
-import { readNoSpaceState, readUpkeepState } from "../maintenance/lastRun";
+import { volumeInUse } from "../adapters/volume/device.ts";
+import { throughEndpoint, type EtcdEndpoint } from "../adapters/etcd/client.ts";
+import { readIfThere } from "../adapters/os/files.ts";
+import { approvedState, thisMachine } from "../adapters/machine/desiredState.ts";
+import { instanceId } from "../adapters/aws/imds.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { reasonOf } from "../adapters/os/log.ts";
+import { etcdState } from "../adapters/os/systemd.ts";
+import { announced } from "../adapters/machine/agentState.ts";
+import { readNoSpaceState, readUpkeepState } from "../maintenance/lastRun.ts";
 
 /**
  * Collects what `status` prints about this machine and its member, whatever state they are in. A value that is unknown is left out, or

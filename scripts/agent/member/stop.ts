@@ -2,12 +2,12 @@
 
 import { rename, rm } from "node:fs/promises";
 
-import { readIfThere, syncFolder, writeDurably } from "../adapters/os/files";
+import { readIfThere, syncFolder, writeDurably } from "../adapters/os/files.ts";
 import { existsSync } from "node:fs";
-import { paths } from "../adapters/os/paths";
-import { step } from "../adapters/os/failpoint";
-import { say } from "../adapters/os/log";
-import { stopEtcd } from "../adapters/os/systemd";
+import { paths } from "../adapters/os/paths.ts";
+import { step } from "../adapters/os/failpoint.ts";
+import { say } from "../adapters/os/log.ts";
+import { stopEtcd } from "../adapters/os/systemd.ts";
 
 /**
  * Stops etcd for a roll call. It first writes `held` to the volume and syncs it, so etcd stays stopped, whatever happens to this process or

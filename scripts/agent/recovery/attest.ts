@@ -3,24 +3,24 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 
-import { putAttestation } from "../adapters/aws/reportStore";
-import { lastApplied } from "../adapters/datadir/database";
-import { readLogIfAny } from "../adapters/datadir/wal/log";
-import { step } from "../adapters/os/failpoint";
-import { readIfThere } from "../adapters/os/files";
-import { withLock } from "../adapters/os/lock";
-import { reasonOf, say } from "../adapters/os/log";
-import { paths } from "../adapters/os/paths";
-import { stopEtcd } from "../adapters/os/systemd";
-import { damageOf, Log } from "../adapters/volume/corruption";
-import { isMounted } from "../adapters/volume/device";
-import { foldersSetAside, inspectFolder, readMarker } from "../adapters/volume/filesystem";
-import { lastEntry, shortfall } from "../cluster/logPosition";
-import type { Attestation, Holding } from "../cluster/memberReports";
-import type { ClusterRecord } from "../cluster/record";
-import type { Disk, Marker } from "../cluster/volumeMarker";
-import type { Context } from "./context";
-import { unreadableSource } from "./rollCall";
+import { putAttestation } from "../adapters/aws/reportStore.ts";
+import { lastApplied } from "../adapters/datadir/database.ts";
+import { readLogIfAny } from "../adapters/datadir/wal/log.ts";
+import { step } from "../adapters/os/failpoint.ts";
+import { readIfThere } from "../adapters/os/files.ts";
+import { withLock } from "../adapters/os/lock.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { stopEtcd } from "../adapters/os/systemd.ts";
+import { damageOf, Log } from "../adapters/volume/corruption.ts";
+import { isMounted } from "../adapters/volume/device.ts";
+import { foldersSetAside, inspectFolder, readMarker } from "../adapters/volume/filesystem.ts";
+import { lastEntry, shortfall } from "../cluster/logPosition.ts";
+import type { Attestation, Holding } from "../cluster/memberReports.ts";
+import type { ClusterRecord } from "../cluster/record.ts";
+import type { Disk, Marker } from "../cluster/volumeMarker.ts";
+import type { Context } from "./context.ts";
+import { unreadableSource } from "./rollCall.ts";
 
 /** Seconds to wait for this machine's upload to end; then the next round tries again. */
 const uploadSeconds = 5;

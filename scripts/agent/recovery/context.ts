@@ -1,13 +1,13 @@
 /** The context and the functions that the agent's actions share. */
 
-import type { PutCondition } from "../adapters/aws/objectStore";
-import { writeRecord } from "../adapters/aws/recordStore";
-import type { Desired, Machine } from "../adapters/machine/desiredState";
-import { say } from "../adapters/os/log";
-import type { MemberStatus } from "../cluster/memberList";
-import type { Report } from "../cluster/memberReports";
-import type { ClusterRecord, RecordContent, Starting } from "../cluster/record";
-import type { Facts } from "../decisions/facts";
+import type { PutCondition } from "../adapters/aws/objectStore.ts";
+import { writeRecord } from "../adapters/aws/recordStore.ts";
+import type { Desired, Machine } from "../adapters/machine/desiredState.ts";
+import { say } from "../adapters/os/log.ts";
+import type { MemberStatus } from "../cluster/memberList.ts";
+import type { Report } from "../cluster/memberReports.ts";
+import type { ClusterRecord, RecordContent, Starting } from "../cluster/record.ts";
+import type { Facts } from "../decisions/facts.ts";
 
 /** What an action of the agent works with: the facts behind the decision, and access to AWS and etcd. */
 export interface Context {

@@ -3,13 +3,13 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import type { Bucket } from "../adapters/aws/s3";
-import type { Apply } from "../backup/appliedLog";
-import { assemble, type Assembled, type LogPart } from "../backup/journalSource";
-import { logBytes } from "../cluster/journal";
-import { compareRanks, type Rank } from "../cluster/logPosition";
-import type { BackupFact } from "../decisions/facts";
-import { applyLog, recoverSurvivor, type RecoveredSurvivor } from "./snapshotFromWal";
+import type { Bucket } from "../adapters/aws/s3.ts";
+import type { Apply } from "../backup/appliedLog.ts";
+import { assemble, type Assembled, type LogPart } from "../backup/journalSource.ts";
+import { logBytes } from "../cluster/journal.ts";
+import { compareRanks, type Rank } from "../cluster/logPosition.ts";
+import type { BackupFact } from "../decisions/facts.ts";
+import { applyLog, recoverSurvivor, type RecoveredSurvivor } from "./snapshotFromWal.ts";
 
 /** Where the work is done. */
 export interface Workshop {

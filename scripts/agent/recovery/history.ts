@@ -2,18 +2,18 @@
 
 import { rm } from "node:fs/promises";
 
-import type { Bucket } from "../adapters/aws/s3";
-import { revisionsAfter } from "../adapters/datadir/revisions";
-import { requestOf, withoutRequest } from "../adapters/datadir/wal/request";
-import { leadersOf, listJournal, type JournalListing } from "../backup/journalStore";
-import { newestRestorable } from "../backup/store";
-import type { Backup } from "../cluster/backupKey";
-import { commitTimes, unbrokenLog, writtenByLeaders } from "../cluster/journal";
-import type { JournalObject } from "../cluster/journalKey";
-import { placeRevisions, type PlacedRevision, type Request } from "../cluster/keyHistory";
-import type { Rank } from "../cluster/logPosition";
-import type { ClusterRecord } from "../cluster/record";
-import { recoverFromJournal, type Workshop } from "./fromJournal";
+import type { Bucket } from "../adapters/aws/s3.ts";
+import { revisionsAfter } from "../adapters/datadir/revisions.ts";
+import { requestOf, withoutRequest } from "../adapters/datadir/wal/request.ts";
+import { leadersOf, listJournal, type JournalListing } from "../backup/journalStore.ts";
+import { newestRestorable } from "../backup/store.ts";
+import type { Backup } from "../cluster/backupKey.ts";
+import { commitTimes, unbrokenLog, writtenByLeaders } from "../cluster/journal.ts";
+import type { JournalObject } from "../cluster/journalKey.ts";
+import { placeRevisions, type PlacedRevision, type Request } from "../cluster/keyHistory.ts";
+import type { Rank } from "../cluster/logPosition.ts";
+import type { ClusterRecord } from "../cluster/record.ts";
+import { recoverFromJournal, type Workshop } from "./fromJournal.ts";
 
 /** The part of the record that decides which log is used. */
 export type Cluster = Pick<ClusterRecord, "generation" | "roster">;

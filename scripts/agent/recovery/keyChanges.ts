@@ -1,12 +1,18 @@
 /** Lists who changed which key when. The log is read from one backup to the next, so that room and memory do not grow with the period. */
 
-import type { Bucket } from "../adapters/aws/s3";
-import { listBackups } from "../backup/store";
-import { isTakenBefore, type Backup } from "../cluster/backupKey";
-import { commitTimes, unbrokenLog } from "../cluster/journal";
-import type { PlacedRevision } from "../cluster/keyHistory";
-import type { Workshop } from "./fromJournal";
-import { afterUsableBackup, readHistory, windowUpTo, type Cluster, type History } from "./history";
+import type { Bucket } from "../adapters/aws/s3.ts";
+import { listBackups } from "../backup/store.ts";
+import { isTakenBefore, type Backup } from "../cluster/backupKey.ts";
+import { commitTimes, unbrokenLog } from "../cluster/journal.ts";
+import type { PlacedRevision } from "../cluster/keyHistory.ts";
+import type { Workshop } from "./fromJournal.ts";
+import {
+  afterUsableBackup,
+  readHistory,
+  windowUpTo,
+  type Cluster,
+  type History,
+} from "./history.ts";
 
 /** Which changes to list. */
 export interface HistoryRequest {

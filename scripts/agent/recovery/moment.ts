@@ -2,15 +2,15 @@
 
 import { rm } from "node:fs/promises";
 
-import type { Bucket } from "../adapters/aws/s3";
-import { Refusal } from "../adapters/os/retry";
-import { listBackups } from "../backup/store";
-import { isTakenBefore, type Backup } from "../cluster/backupKey";
-import { commitTimes, endWithin, unbrokenLog } from "../cluster/journal";
-import type { JournalObject } from "../cluster/journalKey";
-import type { PlacedRevision } from "../cluster/keyHistory";
-import { compareRanks, type Rank } from "../cluster/logPosition";
-import { recoverFromJournal, type Workshop } from "./fromJournal";
+import type { Bucket } from "../adapters/aws/s3.ts";
+import { Refusal } from "../adapters/os/retry.ts";
+import { listBackups } from "../backup/store.ts";
+import { isTakenBefore, type Backup } from "../cluster/backupKey.ts";
+import { commitTimes, endWithin, unbrokenLog } from "../cluster/journal.ts";
+import type { JournalObject } from "../cluster/journalKey.ts";
+import type { PlacedRevision } from "../cluster/keyHistory.ts";
+import { compareRanks, type Rank } from "../cluster/logPosition.ts";
+import { recoverFromJournal, type Workshop } from "./fromJournal.ts";
 import {
   afterUsableBackup,
   leadersLog,
@@ -19,7 +19,7 @@ import {
   type Cluster,
   type History,
   type LogWindow,
-} from "./history";
+} from "./history.ts";
 
 /** Where to go back to: the state just before a revision, or the last one known to be committed at a time, in milliseconds since 1970. */
 export type MomentWish = { readonly beforeRevision: number } | { readonly at: number };

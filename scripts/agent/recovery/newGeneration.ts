@@ -4,27 +4,27 @@ import { randomBytes } from "node:crypto";
 import { rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 
-import { storage } from "../../../components/contract/storage";
-import { insist } from "../adapters/aws/insist";
-import { WrongContent } from "../adapters/aws/objectStore";
-import { lastKeyRevision } from "../adapters/datadir/database";
-import { restoreSnapshot } from "../adapters/etcd/snapshot";
-import { step } from "../adapters/os/failpoint";
-import { say } from "../adapters/os/log";
-import { paths } from "../adapters/os/paths";
-import { stopEtcd } from "../adapters/os/systemd";
-import { withScratch } from "../adapters/volume/scratch";
-import { fetchBackup, fetchVerified } from "../backup/store";
-import { compareRanks, type Rank } from "../cluster/logPosition";
-import { peerUrlOf } from "../cluster/memberList";
-import { formatRefusal, type ClusterRecord, type NamedSource } from "../cluster/record";
-import { nextGeneration, type NextSource } from "../cluster/recordChanges";
-import type { Source } from "../decisions/facts";
-import { revisionBump, type Evidence } from "../decisions/revisionBump";
-import { putRecord, type Context } from "./context";
-import { recoverFromJournal } from "./fromJournal";
-import { atWork } from "./rollCall";
-import { recoverSurvivor, SurvivorRefusal } from "./snapshotFromWal";
+import { storage } from "../../../components/contract/storage.ts";
+import { insist } from "../adapters/aws/insist.ts";
+import { WrongContent } from "../adapters/aws/objectStore.ts";
+import { lastKeyRevision } from "../adapters/datadir/database.ts";
+import { restoreSnapshot } from "../adapters/etcd/snapshot.ts";
+import { step } from "../adapters/os/failpoint.ts";
+import { say } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { stopEtcd } from "../adapters/os/systemd.ts";
+import { withScratch } from "../adapters/volume/scratch.ts";
+import { fetchBackup, fetchVerified } from "../backup/store.ts";
+import { compareRanks, type Rank } from "../cluster/logPosition.ts";
+import { peerUrlOf } from "../cluster/memberList.ts";
+import { formatRefusal, type ClusterRecord, type NamedSource } from "../cluster/record.ts";
+import { nextGeneration, type NextSource } from "../cluster/recordChanges.ts";
+import type { Source } from "../decisions/facts.ts";
+import { revisionBump, type Evidence } from "../decisions/revisionBump.ts";
+import { putRecord, type Context } from "./context.ts";
+import { recoverFromJournal } from "./fromJournal.ts";
+import { atWork } from "./rollCall.ts";
+import { recoverSurvivor, SurvivorRefusal } from "./snapshotFromWal.ts";
 
 /**
  * Writes the next generation into the record. Another member may do the same at the same time; the conditional put decides. A damaged copy

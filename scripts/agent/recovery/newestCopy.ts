@@ -2,16 +2,16 @@
 
 import { join } from "node:path";
 
-import { WrongContent } from "../adapters/aws/objectStore";
-import type { Bucket } from "../adapters/aws/s3";
-import { Refusal } from "../adapters/os/retry";
-import { journalBehind, leadersOf, withJournal } from "../backup/journalStore";
-import { backupFacts, fetchBackup, fetchVerified } from "../backup/store";
-import type { ClusterRecord } from "../cluster/record";
-import type { JournalObject } from "../cluster/journalKey";
-import type { BackupFact, Source } from "../decisions/facts";
-import { copies } from "../decisions/restoreSources";
-import { recoverFromJournal, type Workshop } from "./fromJournal";
+import { WrongContent } from "../adapters/aws/objectStore.ts";
+import type { Bucket } from "../adapters/aws/s3.ts";
+import { Refusal } from "../adapters/os/retry.ts";
+import { journalBehind, leadersOf, withJournal } from "../backup/journalStore.ts";
+import { backupFacts, fetchBackup, fetchVerified } from "../backup/store.ts";
+import type { ClusterRecord } from "../cluster/record.ts";
+import type { JournalObject } from "../cluster/journalKey.ts";
+import type { BackupFact, Source } from "../decisions/facts.ts";
+import { copies } from "../decisions/restoreSources.ts";
+import { recoverFromJournal, type Workshop } from "./fromJournal.ts";
 
 /** A snapshot in the work folder. */
 export interface Snapshot {

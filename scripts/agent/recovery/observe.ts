@@ -1,12 +1,12 @@
 /** Gathers the facts about a roll call. */
 
-import type { ObjectStore } from "../adapters/aws/objectStore";
-import { readAttestations, readReports } from "../adapters/aws/reportStore";
-import type { Report } from "../cluster/memberReports";
-import type { ClusterRecord, RecordView } from "../cluster/record";
-import type { BackupFact, Live, Roll, Self } from "../decisions/facts";
-import type { Memory } from "./context";
-import { ownReport } from "./rollCall";
+import type { ObjectStore } from "../adapters/aws/objectStore.ts";
+import { readAttestations, readReports } from "../adapters/aws/reportStore.ts";
+import type { Report } from "../cluster/memberReports.ts";
+import type { ClusterRecord, RecordView } from "../cluster/record.ts";
+import type { BackupFact, Live, Roll, Self } from "../decisions/facts.ts";
+import type { Memory } from "./context.ts";
+import { ownReport } from "./rollCall.ts";
 
 const nothing = { reports: [], attestations: [], previous: [], backups: [] } as const;
 

@@ -3,26 +3,26 @@
 import { chmod, rename, rm, rmdir } from "node:fs/promises";
 import { join as joinPath } from "node:path";
 
-import { WrongContent } from "../adapters/aws/objectStore";
-import { join } from "../adapters/aws/recordStore";
-import { restoreSnapshot } from "../adapters/etcd/snapshot";
-import { announce } from "../adapters/machine/agentState";
-import { installArtifacts } from "../adapters/machine/artifacts";
-import { initialCluster } from "../adapters/machine/etcdEnvironment";
-import { step } from "../adapters/os/failpoint";
-import { readIfThere, syncFolder, writeDurably } from "../adapters/os/files";
-import { say } from "../adapters/os/log";
-import { paths } from "../adapters/os/paths";
-import { must } from "../adapters/os/process";
-import { stopEtcd } from "../adapters/os/systemd";
-import { prepareBlank } from "../adapters/volume/device";
-import { dropIntent } from "../adapters/volume/filesystem";
-import { withScratch } from "../adapters/volume/scratch";
-import { fetchVerified } from "../backup/store";
-import { peerUrlOf } from "../cluster/memberList";
-import type { ClusterRecord } from "../cluster/record";
-import { intentSchema } from "../cluster/volumeMarker";
-import { identityIn, startingOf, type Context } from "./context";
+import { WrongContent } from "../adapters/aws/objectStore.ts";
+import { join } from "../adapters/aws/recordStore.ts";
+import { restoreSnapshot } from "../adapters/etcd/snapshot.ts";
+import { announce } from "../adapters/machine/agentState.ts";
+import { installArtifacts } from "../adapters/machine/artifacts.ts";
+import { initialCluster } from "../adapters/machine/etcdEnvironment.ts";
+import { step } from "../adapters/os/failpoint.ts";
+import { readIfThere, syncFolder, writeDurably } from "../adapters/os/files.ts";
+import { say } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { must } from "../adapters/os/process.ts";
+import { stopEtcd } from "../adapters/os/systemd.ts";
+import { prepareBlank } from "../adapters/volume/device.ts";
+import { dropIntent } from "../adapters/volume/filesystem.ts";
+import { withScratch } from "../adapters/volume/scratch.ts";
+import { fetchVerified } from "../backup/store.ts";
+import { peerUrlOf } from "../cluster/memberList.ts";
+import type { ClusterRecord } from "../cluster/record.ts";
+import { intentSchema } from "../cluster/volumeMarker.ts";
+import { identityIn, startingOf, type Context } from "./context.ts";
 
 /**
  * Restores a generation's source for this member's first start. Everything is prepared beside the data directory, and renamed into place

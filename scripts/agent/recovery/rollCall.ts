@@ -1,14 +1,14 @@
 /** A member's reports to the others while there is no quorum, and the start and end of a roll call. */
 
-import type { ObjectStore } from "../adapters/aws/objectStore";
-import { putReport, readReport } from "../adapters/aws/reportStore";
-import { step } from "../adapters/os/failpoint";
-import { reasonOf, say } from "../adapters/os/log";
-import type { Report } from "../cluster/memberReports";
-import type { ClusterRecord } from "../cluster/record";
-import { withCorrected, withRollCalled, withRollClosed } from "../cluster/recordChanges";
-import type { Action } from "../decisions/facts";
-import { putRecord, type Context, type Memory } from "./context";
+import type { ObjectStore } from "../adapters/aws/objectStore.ts";
+import { putReport, readReport } from "../adapters/aws/reportStore.ts";
+import { step } from "../adapters/os/failpoint.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import type { Report } from "../cluster/memberReports.ts";
+import type { ClusterRecord } from "../cluster/record.ts";
+import { withCorrected, withRollCalled, withRollClosed } from "../cluster/recordChanges.ts";
+import type { Action } from "../decisions/facts.ts";
+import { putRecord, type Context, type Memory } from "./context.ts";
 
 /** SHA-256 of the record's source, if this member fetched it and found something else. */
 export function unreadableSource(

@@ -10,16 +10,16 @@ import {
   lastApplied,
   readDatabase,
   type DatabaseFacts,
-} from "../adapters/datadir/database";
-import { seal } from "../adapters/datadir/snapshotFile";
-import { lowerVersions } from "../adapters/datadir/versions";
-import { copyLog } from "../adapters/datadir/wal/copy";
-import { logFolder, readLogIfAny, type LogFacts } from "../adapters/datadir/wal/log";
-import { indexBefore } from "../adapters/datadir/wal/records";
-import { replay, type ReplayOptions } from "../adapters/etcd/replay";
-import { syncFolder } from "../adapters/os/files";
-import { reasonOf } from "../adapters/os/log";
-import { lastEntry, shortfall, type Entry } from "../cluster/logPosition";
+} from "../adapters/datadir/database.ts";
+import { seal } from "../adapters/datadir/snapshotFile.ts";
+import { lowerVersions } from "../adapters/datadir/versions.ts";
+import { copyLog } from "../adapters/datadir/wal/copy.ts";
+import { logFolder, readLogIfAny, type LogFacts } from "../adapters/datadir/wal/log.ts";
+import { indexBefore } from "../adapters/datadir/wal/records.ts";
+import { replay, type ReplayOptions } from "../adapters/etcd/replay.ts";
+import { syncFolder } from "../adapters/os/files.ts";
+import { reasonOf } from "../adapters/os/log.ts";
+import { lastEntry, shortfall, type Entry } from "../cluster/logPosition.ts";
 
 /** A survivor's data, as one file from which a cluster can be restored. */
 export interface RecoveredSurvivor {

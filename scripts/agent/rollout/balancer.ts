@@ -2,10 +2,10 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { leavingSeconds } from "../../../components/contract/balancerCheck";
-import { say } from "../adapters/os/log";
-import { run } from "../adapters/os/process";
-import type { ClusterRecord } from "../cluster/record";
+import { leavingSeconds } from "../../../components/contract/balancerCheck.ts";
+import { say } from "../adapters/os/log.ts";
+import { run } from "../adapters/os/process.ts";
+import type { ClusterRecord } from "../cluster/record.ts";
 
 const unit = "etcd-leaving.service";
 

@@ -3,14 +3,14 @@
 import { readFile } from "node:fs/promises";
 import { connect, type DetailedPeerCertificate } from "node:tls";
 
-import { authoritiesStepProblem } from "../../../components/contract/authorities";
-import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { ports } from "../../../components/contract/ports";
-import { describeProblem } from "../../../components/contract/problems";
-import { Refusal } from "../adapters/os/retry";
-import { paths } from "../adapters/os/paths";
-import { serialsOf } from "../adapters/machine/tlsFiles";
-import type { ClusterRecord } from "../cluster/record";
+import { authoritiesStepProblem } from "../../../components/contract/authorities.ts";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { ports } from "../../../components/contract/ports.ts";
+import { describeProblem } from "../../../components/contract/problems.ts";
+import { Refusal } from "../adapters/os/retry.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { serialsOf } from "../adapters/machine/tlsFiles.ts";
+import type { ClusterRecord } from "../cluster/record.ts";
 
 /** Milliseconds for a handshake. */
 const handshakeMs = 5000;

@@ -1,10 +1,10 @@
 /** Takes this machine's member from one desired state to another. */
 
-import { canonicalJson } from "../../../components/contract/canonicalJson";
-import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { mustReadRecord } from "../adapters/aws/recordStore";
-import { prepareVersion } from "../adapters/etcd/etcdctl";
-import { announcedInWords } from "../adapters/machine/agentState";
+import { canonicalJson } from "../../../components/contract/canonicalJson.ts";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { mustReadRecord } from "../adapters/aws/recordStore.ts";
+import { prepareVersion } from "../adapters/etcd/etcdctl.ts";
+import { announcedInWords } from "../adapters/machine/agentState.ts";
 import {
   fetchArtifacts,
   foreignProgram,
@@ -12,33 +12,33 @@ import {
   installArtifacts,
   removeOldArtifacts,
   whyEtcdFails,
-} from "../adapters/machine/artifacts";
+} from "../adapters/machine/artifacts.ts";
 import {
   approve,
   desiredState,
   type Desired,
   type Machine,
-} from "../adapters/machine/desiredState";
-import { etcdEnvironmentFile, quotaOf } from "../adapters/machine/etcdEnvironment";
-import { installPki, notValidBefore } from "../adapters/machine/tlsFiles";
-import { step } from "../adapters/os/failpoint";
-import { readIfThere, writeDurably } from "../adapters/os/files";
-import { reasonOf, say } from "../adapters/os/log";
-import { paths } from "../adapters/os/paths";
-import { Refusal } from "../adapters/os/retry";
-import { etcdState, restartEtcd, startEtcd } from "../adapters/os/systemd";
-import { volumeInUse } from "../adapters/volume/device";
-import { growToDesired } from "../adapters/volume/grow";
-import { takeBackup } from "../backup/take";
-import type { ClusterRecord } from "../cluster/record";
-import { stops, turn, type Change, type Turn } from "../decisions/rollingUpdate";
-import { leaveBalancer, rejoinBalancer } from "./balancer";
-import { refuseAuthorities, refuseDropping } from "./caRotation";
-import { claimTurn, exclusively, type Waits } from "./exclusive";
-import { handOver } from "./moveLeader";
-import { turnFacts } from "./observe";
-import { askToLeave, leaving, mayTerminate, whyToLeave } from "./replaceMachine";
-import { snapshotPastV2Requests } from "./v2Requests";
+} from "../adapters/machine/desiredState.ts";
+import { etcdEnvironmentFile, quotaOf } from "../adapters/machine/etcdEnvironment.ts";
+import { installPki, notValidBefore } from "../adapters/machine/tlsFiles.ts";
+import { step } from "../adapters/os/failpoint.ts";
+import { readIfThere, writeDurably } from "../adapters/os/files.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { Refusal } from "../adapters/os/retry.ts";
+import { etcdState, restartEtcd, startEtcd } from "../adapters/os/systemd.ts";
+import { volumeInUse } from "../adapters/volume/device.ts";
+import { growToDesired } from "../adapters/volume/grow.ts";
+import { takeBackup } from "../backup/take.ts";
+import type { ClusterRecord } from "../cluster/record.ts";
+import { stops, turn, type Change, type Turn } from "../decisions/rollingUpdate.ts";
+import { leaveBalancer, rejoinBalancer } from "./balancer.ts";
+import { refuseAuthorities, refuseDropping } from "./caRotation.ts";
+import { claimTurn, exclusively, type Waits } from "./exclusive.ts";
+import { handOver } from "./moveLeader.ts";
+import { turnFacts } from "./observe.ts";
+import { askToLeave, leaving, mayTerminate, whyToLeave } from "./replaceMachine.ts";
+import { snapshotPastV2Requests } from "./v2Requests.ts";
 
 /** The result of one attempt. */
 export type Outcome =

@@ -3,10 +3,10 @@
  * acts by itself, and two members could both find all others healthy. The lock is a key with a lease.
  */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { memberNames } from "../../../components/contract/storage";
-import { throughEndpoint } from "../adapters/etcd/client";
-import { reasonOf } from "../adapters/os/log";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { memberNames } from "../../../components/contract/storage.ts";
+import { throughEndpoint } from "../adapters/etcd/client.ts";
+import { reasonOf } from "../adapters/os/log.ts";
 
 /** This machine's member. */
 type Self = Pick<MemberConfig, "address" | "member">;

@@ -1,10 +1,15 @@
 /** Transfers leadership before this member stops. */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { agentTls, answersOf, throughEndpoint, type EtcdEndpoint } from "../adapters/etcd/client";
-import { reasonOf, say } from "../adapters/os/log";
-import type { ClusterRecord } from "../cluster/record";
-import { nextLeader } from "../decisions/nextLeader";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import {
+  agentTls,
+  answersOf,
+  throughEndpoint,
+  type EtcdEndpoint,
+} from "../adapters/etcd/client.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import type { ClusterRecord } from "../cluster/record.ts";
+import { nextLeader } from "../decisions/nextLeader.ts";
 
 /** Milliseconds for the other members to report that they follow the new leader. */
 const followMs = 1000;

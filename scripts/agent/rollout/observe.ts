@@ -2,22 +2,22 @@
 
 import { stat } from "node:fs/promises";
 
-import type { MemberConfig } from "../../../components/contract/memberConfig";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
 import {
   agentTls,
   answersOf,
   throughEndpoint,
   type ClientTls,
   type EtcdEndpoint,
-} from "../adapters/etcd/client";
-import { clusterVersion } from "../adapters/etcd/etcdctl";
-import { reasonOf } from "../adapters/os/log";
-import { paths } from "../adapters/os/paths";
-import { readMarker } from "../adapters/volume/filesystem";
-import { namedEntries } from "../cluster/memberList";
-import type { ClusterRecord } from "../cluster/record";
-import type { DatabaseSize } from "../decisions/noSpace";
-import type { Change, TurnFacts, Voice } from "../decisions/rollingUpdate";
+} from "../adapters/etcd/client.ts";
+import { clusterVersion } from "../adapters/etcd/etcdctl.ts";
+import { reasonOf } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { readMarker } from "../adapters/volume/filesystem.ts";
+import { namedEntries } from "../cluster/memberList.ts";
+import type { ClusterRecord } from "../cluster/record.ts";
+import type { DatabaseSize } from "../decisions/noSpace.ts";
+import type { Change, TurnFacts, Voice } from "../decisions/rollingUpdate.ts";
 
 /** Milliseconds for one call. */
 const callMs = 3000;

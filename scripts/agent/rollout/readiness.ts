@@ -1,17 +1,17 @@
 /** Checks that a restarted member has caught up. */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { ports } from "../../../components/contract/ports";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { ports } from "../../../components/contract/ports.ts";
 import {
   agentTls,
   throughEndpoint,
   type ClientTls,
   type EtcdEndpoint,
-} from "../adapters/etcd/client";
-import { announcedInWords } from "../adapters/machine/agentState";
-import { reasonOf } from "../adapters/os/log";
-import { ownerOf, type MemberStatus } from "../cluster/memberList";
-import type { RosterMember } from "../cluster/record";
+} from "../adapters/etcd/client.ts";
+import { announcedInWords } from "../adapters/machine/agentState.ts";
+import { reasonOf } from "../adapters/os/log.ts";
+import { ownerOf, type MemberStatus } from "../cluster/memberList.ts";
+import type { RosterMember } from "../cluster/record.ts";
 
 /** Milliseconds for one call. */
 const callMs = 3000;

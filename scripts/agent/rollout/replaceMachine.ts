@@ -3,22 +3,22 @@
  * the work, and continues after any interruption.
  */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { instanceId, launchedWith } from "../adapters/aws/imds";
-import { mustReadRecord } from "../adapters/aws/recordStore";
-import { announce } from "../adapters/machine/agentState";
-import type { Machine } from "../adapters/machine/desiredState";
-import { step } from "../adapters/os/failpoint";
-import { readIfThere, writeDurably } from "../adapters/os/files";
-import { reasonOf, say } from "../adapters/os/log";
-import { paths } from "../adapters/os/paths";
-import { must, run } from "../adapters/os/process";
-import { Refusal, until } from "../adapters/os/retry";
-import { etcdState, stopEtcd } from "../adapters/os/systemd";
-import { volumeInUse } from "../adapters/volume/device";
-import { hasLeftBalancer, leaveBalancer } from "./balancer";
-import { claimTurn } from "./exclusive";
-import { handOver } from "./moveLeader";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { instanceId, launchedWith } from "../adapters/aws/imds.ts";
+import { mustReadRecord } from "../adapters/aws/recordStore.ts";
+import { announce } from "../adapters/machine/agentState.ts";
+import type { Machine } from "../adapters/machine/desiredState.ts";
+import { step } from "../adapters/os/failpoint.ts";
+import { readIfThere, writeDurably } from "../adapters/os/files.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { must, run } from "../adapters/os/process.ts";
+import { Refusal, until } from "../adapters/os/retry.ts";
+import { etcdState, stopEtcd } from "../adapters/os/systemd.ts";
+import { volumeInUse } from "../adapters/volume/device.ts";
+import { hasLeftBalancer, leaveBalancer } from "./balancer.ts";
+import { claimTurn } from "./exclusive.ts";
+import { handOver } from "./moveLeader.ts";
 
 /** Seconds for which a machine that is about to shut down waits for another member's turn to end. */
 const turnSeconds = 60;

@@ -2,27 +2,32 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { mustReadRecord, writeRecord } from "../adapters/aws/recordStore";
-import { agentTls, answersOf, throughEndpoint, type EtcdEndpoint } from "../adapters/etcd/client";
-import { approvedState, thisMachine, type Machine } from "../adapters/machine/desiredState";
-import { step } from "../adapters/os/failpoint";
-import { withLock } from "../adapters/os/lock";
-import { reasonOf, say } from "../adapters/os/log";
-import { Refusal } from "../adapters/os/retry";
-import { readMarker } from "../adapters/volume/filesystem";
-import { takeBackup } from "../backup/take";
-import { namedEntries } from "../cluster/memberList";
-import type { ClusterRecord, RecordContent } from "../cluster/record";
-import { withDropped, withEntered, withLeaving } from "../cluster/recordChanges";
+import { mustReadRecord, writeRecord } from "../adapters/aws/recordStore.ts";
+import {
+  agentTls,
+  answersOf,
+  throughEndpoint,
+  type EtcdEndpoint,
+} from "../adapters/etcd/client.ts";
+import { approvedState, thisMachine, type Machine } from "../adapters/machine/desiredState.ts";
+import { step } from "../adapters/os/failpoint.ts";
+import { withLock } from "../adapters/os/lock.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import { Refusal } from "../adapters/os/retry.ts";
+import { readMarker } from "../adapters/volume/filesystem.ts";
+import { takeBackup } from "../backup/take.ts";
+import { namedEntries } from "../cluster/memberList.ts";
+import type { ClusterRecord, RecordContent } from "../cluster/record.ts";
+import { withDropped, withEntered, withLeaving } from "../cluster/recordChanges.ts";
 import {
   resizeStep,
   type DesiredMember,
   type ResizeFacts,
   type ResizeStep,
   type View,
-} from "../decisions/resize";
-import { exclusively } from "./exclusive";
-import { leaving } from "./replaceMachine";
+} from "../decisions/resize.ts";
+import { exclusively } from "./exclusive.ts";
+import { leaving } from "./replaceMachine.ts";
 
 /** Milliseconds for one call. */
 const callMs = 3000;

@@ -2,26 +2,26 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { instanceId } from "../adapters/aws/imds";
-import { readRecord } from "../adapters/aws/recordStore";
-import { announced, announcedInWords, RefusalWatch } from "../adapters/machine/agentState";
+import { instanceId } from "../adapters/aws/imds.ts";
+import { readRecord } from "../adapters/aws/recordStore.ts";
+import { announced, announcedInWords, RefusalWatch } from "../adapters/machine/agentState.ts";
 import {
   desiredState,
   thisMachine,
   type Desired,
   type Machine,
-} from "../adapters/machine/desiredState";
-import { readIfThere } from "../adapters/os/files";
-import { withLock } from "../adapters/os/lock";
-import { reasonOf, say } from "../adapters/os/log";
-import { paths } from "../adapters/os/paths";
-import { Refusal, until } from "../adapters/os/retry";
-import type { MemberStatus } from "../cluster/memberList";
-import { rosterOf, type RosterMember } from "../cluster/record";
-import { converge, type Mode, type Outcome } from "./converge";
-import { endTurn } from "./exclusive";
-import { CaughtUp } from "./readiness";
-import { leaving } from "./replaceMachine";
+} from "../adapters/machine/desiredState.ts";
+import { readIfThere } from "../adapters/os/files.ts";
+import { withLock } from "../adapters/os/lock.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { Refusal, until } from "../adapters/os/retry.ts";
+import type { MemberStatus } from "../cluster/memberList.ts";
+import { rosterOf, type RosterMember } from "../cluster/record.ts";
+import { converge, type Mode, type Outcome } from "./converge.ts";
+import { endTurn } from "./exclusive.ts";
+import { CaughtUp } from "./readiness.ts";
+import { leaving } from "./replaceMachine.ts";
 
 /** The output of `bootstrap`. */
 export type Bootstrapped =

@@ -3,13 +3,13 @@
  * written. A quiet cluster keeps them for months.
  */
 
-import { parseEntry, parseSnapshot, recordTypes } from "../adapters/datadir/wal/protobuf";
-import { walkRecords } from "../adapters/datadir/wal/records";
-import { isV2Request } from "../adapters/datadir/wal/request";
-import { throughEndpoint } from "../adapters/etcd/client";
-import { say } from "../adapters/os/log";
-import { paths } from "../adapters/os/paths";
-import { until } from "../adapters/os/retry";
+import { parseEntry, parseSnapshot, recordTypes } from "../adapters/datadir/wal/protobuf.ts";
+import { walkRecords } from "../adapters/datadir/wal/records.ts";
+import { isV2Request } from "../adapters/datadir/wal/request.ts";
+import { throughEndpoint } from "../adapters/etcd/client.ts";
+import { say } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { until } from "../adapters/os/retry.ts";
 
 /** Entries after which etcd takes a snapshot, and how many are sent at once. */
 const snapshotCount = 10_000;

@@ -2,20 +2,20 @@
 
 import { randomUUID } from "node:crypto";
 
-import { readRecord } from "../adapters/aws/recordStore";
+import { readRecord } from "../adapters/aws/recordStore.ts";
 import {
   accessStatus,
   agentTls,
   answersOf,
   EtcdEndpoint,
   type ClientTls,
-} from "../adapters/etcd/client";
-import { approvedState, thisMachine } from "../adapters/machine/desiredState";
-import { reasonOf } from "../adapters/os/log";
-import { until } from "../adapters/os/retry";
-import type { KeyHash, MemberStatus } from "../cluster/memberList";
-import { rosterOf, type RecordView, type RosterMember } from "../cluster/record";
-import { healthProblems, type Observation } from "../decisions/health";
+} from "../adapters/etcd/client.ts";
+import { approvedState, thisMachine } from "../adapters/machine/desiredState.ts";
+import { reasonOf } from "../adapters/os/log.ts";
+import { until } from "../adapters/os/retry.ts";
+import type { KeyHash, MemberStatus } from "../cluster/memberList.ts";
+import { rosterOf, type RecordView, type RosterMember } from "../cluster/record.ts";
+import { healthProblems, type Observation } from "../decisions/health.ts";
 
 /** What to verify. */
 export interface VerifyTarget {

@@ -1,14 +1,18 @@
 /** The bucket, and the files that come from it or go there: a file is known by its hash, and `world.contents` has what is in it. */
 
-import { storage } from "../../../components/contract/storage";
-import type { PutCondition } from "../../../scripts/agent/adapters/aws/objectStore";
-import type { Attestation, Report } from "../../../scripts/agent/cluster/memberReports";
-import type { BackupFact } from "../../../scripts/agent/decisions/facts";
-import type { ClusterRecord, RecordContent, Starting } from "../../../scripts/agent/cluster/record";
-import { acting, done, gone, pause } from "../coroutines";
-import { configurationAt, positionAt, writesOf } from "../log";
-import { join as joined, put, putRecord, read } from "../store";
-import { folderAt } from "./disk";
+import { storage } from "../../../components/contract/storage.ts";
+import type { PutCondition } from "../../../scripts/agent/adapters/aws/objectStore.ts";
+import type { Attestation, Report } from "../../../scripts/agent/cluster/memberReports.ts";
+import type { BackupFact } from "../../../scripts/agent/decisions/facts.ts";
+import type {
+  ClusterRecord,
+  RecordContent,
+  Starting,
+} from "../../../scripts/agent/cluster/record.ts";
+import { acting, done, gone, pause } from "../coroutines.ts";
+import { configurationAt, positionAt, writesOf } from "../log.ts";
+import { join as joined, put, putRecord, read } from "../store.ts";
+import { folderAt } from "./disk.ts";
 
 export class WrongContent extends Error {}
 

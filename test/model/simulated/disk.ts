@@ -5,16 +5,16 @@
 
 import { basename, dirname, join } from "node:path";
 
-import { paths } from "../../../scripts/agent/adapters/os/paths";
-import type { Intent, Marker } from "../../../scripts/agent/cluster/volumeMarker";
-import { acting, done, pause } from "../coroutines";
-import { inspect, type Folder, type Volume } from "../disk";
-import { Abandoned } from "../etcd";
-import { bootstrapLog } from "../firstLog";
-import { Violation } from "../ledger";
-import { holdingOf, writesOf } from "../log";
-import type { Settings } from "../world";
-import { memberAt } from "./etcd";
+import { paths } from "../../../scripts/agent/adapters/os/paths.ts";
+import type { Intent, Marker } from "../../../scripts/agent/cluster/volumeMarker.ts";
+import { acting, done, pause } from "../coroutines.ts";
+import { inspect, type Folder, type Volume } from "../disk.ts";
+import { Abandoned } from "../etcd.ts";
+import { bootstrapLog } from "../firstLog.ts";
+import { Violation } from "../ledger.ts";
+import { holdingOf, writesOf } from "../log.ts";
+import type { Settings } from "../world.ts";
+import { memberAt } from "./etcd.ts";
 
 /** The volume, if the machine has it. */
 export function volume(): Volume {

@@ -1,14 +1,14 @@
 /** etcd's client. */
 
-import { ports } from "../../../components/contract/ports";
-import { peerUrlOf, type ListedMember } from "../../../scripts/agent/cluster/memberList";
-import { acting, done, gone } from "../coroutines";
-import { reachable } from "../gather";
-import { nameOf, urlOf, type Change, type Configuration } from "../log";
-import { changeMembers, readMembers, refused } from "../requests";
-import type { Etcd } from "../etcd";
-import type { Steps } from "../store";
-import type { World } from "../world";
+import { ports } from "../../../components/contract/ports.ts";
+import { peerUrlOf, type ListedMember } from "../../../scripts/agent/cluster/memberList.ts";
+import { acting, done, gone } from "../coroutines.ts";
+import { reachable } from "../gather.ts";
+import { nameOf, urlOf, type Change, type Configuration } from "../log.ts";
+import { changeMembers, readMembers, refused } from "../requests.ts";
+import type { Etcd } from "../etcd.ts";
+import type { Steps } from "../store.ts";
+import type { World } from "../world.ts";
 
 interface Endpoint {
   members(): Promise<readonly ListedMember[]>;

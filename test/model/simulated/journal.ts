@@ -1,11 +1,11 @@
 /** Simulates recovery from the journal. */
 
-import type { BackupFact } from "../../../scripts/agent/decisions/facts";
-import type { Rank } from "../../../scripts/agent/cluster/logPosition";
-import { acting, gone } from "../coroutines";
-import { assembled } from "../journal";
-import { read } from "../store";
-import { WrongContent } from "./bucket";
+import type { BackupFact } from "../../../scripts/agent/decisions/facts.ts";
+import type { Rank } from "../../../scripts/agent/cluster/logPosition.ts";
+import { acting, gone } from "../coroutines.ts";
+import { assembled } from "../journal.ts";
+import { read } from "../store.ts";
+import { WrongContent } from "./bucket.ts";
 
 /** Stands for `backup/journalSource.ts`. test/native/journal.test.ts has the real one. */
 export async function assemble(

@@ -1,6 +1,6 @@
 /** The agent's process and its machine: failpoints, systemd, locks, and what does not matter to the model. */
 
-import { acting, done, pause } from "../coroutines";
+import { acting, done, pause } from "../coroutines.ts";
 
 const nothing = (): Promise<void> => done(undefined);
 

@@ -16,7 +16,7 @@ export interface Differences {
 
 /** What Pulumi needs of a checkout. */
 const copied = [
-  ...["Pulumi.yaml", "package.json", "tsconfig.json", "tsconfig.base.json"],
+  ...["Pulumi.yaml", "package.json"],
   ...[
     "index.ts",
     "config.ts",

@@ -9,9 +9,9 @@ import {
   type Control,
   type Findings,
   type Resource,
-} from "#security/controls/control";
-import { missingOfBuckets, says, type, type Declared } from "#security/controls/declared";
-import { type PolicyDocument } from "#security/simulator";
+} from "./control.ts";
+import { missingOfBuckets, says, type, type Declared } from "./declared.ts";
+import { type PolicyDocument } from "../simulator.ts";
 
 /** Names of what belongs to the cluster's bucket itself, not to its copy in another region. */
 const ofOriginal = /^(?!.*-copy-)/;

@@ -1,6 +1,6 @@
 /** The resources that security controls check. */
 
-import { at, ofType, type Findings, type Resource } from "#security/controls/control";
+import { at, ofType, type Findings, type Resource } from "./control.ts";
 
 /** Everything that a program declares. */
 export type Declared = readonly Resource[];

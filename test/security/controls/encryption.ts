@@ -1,15 +1,7 @@
 /** Security controls for encryption. */
 
-import {
-  altered,
-  at,
-  each,
-  having,
-  ofType,
-  without,
-  type Control,
-} from "#security/controls/control";
-import { isKey, missingOfBuckets, says, type, type Declared } from "#security/controls/declared";
+import { altered, at, each, having, ofType, without, type Control } from "./control.ts";
+import { isKey, missingOfBuckets, says, type, type Declared } from "./declared.ts";
 
 /** Encryption at rest. */
 export const encryption: readonly Control<Declared>[] = [

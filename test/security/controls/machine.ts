@@ -1,7 +1,7 @@
 /** Controls for a member's machine: files, the settings of the running etcd, sshd. */
 
-import type { Control, Findings } from "#security/controls/control";
-import type { MachineFacts } from "#security/controls/machineFacts";
+import type { Control, Findings } from "./control.ts";
+import type { MachineFacts } from "./machineFacts.ts";
 
 type Facts = MachineFacts;
 

@@ -1,14 +1,7 @@
 /** Security controls for launch templates and instances. */
 
-import {
-  altered,
-  each,
-  having,
-  ofType,
-  type Control,
-  type Resource,
-} from "#security/controls/control";
-import { says, type, type Declared } from "#security/controls/declared";
+import { altered, each, having, ofType, type Control, type Resource } from "./control.ts";
+import { says, type, type Declared } from "./declared.ts";
 
 function userDataOf({ inputs }: Resource): string {
   const encoded = inputs["userData"] ?? inputs["userDataBase64"];

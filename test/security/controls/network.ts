@@ -1,7 +1,7 @@
 /** Security controls for the network. */
 
-import { altered, at, each, having, ofType, type Control } from "#security/controls/control";
-import { type, type Declared } from "#security/controls/declared";
+import { altered, at, each, having, ofType, type Control } from "./control.ts";
+import { type, type Declared } from "./declared.ts";
 
 /** All addresses, however they are written. */
 const isEverybody = (cidr: unknown): boolean => /\/0$/.test(String(cidr));

@@ -1,12 +1,12 @@
 /** Lists the security controls for resources. */
 
-import { bucket } from "#security/controls/bucket";
-import type { Control } from "#security/controls/control";
-import type { Declared } from "#security/controls/declared";
-import { encryption } from "#security/controls/encryption";
-import { machines } from "#security/controls/machines";
-import { network } from "#security/controls/network";
-import { roles } from "#security/controls/roles";
+import { bucket } from "./bucket.ts";
+import type { Control } from "./control.ts";
+import type { Declared } from "./declared.ts";
+import { encryption } from "./encryption.ts";
+import { machines } from "./machines.ts";
+import { network } from "./network.ts";
+import { roles } from "./roles.ts";
 
 /** All controls over what a program declares. */
 export const resourceControls: readonly Control<Declared>[] = [

@@ -1,8 +1,8 @@
 /** Security controls for IAM roles. */
 
-import { altered, each, ofType, type Control } from "#security/controls/control";
-import { type, type Declared } from "#security/controls/declared";
-import { listOf, type PolicyDocument } from "#security/simulator";
+import { altered, each, ofType, type Control } from "./control.ts";
+import { type, type Declared } from "./declared.ts";
+import { listOf, type PolicyDocument } from "../simulator.ts";
 
 /** Policies that the program gives to roles, with the roles' names. */
 function rolePolicies(resources: Declared): { name: string; document: PolicyDocument }[] {

@@ -1,10 +1,10 @@
 /** The tables of docs/reference/controls.md, made from the controls themselves. */
 
-import type { Control } from "#security/controls/control";
-import { machineControls } from "#security/controls/machine";
-import { resourceControls } from "#security/controls/resources";
-import { questions } from "#security/questions/all";
-import { Asker } from "#security/questions/question";
+import type { Control } from "./control.ts";
+import { machineControls } from "./machine.ts";
+import { resourceControls } from "./resources.ts";
+import { questions } from "../questions/all.ts";
+import { Asker } from "../questions/question.ts";
 
 const begin = (name: string): string => `<!-- ${name}: from test/security -->`;
 const end = (name: string): string => `<!-- /${name} -->`;

@@ -1,8 +1,8 @@
 /** Reads the deployed resources from Pulumi's state. */
 
 import { must } from "../../lab/support.ts";
-import type { Resource } from "#security/controls/control";
-import type { CallScope } from "#security/recording";
+import type { Resource } from "../controls/control.ts";
+import type { CallScope } from "../recording.ts";
 
 /** What is deployed, according to a stack's state. */
 export interface DeployedStack {

@@ -13,13 +13,13 @@ import {
   type CallKind,
   type CallScope,
   type RecordedCall,
-} from "#security/recording";
+} from "../recording.ts";
 import {
   decide,
   type AccessRequest,
   type PoliciesInForce,
   type PolicyDocument,
-} from "#security/simulator";
+} from "../simulator.ts";
 
 /** The simulator's results for a lab's recorded calls. */
 export interface Evaluation {

@@ -1,11 +1,11 @@
 /** Lists the policy tests. */
 
-import { keys } from "#security/questions/keys";
-import { machines } from "#security/questions/machines";
-import { objects } from "#security/questions/objects";
-import { others } from "#security/questions/others";
-import type { Question } from "#security/questions/question";
-import { secrets } from "#security/questions/secrets";
+import { keys } from "./keys.ts";
+import { machines } from "./machines.ts";
+import { objects } from "./objects.ts";
+import { others } from "./others.ts";
+import type { Question } from "./question.ts";
+import { secrets } from "./secrets.ts";
 
 /**
  * What a machine's credentials must not allow, and what has to stay possible. Each line is checked against the policies that the program renders;

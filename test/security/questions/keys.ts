@@ -1,13 +1,6 @@
 /** Policy tests for KMS. */
 
-import {
-  Asker,
-  may,
-  never,
-  otherKey,
-  type Context,
-  type Question,
-} from "#security/questions/question";
+import { Asker, may, never, otherKey, type Context, type Question } from "./question.ts";
 
 const { member, bastion, administrator, scaling, stranger, alarms } = Asker;
 

@@ -1,13 +1,6 @@
 /** Policy tests for EC2. */
 
-import {
-  Asker,
-  never,
-  otherKey,
-  tagsOf,
-  type Context,
-  type Question,
-} from "#security/questions/question";
+import { Asker, never, otherKey, tagsOf, type Context, type Question } from "./question.ts";
 
 const { member, bastion } = Asker;
 

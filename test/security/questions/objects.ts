@@ -1,6 +1,6 @@
 /** Policy tests for S3. */
 
-import { Asker, may, never, type Context, type Question } from "#security/questions/question";
+import { Asker, may, never, type Context, type Question } from "./question.ts";
 
 const { member, memberAlone, bastion, administrator, stranger } = Asker;
 

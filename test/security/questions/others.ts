@@ -1,6 +1,6 @@
 /** Policy tests for the remaining services. */
 
-import { Asker, never, type Question } from "#security/questions/question";
+import { Asker, never, type Question } from "./question.ts";
 
 const { member, bastion } = Asker;
 

@@ -1,6 +1,6 @@
 /** The form of a policy test: who asks for what, and the expected answer. */
 
-import type { AccessRequest } from "#security/simulator";
+import type { AccessRequest } from "../simulator.ts";
 
 /** Who asks: a machine; the account's administrator; AWS's auto scaling and alarms; an administrator of another account. */
 export const Asker = {

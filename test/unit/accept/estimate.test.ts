@@ -1,13 +1,13 @@
 /** Tests the cost estimate of `make accept`. */
 
-import { counted, estimatedUsd, hours } from "../../../scripts/accept/estimate";
-import { changes, firstSettings } from "../../../scripts/accept/settings";
-import { count } from "../../../scripts/build/costs/count";
-import { readConfig } from "../../../config";
-import { recordCluster } from "../../support/cluster";
+import { counted, estimatedUsd, hours } from "../../../scripts/accept/estimate.ts";
+import { changes, firstSettings } from "../../../scripts/accept/settings.ts";
+import { count } from "../../../scripts/build/costs/count.ts";
+import { readConfig } from "../../../config.ts";
+import { recordCluster } from "../../support/cluster.ts";
 
-jest.mock("../../../components/machineFiles", () => ({
-  ...jest.requireActual<object>("../../../components/machineFiles"),
+jest.mock("../../../components/machineFiles.ts", () => ({
+  ...jest.requireActual<object>("../../../components/machineFiles.ts"),
   agentArtifact: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
 }));
 

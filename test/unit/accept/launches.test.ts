@@ -2,7 +2,7 @@
 
 import type { Activity } from "@aws-sdk/client-auto-scaling";
 
-import { launchesSince } from "../../../scripts/accept/launches";
+import { launchesSince } from "../../../scripts/accept/launches.ts";
 
 const at = (second: number): Date => new Date(1e12 + second * 1000);
 

@@ -1,6 +1,6 @@
 /** Tests how `make accept` lists what it could not remove. */
 
-import { leftInWords, remedies, typeOfId } from "../../../scripts/accept/left";
+import { leftInWords, remedies, typeOfId } from "../../../scripts/accept/left.ts";
 
 const left = [
   { type: "vpc-", id: "vpc-01" },

@@ -7,7 +7,7 @@ import {
   unknowns,
   zonesFor,
   type Facts,
-} from "../../../scripts/accept/obstacles";
+} from "../../../scripts/accept/obstacles.ts";
 
 const good: Facts = {
   region: "eu-central-1",

@@ -1,8 +1,8 @@
 /** Tests how `make accept` recognises killed runs. */
 
 import { stringify } from "yaml";
-import { pastRunIn, whyLeftAlone, type Here } from "../../../scripts/accept/pastRuns";
-import { firstSettings } from "../../../scripts/accept/settings";
+import { pastRunIn, whyLeftAlone, type Here } from "../../../scripts/accept/pastRuns.ts";
+import { firstSettings } from "../../../scripts/accept/settings.ts";
 
 const cluster = "accept-0123abcd";
 const owner = { host: "laptop", pid: 4711, started: "boot-1 180284" };

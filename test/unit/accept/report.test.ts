@@ -1,11 +1,11 @@
 /** Tests the report of `make accept`. */
 
-import { leavingSeconds } from "../../../components/contract/balancerCheck";
-import { questions, verdictOn } from "../../../scripts/accept/questions";
-import { hasPassed, jsonOf, markdownOf, type Result } from "../../../scripts/accept/report";
-import { duration } from "../../../scripts/operator/lib/table";
-import { stepNames } from "../../../scripts/accept/steps";
-import { withoutSecrets } from "../../../scripts/accept/withoutSecrets";
+import { leavingSeconds } from "../../../components/contract/balancerCheck.ts";
+import { questions, verdictOn } from "../../../scripts/accept/questions.ts";
+import { hasPassed, jsonOf, markdownOf, type Result } from "../../../scripts/accept/report.ts";
+import { duration } from "../../../scripts/operator/lib/table.ts";
+import { stepNames } from "../../../scripts/accept/steps.ts";
+import { withoutSecrets } from "../../../scripts/accept/withoutSecrets.ts";
 
 const passed: Result = {
   day: "2026-12-18",

@@ -1,6 +1,6 @@
 /** Backups for the agent's tests. */
 
-import { backupKey, type Backup } from "../../../scripts/agent/cluster/backupKey";
+import { backupKey, type Backup } from "../../../scripts/agent/cluster/backupKey.ts";
 
 /** A minute, and a fixed noon, in milliseconds. */
 export const minute = 60_000;

@@ -1,8 +1,8 @@
 /** A desired state for the agent's tests. */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { etcdEnvironment } from "../../../components/plan/machine/etcdEnvironment";
-import { volumes } from "./facts";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { etcdEnvironment } from "../../../components/plan/machine/etcdEnvironment.ts";
+import { volumes } from "./facts.ts";
 
 const certificate = "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n";
 

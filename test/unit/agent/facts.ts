@@ -1,9 +1,9 @@
 /** The facts of an ordinary member; each test changes one of them. */
 
-import type { Attestation, Holding, Report } from "../../../scripts/agent/cluster/memberReports";
-import type { Action, Facts } from "../../../scripts/agent/decisions/facts";
-import type { Marker } from "../../../scripts/agent/cluster/volumeMarker";
-import type { ClusterRecord, RecordView } from "../../../scripts/agent/cluster/record";
+import type { Attestation, Holding, Report } from "../../../scripts/agent/cluster/memberReports.ts";
+import type { Action, Facts } from "../../../scripts/agent/decisions/facts.ts";
+import type { Marker } from "../../../scripts/agent/cluster/volumeMarker.ts";
+import type { ClusterRecord, RecordView } from "../../../scripts/agent/cluster/record.ts";
 
 export const clusterUid = "3f6f2f0e-6d7c-4d55-9a55-0d3c3a1f7b11";
 

@@ -1,6 +1,6 @@
 /** An in-memory object store for the agent's tests. */
 
-import type { ObjectStore, PutCondition } from "../../../scripts/agent/adapters/aws/objectStore";
+import type { ObjectStore, PutCondition } from "../../../scripts/agent/adapters/aws/objectStore.ts";
 
 /** S3 as far as the record needs it: conditional puts, ETags, versions, delete markers, and faults on demand. */
 export class FakeStore implements ObjectStore {

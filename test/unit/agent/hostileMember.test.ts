@@ -1,32 +1,39 @@
 /** Tests that m1 and m3 keep backing up, keep their data and recover when an attacker writes whatever m2's role allows. */
 
-import type { ClusterRecord } from "../../../scripts/agent/cluster/record";
-import { withCorrected } from "../../../scripts/agent/cluster/recordChanges";
-import { withJournal } from "../../../scripts/agent/backup/journalStore";
+import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
+import { withCorrected } from "../../../scripts/agent/cluster/recordChanges.ts";
+import { withJournal } from "../../../scripts/agent/backup/journalStore.ts";
 import {
   backupFacts,
   listBackups,
   markExpendable,
   newestBackup,
-} from "../../../scripts/agent/backup/store";
-import { journalKey } from "../../../scripts/agent/cluster/journalKey";
-import { leaderKey } from "../../../scripts/agent/cluster/leaders";
-import { WrongContent, type ObjectStore } from "../../../scripts/agent/adapters/aws/objectStore";
-import { readRecord } from "../../../scripts/agent/adapters/aws/recordStore";
-import type { AwsClients } from "../../../scripts/agent/adapters/aws/clients";
-import { Bucket } from "../../../scripts/agent/adapters/aws/s3";
-import { backupDue } from "../../../scripts/agent/decisions/backupSchedule";
-import { drillDue } from "../../../scripts/agent/decisions/drill";
-import { nextAction } from "../../../scripts/agent/decisions/nextAction";
-import { contradiction } from "../../../scripts/agent/decisions/recordBelief";
-import { judgeRoll } from "../../../scripts/agent/decisions/quorumLoss";
-import { copies } from "../../../scripts/agent/decisions/restoreSources";
-import { peerUrlOf, shownByMost, type MemberList } from "../../../scripts/agent/cluster/memberList";
-import { metricData, metricFacts } from "../../../scripts/agent/maintenance/metrics";
-import { confirmedGeneration, type UpkeepView } from "../../../scripts/agent/maintenance/observe";
-import { backup, minute, noon } from "./backups";
-import { config } from "./config";
-import { knownFacts } from "./metricFacts";
+} from "../../../scripts/agent/backup/store.ts";
+import { journalKey } from "../../../scripts/agent/cluster/journalKey.ts";
+import { leaderKey } from "../../../scripts/agent/cluster/leaders.ts";
+import { WrongContent, type ObjectStore } from "../../../scripts/agent/adapters/aws/objectStore.ts";
+import { readRecord } from "../../../scripts/agent/adapters/aws/recordStore.ts";
+import type { AwsClients } from "../../../scripts/agent/adapters/aws/clients.ts";
+import { Bucket } from "../../../scripts/agent/adapters/aws/s3.ts";
+import { backupDue } from "../../../scripts/agent/decisions/backupSchedule.ts";
+import { drillDue } from "../../../scripts/agent/decisions/drill.ts";
+import { nextAction } from "../../../scripts/agent/decisions/nextAction.ts";
+import { contradiction } from "../../../scripts/agent/decisions/recordBelief.ts";
+import { judgeRoll } from "../../../scripts/agent/decisions/quorumLoss.ts";
+import { copies } from "../../../scripts/agent/decisions/restoreSources.ts";
+import {
+  peerUrlOf,
+  shownByMost,
+  type MemberList,
+} from "../../../scripts/agent/cluster/memberList.ts";
+import { metricData, metricFacts } from "../../../scripts/agent/maintenance/metrics.ts";
+import {
+  confirmedGeneration,
+  type UpkeepView,
+} from "../../../scripts/agent/maintenance/observe.ts";
+import { backup, minute, noon } from "./backups.ts";
+import { config } from "./config.ts";
+import { knownFacts } from "./metricFacts.ts";
 import {
   attestation,
   facts,
@@ -38,8 +45,8 @@ import {
   roll,
   unreachable,
   word,
-} from "./facts";
-import { listedBucket } from "./listedBucket";
+} from "./facts.ts";
+import { listedBucket } from "./listedBucket.ts";
 
 /** A copy of a real backup, under a name that claims to be newer than everything. */
 const claimed = backup({ member: "m2", rank: { generation: 999_999, term: 2, index: 42 } });

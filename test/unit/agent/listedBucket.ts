@@ -1,7 +1,7 @@
 /** The agent's bucket over a list of keys, which pages as S3 does. */
 
-import type { AwsClients } from "../../../scripts/agent/adapters/aws/clients";
-import { Bucket } from "../../../scripts/agent/adapters/aws/s3";
+import type { AwsClients } from "../../../scripts/agent/adapters/aws/clients.ts";
+import { Bucket } from "../../../scripts/agent/adapters/aws/s3.ts";
 
 interface ListInput {
   readonly Prefix: string;

@@ -14,7 +14,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-const fixtures = join(__dirname, "..", "..", "fixtures", "wal");
+const fixtures = join(import.meta.dirname, "..", "..", "fixtures", "wal");
 
 /** The minors of etcd, and what happened to the member whose data it is. */
 export const minors = ["3.5", "3.6", "3.7"] as const;

@@ -1,11 +1,11 @@
 /** Tests the bucket's copy in a second region. */
 
-import type { EtcdCluster } from "../../../components/index";
-import { recordCluster } from "../../support/cluster";
-import { resolve, type RecordedResource, type Recording } from "../../support/recordingMocks";
+import type { EtcdCluster } from "../../../components/index.ts";
+import { recordCluster } from "../../support/cluster.ts";
+import { resolve, type RecordedResource, type Recording } from "../../support/recordingMocks.ts";
 
-jest.mock("../../../components/machineFiles", () => ({
-  ...jest.requireActual<object>("../../../components/machineFiles"),
+jest.mock("../../../components/machineFiles.ts", () => ({
+  ...jest.requireActual<object>("../../../components/machineFiles.ts"),
   agentArtifact: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
 }));
 

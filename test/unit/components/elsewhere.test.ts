@@ -3,13 +3,13 @@
 import * as aws from "@pulumi/aws";
 import * as pulumi from "@pulumi/pulumi";
 
-import { EtcdCluster, type EtcdClusterArgs } from "../../../components/index";
-import { answers, outputs } from "../../support/awsMocks";
-import { leastArgs, recordCluster } from "../../support/cluster";
-import { record, resolve } from "../../support/recordingMocks";
+import { EtcdCluster, type EtcdClusterArgs } from "../../../components/index.ts";
+import { answers, outputs } from "../../support/awsMocks.ts";
+import { leastArgs, recordCluster } from "../../support/cluster.ts";
+import { record, resolve } from "../../support/recordingMocks.ts";
 
-jest.mock("../../../components/machineFiles", () => ({
-  ...jest.requireActual<object>("../../../components/machineFiles"),
+jest.mock("../../../components/machineFiles.ts", () => ({
+  ...jest.requireActual<object>("../../../components/machineFiles.ts"),
   agentArtifact: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
 }));
 

@@ -1,12 +1,12 @@
 /** Tests which resources the component registers, and in which order. */
 
-import { EtcdCluster } from "../../../components/index";
-import { recordCluster, leastArgs } from "../../support/cluster";
-import { expectGolden } from "../../support/golden";
-import { resolve, type Recording, type RecordedResource } from "../../support/recordingMocks";
+import { EtcdCluster } from "../../../components/index.ts";
+import { recordCluster, leastArgs } from "../../support/cluster.ts";
+import { expectGolden } from "../../support/golden.ts";
+import { resolve, type Recording, type RecordedResource } from "../../support/recordingMocks.ts";
 
-jest.mock("../../../components/machineFiles", () => ({
-  ...jest.requireActual<object>("../../../components/machineFiles"),
+jest.mock("../../../components/machineFiles.ts", () => ({
+  ...jest.requireActual<object>("../../../components/machineFiles.ts"),
   agentArtifact: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
 }));
 
@@ -27,7 +27,7 @@ beforeAll(async () => {
 
 describe("what is registered", () => {
   test("the default cluster: exactly these types and names", () => {
-    expectGolden(__dirname, "default-resources.txt", inventory(cluster));
+    expectGolden(import.meta.dirname, "default-resources.txt", inventory(cluster));
   });
 
   test("no (type, name) twice", () => {
@@ -246,7 +246,7 @@ describe("a member", () => {
     }
     const first = cluster.find("aws:s3/bucketObjectv2:BucketObjectv2", "etcd-m1-config");
     const document = JSON.stringify(JSON.parse(String(first.inputs["content"])), null, 2);
-    expectGolden(__dirname, "m1-config.json", `${document}\n`);
+    expectGolden(import.meta.dirname, "m1-config.json", `${document}\n`);
   });
 
   test("the same arguments give the same bytes", async () => {

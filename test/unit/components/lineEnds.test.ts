@@ -2,7 +2,7 @@
 
 import fs from "node:fs";
 
-import { recordCluster } from "../../support/cluster";
+import { recordCluster } from "../../support/cluster.ts";
 
 test("scripts with CRLF give the same resources as scripts with LF", async () => {
   const inputs = async (): Promise<Record<string, unknown>> => {

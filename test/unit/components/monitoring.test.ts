@@ -2,18 +2,18 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { alarms } from "../../../components/plan/monitoring/alarms";
-import { cloudWatchAlarms } from "../../../components/plan/monitoring/cloudWatchAlarms";
-import { dashboard } from "../../../components/plan/monitoring/dashboard";
-import { resolveOptions } from "../../../components/plan/settings/options";
-import { prometheusRules } from "../../../components/plan/monitoring/prometheusRules";
-import type { EtcdCluster } from "../../../components/index";
-import { recordCluster } from "../../support/cluster";
-import { resolve, type Recording } from "../../support/recordingMocks";
-import { unhandled } from "../../support/unhandled";
+import { alarms } from "../../../components/plan/monitoring/alarms.ts";
+import { cloudWatchAlarms } from "../../../components/plan/monitoring/cloudWatchAlarms.ts";
+import { dashboard } from "../../../components/plan/monitoring/dashboard.ts";
+import { resolveOptions } from "../../../components/plan/settings/options.ts";
+import { prometheusRules } from "../../../components/plan/monitoring/prometheusRules.ts";
+import type { EtcdCluster } from "../../../components/index.ts";
+import { recordCluster } from "../../support/cluster.ts";
+import { resolve, type Recording } from "../../support/recordingMocks.ts";
+import { unhandled } from "../../support/unhandled.ts";
 
-jest.mock("../../../components/machineFiles", () => ({
-  ...jest.requireActual<object>("../../../components/machineFiles"),
+jest.mock("../../../components/machineFiles.ts", () => ({
+  ...jest.requireActual<object>("../../../components/machineFiles.ts"),
   agentArtifact: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
 }));
 

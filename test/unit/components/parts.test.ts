@@ -1,13 +1,13 @@
 /** Tests network, firewall, load balancer and bucket. */
 
-import { Egress, type EtcdCluster, type IssuedCertificate } from "../../../components/index";
-import { agentArtifact, machineScript, resolveArtifact } from "../../../components/machineFiles";
-import { publishedSums } from "../../../components/plan/machine/releases";
-import { recordCluster } from "../../support/cluster";
-import { resolve, type Recording } from "../../support/recordingMocks";
+import { Egress, type EtcdCluster, type IssuedCertificate } from "../../../components/index.ts";
+import { agentArtifact, machineScript, resolveArtifact } from "../../../components/machineFiles.ts";
+import { publishedSums } from "../../../components/plan/machine/releases.ts";
+import { recordCluster } from "../../support/cluster.ts";
+import { resolve, type Recording } from "../../support/recordingMocks.ts";
 
-jest.mock("../../../components/machineFiles", () => {
-  const real = jest.requireActual<object>("../../../components/machineFiles");
+jest.mock("../../../components/machineFiles.ts", () => {
+  const real = jest.requireActual<object>("../../../components/machineFiles.ts");
   return {
     ...real,
     agentArtifact: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
@@ -446,7 +446,7 @@ describe("files of machines", () => {
     agentArtifact: typeof agentArtifact;
     machineScript: typeof machineScript;
     resolveArtifact: typeof resolveArtifact;
-  }>("../../../components/machineFiles");
+  }>("../../../components/machineFiles.ts");
 
   test("scripts are those of the repository", () => {
     expect(real.machineScript("boot.sh")).toContain("@MEMBER@");
@@ -454,7 +454,7 @@ describe("files of machines", () => {
   });
 
   test("a local artifact is hashed unless its hash is given; a download needs its hash", () => {
-    const path = __filename;
+    const path = import.meta.filename;
     expect(real.resolveArtifact({ path })).toMatchObject({
       sha256: expect.stringMatching(/^[0-9a-f]{64}$/) as string,
     });

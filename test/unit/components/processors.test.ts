@@ -1,15 +1,15 @@
 /** Tests the resources for other images and for Graviton; the lab cannot run such machines. */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { publishedSums } from "../../../components/plan/machine/releases";
-import { EtcdCluster } from "../../../components/index";
-import { answers, outputs } from "../../support/awsMocks";
-import { leastArgs, recordCluster } from "../../support/cluster";
-import { record } from "../../support/recordingMocks";
-import { unhandled } from "../../support/unhandled";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { publishedSums } from "../../../components/plan/machine/releases.ts";
+import { EtcdCluster } from "../../../components/index.ts";
+import { answers, outputs } from "../../support/awsMocks.ts";
+import { leastArgs, recordCluster } from "../../support/cluster.ts";
+import { record } from "../../support/recordingMocks.ts";
+import { unhandled } from "../../support/unhandled.ts";
 
-jest.mock("../../../components/machineFiles", () => ({
-  ...jest.requireActual<object>("../../../components/machineFiles"),
+jest.mock("../../../components/machineFiles.ts", () => ({
+  ...jest.requireActual<object>("../../../components/machineFiles.ts"),
   agentArtifact: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
 }));
 

@@ -3,15 +3,15 @@
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-import type { EtcdClusterArgs } from "../../../components/index";
-import { EtcdCluster } from "../../../components/index";
-import { answers, outputs } from "../../support/awsMocks";
-import { leastArgs } from "../../support/cluster";
-import { record, type Recording, type RecordedResource } from "../../support/recordingMocks";
-import { unhandled } from "../../support/unhandled";
+import type { EtcdClusterArgs } from "../../../components/index.ts";
+import { EtcdCluster } from "../../../components/index.ts";
+import { answers, outputs } from "../../support/awsMocks.ts";
+import { leastArgs } from "../../support/cluster.ts";
+import { record, type Recording, type RecordedResource } from "../../support/recordingMocks.ts";
+import { unhandled } from "../../support/unhandled.ts";
 
-jest.mock("../../../components/machineFiles", () => ({
-  ...jest.requireActual<object>("../../../components/machineFiles"),
+jest.mock("../../../components/machineFiles.ts", () => ({
+  ...jest.requireActual<object>("../../../components/machineFiles.ts"),
   agentArtifact: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
 }));
 

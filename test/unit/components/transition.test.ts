@@ -5,17 +5,17 @@ import { readFileSync } from "node:fs";
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { EtcdCluster, type EtcdClusterArgs } from "../../../components/index";
-import type { MemberConfig } from "../../../components/contract/memberConfig";
-import { publishedSums } from "../../../components/plan/machine/releases";
-import { sshAgentProblems } from "../../../components/sshAgent";
-import { answers, outputs } from "../../support/awsMocks";
-import { leastArgs } from "../../support/cluster";
-import { record, type Answers, type RecordedCall } from "../../support/recordingMocks";
-import { unhandled } from "../../support/unhandled";
+import { EtcdCluster, type EtcdClusterArgs } from "../../../components/index.ts";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { publishedSums } from "../../../components/plan/machine/releases.ts";
+import { sshAgentProblems } from "../../../components/sshAgent.ts";
+import { answers, outputs } from "../../support/awsMocks.ts";
+import { leastArgs } from "../../support/cluster.ts";
+import { record, type Answers, type RecordedCall } from "../../support/recordingMocks.ts";
+import { unhandled } from "../../support/unhandled.ts";
 
-jest.mock("../../../components/machineFiles", () => ({
-  ...jest.requireActual<object>("../../../components/machineFiles"),
+jest.mock("../../../components/machineFiles.ts", () => ({
+  ...jest.requireActual<object>("../../../components/machineFiles.ts"),
   agentArtifact: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
 }));
 
@@ -340,14 +340,14 @@ test("a cluster that formed without one member is told to change the type, not t
 });
 
 test("with a file that is not what it should be, nothing is begun", async () => {
-  const artifacts = { etcd: { path: __filename, sha256: "ab".repeat(32) } };
+  const artifacts = { etcd: { path: import.meta.filename, sha256: "ab".repeat(32) } };
   const { refusal, made } = await run({ artifacts }, {});
   expect(refusal).toMatch(/artifacts.etcd.sha256 is "abab[^]*transition.test.ts has the SHA-256/);
   expect(made).toEqual([]);
 });
 
 test("the same in a preview that does not know everything yet", async () => {
-  const artifacts = { etcd: { path: __filename, sha256: "ab".repeat(32) } };
+  const artifacts = { etcd: { path: import.meta.filename, sha256: "ab".repeat(32) } };
   const kmsKeyArn = pulumi.output(pulumi.unknown as unknown as string);
   expect((await run({ artifacts, kmsKeyArn }, {})).refusal).toMatch(
     /artifacts.etcd.sha256 is "abab/,
@@ -357,8 +357,10 @@ test("the same in a preview that does not know everything yet", async () => {
 test("a local file that is known to be for another processor is refused", async () => {
   const sums: Record<string, string> = publishedSums;
   const file = "node-v1.0.0-linux-x64.tar.gz";
-  const sha256 = createHash("sha256").update(readFileSync(__filename)).digest("hex");
-  const artifacts = { node: { path: __filename } };
+  const sha256 = createHash("sha256")
+    .update(readFileSync(import.meta.filename))
+    .digest("hex");
+  const artifacts = { node: { path: import.meta.filename } };
   try {
     sums[file] = sha256;
     const graviton = await run({ artifacts, instanceType: "m7g.large" }, {});

@@ -4,9 +4,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";
 
-import { describeProblems } from "../../../components/contract/problems";
-import { publishedSums } from "../../../components/plan/machine/releases";
-import { describeUnseen, readConfig, type RawConfig } from "../../../config";
+import { describeProblems } from "../../../components/contract/problems.ts";
+import { publishedSums } from "../../../components/plan/machine/releases.ts";
+import { describeUnseen, readConfig, type RawConfig } from "../../../config.ts";
 
 /** Pulumi hands over text; lists and objects as JSON. */
 function raw(values: Record<string, unknown>): RawConfig {
@@ -594,7 +594,10 @@ describe("accepted", () => {
   });
 
   test.each(["dev", "prod"])("the stack file %s", (stack) => {
-    const text = readFileSync(join(__dirname, "..", "..", "..", `Pulumi.${stack}.yaml`), "utf8");
+    const text = readFileSync(
+      join(import.meta.dirname, "..", "..", "..", `Pulumi.${stack}.yaml`),
+      "utf8",
+    );
     const { config } = parse(text) as { config: Record<string, unknown> };
     expect(readConfig(raw(config), noFiles).problems).toEqual([]);
   });

@@ -1,8 +1,8 @@
 /** Counts the backups that the bucket holds under the agents' retention and the bucket's lifecycle. */
 
-import type { Backup } from "../../../scripts/agent/cluster/backupKey";
-import { expendable } from "../../../scripts/agent/decisions/thinning";
-import type { Counted } from "../../../scripts/build/costs/count";
+import type { Backup } from "../../../scripts/agent/cluster/backupKey.ts";
+import { expendable } from "../../../scripts/agent/decisions/thinning.ts";
+import type { Counted } from "../../../scripts/build/costs/count.ts";
 
 /** When a member backs up and drills. */
 export interface Habit {

@@ -4,25 +4,25 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";
 
-import type { EtcdClusterArgs } from "../../../components/index";
-import { Egress, resolveOptions } from "../../../components/plan/settings/options";
-import { describeProblems } from "../../../components/contract/problems";
-import { readConfig } from "../../../config";
-import { leaderDrillHours } from "../../../scripts/agent/decisions/drill";
-import { metricData } from "../../../scripts/agent/maintenance/metrics";
-import { bill, type AgentWork, type Usage } from "../../../scripts/build/costs/bill";
-import { count, type Counted } from "../../../scripts/build/costs/count";
-import { withCosts, type Preset, type Variant } from "../../../scripts/build/costs/page";
-import { recordCluster } from "../../support/cluster";
-import { knownFacts } from "../agent/metricFacts";
-import { copiesOf } from "./backupCopies";
+import type { EtcdClusterArgs } from "../../../components/index.ts";
+import { Egress, resolveOptions } from "../../../components/plan/settings/options.ts";
+import { describeProblems } from "../../../components/contract/problems.ts";
+import { readConfig } from "../../../config.ts";
+import { leaderDrillHours } from "../../../scripts/agent/decisions/drill.ts";
+import { metricData } from "../../../scripts/agent/maintenance/metrics.ts";
+import { bill, type AgentWork, type Usage } from "../../../scripts/build/costs/bill.ts";
+import { count, type Counted } from "../../../scripts/build/costs/count.ts";
+import { withCosts, type Preset, type Variant } from "../../../scripts/build/costs/page.ts";
+import { recordCluster } from "../../support/cluster.ts";
+import { knownFacts } from "../agent/metricFacts.ts";
+import { copiesOf } from "./backupCopies.ts";
 
-jest.mock("../../../components/machineFiles", () => ({
-  ...jest.requireActual<object>("../../../components/machineFiles"),
+jest.mock("../../../components/machineFiles.ts", () => ({
+  ...jest.requireActual<object>("../../../components/machineFiles.ts"),
   agentArtifact: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
 }));
 
-const root = join(__dirname, "../../..");
+const root = join(import.meta.dirname, "../../..");
 const page = join(root, "docs/costs.md");
 
 /** A stack's arguments, by the program's own reading of its file. */

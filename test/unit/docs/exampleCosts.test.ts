@@ -3,9 +3,9 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { instances, prices } from "../../../scripts/build/costs/prices";
+import { instances, prices } from "../../../scripts/build/costs/prices.ts";
 
-const folder = process.env["EXAMPLES"] ?? join(__dirname, "../../../examples");
+const folder = process.env["EXAMPLES"] ?? join(import.meta.dirname, "../../../examples");
 const known = [...Object.values(instances), ...Object.values(prices)].map(({ usd }) => usd);
 
 interface Row {

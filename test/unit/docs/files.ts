@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 /** The checkout's folder. */
-export const root = join(__dirname, "../../..");
+export const root = join(import.meta.dirname, "../../..");
 
 /** Paths, relative to `root`, of the existing files that match one of git's patterns and are not ignored. */
 export function filesMatching(...patterns: string[]): string[] {

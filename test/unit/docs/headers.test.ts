@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { filesMatching, root } from "./files";
+import { filesMatching, root } from "./files.ts";
 
 test("every source file begins with a comment", () => {
   const files = filesMatching("*.ts", "*.mjs", "*.js", "*.sh", "*.py", ":!*/golden/*");

@@ -3,8 +3,8 @@
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
 
-import { readPage } from "../../support/markdown";
-import { filesMatching, root } from "./files";
+import { readPage } from "../../support/markdown.ts";
+import { filesMatching, root } from "./files.ts";
 
 const paths = filesMatching("*.md");
 const pages = paths.map((path) => readPage(root, path));

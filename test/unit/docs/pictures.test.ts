@@ -2,10 +2,10 @@
 
 import { join } from "node:path";
 
-import { firewall } from "../../../components/plan/network/firewall";
-import { readPage } from "../../support/markdown";
+import { firewall } from "../../../components/plan/network/firewall.ts";
+import { readPage } from "../../support/markdown.ts";
 
-const root = join(__dirname, "../../..");
+const root = join(import.meta.dirname, "../../..");
 
 /** Arrows of a flowchart: `a & b -->|label| c`, one each. */
 function arrows(picture: string): { from: string; to: string; label: string }[] {

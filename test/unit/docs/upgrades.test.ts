@@ -3,15 +3,15 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { nodeVersion } from "../../../components/plan/machine/artifacts";
+import { nodeVersion } from "../../../components/plan/machine/artifacts.ts";
 import {
   defaultEtcdVersion,
   etcdFloorProblem,
   etcdStep,
   etcdVersionProblem,
-} from "../../../components/contract/etcdVersions";
+} from "../../../components/contract/etcdVersions.ts";
 
-const root = join(__dirname, "../../..");
+const root = join(import.meta.dirname, "../../..");
 const page = readFileSync(join(root, "docs/upgrades.md"), "utf8");
 
 /** `| 3.6 | 3.6.17 | 3.6.14 | 3.5.32 | …` */

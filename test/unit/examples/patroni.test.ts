@@ -7,8 +7,8 @@ import {
   machinePolicy,
   patroniConfig,
   userData,
-} from "../../../examples/patroni/plan";
-import { machineFile } from "../../../examples/patroni/postgresMachine";
+} from "../../../examples/patroni/plan.ts";
+import { machineFile } from "../../../examples/patroni/postgresMachine.ts";
 
 const settings = {
   scope: "patroni",

@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
-const folder = join(__dirname, "../../../examples");
+const folder = join(import.meta.dirname, "../../../examples");
 const files = readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((path) =>
   /^[^/]+\/Pulumi\..+\.yaml$/.test(path),
 );

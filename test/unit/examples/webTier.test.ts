@@ -6,11 +6,11 @@ import { join } from "node:path";
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { deploy } from "../../../examples/ha-web-app/commands";
-import { userData } from "../../../examples/ha-web-app/userData";
-import { WebTier } from "../../../examples/ha-web-app/webTier";
-import { answers, outputs } from "../../support/awsMocks";
-import { record, type Recording } from "../../support/recordingMocks";
+import { deploy } from "../../../examples/ha-web-app/commands.ts";
+import { userData } from "../../../examples/ha-web-app/userData.ts";
+import { WebTier } from "../../../examples/ha-web-app/webTier.ts";
+import { answers, outputs } from "../../support/awsMocks.ts";
+import { record, type Recording } from "../../support/recordingMocks.ts";
 
 const zones = ["eu-central-1a", "eu-central-1b"];
 const secret = "what nobody else knows";

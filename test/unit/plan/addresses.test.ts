@@ -13,7 +13,7 @@ import {
   parseCidr,
   subBlock,
   type Cidr,
-} from "../../../components/plan/network/ipv4";
+} from "../../../components/plan/network/ipv4.ts";
 import {
   blockOfAddress,
   maxZones,
@@ -24,7 +24,7 @@ import {
   zoneBlocks,
   zoneSubnets,
   zonesNeeded,
-} from "../../../components/plan/network/layout";
+} from "../../../components/plan/network/layout.ts";
 
 const address = fc.integer({ min: 0, max: 2 ** 32 - 1 });
 const cidr = (least: number, most: number): fc.Arbitrary<Cidr> =>

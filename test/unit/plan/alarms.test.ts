@@ -5,16 +5,16 @@ import { join } from "node:path";
 import { parser } from "@prometheus-io/lezer-promql";
 import { parse } from "yaml";
 
-import { withAlarmDocs } from "../../../components/plan/monitoring/alarmDocs";
-import { alarms, type AlarmBasis } from "../../../components/plan/monitoring/alarms";
-import { cloudWatchAlarms } from "../../../components/plan/monitoring/cloudWatchAlarms";
-import { memberNames } from "../../../components/plan/network/layout";
-import { dashboard } from "../../../components/plan/monitoring/dashboard";
-import { resolveOptions } from "../../../components/plan/settings/options";
-import { prometheusRules } from "../../../components/plan/monitoring/prometheusRules";
-import { metricData, type MetricFacts } from "../../../scripts/agent/maintenance/metrics";
-import { judge, Recorded, stateAt } from "../../../lab/front/alarmStates";
-import { expectGolden } from "../../support/golden";
+import { withAlarmDocs } from "../../../components/plan/monitoring/alarmDocs.ts";
+import { alarms, type AlarmBasis } from "../../../components/plan/monitoring/alarms.ts";
+import { cloudWatchAlarms } from "../../../components/plan/monitoring/cloudWatchAlarms.ts";
+import { memberNames } from "../../../components/plan/network/layout.ts";
+import { dashboard } from "../../../components/plan/monitoring/dashboard.ts";
+import { resolveOptions } from "../../../components/plan/settings/options.ts";
+import { prometheusRules } from "../../../components/plan/monitoring/prometheusRules.ts";
+import { metricData, type MetricFacts } from "../../../scripts/agent/maintenance/metrics.ts";
+import { judge, Recorded, stateAt } from "../../../lab/front/alarmStates.ts";
+import { expectGolden } from "../../support/golden.ts";
 
 const basisOf = (size: number): AlarmBasis =>
   resolveOptions("etcd", { region: "eu-central-1", size, adminCidrs: [] });
@@ -279,7 +279,7 @@ describe("raised for its cause only", () => {
 
 describe("the table", () => {
   test("CloudWatch's alarms of three members", () => {
-    expectGolden(__dirname, "alarms.json", `${JSON.stringify(made(basis), null, 2)}\n`);
+    expectGolden(import.meta.dirname, "alarms.json", `${JSON.stringify(made(basis), null, 2)}\n`);
   });
 
   test("metric math is asked about several members only", () => {
@@ -325,7 +325,7 @@ describe("the table", () => {
   });
 
   test("docs/operations.md is made from it", () => {
-    const page = readFileSync(join(__dirname, "../../../docs/operations.md"), "utf8");
+    const page = readFileSync(join(import.meta.dirname, "../../../docs/operations.md"), "utf8");
     const lines = (text: string) => text.split("\n").filter((line) => line !== "");
     // Blank lines are prettier's.
     expect(lines(withAlarmDocs(page))).toEqual(lines(page));
@@ -342,7 +342,7 @@ describe("the dashboard", () => {
   const board = dashboard({ ...basis, region: "eu-central-1", alarmArns });
 
   test("its body", () => {
-    expectGolden(__dirname, "dashboard.json", `${JSON.stringify(board, null, 2)}\n`);
+    expectGolden(import.meta.dirname, "dashboard.json", `${JSON.stringify(board, null, 2)}\n`);
   });
 
   test("every metric on it is one that agents publish, with exactly these dimensions", () => {
@@ -421,7 +421,9 @@ describe("Prometheus's rules", () => {
   });
 
   test("as YAML, one for every row of the table", () => {
-    expect(readFileSync(join(__dirname, "../../../docs/prometheus-rules.yml"), "utf8")).toBe(text);
+    expect(
+      readFileSync(join(import.meta.dirname, "../../../docs/prometheus-rules.yml"), "utf8"),
+    ).toBe(text);
     const { groups } = parse(text) as Rules;
     expect(groups).toHaveLength(1);
     expect(groups[0]?.rules.map(({ annotations }) => annotations["runbook"])).toEqual(

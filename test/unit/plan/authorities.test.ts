@@ -7,7 +7,7 @@ import {
   authoritiesProblem,
   authoritiesStepProblem,
   parseAuthorities,
-} from "../../../components/contract/authorities";
+} from "../../../components/contract/authorities.ts";
 
 /** The value after so many steps, told apart from the code's own way of counting. */
 function after(steps: number): string {

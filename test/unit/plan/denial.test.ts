@@ -1,6 +1,6 @@
 /** Tests the explanations of denied calls. */
 
-import { denialsIn, describeDenial, explained } from "../../../components/contract/denial";
+import { denialsIn, describeDenial, explained } from "../../../components/contract/denial.ts";
 
 const caller = "arn:aws:sts::123456789012:assumed-role/etcd-m1-eu-central-1/i-0abc";
 const volume = "arn:aws:ec2:eu-central-1:123456789012:volume/*";

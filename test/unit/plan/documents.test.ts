@@ -4,18 +4,18 @@ import { createHash } from "node:crypto";
 
 import fc from "fast-check";
 
-import { canonicalJson } from "../../../components/contract/canonicalJson";
-import { etcdMinor, etcdVersionProblem } from "../../../components/contract/etcdVersions";
+import { canonicalJson } from "../../../components/contract/canonicalJson.ts";
+import { etcdMinor, etcdVersionProblem } from "../../../components/contract/etcdVersions.ts";
 import {
   memberConfigSchema,
   parseMemberConfig,
   renderMemberConfig,
   type MemberConfig,
-} from "../../../components/contract/memberConfig";
-import { copyRolePolicy, copyTrustPolicy } from "../../../components/plan/policies/copyPolicies";
-import { etcdEnvironment } from "../../../components/plan/machine/etcdEnvironment";
-import { firewall } from "../../../components/plan/network/firewall";
-import { parseHealth } from "../../../components/plan/machine/health";
+} from "../../../components/contract/memberConfig.ts";
+import { copyRolePolicy, copyTrustPolicy } from "../../../components/plan/policies/copyPolicies.ts";
+import { etcdEnvironment } from "../../../components/plan/machine/etcdEnvironment.ts";
+import { firewall } from "../../../components/plan/network/firewall.ts";
+import { parseHealth } from "../../../components/plan/machine/health.ts";
 import {
   bastionRolePolicy,
   bucketPolicy,
@@ -23,12 +23,15 @@ import {
   keyPolicy,
   machineTrustPolicy,
   memberRolePolicy,
-} from "../../../components/plan/policies/iamDocuments";
-import { kmsKeyProblem } from "../../../components/plan/settings/kmsKey";
-import { resolveOptions, type ClusterOptions } from "../../../components/plan/settings/options";
-import type { PolicyDocument, Statement } from "../../../components/plan/policies/policyDocument";
-import { mockVerify } from "../../support/awsMocks";
-import { expectGolden } from "../../support/golden";
+} from "../../../components/plan/policies/iamDocuments.ts";
+import { kmsKeyProblem } from "../../../components/plan/settings/kmsKey.ts";
+import { resolveOptions, type ClusterOptions } from "../../../components/plan/settings/options.ts";
+import type {
+  PolicyDocument,
+  Statement,
+} from "../../../components/plan/policies/policyDocument.ts";
+import { mockVerify } from "../../support/awsMocks.ts";
+import { expectGolden } from "../../support/golden.ts";
 
 const scope = {
   partition: "aws",
@@ -100,7 +103,7 @@ describe("IAM documents", () => {
   });
 
   test.each(documents)("%s", (name, document) => {
-    expectGolden(__dirname, `${name}.json`, pretty(document));
+    expectGolden(import.meta.dirname, `${name}.json`, pretty(document));
     const sids = document.Statement.map(({ Sid }) => Sid);
     expect(new Set(sids).size).toBe(sids.length);
     for (const sid of sids) {
@@ -197,11 +200,11 @@ describe("firewall", () => {
       .join("");
 
   test("with NAT", () => {
-    expectGolden(__dirname, "firewall-nat.txt", table(false));
+    expectGolden(import.meta.dirname, "firewall-nat.txt", table(false));
   });
 
   test("without a way out", () => {
-    expectGolden(__dirname, "firewall-closed.txt", table(true));
+    expectGolden(import.meta.dirname, "firewall-closed.txt", table(true));
     expect(table(true)).not.toContain("0.0.0.0/0");
   });
 
@@ -247,7 +250,7 @@ describe("etcd's settings", () => {
     const lines = Object.entries(etcdEnvironment({ ...settings, version }))
       .map(([name, value]) => `${name}=${value}\n`)
       .sort();
-    expectGolden(__dirname, `etcd-${etcdMinor(version)}.env`, lines.join(""));
+    expectGolden(import.meta.dirname, `etcd-${etcdMinor(version)}.env`, lines.join(""));
   });
 
   test("3.7 would not start with an experimental flag, 3.5 does not know feature gates", () => {

@@ -2,7 +2,10 @@
 
 import fc from "fast-check";
 
-import { firstMembersFor, type FirstMember } from "../../../components/plan/machine/firstMembers";
+import {
+  firstMembersFor,
+  type FirstMember,
+} from "../../../components/plan/machine/firstMembers.ts";
 
 function member(number: number, incarnation = 0): FirstMember {
   const suffix = `${incarnation}${number}`.padStart(8, "0");

@@ -1,7 +1,7 @@
 /** Tests a member's permissions on the journal. */
 
-import { canonicalJson } from "../../../components/contract/canonicalJson";
-import { memberRolePolicy } from "../../../components/plan/policies/iamDocuments";
+import { canonicalJson } from "../../../components/contract/canonicalJson.ts";
+import { memberRolePolicy } from "../../../components/plan/policies/iamDocuments.ts";
 
 const member = {
   ...{ partition: "aws", region: "eu-central-1", accountId: "123456789012", cluster: "etcd-dev" },

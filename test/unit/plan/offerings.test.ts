@@ -1,6 +1,6 @@
 /** Tests the check that a zone offers an instance type. */
 
-import { launches, offeringProblems } from "../../../components/plan/settings/offerings";
+import { launches, offeringProblems } from "../../../components/plan/settings/offerings.ts";
 
 const places = { zoneOf: { m1: "a", m2: "b", m3: "c" }, first: "a" };
 const types = { instanceType: "m5.large", bastionInstanceType: "t3.micro" };

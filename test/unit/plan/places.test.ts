@@ -1,8 +1,8 @@
 /** Tests that members keep their zones and subnets. */
 
-import { fixedProblems } from "../../../components/plan/settings/changes";
-import { formatAddress, parseCidr } from "../../../components/plan/network/ipv4";
-import { memberPlaces, zoneBlocks, zoneSubnets } from "../../../components/plan/network/layout";
+import { fixedProblems } from "../../../components/plan/settings/changes.ts";
+import { formatAddress, parseCidr } from "../../../components/plan/network/ipv4.ts";
+import { memberPlaces, zoneBlocks, zoneSubnets } from "../../../components/plan/network/layout.ts";
 import {
   askedValues,
   placeProblems,
@@ -10,7 +10,7 @@ import {
   valuesOf,
   type Home,
   type PlaceSettings,
-} from "../../../components/plan/settings/places";
+} from "../../../components/plan/settings/places.ts";
 
 const zonesOf = (letters: string, region = "eu-central-1") =>
   Array.from(letters, (letter) => region + letter);

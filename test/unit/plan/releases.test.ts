@@ -1,12 +1,15 @@
 /** Tests the table of releases, and which archives are chosen. */
 
-import { defaultEtcdVersion, etcdVersionProblem } from "../../../components/contract/etcdVersions";
+import {
+  defaultEtcdVersion,
+  etcdVersionProblem,
+} from "../../../components/contract/etcdVersions.ts";
 import {
   sourcesOf as allSources,
   type Architecture,
-} from "../../../components/plan/machine/artifacts";
-import type { ClusterOptions } from "../../../components/plan/settings/options";
-import { publishedSums } from "../../../components/plan/machine/releases";
+} from "../../../components/plan/machine/artifacts.ts";
+import type { ClusterOptions } from "../../../components/plan/settings/options.ts";
+import { publishedSums } from "../../../components/plan/machine/releases.ts";
 
 const types: Readonly<Record<Architecture, string>> = { amd64: "m7i.large", arm64: "m7g.large" };
 

@@ -5,15 +5,15 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
 
-import { bring, verify, waitForSsh } from "../../../components/plan/machine/commands";
+import { bring, verify, waitForSsh } from "../../../components/plan/machine/commands.ts";
 import {
   fillTemplate,
   maxUserDataBytes,
   renderUserData,
-} from "../../../components/plan/machine/userData";
-import { expectGolden } from "../../support/golden";
+} from "../../../components/plan/machine/userData.ts";
+import { expectGolden } from "../../support/golden.ts";
 
-const scripts = join(__dirname, "..", "..", "..", "scripts");
+const scripts = join(import.meta.dirname, "..", "..", "..", "scripts");
 const hostKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIExample";
 
 function shellcheck(text: string): void {
@@ -36,7 +36,7 @@ describe("user data", () => {
     ["bastion.sh", { CLUSTER: "etcd-dev", REGION: "eu-central-1" }],
   ])("%s: rendered, small enough, clean", (name, filled) => {
     const text = renderUserData(readFileSync(join(scripts, name), "utf8"), filled);
-    expectGolden(__dirname, `user-data-${name}.txt`, text);
+    expectGolden(import.meta.dirname, `user-data-${name}.txt`, text);
     // The scripts grow, and base64 is not counted; half of the limit is when to think.
     expect(text.length).toBeLessThan(maxUserDataBytes * 0.75);
     const script = text.slice(text.indexOf("#!/bin/sh"), text.lastIndexOf("--==etcd"));

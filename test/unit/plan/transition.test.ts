@@ -2,13 +2,13 @@
 
 import fc from "fast-check";
 
-import { compareEtcdVersions, etcdStep } from "../../../components/contract/etcdVersions";
+import { compareEtcdVersions, etcdStep } from "../../../components/contract/etcdVersions.ts";
 import {
   etcdVersionFor,
   etcdVersionWarning,
   transitionProblems,
   type Shape,
-} from "../../../components/plan/settings/transition";
+} from "../../../components/plan/settings/transition.ts";
 
 const shape: Shape = {
   ...{ etcdVersion: "3.6.14", size: 3, volumeSizeGiB: 20 },

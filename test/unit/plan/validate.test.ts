@@ -2,11 +2,11 @@
 
 import fc from "fast-check";
 
-import { clusterNameProblem, physicalNames } from "../../../components/plan/names";
-import { knownRegions } from "../../../components/plan/network/regions";
-import { resolveOptions, type ClusterOptions } from "../../../components/plan/settings/options";
-import { describeProblem } from "../../../components/contract/problems";
-import { validate } from "../../../components/plan/settings/validate";
+import { clusterNameProblem, physicalNames } from "../../../components/plan/names.ts";
+import { knownRegions } from "../../../components/plan/network/regions.ts";
+import { resolveOptions, type ClusterOptions } from "../../../components/plan/settings/options.ts";
+import { describeProblem } from "../../../components/contract/problems.ts";
+import { validate } from "../../../components/plan/settings/validate.ts";
 
 const least: ClusterOptions = {
   region: "eu-central-1",

@@ -13,9 +13,9 @@ async function traceOf({ debuggablePromise }: Debuggable): Promise<string> {
 }
 
 test("the program's promises have no stack traces, and its errors have", async () => {
-  const sdk = jest.requireActual<Debuggable>("@pulumi/pulumi/runtime/debuggable");
+  const sdk = jest.requireActual<Debuggable>("@pulumi/pulumi/runtime/debuggable.js");
   expect(await traceOf(sdk)).toMatch(/\n +at debuggablePromise /);
-  jest.requireActual("../../../scripts/program/stackTraces");
+  jest.requireActual("../../../scripts/program/stackTraces.ts");
   expect(await traceOf(sdk)).toMatch(/^Error(: )?$/);
   expect(new Error("no such zone").stack).toMatch(/^Error: no such zone\n +at /);
 });

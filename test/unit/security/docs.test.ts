@@ -3,9 +3,9 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { withParts } from "#security/controls/table";
+import { withParts } from "../../security/controls/table.ts";
 
-const page = join(__dirname, "../../../docs/reference/controls.md");
+const page = join(import.meta.dirname, "../../../docs/reference/controls.md");
 
 /** Without what prettier does to tables. */
 const plain = (text: string): string => text.replace(/ {2,}/g, " ").replace(/-{3,}/g, "---");

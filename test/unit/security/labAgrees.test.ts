@@ -2,12 +2,12 @@
 
 import { join } from "node:path";
 
-import { questions } from "#security/questions/all";
-import { Asker } from "#security/questions/question";
-import { recordedKinds, requestOf, RoleKind } from "#security/recording";
-import { decide, type AccessRequest, type PoliciesInForce } from "#security/simulator";
-import { parsePolicy, verdict, type Statement } from "../../../lab/front/iam/evaluate";
-import { inForce, names, renderedDocuments, scope } from "../../support/policiesInForce";
+import { questions } from "../../security/questions/all.ts";
+import { Asker } from "../../security/questions/question.ts";
+import { recordedKinds, requestOf, RoleKind } from "../../security/recording.ts";
+import { decide, type AccessRequest, type PoliciesInForce } from "../../security/simulator.ts";
+import { parsePolicy, verdict, type Statement } from "../../../lab/front/iam/evaluate.ts";
+import { inForce, names, renderedDocuments, scope } from "../../support/policiesInForce.ts";
 
 const documents = renderedDocuments();
 const root = `arn:aws:iam::${scope.accountId}:root`;
@@ -42,7 +42,7 @@ function labAllows(request: AccessRequest, policies: PoliciesInForce): boolean {
 }
 
 const kinds = recordedKinds
-  .read(join(__dirname, "../../security/golden/calls.json"))
+  .read(join(import.meta.dirname, "../../security/golden/calls.json"))
   .map((kind) => ({
     ...kind,
     as: kind.role === RoleKind.member ? Asker.member : Asker.bastion,

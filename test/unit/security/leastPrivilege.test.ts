@@ -1,17 +1,17 @@
 /** Runs the policy tests, and checks that every clause is needed. */
 
-import { equivalent, loosened, type PolicyMutant } from "#security/mutants";
-import { questions } from "#security/questions/all";
-import { Asker, type Question } from "#security/questions/question";
-import { requestOf, RoleKind } from "#security/recording";
-import { decide } from "#security/simulator";
+import { equivalent, loosened, type PolicyMutant } from "../../security/mutants.ts";
+import { questions } from "../../security/questions/all.ts";
+import { Asker, type Question } from "../../security/questions/question.ts";
+import { requestOf, RoleKind } from "../../security/recording.ts";
+import { decide } from "../../security/simulator.ts";
 import {
   inForce,
   names,
   renderedDocuments,
   scope,
   type Documents,
-} from "../../support/policiesInForce";
+} from "../../support/policiesInForce.ts";
 
 const documents = renderedDocuments();
 const all = Object.values(questions).flat();

@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 
-import { Asker } from "#security/questions/question";
+import { Asker } from "../../security/questions/question.ts";
 import {
   distinct,
   kindsOf,
@@ -13,16 +13,16 @@ import {
   scopeOf,
   type CallKind,
   type RecordedCall,
-} from "#security/recording";
-import { decide } from "#security/simulator";
-import { unused, type AllowedCall } from "#security/usage";
-import { inForce, names, renderedDocuments, scope } from "../../support/policiesInForce";
+} from "../../security/recording.ts";
+import { decide } from "../../security/simulator.ts";
+import { unused, type AllowedCall } from "../../security/usage.ts";
+import { inForce, names, renderedDocuments, scope } from "../../support/policiesInForce.ts";
 
 /**
  * What machines asked for in the lab, about the policies as they are now; with CALLS=calls.jsonl, what they asked for in that run as
  * well.
  */
-const golden = recordedKinds.read(join(__dirname, "../../security/golden/calls.json"));
+const golden = recordedKinds.read(join(import.meta.dirname, "../../security/golden/calls.json"));
 const file = process.env["CALLS"];
 const kinds = distinct([
   ...golden,

@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { filesMatching, root } from "../docs/files";
+import { filesMatching, root } from "../docs/files.ts";
 
 /** Runs a program in the checkout, without credentials for AWS and without the variables of the make that runs the tests. */
 function run(file: string, args: readonly string[], path: string): SpawnSyncReturns<string> {

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { assertOnlyGrows, linesOf } from "./goldenList";
+import { assertOnlyGrows, linesOf } from "./goldenList.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-golden-"));
 const path = join(folder, "list.txt");

@@ -4,23 +4,23 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
 import * as pulumi from "@pulumi/pulumi";
-import { MockMonitor } from "@pulumi/pulumi/runtime/mocks";
+import { MockMonitor } from "@pulumi/pulumi/runtime/mocks.js";
 
-import type { EtcdClusterArgs } from "../../../components/index";
-import { jsonOf } from "../../../scripts/accept/report";
-import { stepNames } from "../../../scripts/accept/steps";
-import type { AgentState } from "../../../scripts/agent/adapters/machine/agentState";
-import type { UpkeepState } from "../../../scripts/agent/maintenance/lastRun";
-import { recordCluster } from "../../support/cluster";
-import { filesMatching, root } from "../docs/files";
-import { jsonFields, makeTargets, makeVariables, printedJson, scriptFlags } from "./commandLine";
-import { exportsOf } from "./exportedTypes";
-import { assertOnlyGrows, linesOf } from "./goldenList";
+import type { EtcdClusterArgs } from "../../../components/index.ts";
+import { jsonOf } from "../../../scripts/accept/report.ts";
+import { stepNames } from "../../../scripts/accept/steps.ts";
+import type { AgentState } from "../../../scripts/agent/adapters/machine/agentState.ts";
+import type { UpkeepState } from "../../../scripts/agent/maintenance/lastRun.ts";
+import { recordCluster } from "../../support/cluster.ts";
+import { filesMatching, root } from "../docs/files.ts";
+import { jsonFields, makeTargets, makeVariables, printedJson, scriptFlags } from "./commandLine.ts";
+import { exportsOf } from "./exportedTypes.ts";
+import { assertOnlyGrows, linesOf } from "./goldenList.ts";
 
 // One test starts some forty processes, beside the lab.
 jest.setTimeout(600_000);
 
-const golden = (name: string): string => join(__dirname, "golden", `${name}.txt`);
+const golden = (name: string): string => join(import.meta.dirname, "golden", `${name}.txt`);
 
 test("the package's exports, the component's arguments and outputs, and the stack's outputs", () => {
   const folder = join(root, "components");
@@ -44,7 +44,7 @@ test("the stack's settings, whose types are those of the component's arguments",
   pulumi.runtime.setAllConfig({ ...config, "aws:region": "eu-central-1" });
   let refusal = "";
   try {
-    jest.requireActual("../../../index");
+    jest.requireActual("../../../index.ts");
   } catch (error) {
     refusal = String(error);
   } finally {

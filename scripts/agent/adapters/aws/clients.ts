@@ -10,9 +10,9 @@ import type { EC2Client } from "@aws-sdk/client-ec2";
 import type { S3Client } from "@aws-sdk/client-s3";
 import type { SSMClient } from "@aws-sdk/client-ssm";
 
-import { memoized } from "../os/memoize";
-import { machineCredentials } from "./imds";
-import { insist } from "./insist";
+import { memoized } from "../os/memoize.ts";
+import { machineCredentials } from "./imds.ts";
+import { insist } from "./insist.ts";
 
 const limits = {
   credentials: machineCredentials,

@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 
-import type { Notices } from "../../cluster/notices";
+import type { Notices } from "../../cluster/notices.ts";
 
 const base =
   process.env["AWS_EC2_METADATA_SERVICE_ENDPOINT"]?.replace(/\/$/, "") ?? "http://169.254.169.254";

@@ -1,6 +1,6 @@
 /** Lists the objects under a prefix, page by page. */
 
-import type { AwsClients } from "./clients";
+import type { AwsClients } from "./clients.ts";
 
 /** An object, as a listing shows it. */
 export interface ListedObject {

@@ -1,6 +1,6 @@
 /** Reads secrets from SSM. */
 
-import type { AwsClients } from "./clients";
+import type { AwsClients } from "./clients.ts";
 
 /** A private key from the parameter store. It is never logged; callers keep it on the root disk only. */
 export async function secret(clients: AwsClients, name: string): Promise<string> {

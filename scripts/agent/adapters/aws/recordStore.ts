@@ -2,19 +2,19 @@
 
 import { randomUUID } from "node:crypto";
 
-import { canonicalJson } from "../../../../components/contract/canonicalJson";
-import type { MemberConfig } from "../../../../components/contract/memberConfig";
-import { storage } from "../../../../components/contract/storage";
+import { canonicalJson } from "../../../../components/contract/canonicalJson.ts";
+import type { MemberConfig } from "../../../../components/contract/memberConfig.ts";
+import { storage } from "../../../../components/contract/storage.ts";
 import {
   clusterRecordSchema,
   type ClusterRecord,
   type RecordContent,
   type RecordView,
   type Starting,
-} from "../../cluster/record";
-import { firstRecord, withJoined } from "../../cluster/recordChanges";
-import { reasonOf } from "../os/log";
-import { WrongContent, type ObjectStore, type PutCondition } from "./objectStore";
+} from "../../cluster/record.ts";
+import { firstRecord, withJoined } from "../../cluster/recordChanges.ts";
+import { reasonOf } from "../os/log.ts";
+import { WrongContent, type ObjectStore, type PutCondition } from "./objectStore.ts";
 
 /** Reads the record. Never throws: the caller decides what a failure means. */
 export async function readRecord(store: ObjectStore): Promise<RecordView> {

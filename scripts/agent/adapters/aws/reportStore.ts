@@ -5,17 +5,17 @@
 
 import type { z } from "zod";
 
-import { canonicalJson } from "../../../../components/contract/canonicalJson";
-import { storage } from "../../../../components/contract/storage";
+import { canonicalJson } from "../../../../components/contract/canonicalJson.ts";
+import { storage } from "../../../../components/contract/storage.ts";
 import {
   attestationSchema,
   reportSchema,
   type Attestation,
   type Report,
-} from "../../cluster/memberReports";
-import type { ClusterRecord } from "../../cluster/record";
-import { say } from "../os/log";
-import { WrongContent, type ObjectStore, type PutCondition } from "./objectStore";
+} from "../../cluster/memberReports.ts";
+import type { ClusterRecord } from "../../cluster/record.ts";
+import { say } from "../os/log.ts";
+import { WrongContent, type ObjectStore, type PutCondition } from "./objectStore.ts";
 
 /** What an object claims to be about; compared with its key. */
 interface Claim {

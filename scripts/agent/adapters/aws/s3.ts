@@ -9,10 +9,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import type { GetObjectCommandOutput, PutObjectCommandInput } from "@aws-sdk/client-s3";
 
-import { transferMs, type AwsClients } from "./clients";
-import { httpStatus, insist } from "./insist";
-import { listObjects, mostKeys, type KeyRange, type Listing } from "./listing";
-import { WrongContent, type ObjectStore, type PutCondition } from "./objectStore";
+import { transferMs, type AwsClients } from "./clients.ts";
+import { httpStatus, insist } from "./insist.ts";
+import { listObjects, mostKeys, type KeyRange, type Listing } from "./listing.ts";
+import { WrongContent, type ObjectStore, type PutCondition } from "./objectStore.ts";
 
 /** The largest file for one put, and the size of the parts of a larger one. */
 const sizes = { put: 5 * 2 ** 30, part: 16 * 2 ** 20 };

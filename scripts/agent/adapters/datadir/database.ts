@@ -5,10 +5,10 @@ import { join } from "node:path";
 
 import { z } from "zod";
 
-import type { Entry } from "../../cluster/logPosition";
-import { Bolt, MalformedDatabase, type Bucket } from "./bbolt";
-import { isErrno } from "../os/files";
-import { blamesInput, run } from "../os/process";
+import type { Entry } from "../../cluster/logPosition.ts";
+import { Bolt, MalformedDatabase, type Bucket } from "./bbolt.ts";
+import { isErrno } from "../os/files.ts";
+import { blamesInput, run } from "../os/process.ts";
 
 /** What etcd's database file says about itself. */
 export interface DatabaseFacts {

@@ -5,7 +5,7 @@
  * is removed. A backup has no such file, so its content is made from the database.
  */
 
-import { Bolt } from "./bbolt";
+import { Bolt } from "./bbolt.ts";
 
 interface Node {
   readonly Path: string;

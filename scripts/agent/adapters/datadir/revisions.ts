@@ -1,10 +1,10 @@
 /** Reads changes of keys from a database file. */
 
-import type { KeyChange, Revision } from "../../cluster/keyHistory";
-import { Bolt } from "./bbolt";
-import { revisionIn } from "./database";
-import { Reader } from "./wal/protobuf";
-import { crc32c } from "./wal/crc32c";
+import type { KeyChange, Revision } from "../../cluster/keyHistory.ts";
+import { Bolt } from "./bbolt.ts";
+import { revisionIn } from "./database.ts";
+import { Reader } from "./wal/protobuf.ts";
+import { crc32c } from "./wal/crc32c.ts";
 
 /**
  * Reads from etcd's database what the revisions after `after` have changed. They must not have been compacted.

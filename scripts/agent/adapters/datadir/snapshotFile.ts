@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { open } from "node:fs/promises";
 
-import { checkDatabase } from "./database";
+import { checkDatabase } from "./database.ts";
 
 /** Length of the hash that etcd appends to a snapshot, bytes. */
 export const sealBytes = 32;

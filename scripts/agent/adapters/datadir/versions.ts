@@ -3,8 +3,8 @@
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 
-import { Bolt } from "./bbolt";
-import { etcdutlVersion } from "./database";
+import { Bolt } from "./bbolt.ts";
+import { etcdutlVersion } from "./database.ts";
 
 /** These differ in nothing but the versions in the database: etcd's server/storage/schema/schema.go lists no change for 3.7. */
 const sameFormat: readonly string[] = ["3.6", "3.7"];

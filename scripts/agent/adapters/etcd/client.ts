@@ -15,16 +15,16 @@ import {
   type IOptions,
 } from "etcd3";
 
-import { ports } from "../../../../components/contract/ports";
+import { ports } from "../../../../components/contract/ports.ts";
 import type {
   Alarm,
   KeyHash,
   ListedMember,
   MemberList,
   MemberStatus,
-} from "../../cluster/memberList";
-import { reasonOf } from "../os/log";
-import { paths } from "../os/paths";
+} from "../../cluster/memberList.ts";
+import { reasonOf } from "../os/log.ts";
+import { paths } from "../os/paths.ts";
 
 type FaultHandling = NonNullable<IOptions["faultHandling"]>;
 type Policy = NonNullable<FaultHandling["global"]>;

@@ -7,11 +7,11 @@ import { text } from "node:stream/consumers";
 
 import { z } from "zod";
 
-import { ports } from "../../../../components/contract/ports";
-import type { ClusterVersion, FirstStep } from "../../cluster/clusterVersion";
-import { paths } from "../os/paths";
-import { must } from "../os/process";
-import { agentTls } from "./client";
+import { ports } from "../../../../components/contract/ports.ts";
+import type { ClusterVersion, FirstStep } from "../../cluster/clusterVersion.ts";
+import { paths } from "../os/paths.ts";
+import { must } from "../os/process.ts";
+import { agentTls } from "./client.ts";
 
 const statusSchema = z
   .array(

@@ -8,8 +8,8 @@ import { get } from "node:https";
 
 import { z } from "zod";
 
-import { ports } from "../../../../components/contract/ports";
-import type { ClientTls } from "./client";
+import { ports } from "../../../../components/contract/ports.ts";
+import type { ClientTls } from "./client.ts";
 
 /** Largest answer that is read, in bytes; etcd's extensive metrics are a tenth of it. */
 const maxBytes = 4 * 2 ** 20;

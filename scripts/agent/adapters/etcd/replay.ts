@@ -8,7 +8,7 @@ import { once } from "node:events";
 import { request } from "node:http";
 import { join } from "node:path";
 
-import { Refusal, until } from "../os/retry";
+import { Refusal, until } from "../os/retry.ts";
 
 /** Seconds for reading the log and applying its entries; etcd applies tens of thousands a second. */
 const replaySeconds = 900;

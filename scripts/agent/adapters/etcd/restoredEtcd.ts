@@ -9,11 +9,11 @@ import { join } from "node:path";
 
 import { z } from "zod";
 
-import type { KeysAtRevision } from "../../cluster/memberList";
-import { paths } from "../os/paths";
-import { WrongContent } from "../aws/objectStore";
-import { blamesInput, gently, must } from "../os/process";
-import { until } from "../os/retry";
+import type { KeysAtRevision } from "../../cluster/memberList.ts";
+import { paths } from "../os/paths.ts";
+import { WrongContent } from "../aws/objectStore.ts";
+import { blamesInput, gently, must } from "../os/process.ts";
+import { until } from "../os/retry.ts";
 
 /** Seconds until the largest restored database serves. */
 const startSeconds = 300;

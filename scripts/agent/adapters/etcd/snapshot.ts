@@ -3,10 +3,10 @@
 import { mkdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
-import { WrongContent } from "../aws/objectStore";
-import { lowerVersions } from "../datadir/versions";
-import { blamesInput, must, mustGently, ProgramFailed } from "../os/process";
-import { etcdctlAt } from "./etcdctl";
+import { WrongContent } from "../aws/objectStore.ts";
+import { lowerVersions } from "../datadir/versions.ts";
+import { blamesInput, must, mustGently, ProgramFailed } from "../os/process.ts";
+import { etcdctlAt } from "./etcdctl.ts";
 
 /** Seconds for the largest database on a busy disk. */
 const saveSeconds = 900;

@@ -1,10 +1,10 @@
 /** Publishes what the agent is doing, for its other commands to read. */
 
-import { readIfThere, writeDurably } from "../os/files";
-import { say } from "../os/log";
-import { paths } from "../os/paths";
-import { Refusal } from "../os/retry";
-import { certificatesEnd } from "./tlsFiles";
+import { readIfThere, writeDurably } from "../os/files.ts";
+import { say } from "../os/log.ts";
+import { paths } from "../os/paths.ts";
+import { Refusal } from "../os/retry.ts";
+import { certificatesEnd } from "./tlsFiles.ts";
 
 /** What the agent is doing, as `status` shows it. */
 export interface AgentState {

@@ -4,13 +4,13 @@ import { chmod, mkdir, open, readdir, readFile, rename, rm, symlink } from "node
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import type { MemberConfig } from "../../../../components/contract/memberConfig";
-import { storage } from "../../../../components/contract/storage";
-import { writeDurably } from "../os/files";
-import { reasonOf } from "../os/log";
-import { runsHere, type Machine } from "./desiredState";
-import { paths } from "../os/paths";
-import { must } from "../os/process";
+import type { MemberConfig } from "../../../../components/contract/memberConfig.ts";
+import { storage } from "../../../../components/contract/storage.ts";
+import { writeDurably } from "../os/files.ts";
+import { reasonOf } from "../os/log.ts";
+import { runsHere, type Machine } from "./desiredState.ts";
+import { paths } from "../os/paths.ts";
+import { must } from "../os/process.ts";
 
 /** Installs the programs that a desired state names, as boot.sh did the first time: into the store by hash, then with one link each. */
 export async function installArtifacts(machine: Machine, config: MemberConfig): Promise<void> {

@@ -2,13 +2,16 @@
 
 import { createHash } from "node:crypto";
 
-import { parseMemberConfig, type MemberConfig } from "../../../../components/contract/memberConfig";
-import { followsWanted, storage } from "../../../../components/contract/storage";
-import { awsClients, type AwsClients } from "../aws/clients";
-import { Bucket } from "../aws/s3";
-import { readIfThere, writeDurably } from "../os/files";
-import { paths } from "../os/paths";
-import { reasonOf, say } from "../os/log";
+import {
+  parseMemberConfig,
+  type MemberConfig,
+} from "../../../../components/contract/memberConfig.ts";
+import { followsWanted, storage } from "../../../../components/contract/storage.ts";
+import { awsClients, type AwsClients } from "../aws/clients.ts";
+import { Bucket } from "../aws/s3.ts";
+import { readIfThere, writeDurably } from "../os/files.ts";
+import { paths } from "../os/paths.ts";
+import { reasonOf, say } from "../os/log.ts";
 
 /** A machine's identity, which boot.sh has written, and its AWS clients. */
 export interface Machine {

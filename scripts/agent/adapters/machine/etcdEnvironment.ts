@@ -1,8 +1,8 @@
 /** Writes the file with etcd's settings. */
 
-import type { MemberConfig } from "../../../../components/contract/memberConfig";
-import { ownerOf, peerUrlOf, type ListedMember } from "../../cluster/memberList";
-import type { ClusterRecord } from "../../cluster/record";
+import type { MemberConfig } from "../../../../components/contract/memberConfig.ts";
+import { ownerOf, peerUrlOf, type ListedMember } from "../../cluster/memberList.ts";
+import type { ClusterRecord } from "../../cluster/record.ts";
 
 /** How etcd is started. */
 export type StartAs =

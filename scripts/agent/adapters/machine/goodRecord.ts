@@ -3,10 +3,10 @@
  * there is a quorum, this one counts. It is on the volume, because the record may be overwritten while every machine restarts.
  */
 
-import { clusterRecordSchema, type ClusterRecord } from "../../cluster/record";
-import type { Marker } from "../../cluster/volumeMarker";
-import { readIfThere, writeDurably } from "../os/files";
-import { paths } from "../os/paths";
+import { clusterRecordSchema, type ClusterRecord } from "../../cluster/record.ts";
+import type { Marker } from "../../cluster/volumeMarker.ts";
+import { readIfThere, writeDurably } from "../os/files.ts";
+import { paths } from "../os/paths.ts";
 
 /** Reads it, if it belongs to this data. An unreadable file counts as missing. */
 export async function readGoodRecord({

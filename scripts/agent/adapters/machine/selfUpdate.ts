@@ -6,10 +6,10 @@ import { basename, dirname, join } from "node:path";
 
 import { z } from "zod";
 
-import { fetchArtifact, fetchNode } from "./artifacts";
-import { desiredText, runsHere, type Machine } from "./desiredState";
-import { paths } from "../os/paths";
-import { say } from "../os/log";
+import { fetchArtifact, fetchNode } from "./artifacts.ts";
+import { desiredText, runsHere, type Machine } from "./desiredState.ts";
+import { paths } from "../os/paths.ts";
+import { say } from "../os/log.ts";
 
 const named = z.object({ sha256: z.string().regex(/^[0-9a-f]{64}$/) });
 

@@ -2,10 +2,10 @@
 
 import { rename, rm } from "node:fs/promises";
 
-import type { AwsClients } from "../aws/clients";
-import { secret } from "../aws/parameterStore";
-import { readIfThere, writeDurably } from "../os/files";
-import { must, run } from "../os/process";
+import type { AwsClients } from "../aws/clients.ts";
+import { secret } from "../aws/parameterStore.ts";
+import { readIfThere, writeDurably } from "../os/files.ts";
+import { must, run } from "../os/process.ts";
 
 const hostKeyFile = "/etc/ssh/ssh_host_ed25519_key";
 

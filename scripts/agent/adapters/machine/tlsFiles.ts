@@ -4,14 +4,14 @@ import { createPrivateKey, randomUUID, X509Certificate } from "node:crypto";
 import { lstat, mkdir, open, readdir, readFile, rename, rm, symlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
-import type { pkiFiles } from "../../../../components/contract/machinePaths";
-import type { MemberConfig } from "../../../../components/contract/memberConfig";
-import type { AwsClients } from "../aws/clients";
-import { secret } from "../aws/parameterStore";
-import { isErrno, readIfThere, syncFolder, writeNew } from "../os/files";
-import { paths } from "../os/paths";
-import { etcdUser } from "../os/systemd";
-import { revocationList } from "./revocationList";
+import type { pkiFiles } from "../../../../components/contract/machinePaths.ts";
+import type { MemberConfig } from "../../../../components/contract/memberConfig.ts";
+import type { AwsClients } from "../aws/clients.ts";
+import { secret } from "../aws/parameterStore.ts";
+import { isErrno, readIfThere, syncFolder, writeNew } from "../os/files.ts";
+import { paths } from "../os/paths.ts";
+import { etcdUser } from "../os/systemd.ts";
+import { revocationList } from "./revocationList.ts";
 
 /** The private keys that belong to the certificates of a desired state, PEM. */
 export interface PrivateKeys {

@@ -2,7 +2,7 @@
 
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 
-import { paths } from "./paths";
+import { paths } from "./paths.ts";
 
 /**
  * Points at which a test can end this process, before and after every effect: `<action>:<step>:before` or `…:after`. They are named in a

@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { mkdir } from "node:fs/promises";
 import { dirname } from "node:path";
 
-import { paths } from "./paths";
+import { paths } from "./paths.ts";
 
 /** Another process holds the lock. */
 export class Busy extends Error {}

@@ -1,6 +1,6 @@
 /** The agent's logging. */
 
-import { explained } from "../../../../components/contract/denial";
+import { explained } from "../../../../components/contract/denial.ts";
 
 /** Logs progress to stderr, one line each. stdout is for the one line of JSON that a command prints. */
 export function say(message: string): void {

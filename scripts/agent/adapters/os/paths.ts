@@ -1,6 +1,10 @@
 /** Where the agent keeps its files. */
 
-import { dataDirectory, pkiFiles, volumeMount } from "../../../../components/contract/machinePaths";
+import {
+  dataDirectory,
+  pkiFiles,
+  volumeMount,
+} from "../../../../components/contract/machinePaths.ts";
 
 /** Tests set another root than /, to run the real bundle in a folder. */
 const root = process.env["ETCD_AGENT_ROOT"] ?? "";

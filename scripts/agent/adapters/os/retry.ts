@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { reasonOf } from "./log";
+import { reasonOf } from "./log.ts";
 
 /**
  * Repeats something until it succeeds or the time is up, and then throws the last error. The time is monotonic, because a machine's clock

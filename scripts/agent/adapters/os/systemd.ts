@@ -2,9 +2,9 @@
 
 import { readFile, rm } from "node:fs/promises";
 
-import { writeDurably } from "./files";
-import { paths } from "./paths";
-import { must, run } from "./process";
+import { writeDurably } from "./files.ts";
+import { paths } from "./paths.ts";
+import { must, run } from "./process.ts";
 
 /** State of the unit. */
 export type ServiceState =

@@ -4,12 +4,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import type { Volume } from "@aws-sdk/client-ec2";
 
-import type { MemberConfig } from "../../../../components/contract/memberConfig";
-import { identityTags } from "../../../../components/contract/tags";
-import type { Disk } from "../../cluster/volumeMarker";
-import type { AwsClients } from "../aws/clients";
-import { reasonOf } from "../os/log";
-import { isAttached, letGo } from "./device";
+import type { MemberConfig } from "../../../../components/contract/memberConfig.ts";
+import { identityTags } from "../../../../components/contract/tags.ts";
+import type { Disk } from "../../cluster/volumeMarker.ts";
+import type { AwsClients } from "../aws/clients.ts";
+import { reasonOf } from "../os/log.ts";
+import { isAttached, letGo } from "./device.ts";
 
 /** The volume that a machine uses for its member, and whether it is attached. */
 export type VolumeView =

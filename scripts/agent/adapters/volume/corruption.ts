@@ -8,15 +8,15 @@ import { join } from "node:path";
 
 import { z } from "zod";
 
-import { shortfall } from "../../cluster/logPosition";
-import type { Reached } from "../../cluster/memberReports";
-import { checkDatabase, lastApplied } from "../datadir/database";
-import { readLog, type LogFacts } from "../datadir/wal/log";
-import { readIfThere, writeDurably } from "../os/files";
-import { reasonOf, say } from "../os/log";
-import { paths } from "../os/paths";
-import { run } from "../os/process";
-import { stopEtcd } from "../os/systemd";
+import { shortfall } from "../../cluster/logPosition.ts";
+import type { Reached } from "../../cluster/memberReports.ts";
+import { checkDatabase, lastApplied } from "../datadir/database.ts";
+import { readLog, type LogFacts } from "../datadir/wal/log.ts";
+import { readIfThere, writeDurably } from "../os/files.ts";
+import { reasonOf, say } from "../os/log.ts";
+import { paths } from "../os/paths.ts";
+import { run } from "../os/process.ts";
+import { stopEtcd } from "../os/systemd.ts";
 
 /** Number of crashes of etcd after which its files are checked. */
 export const restartsBeforeLooking = 3;

@@ -2,13 +2,13 @@
 
 import { createHash } from "node:crypto";
 
-import type { MemberConfig } from "../../../../components/contract/memberConfig";
-import { identityTags } from "../../../../components/contract/tags";
-import type { AwsClients } from "../aws/clients";
-import { step } from "../os/failpoint";
-import { writeDurably } from "../os/files";
-import { say } from "../os/log";
-import { paths } from "../os/paths";
+import type { MemberConfig } from "../../../../components/contract/memberConfig.ts";
+import { identityTags } from "../../../../components/contract/tags.ts";
+import type { AwsClients } from "../aws/clients.ts";
+import { step } from "../os/failpoint.ts";
+import { writeDurably } from "../os/files.ts";
+import { say } from "../os/log.ts";
+import { paths } from "../os/paths.ts";
 
 /**
  * Creates a volume in place of one that no longer exists. Exactly one: the token makes a repeated request return the same volume, and a

@@ -3,12 +3,12 @@
 import { mkdir, mkdtemp, readdir, rmdir, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
-import type { Disk } from "../../cluster/volumeMarker";
-import { isErrno, readIfThere } from "../os/files";
-import { paths } from "../os/paths";
-import { must, run } from "../os/process";
-import { stopEtcd } from "../os/systemd";
-import { inspectFolder } from "./filesystem";
+import type { Disk } from "../../cluster/volumeMarker.ts";
+import { isErrno, readIfThere } from "../os/files.ts";
+import { paths } from "../os/paths.ts";
+import { must, run } from "../os/process.ts";
+import { stopEtcd } from "../os/systemd.ts";
+import { inspectFolder } from "./filesystem.ts";
 
 /** The path under which udev shows a volume (by the EBS controller's serial number), whatever the order in which devices came up. */
 export function devicePath(volumeId: string): string {

@@ -10,10 +10,10 @@ import {
   type Intent,
   type Marker,
   type SetAside,
-} from "../../cluster/volumeMarker";
-import { readIfThere, syncFolder, writeDurably } from "../os/files";
-import { paths } from "../os/paths";
-import { etcdUser } from "../os/systemd";
+} from "../../cluster/volumeMarker.ts";
+import { readIfThere, syncFolder, writeDurably } from "../os/files.ts";
+import { paths } from "../os/paths.ts";
+import { etcdUser } from "../os/systemd.ts";
 
 /** Longest reason that is stored. */
 const reasonLength = 500;

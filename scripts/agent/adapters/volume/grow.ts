@@ -1,10 +1,10 @@
 /** Grows the data volume's file system after EC2 has grown the volume. */
 
-import type { MemberConfig } from "../../../../components/contract/memberConfig";
-import { until } from "../os/retry";
-import { devicePath, isMounted, volumeInUse } from "./device";
-import { must } from "../os/process";
-import { say } from "../os/log";
+import type { MemberConfig } from "../../../../components/contract/memberConfig.ts";
+import { until } from "../os/retry.ts";
+import { devicePath, isMounted, volumeInUse } from "./device.ts";
+import { must } from "../os/process.ts";
+import { say } from "../os/log.ts";
 
 /** Seconds until a device shows a size that EC2 has already accepted. */
 const deviceSeconds = 120;

@@ -4,9 +4,9 @@ import { existsSync } from "node:fs";
 import { mkdir, rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
 
-import { Busy, withLock } from "../os/lock";
-import { paths } from "../os/paths";
-import { prepareBlank } from "./device";
+import { Busy, withLock } from "../os/lock.ts";
+import { paths } from "../os/paths.ts";
+import { prepareBlank } from "./device.ts";
 
 /**
  * Runs something with an empty folder for copies, and removes the folder afterwards. It is on the data volume, which has room for the data

@@ -2,11 +2,11 @@
 
 import { join } from "node:path";
 
-import { readLog } from "../../../../scripts/agent/adapters/datadir/wal/log";
-import { keepJournal } from "../../../../scripts/agent/backup/journal";
-import { leaderKey } from "../../../../scripts/agent/cluster/leaders";
-import { listedBucket } from "../listedBucket";
-import { Scratch } from "../walFixture";
+import { readLog } from "../../../../scripts/agent/adapters/datadir/wal/log.ts";
+import { keepJournal } from "../../../../scripts/agent/backup/journal.ts";
+import { leaderKey } from "../../../../scripts/agent/cluster/leaders.ts";
+import { listedBucket } from "../listedBucket.ts";
+import { Scratch } from "../walFixture.ts";
 
 const scratch = new Scratch();
 afterAll(() => {

@@ -1,12 +1,12 @@
 /** Tests listings of a log that has more objects than one listing may return. */
 
-import { mostKeys } from "../../../../scripts/agent/adapters/aws/listing";
-import { journalBehind } from "../../../../scripts/agent/backup/journalStore";
-import { unbrokenLog } from "../../../../scripts/agent/cluster/journal";
-import { journalKey } from "../../../../scripts/agent/cluster/journalKey";
-import { leaderKey } from "../../../../scripts/agent/cluster/leaders";
-import { listLeadersLog } from "../../../../scripts/agent/recovery/history";
-import { listedBucket } from "../listedBucket";
+import { mostKeys } from "../../../../scripts/agent/adapters/aws/listing.ts";
+import { journalBehind } from "../../../../scripts/agent/backup/journalStore.ts";
+import { unbrokenLog } from "../../../../scripts/agent/cluster/journal.ts";
+import { journalKey } from "../../../../scripts/agent/cluster/journalKey.ts";
+import { leaderKey } from "../../../../scripts/agent/cluster/leaders.ts";
+import { listLeadersLog } from "../../../../scripts/agent/recovery/history.ts";
+import { listedBucket } from "../listedBucket.ts";
 
 const at = (index: number) => ({ generation: 1, term: 2, index });
 const piece = (first: number, last: number, isRecent: boolean): string =>

@@ -1,9 +1,9 @@
 /** Tests when the journal's packs are uploaded. */
 
-import { entriesOf } from "../../../../scripts/agent/adapters/datadir/wal/entries";
-import { Frames } from "../../../../scripts/agent/adapters/datadir/wal/frame";
-import { recordTypes, uint64 } from "../../../../scripts/agent/adapters/datadir/wal/protobuf";
-import { Pack, stamped, type Stamped } from "../../../../scripts/agent/backup/journalPack";
+import { entriesOf } from "../../../../scripts/agent/adapters/datadir/wal/entries.ts";
+import { Frames } from "../../../../scripts/agent/adapters/datadir/wal/frame.ts";
+import { recordTypes, uint64 } from "../../../../scripts/agent/adapters/datadir/wal/protobuf.ts";
+import { Pack, stamped, type Stamped } from "../../../../scripts/agent/backup/journalPack.ts";
 
 /** A piece of one entry, committed at the time of its index. */
 function piece(term: number, index: number, size = 3): Stamped {

@@ -1,9 +1,9 @@
 /** Tests the expiry of the journal. */
 
-import type { Bucket } from "../../../../scripts/agent/adapters/aws/s3";
-import { markJournal } from "../../../../scripts/agent/backup/journalStore";
-import { journalKey } from "../../../../scripts/agent/cluster/journalKey";
-import { listedBucket } from "../listedBucket";
+import type { Bucket } from "../../../../scripts/agent/adapters/aws/s3.ts";
+import { markJournal } from "../../../../scripts/agent/backup/journalStore.ts";
+import { journalKey } from "../../../../scripts/agent/cluster/journalKey.ts";
+import { listedBucket } from "../listedBucket.ts";
 
 /** One entry of m1's log. */
 function entry(generation: number, index: number, member = "m1", isRecent = false): string {

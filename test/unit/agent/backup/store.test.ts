@@ -1,15 +1,15 @@
 /** Tests choosing backups, and letting them expire. */
 
-import { WrongContent } from "../../../../scripts/agent/adapters/aws/objectStore";
-import type { Bucket } from "../../../../scripts/agent/adapters/aws/s3";
+import { WrongContent } from "../../../../scripts/agent/adapters/aws/objectStore.ts";
+import type { Bucket } from "../../../../scripts/agent/adapters/aws/s3.ts";
 import {
   markExpendable,
   newestBackup,
   newestRestorable,
-} from "../../../../scripts/agent/backup/store";
-import type { Backup } from "../../../../scripts/agent/cluster/backupKey";
-import type { Thinning } from "../../../../scripts/agent/decisions/thinning";
-import { backup, minute, noon } from "../backups";
+} from "../../../../scripts/agent/backup/store.ts";
+import type { Backup } from "../../../../scripts/agent/cluster/backupKey.ts";
+import type { Thinning } from "../../../../scripts/agent/decisions/thinning.ts";
+import { backup, minute, noon } from "../backups.ts";
 
 describe("retention", () => {
   it("tags each backup once, unless the tag changes", async () => {

@@ -1,7 +1,7 @@
 /** Tests the names and order of backups. */
 
-import { newestFirst, parseBackupKey } from "../../../../scripts/agent/cluster/backupKey";
-import { backup, minute, noon } from "../backups";
+import { newestFirst, parseBackupKey } from "../../../../scripts/agent/cluster/backupKey.ts";
+import { backup, minute, noon } from "../backups.ts";
 
 describe("the key of a backup", () => {
   const good = `backups/m1/g000001-t0000000002-i0000000000000042-r0000000000000017-20260102T120000Z-${"a".repeat(64)}.db`;

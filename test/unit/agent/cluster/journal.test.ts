@@ -1,17 +1,17 @@
 /** Tests finding the longest unbroken log in the journal. */
 
-import { unbrokenLog } from "../../../../scripts/agent/cluster/journal";
+import { unbrokenLog } from "../../../../scripts/agent/cluster/journal.ts";
 import {
   leaderKey,
   leadersByMost,
   parseLeaderKey,
-} from "../../../../scripts/agent/cluster/leaders";
+} from "../../../../scripts/agent/cluster/leaders.ts";
 import {
   journalKey,
   journalPosition,
   parseJournalKey,
   type JournalObject,
-} from "../../../../scripts/agent/cluster/journalKey";
+} from "../../../../scripts/agent/cluster/journalKey.ts";
 
 /** Entries from one to another, of a term. */
 function piece(first: number, last: number, changes: { term?: number; member?: string } = {}) {

@@ -6,7 +6,7 @@ import {
   type KeyChange,
   type Request,
   type Revision,
-} from "../../../../scripts/agent/cluster/keyHistory";
+} from "../../../../scripts/agent/cluster/keyHistory.ts";
 
 const put = (key: string, checksum: number): Effect => ({ kind: "put", key, checksum });
 const request = (index: number, effect: Effect, user?: string): Request => ({

@@ -1,6 +1,6 @@
 /** Tests every change of the cluster record. */
 
-import { clusterRecordSchema, quorumOf } from "../../../../scripts/agent/cluster/record";
+import { clusterRecordSchema, quorumOf } from "../../../../scripts/agent/cluster/record.ts";
 import {
   firstRecord,
   nextGeneration,
@@ -8,11 +8,11 @@ import {
   withJoined,
   withRollCalled,
   withRollClosed,
-} from "../../../../scripts/agent/cluster/recordChanges";
-import { isFirstStart } from "../../../../scripts/agent/decisions/nextAction";
-import { judgeRoll } from "../../../../scripts/agent/decisions/quorumLoss";
-import { config } from "../config";
-import { attestation, record, roll, volumes } from "../facts";
+} from "../../../../scripts/agent/cluster/recordChanges.ts";
+import { isFirstStart } from "../../../../scripts/agent/decisions/nextAction.ts";
+import { judgeRoll } from "../../../../scripts/agent/decisions/quorumLoss.ts";
+import { config } from "../config.ts";
+import { attestation, record, roll, volumes } from "../facts.ts";
 
 const nonce = record().nonce;
 const named = {

@@ -8,7 +8,7 @@ import {
   consumerNameProblem,
   resolveAccess,
   type Access,
-} from "../../../../components/contract/accessControl";
+} from "../../../../components/contract/accessControl.ts";
 import {
   accessActions,
   rangeOf,
@@ -16,7 +16,7 @@ import {
   type AccessAction,
   type AccessFacts,
   type Permission,
-} from "../../../../scripts/agent/decisions/accessControl";
+} from "../../../../scripts/agent/decisions/accessControl.ts";
 
 /** What etcd would say afterwards; refuses what etcd refuses. */
 function after(facts: AccessFacts, actions: readonly AccessAction[]): AccessFacts {

@@ -1,6 +1,10 @@
 /** Tests which of etcd's alarms are real, and which are disarmed. Ids are hexadecimal. */
 
-import { comparedKeys, mayBeCorrupt, whyDisarm } from "../../../../scripts/agent/decisions/alarms";
+import {
+  comparedKeys,
+  mayBeCorrupt,
+  whyDisarm,
+} from "../../../../scripts/agent/decisions/alarms.ts";
 
 const members = ["a1", "b2", "d4"].map((id) => ({ id, isLearner: false }));
 const left = "it is not a member";

@@ -4,8 +4,8 @@ import {
   backupDue,
   grownLog,
   type BackupSituation,
-} from "../../../../scripts/agent/decisions/backupSchedule";
-import { backup, minute, noon } from "../backups";
+} from "../../../../scripts/agent/decisions/backupSchedule.ts";
+import { backup, minute, noon } from "../backups.ts";
 
 const follower = { id: "b", leader: "a", isLearner: false };
 

@@ -4,7 +4,7 @@ import {
   defragAction,
   type DefragFacts,
   type DefragMember,
-} from "../../../../scripts/agent/decisions/defragment";
+} from "../../../../scripts/agent/decisions/defragment.ts";
 
 const megabyte = 1_000_000;
 const now = 10_000_000;

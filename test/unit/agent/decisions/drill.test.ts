@@ -1,15 +1,15 @@
 /** Tests when a restore drill is due, and its verdict. */
 
-import { recordedExpectation } from "../../../../scripts/agent/backup/store";
-import { backupKey, type Backup } from "../../../../scripts/agent/cluster/backupKey";
-import type { KeysAtRevision } from "../../../../scripts/agent/cluster/memberList";
+import { recordedExpectation } from "../../../../scripts/agent/backup/store.ts";
+import { backupKey, type Backup } from "../../../../scripts/agent/cluster/backupKey.ts";
+import type { KeysAtRevision } from "../../../../scripts/agent/cluster/memberList.ts";
 import {
   compareRestored,
   drillDue,
   drillOk,
   type DrillResult,
   type DrillSituation,
-} from "../../../../scripts/agent/decisions/drill";
+} from "../../../../scripts/agent/decisions/drill.ts";
 
 const hour = 3_600_000;
 const noon = Date.UTC(2026, 0, 2, 12);

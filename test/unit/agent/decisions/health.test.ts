@@ -1,7 +1,7 @@
 /** Tests the verdict on a cluster's health. */
 
-import type { MemberStatus } from "../../../../scripts/agent/cluster/memberList";
-import { healthProblems, type Observation } from "../../../../scripts/agent/decisions/health";
+import type { MemberStatus } from "../../../../scripts/agent/cluster/memberList.ts";
+import { healthProblems, type Observation } from "../../../../scripts/agent/decisions/health.ts";
 
 const roster = ["m1", "m2", "m3"].map((name, at) => ({ name, address: `10.42.${at}.10` }));
 

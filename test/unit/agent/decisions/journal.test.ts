@@ -1,9 +1,9 @@
 /** Tests how a backup with its journal ranks among the copies of a roll call. */
 
-import { journalKey } from "../../../../scripts/agent/cluster/journalKey";
-import type { BackupFact, Facts } from "../../../../scripts/agent/decisions/facts";
-import { afterAttesting, judgeRoll } from "../../../../scripts/agent/decisions/quorumLoss";
-import { attestation, facts, holding, record, roll } from "../facts";
+import { journalKey } from "../../../../scripts/agent/cluster/journalKey.ts";
+import type { BackupFact, Facts } from "../../../../scripts/agent/decisions/facts.ts";
+import { afterAttesting, judgeRoll } from "../../../../scripts/agent/decisions/quorumLoss.ts";
+import { attestation, facts, holding, record, roll } from "../facts.ts";
 
 const sha = (digit: string): string => digit.repeat(64);
 const at = (index: number) => ({ generation: 1, term: 2, index });

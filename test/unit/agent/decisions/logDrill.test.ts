@@ -5,8 +5,8 @@ import {
   drillOk,
   withLog,
   type DrillResult,
-} from "../../../../scripts/agent/decisions/drill";
-import { backup, minute, noon } from "../backups";
+} from "../../../../scripts/agent/decisions/drill.ts";
+import { backup, minute, noon } from "../backups.ts";
 
 describe("a drill of the log after a good backup", () => {
   const newest = backup();

@@ -1,9 +1,9 @@
 /** Tests the agent's next action for every state of volume, record and etcd. */
 
-import type { Disk, SetAside } from "../../../../scripts/agent/cluster/volumeMarker";
-import type { Action, Facts } from "../../../../scripts/agent/decisions/facts";
-import { nextAction } from "../../../../scripts/agent/decisions/nextAction";
-import type { ClusterRecord } from "../../../../scripts/agent/cluster/record";
+import type { Disk, SetAside } from "../../../../scripts/agent/cluster/volumeMarker.ts";
+import type { Action, Facts } from "../../../../scripts/agent/decisions/facts.ts";
+import { nextAction } from "../../../../scripts/agent/decisions/nextAction.ts";
+import type { ClusterRecord } from "../../../../scripts/agent/cluster/record.ts";
 import {
   absent,
   attestation,
@@ -19,7 +19,7 @@ import {
   unreachable,
   volumes,
   word,
-} from "../facts";
+} from "../facts.ts";
 
 const intent = { clusterUid, member: "m1", volumeId: volumes.m1, generation: 1 };
 const otherUid = "00000000-6d7c-4d55-9a55-0d3c3a1f7b11";

@@ -1,6 +1,6 @@
 /** Tests which member takes over leadership. */
 
-import { nextLeader } from "../../../../scripts/agent/decisions/nextLeader";
+import { nextLeader } from "../../../../scripts/agent/decisions/nextLeader.ts";
 
 describe("the next leader", () => {
   const roster = ["m1", "m2", "m3", "m10"].map((name) => ({ name }));

@@ -8,7 +8,7 @@ import {
   whyNotLower,
   type Contents,
   type SpaceMember,
-} from "../../../../scripts/agent/decisions/noSpace";
+} from "../../../../scripts/agent/decisions/noSpace.ts";
 
 const mebibyte = 2 ** 20;
 const gibibyte = 2 ** 30;

@@ -1,6 +1,6 @@
 /** Tests the decisions on AWS's maintenance and spot notices. */
 
-import { reactionTo } from "../../../../scripts/agent/decisions/notices";
+import { reactionTo } from "../../../../scripts/agent/decisions/notices.ts";
 
 const now = Date.parse("2026-01-01T00:00:00Z");
 const kindOf = (notices: Partial<Parameters<typeof reactionTo>[0]>): string =>

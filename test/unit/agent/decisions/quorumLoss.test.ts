@@ -1,15 +1,15 @@
 /** Tests the decisions of a roll call. */
 
-import { compareRanks } from "../../../../scripts/agent/cluster/logPosition";
+import { compareRanks } from "../../../../scripts/agent/cluster/logPosition.ts";
 import {
   isIntact,
   type Attestation,
   type Holding,
-} from "../../../../scripts/agent/cluster/memberReports";
-import type { ClusterRecord } from "../../../../scripts/agent/cluster/record";
-import type { BackupFact, Facts } from "../../../../scripts/agent/decisions/facts";
-import { nextAction } from "../../../../scripts/agent/decisions/nextAction";
-import { judgeRoll } from "../../../../scripts/agent/decisions/quorumLoss";
+} from "../../../../scripts/agent/cluster/memberReports.ts";
+import type { ClusterRecord } from "../../../../scripts/agent/cluster/record.ts";
+import type { BackupFact, Facts } from "../../../../scripts/agent/decisions/facts.ts";
+import { nextAction } from "../../../../scripts/agent/decisions/nextAction.ts";
+import { judgeRoll } from "../../../../scripts/agent/decisions/quorumLoss.ts";
 import {
   attestation,
   facts,
@@ -23,7 +23,7 @@ import {
   roll,
   volumes,
   word,
-} from "../facts";
+} from "../facts.ts";
 
 const members = ["m1", "m2", "m3"] as const;
 type Member = (typeof members)[number];

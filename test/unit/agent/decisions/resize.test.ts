@@ -1,13 +1,13 @@
 /** Tests the steps of growing and shrinking. */
 
-import type { ResizeFacts, View } from "../../../../scripts/agent/decisions/resize";
-import { resizeStep } from "../../../../scripts/agent/decisions/resize";
+import type { ResizeFacts, View } from "../../../../scripts/agent/decisions/resize.ts";
+import { resizeStep } from "../../../../scripts/agent/decisions/resize.ts";
 import {
   withDropped,
   withEntered,
   withLeaving,
-} from "../../../../scripts/agent/cluster/recordChanges";
-import { ids, record, volumes } from "../facts";
+} from "../../../../scripts/agent/cluster/recordChanges.ts";
+import { ids, record, volumes } from "../facts.ts";
 
 const desired = record().roster.map(({ name, address, volumeId }) => ({ name, address, volumeId }));
 const m4 = { name: "m4", address: "10.42.3.10", volumeId: "vol-0000000d" };

@@ -1,7 +1,7 @@
 /** Tests which copy a generation begins with, in manual and automatic recovery. */
 
-import { copies } from "../../../../scripts/agent/decisions/restoreSources";
-import { attestation, holding, record, roll } from "../facts";
+import { copies } from "../../../../scripts/agent/decisions/restoreSources.ts";
+import { attestation, holding, record, roll } from "../facts.ts";
 
 it("of copies with the same log, a sound one comes before a damaged one, and a voter's before a learner's", () => {
   const attestations = [

@@ -1,11 +1,11 @@
 /** Tests that a generation begins above every revision that was handed out before it. */
 
-import { backupKey } from "../../../../scripts/agent/cluster/backupKey";
-import type { JournalObject } from "../../../../scripts/agent/cluster/journalKey";
-import type { ClusterRecord } from "../../../../scripts/agent/cluster/record";
-import type { BackupFact } from "../../../../scripts/agent/decisions/facts";
-import { revisionBump, type Evidence } from "../../../../scripts/agent/decisions/revisionBump";
-import { attestation, holding, record } from "../facts";
+import { backupKey } from "../../../../scripts/agent/cluster/backupKey.ts";
+import type { JournalObject } from "../../../../scripts/agent/cluster/journalKey.ts";
+import type { ClusterRecord } from "../../../../scripts/agent/cluster/record.ts";
+import type { BackupFact } from "../../../../scripts/agent/decisions/facts.ts";
+import { revisionBump, type Evidence } from "../../../../scripts/agent/decisions/revisionBump.ts";
+import { attestation, holding, record } from "../facts.ts";
 
 const sha256 = "5".repeat(64);
 const now = Date.UTC(2027, 0, 1);

@@ -2,7 +2,7 @@
 
 import fc from "fast-check";
 
-import type { ClusterRecord } from "../../../../scripts/agent/cluster/record";
+import type { ClusterRecord } from "../../../../scripts/agent/cluster/record.ts";
 import {
   closeEnough,
   turn,
@@ -10,7 +10,7 @@ import {
   type Turn,
   type TurnFacts,
   type Voice,
-} from "../../../../scripts/agent/decisions/rollingUpdate";
+} from "../../../../scripts/agent/decisions/rollingUpdate.ts";
 
 const names = ["m1", "m2", "m3"];
 

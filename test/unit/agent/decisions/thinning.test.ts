@@ -2,10 +2,10 @@
 
 import * as fc from "fast-check";
 
-import type { Backup } from "../../../../scripts/agent/cluster/backupKey";
-import { compareRanks } from "../../../../scripts/agent/cluster/logPosition";
-import { expendable } from "../../../../scripts/agent/decisions/thinning";
-import { backup, minute, noon } from "../backups";
+import type { Backup } from "../../../../scripts/agent/cluster/backupKey.ts";
+import { compareRanks } from "../../../../scripts/agent/cluster/logPosition.ts";
+import { expendable } from "../../../../scripts/agent/decisions/thinning.ts";
+import { backup, minute, noon } from "../backups.ts";
 
 const hour = 60 * minute;
 const day = 24 * hour;

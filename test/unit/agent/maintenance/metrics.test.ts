@@ -4,15 +4,15 @@ import {
   metricData,
   metricFacts,
   type MetricFacts,
-} from "../../../../scripts/agent/maintenance/metrics";
+} from "../../../../scripts/agent/maintenance/metrics.ts";
 import {
   parseCounters,
   ratesBetween,
   type EtcdCounters,
-} from "../../../../scripts/agent/adapters/etcd/metrics";
-import type { UpkeepView } from "../../../../scripts/agent/maintenance/observe";
-import { config } from "../config";
-import { knownFacts as facts } from "../metricFacts";
+} from "../../../../scripts/agent/adapters/etcd/metrics.ts";
+import type { UpkeepView } from "../../../../scripts/agent/maintenance/observe.ts";
+import { config } from "../config.ts";
+import { knownFacts as facts } from "../metricFacts.ts";
 
 /** Two bounds are enough to tell how percentiles are made. */
 function text(startedAt: number, fsync: readonly number[], leaderChanges: number): string {

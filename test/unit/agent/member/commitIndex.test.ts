@@ -4,17 +4,17 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { storage } from "../../../../components/contract/storage";
-import { readReport } from "../../../../scripts/agent/adapters/aws/reportStore";
-import { olderThanReached } from "../../../../scripts/agent/adapters/volume/corruption";
-import type { MemberStatus } from "../../../../scripts/agent/cluster/memberList";
-import type { Report } from "../../../../scripts/agent/cluster/memberReports";
-import { CommitReporter } from "../../../../scripts/agent/member/commitIndex";
-import { Memory, type Context } from "../../../../scripts/agent/recovery/context";
-import { report } from "../../../../scripts/agent/recovery/rollCall";
-import { clusterUid, facts, instances, record, report as reported, volumes } from "../facts";
-import { FakeStore } from "../fakeStore";
-import { loadUnder } from "../loadUnder";
+import { storage } from "../../../../components/contract/storage.ts";
+import { readReport } from "../../../../scripts/agent/adapters/aws/reportStore.ts";
+import { olderThanReached } from "../../../../scripts/agent/adapters/volume/corruption.ts";
+import type { MemberStatus } from "../../../../scripts/agent/cluster/memberList.ts";
+import type { Report } from "../../../../scripts/agent/cluster/memberReports.ts";
+import { CommitReporter } from "../../../../scripts/agent/member/commitIndex.ts";
+import { Memory, type Context } from "../../../../scripts/agent/recovery/context.ts";
+import { report } from "../../../../scripts/agent/recovery/rollCall.ts";
+import { clusterUid, facts, instances, record, report as reported, volumes } from "../facts.ts";
+import { FakeStore } from "../fakeStore.ts";
+import { loadUnder } from "../loadUnder.ts";
 
 // Its exception filters need a proto file that a unit test does not have.
 jest.mock("etcd3", () => ({}));
@@ -126,12 +126,12 @@ describe("the reported commit index", () => {
 describe("the highest commit index, noted on the volume", () => {
   let root: string;
   let now: number;
-  let commitIndex: typeof import("../../../../scripts/agent/member/commitIndex");
+  let commitIndex: typeof import("../../../../scripts/agent/member/commitIndex.ts");
   beforeEach(() => {
     root = mkdtempSync(join(tmpdir(), "etcd-commit-"));
     mkdirSync(join(root, "var/lib/etcd/data"), { recursive: true });
     commitIndex = loadUnder(root, () =>
-      jest.requireActual("../../../../scripts/agent/member/commitIndex"),
+      jest.requireActual("../../../../scripts/agent/member/commitIndex.ts"),
     );
     now = 0;
     jest.spyOn(performance, "now").mockImplementation(() => now);

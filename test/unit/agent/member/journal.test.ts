@@ -1,6 +1,6 @@
 /** Tests which leader a member reports for a term. */
 
-import { leadsInTerm } from "../../../../scripts/agent/member/journal";
+import { leadsInTerm } from "../../../../scripts/agent/member/journal.ts";
 
 /** A member that applies the first entry of m2's term 7 only during the read; m1 led in term 5. */
 function follower() {

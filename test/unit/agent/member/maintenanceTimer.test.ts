@@ -1,6 +1,6 @@
 /** Tests the timer that runs once a minute. */
 
-import { untilNext } from "../../../../scripts/agent/member/maintenanceTimer";
+import { untilNext } from "../../../../scripts/agent/member/maintenanceTimer.ts";
 
 jest.mock("etcd3", () => ({}));
 

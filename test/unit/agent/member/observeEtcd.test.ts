@@ -1,20 +1,20 @@
 /** Tests what a member concludes from the others' member lists. Of the two others, only m3 can be reached. */
 
-import type { Log } from "../../../../scripts/agent/adapters/volume/corruption";
-import type { MemberList } from "../../../../scripts/agent/cluster/memberList";
-import { LiveObserver, type Surroundings } from "../../../../scripts/agent/member/observeEtcd";
-import { config } from "../config";
-import { marker, present, volumes } from "../facts";
+import type { Log } from "../../../../scripts/agent/adapters/volume/corruption.ts";
+import type { MemberList } from "../../../../scripts/agent/cluster/memberList.ts";
+import { LiveObserver, type Surroundings } from "../../../../scripts/agent/member/observeEtcd.ts";
+import { config } from "../config.ts";
+import { marker, present, volumes } from "../facts.ts";
 
 const list: MemberList = {
   clusterId: "c1",
   members: ["a1", "a2", "a3"].map((id) => ({ id, name: "", peerUrls: [], isLearner: id === "a1" })),
 };
 
-jest.mock("../../../../scripts/agent/member/peers", () => ({
+jest.mock("../../../../scripts/agent/member/peers.ts", () => ({
   confirmedByOthers: () => Promise.resolve([list]),
 }));
-jest.mock("../../../../scripts/agent/adapters/etcd/client", () => ({
+jest.mock("../../../../scripts/agent/adapters/etcd/client.ts", () => ({
   agentTls: () => Promise.resolve({}),
   EtcdEndpoint: class {
     readonly status = () => Promise.resolve({ id: "a1", isLearner: true, leader: undefined });

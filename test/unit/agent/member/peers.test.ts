@@ -1,8 +1,8 @@
 /** Tests when a damaged copy may be set aside, if other members lie, answer late or do not answer. */
 
-import type { EtcdEndpoint } from "../../../../scripts/agent/adapters/etcd/client";
-import type { Alarm, MemberStatus } from "../../../../scripts/agent/cluster/memberList";
-import { compareKeys, othersAgree } from "../../../../scripts/agent/member/peers";
+import type { EtcdEndpoint } from "../../../../scripts/agent/adapters/etcd/client.ts";
+import type { Alarm, MemberStatus } from "../../../../scripts/agent/cluster/memberList.ts";
+import { compareKeys, othersAgree } from "../../../../scripts/agent/member/peers.ts";
 
 /** What the member at an address answers; what is undefined comes too late. */
 interface Answers {
@@ -16,7 +16,7 @@ const late = (): Promise<never> => Promise.reject(new Error("deadline exceeded")
 
 let members: Record<string, Answers> = {};
 
-jest.mock("../../../../scripts/agent/adapters/etcd/client", () => ({
+jest.mock("../../../../scripts/agent/adapters/etcd/client.ts", () => ({
   throughEndpoint: (address: string, _: number, ask: (endpoint: EtcdEndpoint) => unknown) => {
     const { status, alarms = [], hash } = members[address] ?? {};
     return ask({

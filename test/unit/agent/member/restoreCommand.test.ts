@@ -1,11 +1,11 @@
 /** Tests what `restore` reports about the put that begins a generation. */
 
-import { storage } from "../../../../components/contract/storage";
-import type { Machine } from "../../../../scripts/agent/adapters/machine/desiredState";
-import { begin, type RestoreAnswer } from "../../../../scripts/agent/member/restoreCommand";
-import { Memory, type Context } from "../../../../scripts/agent/recovery/context";
-import { FakeStore } from "../fakeStore";
-import { facts, present, record } from "../facts";
+import { storage } from "../../../../components/contract/storage.ts";
+import type { Machine } from "../../../../scripts/agent/adapters/machine/desiredState.ts";
+import { begin, type RestoreAnswer } from "../../../../scripts/agent/member/restoreCommand.ts";
+import { Memory, type Context } from "../../../../scripts/agent/recovery/context.ts";
+import { FakeStore } from "../fakeStore.ts";
+import { facts, present, record } from "../facts.ts";
 
 const called = record({ phase: "rollCall", epoch: 2 });
 const rank = { generation: 1, term: 2, index: 3 };

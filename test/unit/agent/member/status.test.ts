@@ -5,24 +5,28 @@ import {
   readUpkeepState,
   type NoSpaceState,
   type UpkeepState,
-} from "../../../../scripts/agent/maintenance/lastRun";
-import { status } from "../../../../scripts/agent/member/status";
+} from "../../../../scripts/agent/maintenance/lastRun.ts";
+import { status } from "../../../../scripts/agent/member/status.ts";
 
-jest.mock("../../../../scripts/agent/adapters/aws/imds", () => ({
+jest.mock("../../../../scripts/agent/adapters/aws/imds.ts", () => ({
   instanceId: () => Promise.resolve("i-1"),
 }));
-jest.mock("../../../../scripts/agent/adapters/etcd/client", () => ({ throughEndpoint: jest.fn() }));
-jest.mock("../../../../scripts/agent/adapters/machine/agentState", () => ({
+jest.mock("../../../../scripts/agent/adapters/etcd/client.ts", () => ({
+  throughEndpoint: jest.fn(),
+}));
+jest.mock("../../../../scripts/agent/adapters/machine/agentState.ts", () => ({
   announced: jest.fn(),
 }));
-jest.mock("../../../../scripts/agent/adapters/machine/desiredState", () => ({
+jest.mock("../../../../scripts/agent/adapters/machine/desiredState.ts", () => ({
   thisMachine: jest.fn(),
   approvedState: () => Promise.resolve({ config: { member: "m1", volume: { id: "vol-1" } } }),
 }));
-jest.mock("../../../../scripts/agent/adapters/os/files", () => ({ readIfThere: jest.fn() }));
-jest.mock("../../../../scripts/agent/adapters/os/systemd", () => ({ etcdState: jest.fn() }));
-jest.mock("../../../../scripts/agent/adapters/volume/device", () => ({ volumeInUse: jest.fn() }));
-jest.mock("../../../../scripts/agent/maintenance/lastRun", () => ({
+jest.mock("../../../../scripts/agent/adapters/os/files.ts", () => ({ readIfThere: jest.fn() }));
+jest.mock("../../../../scripts/agent/adapters/os/systemd.ts", () => ({ etcdState: jest.fn() }));
+jest.mock("../../../../scripts/agent/adapters/volume/device.ts", () => ({
+  volumeInUse: jest.fn(),
+}));
+jest.mock("../../../../scripts/agent/maintenance/lastRun.ts", () => ({
   readUpkeepState: jest.fn(),
   readNoSpaceState: jest.fn(),
 }));

@@ -1,8 +1,8 @@
 /** Tests finding the log entry for a point in time. */
 
-import type { Backup } from "../../../../scripts/agent/cluster/backupKey";
-import type { JournalObject } from "../../../../scripts/agent/cluster/journalKey";
-import { lastEntryAt } from "../../../../scripts/agent/recovery/moment";
+import type { Backup } from "../../../../scripts/agent/cluster/backupKey.ts";
+import type { JournalObject } from "../../../../scripts/agent/cluster/journalKey.ts";
+import { lastEntryAt } from "../../../../scripts/agent/recovery/moment.ts";
 
 const at = (term: number, index: number) => ({ generation: 1, term, index });
 

@@ -1,12 +1,12 @@
 /** Tests that a roll call stays open while m1 prepares a large source and m2 waits. */
 
-import { putAttestation } from "../../../../scripts/agent/adapters/aws/reportStore";
-import type { Machine } from "../../../../scripts/agent/adapters/machine/desiredState";
-import { Memory, type Context } from "../../../../scripts/agent/recovery/context";
-import { RollObserver } from "../../../../scripts/agent/recovery/observe";
-import { atWork } from "../../../../scripts/agent/recovery/rollCall";
-import { FakeStore } from "../fakeStore";
-import { clusterUid, facts, instances, live, present, record, volumes } from "../facts";
+import { putAttestation } from "../../../../scripts/agent/adapters/aws/reportStore.ts";
+import type { Machine } from "../../../../scripts/agent/adapters/machine/desiredState.ts";
+import { Memory, type Context } from "../../../../scripts/agent/recovery/context.ts";
+import { RollObserver } from "../../../../scripts/agent/recovery/observe.ts";
+import { atWork } from "../../../../scripts/agent/recovery/rollCall.ts";
+import { FakeStore } from "../fakeStore.ts";
+import { clusterUid, facts, instances, live, present, record, volumes } from "../facts.ts";
 
 const called = record({ phase: "rollCall", epoch: 2 });
 const minuteMs = 60_000;

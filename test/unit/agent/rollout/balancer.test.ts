@@ -2,11 +2,11 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { run } from "../../../../scripts/agent/adapters/os/process";
-import { leaveBalancer } from "../../../../scripts/agent/rollout/balancer";
+import { run } from "../../../../scripts/agent/adapters/os/process.ts";
+import { leaveBalancer } from "../../../../scripts/agent/rollout/balancer.ts";
 
 jest.mock("node:timers/promises", () => ({ setTimeout: jest.fn() }));
-jest.mock("../../../../scripts/agent/adapters/os/process", () => ({ run: jest.fn() }));
+jest.mock("../../../../scripts/agent/adapters/os/process.ts", () => ({ run: jest.fn() }));
 const systemctl = jest.mocked(run);
 
 /** What a member does before its etcd stops, in a cluster of this size. Returns the milliseconds for which it waits. */

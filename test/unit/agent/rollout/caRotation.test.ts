@@ -3,9 +3,9 @@
  * that still present a dropped authority's certificate.
  */
 
-import { refuseAuthorities } from "../../../../scripts/agent/rollout/caRotation";
-import { Refusal } from "../../../../scripts/agent/adapters/os/retry";
-import { config } from "../config";
+import { refuseAuthorities } from "../../../../scripts/agent/rollout/caRotation.ts";
+import { Refusal } from "../../../../scripts/agent/adapters/os/retry.ts";
+import { config } from "../config.ts";
 
 function wanted(authorities: string) {
   const { certificates, ...rest } = config();

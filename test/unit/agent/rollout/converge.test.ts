@@ -1,9 +1,9 @@
 /** Tests which changes restart etcd. */
 
-import { changeOf } from "../../../../scripts/agent/rollout/converge";
-import { config } from "../config";
+import { changeOf } from "../../../../scripts/agent/rollout/converge.ts";
+import { config } from "../config.ts";
 
-jest.mock("../../../../scripts/agent/adapters/etcd/client", () => ({}));
+jest.mock("../../../../scripts/agent/adapters/etcd/client.ts", () => ({}));
 
 describe("what a change means", () => {
   const old = config();

@@ -1,8 +1,8 @@
 /** Tests which changes replace the machine. */
 
-import { wrongMachine } from "../../../../scripts/agent/rollout/replaceMachine";
+import { wrongMachine } from "../../../../scripts/agent/rollout/replaceMachine.ts";
 
-jest.mock("../../../../scripts/agent/adapters/etcd/client", () => ({}));
+jest.mock("../../../../scripts/agent/adapters/etcd/client.ts", () => ({}));
 
 const machine = { imageId: "ami-0123456789abcdef0", instanceType: "m7i.large" };
 const userDataSha256 = "d".repeat(64);

@@ -1,10 +1,13 @@
 /** Tests which log entries etcd 3.7 cannot replay. */
 
-import { parseEntry, recordTypes } from "../../../../scripts/agent/adapters/datadir/wal/protobuf";
-import { logFolder } from "../../../../scripts/agent/adapters/datadir/wal/log";
-import { walkRecords } from "../../../../scripts/agent/adapters/datadir/wal/records";
-import { isV2Request } from "../../../../scripts/agent/adapters/datadir/wal/request";
-import { minors, Scratch } from "../walFixture";
+import {
+  parseEntry,
+  recordTypes,
+} from "../../../../scripts/agent/adapters/datadir/wal/protobuf.ts";
+import { logFolder } from "../../../../scripts/agent/adapters/datadir/wal/log.ts";
+import { walkRecords } from "../../../../scripts/agent/adapters/datadir/wal/records.ts";
+import { isV2Request } from "../../../../scripts/agent/adapters/datadir/wal/request.ts";
+import { minors, Scratch } from "../walFixture.ts";
 
 const scratch = new Scratch();
 afterAll(() => {

@@ -8,13 +8,13 @@ import { existsSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
-import { readDatabase, type DatabaseFacts } from "../database";
-import { oldStoreOf } from "../oldStore";
-import { SegmentWriter } from "./copy";
-import { crc32c } from "./crc32c";
-import { frameBytes } from "./frame";
-import { logFolder } from "./log";
-import { hardStateBytes, metadataBytes, recordTypes, uint64 } from "./protobuf";
+import { readDatabase, type DatabaseFacts } from "../database.ts";
+import { oldStoreOf } from "../oldStore.ts";
+import { SegmentWriter } from "./copy.ts";
+import { crc32c } from "./crc32c.ts";
+import { frameBytes } from "./frame.ts";
+import { logFolder } from "./log.ts";
+import { hardStateBytes, metadataBytes, recordTypes, uint64 } from "./protobuf.ts";
 
 /** An entry as it is stored in a log. */
 interface Entry {

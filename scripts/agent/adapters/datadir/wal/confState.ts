@@ -1,6 +1,6 @@
 /** Computes raft's configuration at any index of a log. */
 
-import { changeTypes, type Change, type ConfState } from "./protobuf";
+import { changeTypes, type Change, type ConfState } from "./protobuf.ts";
 
 /** Voters and learners in raft's configuration at one index. */
 export interface Configuration {

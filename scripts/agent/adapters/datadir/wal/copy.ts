@@ -3,12 +3,12 @@
 import { mkdir, open, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 
-import { syncFolder } from "../../os/files";
-import { logFolder } from "./log";
-import { frameBytes } from "./frame";
-import { hardStateBytes, metadataBytes, recordTypes } from "./protobuf";
-import { indexBefore, LogDamage, walkRecords } from "./records";
-import { LogState } from "./summary";
+import { syncFolder } from "../../os/files.ts";
+import { logFolder } from "./log.ts";
+import { frameBytes } from "./frame.ts";
+import { hardStateBytes, metadataBytes, recordTypes } from "./protobuf.ts";
+import { indexBefore, LogDamage, walkRecords } from "./records.ts";
+import { LogState } from "./summary.ts";
 
 /** Writes one segment after the other, in large pieces. */
 export class SegmentWriter {

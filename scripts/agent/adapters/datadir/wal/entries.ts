@@ -1,13 +1,13 @@
 /** Reads a leader's committed entries in pieces, for the journal. */
 
-import { WrongContent } from "../../aws/objectStore";
-import { reasonOf } from "../../os/log";
-import { LogFollower } from "./follow";
-import { Frames } from "./frame";
-import { parseEntry, recordTypes, type Entry, type RawRecord } from "./protobuf";
-import { frameOf } from "./reader";
-import { checkRecord } from "./records";
-import { LogState } from "./summary";
+import { WrongContent } from "../../aws/objectStore.ts";
+import { reasonOf } from "../../os/log.ts";
+import { LogFollower } from "./follow.ts";
+import { Frames } from "./frame.ts";
+import { parseEntry, recordTypes, type Entry, type RawRecord } from "./protobuf.ts";
+import { frameOf } from "./reader.ts";
+import { checkRecord } from "./records.ts";
+import { LogState } from "./summary.ts";
 
 /** Consecutive entries of one term, in the framing of etcd's log. */
 export interface Piece {

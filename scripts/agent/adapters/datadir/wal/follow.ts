@@ -3,10 +3,10 @@
 import { open, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 
-import { crc32c } from "./crc32c";
-import { Cursor, recordTypes, type RawRecord } from "./protobuf";
-import { frameOf, type FrameSize } from "./reader";
-import { checkRecord, largestRecord, segmentNames } from "./records";
+import { crc32c } from "./crc32c.ts";
+import { Cursor, recordTypes, type RawRecord } from "./protobuf.ts";
+import { frameOf, type FrameSize } from "./reader.ts";
+import { checkRecord, largestRecord, segmentNames } from "./records.ts";
 
 /** Bytes in one read. */
 const chunkSize = 2 ** 18;

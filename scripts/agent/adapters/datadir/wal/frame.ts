@@ -1,7 +1,7 @@
 /** Writes records in the format of a log's segments. */
 
-import { crc32c } from "./crc32c";
-import { recordTypes } from "./protobuf";
+import { crc32c } from "./crc32c.ts";
+import { recordTypes } from "./protobuf.ts";
 
 /** A record as it is stored in a segment, and the rolling checksum after it. */
 export interface Frame {

@@ -2,9 +2,9 @@
 
 import { join } from "node:path";
 
-import { isErrno } from "../../os/files";
-import { indexBefore, segmentNames, walkRecords } from "./records";
-import { LogState } from "./summary";
+import { isErrno } from "../../os/files.ts";
+import { indexBefore, segmentNames, walkRecords } from "./records.ts";
+import { LogState } from "./summary.ts";
 
 /** The contents of a write-ahead log and of the snapshots that it names. Ids are hexadecimal, as etcdctl prints them. */
 export interface LogFacts {

@@ -6,11 +6,11 @@
 import { open, readdir } from "node:fs/promises";
 import { join } from "node:path";
 
-import { crc32c } from "./crc32c";
-import { reasonOf } from "../../os/log";
-import { MalformedMessage, parseRecord, recordTypes, type RawRecord } from "./protobuf";
-import { endOfSegment, type Ending } from "./tail";
-import { frameOf, Window } from "./reader";
+import { crc32c } from "./crc32c.ts";
+import { reasonOf } from "../../os/log.ts";
+import { MalformedMessage, parseRecord, recordTypes, type RawRecord } from "./protobuf.ts";
+import { endOfSegment, type Ending } from "./tail.ts";
+import { frameOf, Window } from "./reader.ts";
 
 /** A complete record with a correct checksum. */
 export interface PlacedRecord extends RawRecord {

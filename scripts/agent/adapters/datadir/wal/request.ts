@@ -1,9 +1,9 @@
 /** Reads requests from the entries of etcd's log: those of clients that change keys, and those that set the cluster's version. */
 
-import type { Effect } from "../../../cluster/keyHistory";
-import { crc32c } from "./crc32c";
-import type { PlacedEntry } from "./entries";
-import { entryTypes, MalformedMessage, numberFields, Reader, type Entry } from "./protobuf";
+import type { Effect } from "../../../cluster/keyHistory.ts";
+import { crc32c } from "./crc32c.ts";
+import type { PlacedEntry } from "./entries.ts";
+import { entryTypes, MalformedMessage, numberFields, Reader, type Entry } from "./protobuf.ts";
 
 /** What an entry requests. */
 export interface EntryRequest {

@@ -1,6 +1,6 @@
 /** Sums up a write-ahead log: its last entry, hard state and raft configuration. */
 
-import { configurationAt, type Base, type Configuration, type PlacedChange } from "./confState";
+import { configurationAt, type Base, type Configuration, type PlacedChange } from "./confState.ts";
 import {
   entryTypes,
   parseChanges,
@@ -13,8 +13,8 @@ import {
   type HardState,
   type Metadata,
   type RawRecord,
-} from "./protobuf";
-import { LogDamage } from "./records";
+} from "./protobuf.ts";
+import { LogDamage } from "./records.ts";
 
 /** From here on the entries have this term, up to the next run. */
 interface Run {

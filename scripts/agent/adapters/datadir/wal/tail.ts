@@ -3,8 +3,8 @@
  * it starts. This follows etcd's rule, except where etcd would silently drop complete records after a changed length: that is damage.
  */
 
-import { MalformedMessage, parseRecord, recordTypes } from "./protobuf";
-import { frameOf, type Window } from "./reader";
+import { MalformedMessage, parseRecord, recordTypes } from "./protobuf.ts";
+import { frameOf, type Window } from "./reader.ts";
 
 /** How a segment ends: cleanly, in an unfinished write, or damaged. */
 export type Ending =

@@ -2,7 +2,7 @@
 
 import type { S3Client } from "@aws-sdk/client-s3";
 
-import { awsClients } from "../../../../../scripts/agent/adapters/aws/clients";
+import { awsClients } from "../../../../../scripts/agent/adapters/aws/clients.ts";
 
 interface Handler {
   handle(request: object): Promise<unknown>;

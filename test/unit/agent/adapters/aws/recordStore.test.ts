@@ -1,21 +1,21 @@
 /** Tests reading and conditionally writing the cluster record. */
 
-import { storage } from "../../../../../components/contract/storage";
+import { storage } from "../../../../../components/contract/storage.ts";
 import {
   createRecord,
   join,
   readRecord,
   renewRecord,
   writeRecord,
-} from "../../../../../scripts/agent/adapters/aws/recordStore";
+} from "../../../../../scripts/agent/adapters/aws/recordStore.ts";
 import {
   clusterRecordSchema,
   quorumOf,
   type ClusterRecord,
-} from "../../../../../scripts/agent/cluster/record";
-import { config } from "../../config";
-import { record, volumes } from "../../facts";
-import { FakeStore } from "../../fakeStore";
+} from "../../../../../scripts/agent/cluster/record.ts";
+import { config } from "../../config.ts";
+import { record, volumes } from "../../facts.ts";
+import { FakeStore } from "../../fakeStore.ts";
 
 async function current(store: FakeStore): Promise<ClusterRecord> {
   const view = await readRecord(store);

@@ -1,17 +1,17 @@
 /** Tests storing reports and attestations. */
 
-import { storage } from "../../../../../components/contract/storage";
-import { WrongContent } from "../../../../../scripts/agent/adapters/aws/objectStore";
+import { storage } from "../../../../../components/contract/storage.ts";
+import { WrongContent } from "../../../../../scripts/agent/adapters/aws/objectStore.ts";
 import {
   putAttestation,
   putReport,
   readAttestations,
   readReport,
   readReports,
-} from "../../../../../scripts/agent/adapters/aws/reportStore";
-import type { Report } from "../../../../../scripts/agent/cluster/memberReports";
-import { clusterUid, record, volumes } from "../../facts";
-import { FakeStore } from "../../fakeStore";
+} from "../../../../../scripts/agent/adapters/aws/reportStore.ts";
+import type { Report } from "../../../../../scripts/agent/cluster/memberReports.ts";
+import { clusterUid, record, volumes } from "../../facts.ts";
+import { FakeStore } from "../../fakeStore.ts";
 
 const common = { schema: 1, clusterUid, epoch: 4, instanceId: "i-0000000a" } as const;
 const report = (changes: Partial<Report> = {}): Report => ({

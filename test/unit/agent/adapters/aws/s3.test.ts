@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import type { AwsClients } from "../../../../../scripts/agent/adapters/aws/clients";
-import { Bucket } from "../../../../../scripts/agent/adapters/aws/s3";
+import type { AwsClients } from "../../../../../scripts/agent/adapters/aws/clients.ts";
+import { Bucket } from "../../../../../scripts/agent/adapters/aws/s3.ts";
 
 it("a part of the log has the tags and the key that everything in the bucket has", async () => {
   const sent: unknown[] = [];

@@ -5,10 +5,10 @@ import { join } from "node:path";
 
 import * as fc from "fast-check";
 
-import { MalformedDatabase } from "../../../../../scripts/agent/adapters/datadir/bbolt";
-import { readDatabase } from "../../../../../scripts/agent/adapters/datadir/database";
-import { readLog } from "../../../../../scripts/agent/adapters/datadir/wal/log";
-import { cases, expectedOf, minors, Scratch, withoutReserve } from "../../walFixture";
+import { MalformedDatabase } from "../../../../../scripts/agent/adapters/datadir/bbolt.ts";
+import { readDatabase } from "../../../../../scripts/agent/adapters/datadir/database.ts";
+import { readLog } from "../../../../../scripts/agent/adapters/datadir/wal/log.ts";
+import { cases, expectedOf, minors, Scratch, withoutReserve } from "../../walFixture.ts";
 
 const scratch = new Scratch();
 afterAll(() => {

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { sealedHash } from "../../../../../scripts/agent/adapters/datadir/snapshotFile";
+import { sealedHash } from "../../../../../scripts/agent/adapters/datadir/snapshotFile.ts";
 
 describe("a snapshot's seal", () => {
   const folder = mkdtempSync(join(tmpdir(), "etcd-seal-"));

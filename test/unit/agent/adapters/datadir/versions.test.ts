@@ -3,10 +3,10 @@
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { Bolt } from "../../../../../scripts/agent/adapters/datadir/bbolt";
-import { lowerVersions } from "../../../../../scripts/agent/adapters/datadir/versions";
-import { setsVersion } from "../../../../../scripts/agent/adapters/datadir/wal/request";
-import { Scratch } from "../../walFixture";
+import { Bolt } from "../../../../../scripts/agent/adapters/datadir/bbolt.ts";
+import { lowerVersions } from "../../../../../scripts/agent/adapters/datadir/versions.ts";
+import { setsVersion } from "../../../../../scripts/agent/adapters/datadir/wal/request.ts";
+import { Scratch } from "../../walFixture.ts";
 
 const scratch = new Scratch();
 afterAll(() => {

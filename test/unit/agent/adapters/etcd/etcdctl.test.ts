@@ -1,8 +1,8 @@
 /** Tests parsing the versions that etcd reports. */
 
-import { parseClusterVersion } from "../../../../../scripts/agent/adapters/etcd/etcdctl";
+import { parseClusterVersion } from "../../../../../scripts/agent/adapters/etcd/etcdctl.ts";
 
-jest.mock("../../../../../scripts/agent/adapters/etcd/client", () => ({}));
+jest.mock("../../../../../scripts/agent/adapters/etcd/client.ts", () => ({}));
 
 describe("versions as etcd reports them", () => {
   const page = (version: string) =>

@@ -3,11 +3,11 @@
 import {
   RefusalWatch,
   type AgentState,
-} from "../../../../../scripts/agent/adapters/machine/agentState";
-import { readIfThere } from "../../../../../scripts/agent/adapters/os/files";
-import { Refusal } from "../../../../../scripts/agent/adapters/os/retry";
+} from "../../../../../scripts/agent/adapters/machine/agentState.ts";
+import { readIfThere } from "../../../../../scripts/agent/adapters/os/files.ts";
+import { Refusal } from "../../../../../scripts/agent/adapters/os/retry.ts";
 
-jest.mock("../../../../../scripts/agent/adapters/os/files", () => ({ readIfThere: jest.fn() }));
+jest.mock("../../../../../scripts/agent/adapters/os/files.ts", () => ({ readIfThere: jest.fn() }));
 
 describe("a refusal of the agent", () => {
   let now: number;

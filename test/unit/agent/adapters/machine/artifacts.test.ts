@@ -5,10 +5,10 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { config } from "../../config";
-import { loadUnder } from "../../loadUnder";
+import { config } from "../../config.ts";
+import { loadUnder } from "../../loadUnder.ts";
 
-type Artifacts = typeof import("../../../../../scripts/agent/adapters/machine/artifacts");
+type Artifacts = typeof import("../../../../../scripts/agent/adapters/machine/artifacts.ts");
 
 const hash = (digit: string): string => digit.repeat(64);
 const release = (digit: string): ReturnType<typeof config> =>
@@ -24,7 +24,7 @@ describe("old releases", () => {
   const root = mkdtempSync(join(tmpdir(), "etcd-artifacts-"));
   const store = join(root, "opt/etcd-cluster/store");
   const { foreignProgram, removeOldArtifacts, whyEtcdFails } = loadUnder(root, () =>
-    jest.requireActual<Artifacts>("../../../../../scripts/agent/adapters/machine/artifacts"),
+    jest.requireActual<Artifacts>("../../../../../scripts/agent/adapters/machine/artifacts.ts"),
   );
   const agents = (): string[] =>
     readdirSync(store)

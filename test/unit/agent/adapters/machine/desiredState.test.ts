@@ -5,17 +5,17 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 
-import { followsWanted, storage } from "../../../../../components/contract/storage";
-import type { Machine } from "../../../../../scripts/agent/adapters/machine/desiredState";
-import { config } from "../../config";
-import { FakeStore } from "../../fakeStore";
-import { loadUnder } from "../../loadUnder";
+import { followsWanted, storage } from "../../../../../components/contract/storage.ts";
+import type { Machine } from "../../../../../scripts/agent/adapters/machine/desiredState.ts";
+import { config } from "../../config.ts";
+import { FakeStore } from "../../fakeStore.ts";
+import { loadUnder } from "../../loadUnder.ts";
 
-type DesiredState = typeof import("../../../../../scripts/agent/adapters/machine/desiredState");
+type DesiredState = typeof import("../../../../../scripts/agent/adapters/machine/desiredState.ts");
 
 const root = mkdtempSync(join(tmpdir(), "etcd-desired-"));
 const { approvedState } = loadUnder(root, () =>
-  jest.requireActual<DesiredState>("../../../../../scripts/agent/adapters/machine/desiredState"),
+  jest.requireActual<DesiredState>("../../../../../scripts/agent/adapters/machine/desiredState.ts"),
 );
 afterAll(() => {
   rmSync(root, { recursive: true });

@@ -1,14 +1,14 @@
 /** Tests the settings that the agent adds for etcd's start. */
 
-import { etcdEnvironmentFile } from "../../../../../scripts/agent/adapters/machine/etcdEnvironment";
-import { expectGolden } from "../../../../support/golden";
-import { config } from "../../config";
-import { record } from "../../facts";
+import { etcdEnvironmentFile } from "../../../../../scripts/agent/adapters/machine/etcdEnvironment.ts";
+import { expectGolden } from "../../../../support/golden.ts";
+import { config } from "../../config.ts";
+import { record } from "../../facts.ts";
 
 describe("etcd's settings on the machine", () => {
   it("as one of the first", () => {
     expectGolden(
-      __dirname,
+      import.meta.dirname,
       "etcd-new.env",
       etcdEnvironmentFile(config(), record({ token: "test-new" }), "new"),
     );

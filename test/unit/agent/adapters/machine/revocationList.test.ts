@@ -7,7 +7,7 @@ import { join } from "node:path";
 
 import fc from "fast-check";
 
-import { revocationList } from "../../../../../scripts/agent/adapters/machine/revocationList";
+import { revocationList } from "../../../../../scripts/agent/adapters/machine/revocationList.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "revoked-"));
 afterAll(() => {

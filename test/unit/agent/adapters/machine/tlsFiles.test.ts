@@ -1,6 +1,6 @@
 /** Tests certificates that are not valid yet. */
 
-import { notValidBefore } from "../../../../../scripts/agent/adapters/machine/tlsFiles";
+import { notValidBefore } from "../../../../../scripts/agent/adapters/machine/tlsFiles.ts";
 
 /** Valid from this moment on. */
 const start = Date.parse("2026-12-22T03:32:02Z");

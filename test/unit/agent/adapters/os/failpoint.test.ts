@@ -4,9 +4,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 
-import { loadUnder } from "../../loadUnder";
+import { loadUnder } from "../../loadUnder.ts";
 
-type Failpoint = typeof import("../../../../../scripts/agent/adapters/os/failpoint");
+type Failpoint = typeof import("../../../../../scripts/agent/adapters/os/failpoint.ts");
 
 const root = mkdtempSync(join(tmpdir(), "etcd-failpoint-"));
 
@@ -19,7 +19,7 @@ test("a failpoint does nothing unless it is enabled, and acts once", () => {
   const kill = jest.spyOn(process, "kill").mockReturnValue(true);
   jest.spyOn(process.stderr, "write").mockReturnValue(true);
   const { failpoint } = loadUnder(root, () =>
-    jest.requireActual<Failpoint>("../../../../../scripts/agent/adapters/os/failpoint"),
+    jest.requireActual<Failpoint>("../../../../../scripts/agent/adapters/os/failpoint.ts"),
   );
   const file = join(root, "run/etcd-cluster/die-at");
   mkdirSync(dirname(file), { recursive: true });

@@ -7,7 +7,7 @@ import {
   Restarts,
   ServiceWatch,
   type Service,
-} from "../../../../../scripts/agent/adapters/os/systemd";
+} from "../../../../../scripts/agent/adapters/os/systemd.ts";
 
 let now: number;
 

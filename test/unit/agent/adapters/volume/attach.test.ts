@@ -2,13 +2,16 @@
 
 import type { Volume } from "@aws-sdk/client-ec2";
 
-import type { AwsClients } from "../../../../../scripts/agent/adapters/aws/clients";
-import { VolumeFinder, type VolumeView } from "../../../../../scripts/agent/adapters/volume/attach";
-import { isAttached, letGo } from "../../../../../scripts/agent/adapters/volume/device";
-import type { Disk } from "../../../../../scripts/agent/cluster/volumeMarker";
-import { config } from "../../config";
+import type { AwsClients } from "../../../../../scripts/agent/adapters/aws/clients.ts";
+import {
+  VolumeFinder,
+  type VolumeView,
+} from "../../../../../scripts/agent/adapters/volume/attach.ts";
+import { isAttached, letGo } from "../../../../../scripts/agent/adapters/volume/device.ts";
+import type { Disk } from "../../../../../scripts/agent/cluster/volumeMarker.ts";
+import { config } from "../../config.ts";
 
-jest.mock("../../../../../scripts/agent/adapters/volume/device", () => ({
+jest.mock("../../../../../scripts/agent/adapters/volume/device.ts", () => ({
   isAttached: jest.fn(),
   letGo: jest.fn(),
 }));

@@ -1,6 +1,6 @@
 /** Tests which data counts as damaged. */
 
-import { damageMessage } from "../../../../../scripts/agent/adapters/volume/corruption";
+import { damageMessage } from "../../../../../scripts/agent/adapters/volume/corruption.ts";
 
 /** What etcd 3.6.14 was seen to say before it ended, with files that were damaged on purpose. */
 const words: [string, string][] = [

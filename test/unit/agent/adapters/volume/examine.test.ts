@@ -1,11 +1,11 @@
 /** Tests which of etcd's past output counts when it keeps crashing on files that look intact. */
 
-import { run } from "../../../../../scripts/agent/adapters/os/process";
-import { examine, type Log } from "../../../../../scripts/agent/adapters/volume/corruption";
+import { run } from "../../../../../scripts/agent/adapters/os/process.ts";
+import { examine, type Log } from "../../../../../scripts/agent/adapters/volume/corruption.ts";
 
-jest.mock("../../../../../scripts/agent/adapters/os/process");
-jest.mock("../../../../../scripts/agent/adapters/os/systemd");
-jest.mock("../../../../../scripts/agent/adapters/datadir/database");
+jest.mock("../../../../../scripts/agent/adapters/os/process.ts");
+jest.mock("../../../../../scripts/agent/adapters/os/systemd.ts");
+jest.mock("../../../../../scripts/agent/adapters/datadir/database.ts");
 
 type Entry = Readonly<Record<string, unknown>>;
 

@@ -6,9 +6,9 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 
-import { devicePath, contentOf } from "../../../../../scripts/agent/adapters/volume/device";
-import { inspectFolder } from "../../../../../scripts/agent/adapters/volume/filesystem";
-import { clusterUid, marker, volumes } from "../../facts";
+import { devicePath, contentOf } from "../../../../../scripts/agent/adapters/volume/device.ts";
+import { inspectFolder } from "../../../../../scripts/agent/adapters/volume/filesystem.ts";
+import { clusterUid, marker, volumes } from "../../facts.ts";
 
 const intent = { clusterUid, member: "m1", volumeId: volumes.m1, generation: 1 };
 

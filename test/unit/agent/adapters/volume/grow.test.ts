@@ -1,19 +1,19 @@
 /** Tests growing the file system. */
 
-import { growToDesired } from "../../../../../scripts/agent/adapters/volume/grow";
-import { config } from "../../config";
+import { growToDesired } from "../../../../../scripts/agent/adapters/volume/grow.ts";
+import { config } from "../../config.ts";
 
 /** What the device and the mount are like; commands that are not expected are errors. */
 const world = { used: undefined as string | undefined, mounted: true, bytes: 0, refused: "" };
 const resized: string[] = [];
 
-jest.mock("../../../../../scripts/agent/adapters/volume/device", () => ({
+jest.mock("../../../../../scripts/agent/adapters/volume/device.ts", () => ({
   devicePath: (id: string) => `/dev/disk/by-id/${id}`,
   isMounted: () => Promise.resolve(world.mounted),
   volumeInUse: () => Promise.resolve(world.used),
 }));
 
-jest.mock("../../../../../scripts/agent/adapters/os/process", () => ({
+jest.mock("../../../../../scripts/agent/adapters/os/process.ts", () => ({
   must: (program: string, args: string[]): Promise<string> => {
     const device = args.at(-1) ?? "";
     switch ([program, ...args.slice(0, -1)].join(" ")) {

@@ -4,9 +4,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { loadUnder } from "../../loadUnder";
+import { loadUnder } from "../../loadUnder.ts";
 
-type Filesystem = typeof import("../../../../../scripts/agent/adapters/volume/filesystem");
+type Filesystem = typeof import("../../../../../scripts/agent/adapters/volume/filesystem.ts");
 
 const root = mkdtempSync(join(tmpdir(), "etcd-intent-"));
 
@@ -16,7 +16,7 @@ afterEach(() => {
 
 test("the intent goes when etcd's log is there, and not before", async () => {
   const { dropIntent } = loadUnder(root, () =>
-    jest.requireActual<Filesystem>("../../../../../scripts/agent/adapters/volume/filesystem"),
+    jest.requireActual<Filesystem>("../../../../../scripts/agent/adapters/volume/filesystem.ts"),
   );
   const data = join(root, "var/lib/etcd/data");
   mkdirSync(join(data, "member/wal"), { recursive: true });

@@ -4,13 +4,20 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { cases, expectedOf, minors, Scratch, segmentsOf, withoutReserve } from "../../walFixture";
+import {
+  cases,
+  expectedOf,
+  minors,
+  Scratch,
+  segmentsOf,
+  withoutReserve,
+} from "../../walFixture.ts";
 
 type Agent = Pick<
-  typeof import("../../../../../scripts/agent/adapters/volume/corruption"),
+  typeof import("../../../../../scripts/agent/adapters/volume/corruption.ts"),
   "damageOf" | "Log"
 > &
-  Pick<typeof import("../../../../../scripts/agent/adapters/datadir/wal/log"), "readLog">;
+  Pick<typeof import("../../../../../scripts/agent/adapters/datadir/wal/log.ts"), "readLog">;
 
 const scratch = new Scratch();
 const root = mkdtempSync(join(tmpdir(), "etcd-lost-end-"));
@@ -20,8 +27,8 @@ let agent: Agent;
 beforeAll(() => {
   process.env["ETCD_AGENT_ROOT"] = root;
   agent = {
-    ...jest.requireActual<Agent>("../../../../../scripts/agent/adapters/volume/corruption"),
-    ...jest.requireActual<Agent>("../../../../../scripts/agent/adapters/datadir/wal/log"),
+    ...jest.requireActual<Agent>("../../../../../scripts/agent/adapters/volume/corruption.ts"),
+    ...jest.requireActual<Agent>("../../../../../scripts/agent/adapters/datadir/wal/log.ts"),
   };
   delete process.env["ETCD_AGENT_ROOT"];
 });

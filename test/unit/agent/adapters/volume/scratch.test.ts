@@ -1,6 +1,6 @@
 /** Tests the check for free space. */
 
-import { roomProblem } from "../../../../../scripts/agent/adapters/volume/scratch";
+import { roomProblem } from "../../../../../scripts/agent/adapters/volume/scratch.ts";
 
 describe("space for copies", () => {
   const gib = 2 ** 30;

@@ -3,8 +3,8 @@
 import {
   configurationAt,
   type PlacedChange,
-} from "../../../../../../scripts/agent/adapters/datadir/wal/confState";
-import { changeTypes } from "../../../../../../scripts/agent/adapters/datadir/wal/protobuf";
+} from "../../../../../../scripts/agent/adapters/datadir/wal/confState.ts";
+import { changeTypes } from "../../../../../../scripts/agent/adapters/datadir/wal/protobuf.ts";
 
 const change = (index: number, type: number, node: bigint): PlacedChange => ({
   index: BigInt(index),

@@ -1,6 +1,6 @@
 /** Tests the log's checksum. */
 
-import { crc32c } from "../../../../../../scripts/agent/adapters/datadir/wal/crc32c";
+import { crc32c } from "../../../../../../scripts/agent/adapters/datadir/wal/crc32c.ts";
 
 describe("CRC-32C", () => {
   // RFC 3720, B.4, and the check value of the algorithm's catalogues.

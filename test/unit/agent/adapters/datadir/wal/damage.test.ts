@@ -4,12 +4,15 @@ import { join } from "node:path";
 
 import * as fc from "fast-check";
 
-import { readLog, type LogFacts } from "../../../../../../scripts/agent/adapters/datadir/wal/log";
-import { copyLog } from "../../../../../../scripts/agent/adapters/datadir/wal/copy";
-import { frameBytes } from "../../../../../../scripts/agent/adapters/datadir/wal/frame";
-import { recordTypes } from "../../../../../../scripts/agent/adapters/datadir/wal/protobuf";
-import { walkRecords } from "../../../../../../scripts/agent/adapters/datadir/wal/records";
-import { Scratch, segmentsOf, varint, withoutReserve } from "../../../walFixture";
+import {
+  readLog,
+  type LogFacts,
+} from "../../../../../../scripts/agent/adapters/datadir/wal/log.ts";
+import { copyLog } from "../../../../../../scripts/agent/adapters/datadir/wal/copy.ts";
+import { frameBytes } from "../../../../../../scripts/agent/adapters/datadir/wal/frame.ts";
+import { recordTypes } from "../../../../../../scripts/agent/adapters/datadir/wal/protobuf.ts";
+import { walkRecords } from "../../../../../../scripts/agent/adapters/datadir/wal/records.ts";
+import { Scratch, segmentsOf, varint, withoutReserve } from "../../../walFixture.ts";
 
 const scratch = new Scratch();
 afterAll(() => {

@@ -3,20 +3,20 @@
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { WrongContent } from "../../../../../../scripts/agent/adapters/aws/objectStore";
+import { WrongContent } from "../../../../../../scripts/agent/adapters/aws/objectStore.ts";
 import {
   entriesOf,
   LeaderLog,
   type Piece,
-} from "../../../../../../scripts/agent/adapters/datadir/wal/entries";
-import { frameBytes } from "../../../../../../scripts/agent/adapters/datadir/wal/frame";
-import { readLog } from "../../../../../../scripts/agent/adapters/datadir/wal/log";
+} from "../../../../../../scripts/agent/adapters/datadir/wal/entries.ts";
+import { frameBytes } from "../../../../../../scripts/agent/adapters/datadir/wal/frame.ts";
+import { readLog } from "../../../../../../scripts/agent/adapters/datadir/wal/log.ts";
 import {
   parseEntry,
   recordTypes,
-} from "../../../../../../scripts/agent/adapters/datadir/wal/protobuf";
-import { walkRecords } from "../../../../../../scripts/agent/adapters/datadir/wal/records";
-import { cases, minors, Scratch, segmentsOf, withoutReserve } from "../../../walFixture";
+} from "../../../../../../scripts/agent/adapters/datadir/wal/protobuf.ts";
+import { walkRecords } from "../../../../../../scripts/agent/adapters/datadir/wal/records.ts";
+import { cases, minors, Scratch, segmentsOf, withoutReserve } from "../../../walFixture.ts";
 
 const scratch = new Scratch();
 afterAll(() => {

@@ -3,14 +3,17 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { readLog, type LogFacts } from "../../../../../../scripts/agent/adapters/datadir/wal/log";
-import { copyLog } from "../../../../../../scripts/agent/adapters/datadir/wal/copy";
-import { frameBytes } from "../../../../../../scripts/agent/adapters/datadir/wal/frame";
+import {
+  readLog,
+  type LogFacts,
+} from "../../../../../../scripts/agent/adapters/datadir/wal/log.ts";
+import { copyLog } from "../../../../../../scripts/agent/adapters/datadir/wal/copy.ts";
+import { frameBytes } from "../../../../../../scripts/agent/adapters/datadir/wal/frame.ts";
 import {
   parseEntry,
   recordTypes,
-} from "../../../../../../scripts/agent/adapters/datadir/wal/protobuf";
-import { walkRecords } from "../../../../../../scripts/agent/adapters/datadir/wal/records";
+} from "../../../../../../scripts/agent/adapters/datadir/wal/protobuf.ts";
+import { walkRecords } from "../../../../../../scripts/agent/adapters/datadir/wal/records.ts";
 import {
   cases,
   expectedOf,
@@ -19,7 +22,7 @@ import {
   segmentsOf,
   varint,
   withoutReserve,
-} from "../../../walFixture";
+} from "../../../walFixture.ts";
 
 const scratch = new Scratch();
 afterAll(() => {
