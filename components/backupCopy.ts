@@ -51,7 +51,10 @@ export class BackupCopy extends pulumi.ComponentResource {
     const copyKeyArn = keyWithAlias(
       placed,
       {
-        ...{ partition, accountId, deletionProtection, tags },
+        partition,
+        accountId,
+        deletionProtection,
+        tags,
         alias: names.copyKeyAlias,
         description: `etcd cluster ${clusterName} in ${region}: copy of its bucket`,
         keyRegion: secondRegion,
@@ -67,7 +70,8 @@ export class BackupCopy extends pulumi.ComponentResource {
         keyArn: copyKeyArn,
         policy: copyBucketPolicy,
         lifecycleRules: copyLifecycleRules(options.backup.keepDays),
-        ...{ deletionProtection, tags },
+        deletionProtection,
+        tags,
       },
       this,
     );
@@ -89,7 +93,8 @@ export class BackupCopy extends pulumi.ComponentResource {
               copyKeyArn: ofCopy,
             }),
           ),
-        ...{ options, tags },
+        options,
+        tags,
       },
       this,
     );
@@ -99,7 +104,10 @@ export class BackupCopy extends pulumi.ComponentResource {
         bucket: original.bucketName,
         role: role.arn,
         rules: Object.entries(recoveryPrefixes).map(([id, prefix], priority) => ({
-          ...{ id, priority, status: "Enabled", filter: { prefix } },
+          id,
+          priority,
+          status: "Enabled",
+          filter: { prefix },
           // What is deleted in one bucket stays in the other.
           deleteMarkerReplication: { status: "Disabled" },
           sourceSelectionCriteria: { sseKmsEncryptedObjects: { status: "Enabled" } },

@@ -39,7 +39,11 @@ export function connectionOf(
   ]);
   return pulumi.secret(
     parts.apply(([endpoints, loadBalancerEndpoint, caCertificate, certificate, key]) => ({
-      ...{ endpoints, loadBalancerEndpoint, caCertificate, certificate, key },
+      endpoints,
+      loadBalancerEndpoint,
+      caCertificate,
+      certificate,
+      key,
     })),
   );
 }

@@ -51,7 +51,9 @@ async function problemsOf(
     return [];
   }
   const otherHash = (rule: string): Problem => ({
-    ...{ path: `${at}.sha256`, value: sha256, rule },
+    path: `${at}.sha256`,
+    value: sha256,
+    rule,
     remedy: `compare the hash with the publisher's for this file, and correct ${at}`,
   });
   if (path !== undefined) {

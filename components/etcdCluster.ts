@@ -168,7 +168,9 @@ export class EtcdCluster extends pulumi.ComponentResource {
       askedOf(options, args),
       { cluster: this, network },
       {
-        ...{ region, etcdVersion: options.etcdVersion, ownProvider: provided === undefined },
+        region,
+        etcdVersion: options.etcdVersion,
+        ownProvider: provided === undefined,
         tagNames: Object.keys(options.tags),
         ownZone: options.hostedZone === undefined,
         hostProblems: (version) => hostProblems(options, version),
@@ -179,9 +181,16 @@ export class EtcdCluster extends pulumi.ComponentResource {
     const key = new ClusterKey(
       `${name}-key`,
       {
-        ...{ clusterName, alias: names.keyAlias, partition, accountId, deletionProtection, tags },
+        clusterName,
+        alias: names.keyAlias,
+        partition,
+        accountId,
+        deletionProtection,
+        tags,
         alarmRegion: hasOwnTopic(options) ? region : undefined,
-        ...{ existing: args.kmsKeyArn, region, spot: options.spot },
+        existing: args.kmsKeyArn,
+        region,
+        spot: options.spot,
       },
       inside,
     );
@@ -207,8 +216,13 @@ export class EtcdCluster extends pulumi.ComponentResource {
         : new BackupCopy(
             `${name}-backup-copy`,
             {
-              ...{ options, secondRegion, original: bucket, keyArn: key.arn },
-              ...{ partition, accountId, tags },
+              options,
+              secondRegion,
+              original: bucket,
+              keyArn: key.arn,
+              partition,
+              accountId,
+              tags,
             },
             inside,
           );
@@ -325,7 +339,10 @@ export class EtcdCluster extends pulumi.ComponentResource {
     new Discovery(
       `${name}-names`,
       {
-        ...{ vpcId: network.vpcId, domain: options.domain, members: nodes.identities, tags },
+        vpcId: network.vpcId,
+        domain: options.domain,
+        members: nodes.identities,
+        tags,
         hostedZone: options.hostedZone,
         defaultTags: defaults,
         inService: nodes.inService,
@@ -337,8 +354,15 @@ export class EtcdCluster extends pulumi.ComponentResource {
       ? new Monitoring(
           `${name}-monitoring`,
           {
-            ...{ basis: options, region, partition, accountId, keyArn: key.arn, topicArn, tags },
-            ...{ email: options.monitoring.email, verified: nodes.verified },
+            basis: options,
+            region,
+            partition,
+            accountId,
+            keyArn: key.arn,
+            topicArn,
+            tags,
+            email: options.monitoring.email,
+            verified: nodes.verified,
           },
           inside,
         )

@@ -226,7 +226,11 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
         .all([identity.address, identity.hostKey, machine.groupName])
         .apply(([address, hostKey, group]) =>
           waitForSsh({
-            ...{ member: identity.member, address, hostKey, group, region: this.region },
+            member: identity.member,
+            address,
+            hostKey,
+            group,
+            region: this.region,
             timeoutSeconds: timeouts.waitSeconds,
           }),
         ),

@@ -287,7 +287,9 @@ function desiredState(
         etcd: {
           environment: etcdEnvironment({
             ...options,
-            ...{ version: etcdVersion, member, address },
+            version: etcdVersion,
+            member,
+            address,
           }),
         },
         certificates,

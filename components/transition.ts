@@ -86,12 +86,22 @@ export function askedOf(
   );
   return pulumi.output({
     shape: {
-      ...{ size, volumeSizeGiB, certificateAuthorities, vpcCidr },
-      ...{ kmsKey: kmsKeyArn ?? "", instanceType, bastionInstanceType },
+      size,
+      volumeSizeGiB,
+      certificateAuthorities,
+      vpcCidr,
+      kmsKey: kmsKeyArn ?? "",
+      instanceType,
+      bastionInstanceType,
       ...(iamPath === "/" ? {} : { iamPath }),
     },
     settings: {
-      ...{ clusterName, region, size, zones, memberAddresses, vpcCidr },
+      clusterName,
+      region,
+      size,
+      zones,
+      memberAddresses,
+      vpcCidr,
       vpcId: existingNetwork?.vpcId ?? "",
       subnetIds: Object.fromEntries(subnetIds ?? []),
       kmsKeyArn: kmsKeyArn ?? "",
@@ -173,7 +183,9 @@ export class Transition {
     // constructed.
     this.begun.leave(
       this.allowed.apply(({ run, attempt, were, shape: { etcdVersion } }) => ({
-        ...{ run, attempt, etcdVersion },
+        run,
+        attempt,
+        etcdVersion,
         members: were,
       })),
     );

@@ -73,7 +73,7 @@ export function agentOf(member: string): string {
  * Users with full access. They include the agents of all members that may ever exist: a new member needs its permissions at once, and they
  * must also be in data that is restored from an old backup.
  */
-export const administrators: readonly string[] = [...[root, operator], ...memberNames.map(agentOf)];
+export const administrators: readonly string[] = [root, operator, ...memberNames.map(agentOf)];
 
 /** Why a consumer cannot have this name, or undefined. */
 export function consumerNameProblem(

@@ -35,7 +35,10 @@ export function denialsIn(text: string): Denial[] {
     const [all, caller = "", action = "", resource = "*", how = "", policy] = match;
     const rest = text.slice(match.index + all.length).split(/User: |\n/, 1)[0] ?? "";
     return {
-      ...{ action, resource: resource.replace(/[.,;]$/, ""), caller, policy },
+      action,
+      resource: resource.replace(/[.,;]$/, ""),
+      caller,
+      policy,
       isExplicit: how.startsWith("with"),
       encoded: /authorization failure message: ([\w+/=-]+)/.exec(rest)?.[1],
     };

@@ -43,15 +43,18 @@ for (const name of ["nginx.conf", "web-app.service"]) {
 }
 writeFileSync(join(folder, "VERSION"), `${version}\n`);
 execFileSync("tar", [
-  ...[
-    "--sort=name",
-    "--mtime=@0",
-    "--owner=0",
-    "--group=0",
-    "--numeric-owner",
-    "--mode=go=rX,u+rw",
-  ],
-  ...["--use-compress-program=gzip -n", "-cf", `${folder}.tar.gz`, "-C", folder, "."],
+  "--sort=name",
+  "--mtime=@0",
+  "--owner=0",
+  "--group=0",
+  "--numeric-owner",
+  "--mode=go=rX,u+rw",
+  "--use-compress-program=gzip -n",
+  "-cf",
+  `${folder}.tar.gz`,
+  "-C",
+  folder,
+  ".",
 ]);
 rmSync(folder, { recursive: true });
 console.log(`dist/web-app-${version}.tar.gz`);

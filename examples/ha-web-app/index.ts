@@ -35,7 +35,8 @@ const databaseClients = new aws.ec2.SecurityGroup("web-database-clients", {
   description: "clients of the database",
 });
 const database = new PatroniCluster("web-db", {
-  ...{ cluster, region },
+  cluster,
+  region,
   clientSecurityGroups: { web: databaseClients.id },
   instanceType: "t3.medium",
   deletionProtection: false,
@@ -43,7 +44,9 @@ const database = new PatroniCluster("web-db", {
 
 const certificate = cluster.issueClientCertificate("web-app");
 const web = new WebTier("web", {
-  ...{ region, vpcId: cluster.vpcId, clientCidrs: [vpcCidr] },
+  region,
+  vpcId: cluster.vpcId,
+  clientCidrs: [vpcCidr],
   instanceType: "t3.small",
   // Two of the cluster's three zones.
   subnetIds: Object.fromEntries(Object.entries(cluster.privateSubnetIds).slice(0, 2)),
@@ -66,11 +69,18 @@ const web = new WebTier("web", {
         config.requireSecret("adminToken"),
       ])
       .apply(([endpoints, hosts, password, ca, adminToken]) => ({
-        ...{ machine, port: 8080, adminToken, requestSeconds: timing.request },
+        machine,
+        port: 8080,
+        adminToken,
+        requestSeconds: timing.request,
         etcd: { endpoints, lockSeconds: timing.schedulerLock },
         database: {
-          ...{ hosts, port: database.port, name: database.database, user: database.user },
-          ...{ password, ca },
+          hosts,
+          port: database.port,
+          name: database.database,
+          user: database.user,
+          password,
+          ca,
         },
       })),
   certificates: pulumi

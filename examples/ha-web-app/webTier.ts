@@ -76,7 +76,11 @@ export class WebTier extends pulumi.ComponentResource {
       const machine = new WebMachine(
         `${name}-${zone}`,
         {
-          ...{ region: args.region, instanceType: args.instanceType, subnetId, imageId, tags },
+          region: args.region,
+          instanceType: args.instanceType,
+          subnetId,
+          imageId,
+          tags,
           securityGroupIds: [machineGroup.id, ...args.joins],
           keyName: args.bastion.keyName,
           targetGroupArn: targetGroup.arn,
@@ -97,7 +101,9 @@ export class WebTier extends pulumi.ComponentResource {
       const order = pulumi
         .all([args.settings(zone), args.certificates, targetGroup.arn, machine.address])
         .apply(([settings, certificates, targetGroupArn, address]): Order => ({
-          ...{ settings, certificates, limits: limits() },
+          settings,
+          certificates,
+          limits: limits(),
           balancer: { region: args.region, targetGroupArn, address, port: httpPort },
         }));
       const deployed = new command.remote.Command(
@@ -142,39 +148,47 @@ export class WebTier extends pulumi.ComponentResource {
     return [
       ...args.clientCidrs.map((cidrIpv4) =>
         ingress(`clients-${cidrIpv4.replace(/[./]/g, "-")}`, {
-          ...{ securityGroupId: balancer.id, cidrIpv4, ...at(httpPort) },
+          securityGroupId: balancer.id,
+          cidrIpv4,
+          ...at(httpPort),
         }),
       ),
       egress("to-machines", {
-        ...{
-          securityGroupId: balancer.id,
-          referencedSecurityGroupId: machines.id,
-          ...at(httpPort),
-        },
+        securityGroupId: balancer.id,
+        referencedSecurityGroupId: machines.id,
+        ...at(httpPort),
       }),
       ingress("from-balancer", {
-        ...{
-          securityGroupId: machines.id,
-          referencedSecurityGroupId: balancer.id,
-          ...at(httpPort),
-        },
+        securityGroupId: machines.id,
+        referencedSecurityGroupId: balancer.id,
+        ...at(httpPort),
       }),
       egress("bastion-ssh", {
-        ...{ securityGroupId: bastion, referencedSecurityGroupId: machines.id, ...at(22) },
+        securityGroupId: bastion,
+        referencedSecurityGroupId: machines.id,
+        ...at(22),
       }),
       ingress("ssh", {
-        ...{ securityGroupId: machines.id, referencedSecurityGroupId: bastion, ...at(22) },
+        securityGroupId: machines.id,
+        referencedSecurityGroupId: bastion,
+        ...at(22),
       }),
       // The bastion's tunnels: a way for people to look at the app.
       egress("bastion-http", {
-        ...{ securityGroupId: bastion, referencedSecurityGroupId: balancer.id, ...at(httpPort) },
+        securityGroupId: bastion,
+        referencedSecurityGroupId: balancer.id,
+        ...at(httpPort),
       }),
       ingress("http-bastion", {
-        ...{ securityGroupId: balancer.id, referencedSecurityGroupId: bastion, ...at(httpPort) },
+        securityGroupId: balancer.id,
+        referencedSecurityGroupId: bastion,
+        ...at(httpPort),
       }),
       // The AWS API, and Debian's packages.
       egress("https", {
-        ...{ securityGroupId: machines.id, cidrIpv4: "0.0.0.0/0", ...at(443) },
+        securityGroupId: machines.id,
+        cidrIpv4: "0.0.0.0/0",
+        ...at(443),
       }),
     ];
   }
@@ -204,8 +218,14 @@ export class WebTier extends pulumi.ComponentResource {
         preserveClientIp: "false",
         deregistrationDelay: timing.deregistrationDelay,
         healthCheck: {
-          ...{ protocol: "HTTP", port: String(httpPort), path: "/healthz", matcher: "200" },
-          ...{ interval, timeout, healthyThreshold: threshold, unhealthyThreshold: threshold },
+          protocol: "HTTP",
+          port: String(httpPort),
+          path: "/healthz",
+          matcher: "200",
+          interval,
+          timeout,
+          healthyThreshold: threshold,
+          unhealthyThreshold: threshold,
         },
         tags: args.tags,
       },
@@ -228,7 +248,9 @@ export class WebTier extends pulumi.ComponentResource {
   private connection(machine: WebMachine, bastion: BastionWay) {
     const login = { user: "admin", privateKey: bastion.privateKey, dialErrorLimit: 60 };
     return {
-      ...{ ...login, host: machine.address, hostKey: machine.hostKey },
+      ...login,
+      host: machine.address,
+      hostKey: machine.hostKey,
       proxy: { ...login, host: bastion.host, hostKey: bastion.hostKey },
     };
   }

@@ -20,7 +20,8 @@ const cluster = new EtcdCluster("patroni-etcd", {
 });
 
 const database = new PatroniCluster("patroni", {
-  ...{ cluster, region },
+  cluster,
+  region,
   instanceType: "t3.medium",
   deletionProtection: false,
 });

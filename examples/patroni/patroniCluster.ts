@@ -110,7 +110,13 @@ export class PatroniCluster extends pulumi.ComponentResource {
       inside,
     );
     const basis = {
-      ...{ scope: name, region, partition, accountId, keepData, volumeSizeGiB, tags },
+      scope: name,
+      region,
+      partition,
+      accountId,
+      keepData,
+      volumeSizeGiB,
+      tags,
       keyArn: this.key(name, keepData, partition, accountId, tags),
       securityGroupIds: [firewall.groupId, cluster.clientSecurityGroup],
       imageId: newestImage(inside),
@@ -144,8 +150,15 @@ export class PatroniCluster extends pulumi.ComponentResource {
         .all([address, addresses, cluster.clientEndpoints, passwords])
         .apply(([own, all, endpoints, known]) =>
           patroniConfig({
-            ...{ scope: name, machine, address: own, addresses: all, endpoints, passwords: known },
-            ...{ database: this.database, user: this.user, volumeSizeGiB },
+            scope: name,
+            machine,
+            address: own,
+            addresses: all,
+            endpoints,
+            passwords: known,
+            database: this.database,
+            user: this.user,
+            volumeSizeGiB,
           }),
         );
       return each.start({
@@ -177,7 +190,12 @@ export class PatroniCluster extends pulumi.ComponentResource {
           pulumi
             .all([address, volumeId, hostKey, instances[index]?.id ?? ""])
             .apply(([own, volume, key, instanceId]) => ({
-              ...{ name: machine, zone, address: own, instanceId, volumeId: volume, hostKey: key },
+              name: machine,
+              zone,
+              address: own,
+              instanceId,
+              volumeId: volume,
+              hostKey: key,
             })),
         ),
       ),

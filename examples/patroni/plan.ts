@@ -157,8 +157,15 @@ function accessRules({ addresses, database, user }: PatroniSettings): string[] {
 
 /** Names of PostgreSQL, and of the users that Patroni makes; a database that cannot be made shows only when the machines are there. */
 const taken: readonly string[] = [
-  ...["postgres", "replicator", "rewind", "template0", "template1"],
-  ...["public", "none", "replication", "all"],
+  "postgres",
+  "replicator",
+  "rewind",
+  "template0",
+  "template1",
+  "public",
+  "none",
+  "replication",
+  "all",
 ];
 
 /** What is wrong with the name of the applications' database, which is its owner's as well. */

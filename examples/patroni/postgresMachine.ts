@@ -212,8 +212,12 @@ export class PostgresMachine extends pulumi.ComponentResource {
         role: role.name,
         policy: pulumi.all([partition, accountId, keyArn]).apply(([partitionName, account, key]) =>
           machinePolicy({
-            ...{ partition: partitionName, accountId: account, keyArn: key },
-            ...{ region, scope, machine },
+            partition: partitionName,
+            accountId: account,
+            keyArn: key,
+            region,
+            scope,
+            machine,
           }),
         ),
       },

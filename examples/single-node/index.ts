@@ -28,13 +28,21 @@ export const sshPrivateKey = cluster.sshPrivateKey;
 /** For `ssh -F`: the member through the bastion, by these keys and no others. Beside it lie `key` and `known_hosts`. */
 export const sshConfig = all([cluster.bastionHost, cluster.members]).apply(([bastion, members]) =>
   [
-    ...["Host bastion", `  HostName ${bastion}`, "  HostKeyAlias bastion"],
+    "Host bastion",
+    `  HostName ${bastion}`,
+    "  HostKeyAlias bastion",
     ...members.flatMap(({ name, address }) => [
-      ...[`Host ${name}`, `  HostName ${address}`, `  HostKeyAlias ${name}`],
+      `Host ${name}`,
+      `  HostName ${address}`,
+      `  HostKeyAlias ${name}`,
       "  ProxyCommand ssh -F access/config -W %h:%p bastion",
     ]),
-    ...["Host *", "  User admin", "  IdentityFile access/key", "  IdentitiesOnly yes"],
-    ...["  UserKnownHostsFile access/known_hosts", "  StrictHostKeyChecking yes"],
+    "Host *",
+    "  User admin",
+    "  IdentityFile access/key",
+    "  IdentitiesOnly yes",
+    "  UserKnownHostsFile access/known_hosts",
+    "  StrictHostKeyChecking yes",
   ].join("\n"),
 );
 

@@ -117,7 +117,9 @@ export class Lab {
   private imds(): Imds {
     const { records, credentials, engine } = this.assembly;
     const instances = new Instances({
-      ...{ records, credentials, engine },
+      records,
+      credentials,
+      engine,
       snapshot: () => this.loop.snapshot,
       announced: (instanceId) => this.announcements.of(instanceId),
     });

@@ -93,7 +93,10 @@ export function assemble(options: AssemblyOptions): Assembly {
     calls,
     models: new Models(options.models),
     rules: {
-      ...{ ...rules, ...autoscalingRules(engine), ...alarmStateRules(), ...targetRules() },
+      ...rules,
+      ...autoscalingRules(engine),
+      ...alarmStateRules(),
+      ...targetRules(),
       ...replicationRules(replication),
     },
     context: {

@@ -112,7 +112,9 @@ export class Replication {
     }
     const from = [bucket, ...key.split("/")].map(encodeURIComponent).join("/");
     const command = new CopyObjectCommand({
-      ...{ Bucket: to, Key: key, CopySource: `${from}?versionId=${found.VersionId}` },
+      Bucket: to,
+      Key: key,
+      CopySource: `${from}?versionId=${found.VersionId}`,
       ...(isEncrypted ? { ServerSideEncryption: "aws:kms", SSEKMSKeyId: keyArn } : {}),
     });
     command.middlewareStack.add(labHeader("x-lab-replica"), { step: "build", name: "labHeader" });
@@ -135,7 +137,9 @@ export class Replication {
     }
     const on = (resource: string, ...actions: readonly string[]): Needed[] =>
       actions.map((action) => ({
-        ...{ action: `s3:${action}`, resource: `arn:aws:s3:::${resource}`, context: {} },
+        action: `s3:${action}`,
+        resource: `arn:aws:s3:::${resource}`,
+        context: {},
       }));
     const keyNeeds = (place: string, keyId: string | undefined, ...actions: readonly string[]) =>
       keyId === undefined
@@ -160,7 +164,9 @@ export class Replication {
 function callBy(roleName: string, region: string, bucket: string): Call {
   return {
     caller: { kind: "role", roleName, instanceId: "s3-replication", region },
-    ...{ service: "s3", region, operation: "ReplicateObject" },
+    service: "s3",
+    region,
+    operation: "ReplicateObject",
     params: Params.fromJson({ Bucket: bucket }),
     request: { method: "", target: "", headers: {}, body: Buffer.alloc(0), fromMachine: false },
   };

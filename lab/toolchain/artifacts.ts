@@ -45,9 +45,19 @@ const programs = [
 /** A tar.gz whose bytes depend on its content alone: owners, times and order are fixed. */
 async function pack(folder: string, root: string, output: string): Promise<void> {
   await execa("tar", [
-    ...["--create", "--file", output, "--use-compress-program", "gzip -1 -n"],
-    ...["--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mtime=@0"],
-    ...["--directory", folder, root],
+    "--create",
+    "--file",
+    output,
+    "--use-compress-program",
+    "gzip -1 -n",
+    "--sort=name",
+    "--owner=0",
+    "--group=0",
+    "--numeric-owner",
+    "--mtime=@0",
+    "--directory",
+    folder,
+    root,
   ]);
 }
 

@@ -68,7 +68,9 @@ export async function ensureEngine(log: Log, release = pulumiRelease): Promise<s
     ...(hosted === undefined
       ? [...moduleFiles("pulumi"), ...moduleFiles("language-nodejs"), versionFlag, release.sha256]
       : [hosted]),
-    ...[process.version, command, tls],
+    process.version,
+    command,
+    tls,
   ]);
   return cacheEntry("engine", key, log, async (folder, logFile) => {
     copyFileSync(node, join(folder, "node"));

@@ -94,8 +94,16 @@ const lookSeconds = 60;
 
 /** These commands are not retried, so they wait for a busy S3. */
 const insisting = [
-  ...["repair", "converge", "bootstrap", "replace", "resize"],
-  ...["restore", "moment", "history", "import", "backup"],
+  "repair",
+  "converge",
+  "bootstrap",
+  "replace",
+  "resize",
+  "restore",
+  "moment",
+  "history",
+  "import",
+  "backup",
 ];
 
 async function command(name: string | undefined, args: readonly string[]): Promise<unknown> {

@@ -58,10 +58,14 @@ function nodeTest(name: string, files: readonly string[], options: readonly stri
   return {
     name,
     command: [
-      ...(["node", "--disable-warning=ExperimentalWarning", "--test"] as const),
+      "node",
+      "--disable-warning=ExperimentalWarning",
+      "--test",
       ...options,
-      ...["--test-reporter=spec", "--test-reporter-destination=stdout"],
-      ...["--test-reporter=tap", `--test-reporter-destination=${reportOf(name)}`],
+      "--test-reporter=spec",
+      "--test-reporter-destination=stdout",
+      "--test-reporter=tap",
+      `--test-reporter-destination=${reportOf(name)}`,
       ...files,
     ],
     count: tapCount,
@@ -94,7 +98,10 @@ async function quickSteps(): Promise<Step[]> {
     {
       name: "unit tests",
       command: [
-        ...(["jest", "--ci", "--maxWorkers=2", "--json"] as const),
+        "jest",
+        "--ci",
+        "--maxWorkers=2",
+        "--json",
         `--outputFile=${reportOf("unit tests")}`,
       ],
       takes: "processors",
@@ -164,7 +171,10 @@ function exampleSteps(): Step[] {
 const longModel: Step = {
   name: "model",
   command: [
-    ...(["jest", "test/model/model.test.ts", "--ci", "--json"] as const),
+    "jest",
+    "test/model/model.test.ts",
+    "--ci",
+    "--json",
     `--outputFile=${reportOf("model")}`,
   ],
   env: {

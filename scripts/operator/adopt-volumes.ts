@@ -90,8 +90,12 @@ export function adopted(checkpoint: Checkpoint, changes: readonly Adoption[]): C
       : [
           // A resource without inputs and outputs counts as an import.
           {
-            ...{ urn, type: volumeType, custom: true, id: used },
-            ...{ parent: twin["parent"], provider: twin["provider"] },
+            urn,
+            type: volumeType,
+            custom: true,
+            id: used,
+            parent: twin["parent"],
+            provider: twin["provider"],
           },
         ];
   });

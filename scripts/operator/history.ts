@@ -35,7 +35,11 @@ export type History = z.infer<typeof historySchema>;
 /** The changes as a table, one per line. */
 export function describe({ changes, omitted }: History, values: boolean): string {
   const rows = changes.map(({ revision, at, user = "-", kind, key, value = "" }) => [
-    ...[String(revision), new Date(at).toISOString(), user, kind, key],
+    String(revision),
+    new Date(at).toISOString(),
+    user,
+    kind,
+    key,
     ...(values ? [value] : []),
   ]);
   const header = ["REVISION", "TIME", "USER", "CHANGE", "KEY", ...(values ? ["VALUE"] : [])];
@@ -79,11 +83,9 @@ async function history(): Promise<number> {
   const member = await memberBesideLeader(way, stack.members);
   const wish = ["--since-seconds", String(seconds), "--prefix", values.prefix];
   const found = await askBesideEtcd(
-    ...([
-      way,
-      member,
-      ["history", ...wish, ...(values.values ? ["--values", "yes"] : [])],
-    ] as const),
+    way,
+    member,
+    ["history", ...wish, ...(values.values ? ["--values", "yes"] : [])],
     historySchema,
   );
   process.stdout.write(`${describe(found, values.values)}\n`);

@@ -229,7 +229,9 @@ async function importBackup(): Promise<number> {
     stack.members.map(async (each) => ({ name: each.name, alive: await fencingProblem(each) })),
   );
   const wanted = decide({
-    ...{ uid: uid ?? other.clusterUid, key, other },
+    uid: uid ?? other.clusterUid,
+    key,
+    other,
     own: await recordOf(client, backupBucket),
     keys: await keysIn(client, from, "backups/m"),
     members: states,

@@ -27,8 +27,12 @@ async function logs(): Promise<number> {
   const { name } = memberNamed(stack, values.member);
   const command = [
     // Colours are control characters.
-    ...["env", "SYSTEMD_COLORS=0"],
-    ...["journalctl", "--no-pager", "--output=short-iso", `--lines=${values.lines}`],
+    "env",
+    "SYSTEMD_COLORS=0",
+    "journalctl",
+    "--no-pager",
+    "--output=short-iso",
+    `--lines=${values.lines}`,
     ...units.map((unit) => `--unit=${unit}`),
     ...(values.since === undefined ? [] : [`--since=${values.since}`]),
     ...(values.follow ? ["--follow"] : []),

@@ -137,16 +137,29 @@ export interface Line {
 }
 
 const header = [
-  ...["MEMBER", "ROLE", "BEHIND", "REVISION", "SIZE", "VERSION", "MACHINE", "ZONE", "HEALTH"],
+  "MEMBER",
+  "ROLE",
+  "BEHIND",
+  "REVISION",
+  "SIZE",
+  "VERSION",
+  "MACHINE",
+  "ZONE",
+  "HEALTH",
 ];
 
 function cellsOf({ row, silent }: Seen, behind: number | undefined): string[] {
   const { name, role, revision, dbSizeBytes, version, instanceId, zone, health } = row;
   const answers = silent === undefined;
   return [
-    ...[name, (answers ? role : null) ?? "-", String(behind ?? "-")],
-    ...[String(revision ?? "-"), dbSizeBytes === null ? "-" : bytes(dbSizeBytes)],
-    ...[version ?? "-", instanceId ?? "-", zone],
+    name,
+    (answers ? role : null) ?? "-",
+    String(behind ?? "-"),
+    String(revision ?? "-"),
+    dbSizeBytes === null ? "-" : bytes(dbSizeBytes),
+    version ?? "-",
+    instanceId ?? "-",
+    zone,
     answers ? health : `no answer since ${clock(silent.since)}: ${silent.why}`,
   ];
 }

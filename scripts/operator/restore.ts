@@ -66,8 +66,11 @@ export function describe(answer: Answer): string {
   else {
     const rows = candidates.map(({ name, rank, damage }) => [
       name === chosen?.name ? "->" : "",
-      ...[String(rank.generation), String(rank.term), String(rank.index)],
-      ...[name, damage ?? ""],
+      String(rank.generation),
+      String(rank.term),
+      String(rank.index),
+      name,
+      damage ?? "",
     ]);
     lines.push(table(["", "GENERATION", "TERM", "INDEX", "COPY", "DAMAGE"], rows));
   }

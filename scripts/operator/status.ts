@@ -153,9 +153,15 @@ export function notesOn(rows: readonly MemberRow[], now: number): string[] {
 export function statusTable(rows: readonly MemberRow[], now = Date.now()): string {
   const header = ["MEMBER", "ZONE", "ADDRESS", "MACHINE", "ROLE", "VERSION", "SIZE", "REVISION"];
   const cells = rows.map((row) => [
-    ...[row.name, row.zone, row.address, row.instanceId ?? "-", row.role ?? "-"],
-    ...[row.version ?? "-", row.dbSizeBytes === null ? "-" : bytes(row.dbSizeBytes)],
-    ...[String(row.revision ?? "-"), row.health],
+    row.name,
+    row.zone,
+    row.address,
+    row.instanceId ?? "-",
+    row.role ?? "-",
+    row.version ?? "-",
+    row.dbSizeBytes === null ? "-" : bytes(row.dbSizeBytes),
+    String(row.revision ?? "-"),
+    row.health,
   ]);
   return [table([...header, "HEALTH"], cells), ...notesOn(rows, now)].join("\n");
 }

@@ -77,8 +77,12 @@ async function verify(): Promise<number> {
   const good = verdicts.filter((each) => "verified" in each);
   if (good.length > 0) {
     const rows = good.map(({ member, verified }) => [
-      ...[member, verified.role, verified.id, verified.version],
-      ...[String(verified.revision), bytes(verified.dbSizeBytes)],
+      member,
+      verified.role,
+      verified.id,
+      verified.version,
+      String(verified.revision),
+      bytes(verified.dbSizeBytes),
     ]);
     process.stdout.write(
       `${table(["MEMBER", "ROLE", "ID", "VERSION", "REVISION", "SIZE"], rows)}\n`,

@@ -128,7 +128,9 @@ function inWords({ number, faults }: Round): string {
 
 function tallyTable({ kinds, verdicts, broken, ...sums }: Tally): string {
   const rows = Object.entries(kinds).map(([name, { times, worstGapSeconds }]) => [
-    ...[name, String(times), `${worstGapSeconds.toFixed(1)} s`],
+    name,
+    String(times),
+    `${worstGapSeconds.toFixed(1)} s`,
   ]);
   const times = Object.values(kinds).reduce((sum, each) => sum + each.times, 0);
   const judged = Object.entries(verdicts).map(([verdict, count]) => `${count} ${verdict}`);

@@ -23,7 +23,10 @@ export const change = { kind: "up", hows: ["quota", "machines"] } as const;
 /** All variants of a kind of `make fault`, each hitting this many members. */
 const cardsOf = (kind: string, members = 1): Card[] =>
   Object.entries(kinds[kind]?.ways ?? {}).map(([how, { harm, blocksWrites, alone }]) => ({
-    ...{ kind, harm, members, blocksWrites: blocksWrites === true },
+    kind,
+    harm,
+    members,
+    blocksWrites: blocksWrites === true,
     // If a majority loses its data, the next generation begins.
     alone: alone === true || (harm === "lost" && members > 1),
     ...(how === "" ? {} : { how }),

@@ -40,28 +40,34 @@ function coredns(named: string): string {
 
 const ways: Readonly<Record<string, Way>> = {
   node: {
-    ...{ file: "shop.ts", run: [process.execPath, "shop.ts"] },
+    file: "shop.ts",
+    run: [process.execPath, "shop.ts"],
     install: (named) => `cp ${join(repository, "examples", "client")}/* . && ${named}`,
   },
   python: {
-    ...{ file: "shop.py", run: [".venv/bin/python", "shop.py"] },
+    file: "shop.py",
+    run: [".venv/bin/python", "shop.py"],
     install: (named) => `python3 -m venv .venv && .venv/bin/${named}`,
   },
   go: {
-    ...{ file: "main.go", run: ["./shop"] },
+    file: "main.go",
+    run: ["./shop"],
     install: (named) => `go mod init shop && ${named} && go build -o shop .`,
   },
   java: { file: "Shop.java", run: ["java", "-cp", "lib/*", "Shop.java"], install: maven },
   curl: { file: "shop.sh", run: ["bash", "shop.sh"] },
   coredns: {
-    ...{ file: "Corefile", run: ["./coredns", "-dns.port=1053"] },
+    file: "Corefile",
+    run: ["./coredns", "-dns.port=1053"],
     install: coredns,
   },
   prometheus: {
     file: "prometheus.yml",
     run: [
-      ...(["usr/bin/prometheus", "--config.file=prometheus.yml"] as const),
-      ...["--storage.tsdb.path=data", "--web.listen-address=127.93.3.1:9090"],
+      "usr/bin/prometheus",
+      "--config.file=prometheus.yml",
+      "--storage.tsdb.path=data",
+      "--web.listen-address=127.93.3.1:9090",
     ],
     // Debian's package, without the service that it would start.
     install: () => "apt-get download prometheus && dpkg --extract prometheus_*.deb .",
@@ -76,7 +82,9 @@ export async function install(name: string, recipe: Recipe, home: string): Promi
   writeFileSync(join(home, way.file), recipe.program);
   if (way.install !== undefined) {
     await execa("bash", ["-c", way.install(recipe.install)], {
-      ...{ cwd: home, stdin: "ignore", timeout: 900_000 },
+      cwd: home,
+      stdin: "ignore",
+      timeout: 900_000,
     });
   }
   return way.run;

@@ -16,7 +16,10 @@ export class World {
   readonly folder = mkdtempSync(join(tmpdir(), "etcd-clients-"));
   // Elections as long as in a real cluster: etcd's defaults.
   readonly #cluster = new ClientCluster("127.93", [
-    ...["--heartbeat-interval", "100", "--election-timeout", "1000"],
+    "--heartbeat-interval",
+    "100",
+    "--election-timeout",
+    "1000",
   ]);
   #authority: TestAuthority | undefined;
   #files: Files | undefined;

@@ -71,7 +71,11 @@ async function balancerAddresses(outputs: Outputs): Promise<Record<string, strin
 /** One question from the bastion. */
 async function ask(outputs: Outputs, address: string, path: string): Promise<unknown> {
   const answer = await inside(await bastionPid(outputs), [
-    ...["curl", "-sf", "-m", "10", `http://${address}${path}`],
+    "curl",
+    "-sf",
+    "-m",
+    "10",
+    `http://${address}${path}`,
   ]);
   assert.equal(answer.code, 0, `${path}: ${answer.stderr}`);
   return JSON.parse(answer.stdout) as unknown;
@@ -301,8 +305,18 @@ async function primaryOf(outputs: Outputs): Promise<Outputs["databaseMachines"][
       const pid = machines.find(({ address }) => address === member.address)?.leaderPid;
       if (pid === undefined) continue;
       const answer = await run("nsenter", [
-        ...["-t", String(pid), "-n", "curl", "-sk", "-m", "3", "-o", "/dev/null"],
-        ...["-w", "%{http_code}", `https://${member.address}:8008/primary`],
+        "-t",
+        String(pid),
+        "-n",
+        "curl",
+        "-sk",
+        "-m",
+        "3",
+        "-o",
+        "/dev/null",
+        "-w",
+        "%{http_code}",
+        `https://${member.address}:8008/primary`,
       ]);
       if (answer.stdout === "200") return member;
     }
@@ -318,16 +332,14 @@ async function databaseWhole(outputs: Outputs): Promise<void> {
     const { address } = await primaryOf(outputs);
     const { leaderPid } = await machineAt((machine) => machine.address === address);
     const answer = await run("nsenter", [
-      ...[
-        "-t",
-        String(leaderPid),
-        "-n",
-        "curl",
-        "-sk",
-        "-m",
-        "3",
-        `https://${address}:8008/cluster`,
-      ],
+      "-t",
+      String(leaderPid),
+      "-n",
+      "curl",
+      "-sk",
+      "-m",
+      "3",
+      `https://${address}:8008/cluster`,
     ]);
     const { members } = cluster.parse(JSON.parse(answer.stdout));
     return members.filter(({ state }) => state === "streaming").length === 2 ? true : undefined;

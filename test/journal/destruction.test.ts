@@ -89,7 +89,7 @@ describe("everything is destroyed under writers", { timeout: 7_200_000 }, () => 
     const listed = await library.listBackups(bucket, record.generation);
     const backups = await agent.withJournal(bucket, listed, new Set(), record);
     const [best] = library.copies(
-      { ...record, ...{ source: { kind: "new" }, earlierSources: [] } },
+      { ...record, source: { kind: "new" }, earlierSources: [] },
       { unreadable: [], attestations: [], backups },
     );
     assert.ok(best?.source.upTo !== undefined, "no log follows the backup");
@@ -125,9 +125,17 @@ describe("everything is destroyed under writers", { timeout: 7_200_000 }, () => 
         const file = await recovered(s3, folder);
         const member = await etcd.member("next");
         await execa(join(etcdFolder, "etcdutl"), [
-          ...["snapshot", "restore", file, "--name", member.name, "--data-dir", member.data],
-          ...["--initial-cluster", `${member.name}=${member.peerUrl}`],
-          ...["--initial-advertise-peer-urls", member.peerUrl],
+          "snapshot",
+          "restore",
+          file,
+          "--name",
+          member.name,
+          "--data-dir",
+          member.data,
+          "--initial-cluster",
+          `${member.name}=${member.peerUrl}`,
+          "--initial-advertise-peer-urls",
+          member.peerUrl,
         ]);
         etcd.start(member, [member], "new");
         await etcd.serving(member);

@@ -45,9 +45,14 @@ it("with and without the upload, in turn", { timeout: 7_200_000 }, async (t) => 
   const pki = join(cluster.root("m1"), "etc/etcd/pki");
   const writes = async (total: number): Promise<string> => {
     const { stdout } = await execa(program, [
-      ...[`--endpoints=https://${cluster.members[0]?.address ?? ""}:2379`],
-      ...[`--cacert=${join(pki, "client-ca.crt")}`, `--cert=${join(pki, "agent.crt")}`],
-      ...[`--key=${join(pki, "agent.key")}`, ...load, "put", `--total=${total}`, ...put],
+      `--endpoints=https://${cluster.members[0]?.address ?? ""}:2379`,
+      `--cacert=${join(pki, "client-ca.crt")}`,
+      `--cert=${join(pki, "agent.crt")}`,
+      `--key=${join(pki, "agent.key")}`,
+      ...load,
+      "put",
+      `--total=${total}`,
+      ...put,
     ]);
     return stdout;
   };
@@ -84,7 +89,9 @@ it("with and without the upload, in turn", { timeout: 7_200_000 }, async (t) => 
     const other = await run(first === "bare");
     const [bare, withAgent] = first === "bare" ? [one, other] : [other, one];
     const pairOf = (figure: (report: string) => number): Pair => ({
-      ...{ first, bare: figure(bare), withAgent: figure(withAgent) },
+      first,
+      bare: figure(bare),
+      withAgent: figure(withAgent),
     });
     rates.push(pairOf(requestsPerSecond));
     latencies.push(pairOf(p99));

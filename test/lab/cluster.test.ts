@@ -331,8 +331,12 @@ test("put and get work through the load balancer, for machines in the clients' s
   writeFileSync(join(folder, "client.key"), outputs.clientKey, { mode: 0o600 });
   const asClient = (...args: string[]) =>
     inside(pid, [
-      ...["/root/etcdctl", `--endpoints=${outputs.loadBalancerEndpoint}`, "--command-timeout=4s"],
-      ...["--cacert=/root/ca.crt", "--cert=/root/client.crt", "--key=/root/client.key"],
+      "/root/etcdctl",
+      `--endpoints=${outputs.loadBalancerEndpoint}`,
+      "--command-timeout=4s",
+      "--cacert=/root/ca.crt",
+      "--cert=/root/client.crt",
+      "--key=/root/client.key",
       ...args,
     ]);
   const ec2 = new EC2({
@@ -397,9 +401,21 @@ test("a client without a certificate, or with one of another authority, is refus
   const address = memberNamed(members, "m2").address;
   const folder = join(member.lab.rootFolder, "tmp");
   await must("openssl", [
-    ...["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"],
-    ...["-subj", "/CN=intruder", "-days", "1"],
-    ...["-keyout", join(folder, "intruder.key"), "-out", join(folder, "intruder.crt")],
+    "req",
+    "-x509",
+    "-newkey",
+    "ec",
+    "-pkeyopt",
+    "ec_paramgen_curve:P-256",
+    "-nodes",
+    "-subj",
+    "/CN=intruder",
+    "-days",
+    "1",
+    "-keyout",
+    join(folder, "intruder.key"),
+    "-out",
+    join(folder, "intruder.crt"),
   ]);
   const intruder = ["--cert", "/tmp/intruder.crt", "--key", "/tmp/intruder.key"];
   const ours = ["--cert", `${pki}/agent.crt`, "--key", `${pki}/agent.key`];
@@ -583,9 +599,15 @@ test("a machine that dies is replaced without Pulumi, and comes back with its da
   assert.equal(after_.address, before_.address);
   assert.equal(after_.memberId, before_.memberId);
   const own = await inside(after_.lab.pid, [
-    ...["/opt/etcd-cluster/etcd/3.6.17/etcdctl", `--endpoints=https://${after_.address}:2379`],
-    ...[`--cacert=${pki}/client-ca.crt`, `--cert=${pki}/agent.crt`, `--key=${pki}/agent.key`],
-    ...["get", "--consistency=s", "--print-value-only", "lab/before-the-loss"],
+    "/opt/etcd-cluster/etcd/3.6.17/etcdctl",
+    `--endpoints=https://${after_.address}:2379`,
+    `--cacert=${pki}/client-ca.crt`,
+    `--cert=${pki}/agent.crt`,
+    `--key=${pki}/agent.key`,
+    "get",
+    "--consistency=s",
+    "--print-value-only",
+    "lab/before-the-loss",
   ]);
   assert.equal(own.stdout.trim(), "kept", own.stderr);
   members = await status();

@@ -38,7 +38,9 @@ export function* act(agent: Agent, decision: Decision): Steps<void> {
   const { etcd } = machine;
   const { name: member, address } = machine.member;
   const context = {
-    ...{ facts, memory, machine: { bucket: { upload, head, hashOf } } },
+    facts,
+    memory,
+    machine: { bucket: { upload, head, hashOf } },
     desired: { config: { member, address, etcd: { environment: {} } } },
     status: etcd && {
       id: etcd.id,

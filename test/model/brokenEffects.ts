@@ -30,7 +30,9 @@ const joinLater: Effects[string] = (effect) => {
 
 /** Names go into `joined` after etcd's start. */
 export const joinedLast: Effects = {
-  ...{ "formFirst:join": joinLater, "restore:join": joinLater, "rejoin:join": joinLater },
+  "formFirst:join": joinLater,
+  "restore:join": joinLater,
+  "rejoin:join": joinLater,
   "start:etcd": async (effect) => {
     await effect();
     const { machine } = acting();

@@ -81,16 +81,18 @@ export function restoreOthers(world: World): void {
   ledger.restored(newest?.writes ?? new Set(), copiesOf(world, hostile));
   const all = [...world.members.values()];
   const next: ClusterRecord = {
-    ...{
-      clusterUid: ledger.clusterUid,
-      generation: ledger.generation + 1,
-      epoch: ledger.epoch + 1,
-    },
-    ...{ token: world.unique("token-"), phase: "open", joined: [], formed: false },
+    clusterUid: ledger.clusterUid,
+    generation: ledger.generation + 1,
+    epoch: ledger.epoch + 1,
+    token: world.unique("token-"),
+    phase: "open",
+    joined: [],
+    formed: false,
     initial: all.map(({ name }) => name),
     roster: all.map(({ name, address, volumeId }) => ({ name, address, volumeId })),
     source: newest === undefined ? { kind: "new" } : sourceOf(world, newest),
-    ...{ earlierSources: [], nonce: world.unique("nonce-") },
+    earlierSources: [],
+    nonce: world.unique("nonce-"),
   };
   world.say("operator", `begins generation ${next.generation} from what others hold`);
   world.byOperator.set(next, { fenced: new Set(next.initial), chosen: true });

@@ -11,7 +11,14 @@ import type { Rates, Scenario } from "./scenario.ts";
 const printed = 80;
 
 const needed: readonly (keyof Rates)[] = [
-  ...(["time", "write", "raft", "campaign", "systemd", "agent", "operator", "launch"] as const),
+  "time",
+  "write",
+  "raft",
+  "campaign",
+  "systemd",
+  "agent",
+  "operator",
+  "launch",
 ];
 
 /** Shrinks a scenario to the fewest faults and steps that still violate the same invariant. */

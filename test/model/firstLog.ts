@@ -64,7 +64,13 @@ export function bootstrapLog(
 
 function emptyLog(clusterId: string, id: string): Wal {
   return {
-    ...{ clusterId, id, base: undefined, entries: [], synced: 0 },
-    ...{ term: 0, vote: undefined, commit: 0 },
+    clusterId,
+    id,
+    base: undefined,
+    entries: [],
+    synced: 0,
+    term: 0,
+    vote: undefined,
+    commit: 0,
   };
 }

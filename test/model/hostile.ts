@@ -101,7 +101,9 @@ function claimedHolding(world: World, member: Member): Holding {
   return {
     ...claimedRank(world),
     id: world.volumeOf(member).data?.wal?.id ?? `${member.name}.first`,
-    ...{ commit: random.int(400), votersAtCommit: some(), votersAtLast: some() },
+    commit: random.int(400),
+    votersAtCommit: some(),
+    votersAtLast: some(),
     ...(random.chance(0.2) ? { damage: "so it says" } : {}),
   };
 }
@@ -119,15 +121,21 @@ const wrongRecords: readonly ((
     world.bucket.put(key, sha256, "absent");
     const rank = { ...claimedRank(world), generation: record.generation };
     return {
-      ...{ ...record, generation: record.generation + 1, epoch: record.epoch + 1, phase: "open" },
-      ...{ token: world.unique("token-"), joined: [], formed: false },
+      ...record,
+      generation: record.generation + 1,
+      epoch: record.epoch + 1,
+      phase: "open",
+      token: world.unique("token-"),
+      joined: [],
+      formed: false,
       initial: record.roster.map(({ name }) => name),
       source: { kind: "snapshot", key, sha256, rank, bump: 1 },
     };
   },
   (record) => ({
     ...record,
-    ...{ phase: record.phase === "open" ? "rollCall" : "open", epoch: record.epoch + 1 },
+    phase: record.phase === "open" ? "rollCall" : "open",
+    epoch: record.epoch + 1,
   }),
   (record, { random }) => ({ ...record, epoch: record.epoch + random.int(3_000_000) }),
   (record, _, { name }) => ({
@@ -181,8 +189,11 @@ const attacks: readonly Attack[] = [
   (world, member) => {
     const { random, record } = world;
     const report: Report = {
-      ...{ schema: 1, clusterUid: record?.clusterUid ?? "", member: member.name },
-      ...{ epoch: (record?.epoch ?? 1) + random.int(3) - 1, instanceId: "i-0" },
+      schema: 1,
+      clusterUid: record?.clusterUid ?? "",
+      member: member.name,
+      epoch: (record?.epoch ?? 1) + random.int(3) - 1,
+      instanceId: "i-0",
       volumeId: member.volumeId,
       holds: random.pick(["data", "damaged", "blank", "withdrawn"]) ?? "data",
     };
@@ -193,8 +204,12 @@ const attacks: readonly Attack[] = [
     const epoch = (record?.epoch ?? 1) + random.int(3);
     const { source } = record ?? {};
     const attestation: Attestation = {
-      ...{ schema: 1, clusterUid: record?.clusterUid ?? "", member: member.name, epoch },
-      ...{ instanceId: "i-0", volumeId: member.volumeId },
+      schema: 1,
+      clusterUid: record?.clusterUid ?? "",
+      member: member.name,
+      epoch,
+      instanceId: "i-0",
+      volumeId: member.volumeId,
       ...(source?.kind === "snapshot" && random.chance(0.5) ? { unreadable: source.sha256 } : {}),
       ...(random.chance(0.8) ? { data: claimedHolding(world, member) } : {}),
       setAside: [],

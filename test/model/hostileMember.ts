@@ -16,7 +16,12 @@ export function runOf(
 ): Outcome {
   const scenario = scenarioOf(seed, steps, "any");
   const rates = {
-    ...{ ...scenario.rates, hostile: 8, resize: 0, restore: 0, copyVolume: 0, damage: 0 },
+    ...scenario.rates,
+    hostile: 8,
+    resize: 0,
+    restore: 0,
+    copyVolume: 0,
+    damage: 0,
     ...(alone ? { loseVolume: 0 } : {}),
   };
   return run({ ...scenario, size: seed % 4 === 0 ? 5 : 3, rates }, rules, { traced });

@@ -13,8 +13,17 @@ const runs = Number(process.env["MODEL_RUNS"] ?? 60);
 function runOf(seed: number, rules: Rules): Outcome {
   const scenario = scenarioOf(seed, 3000, "disks");
   const rates = {
-    ...{ ...scenario.rates, journal: 100, backup: 8, loseVolume: 1.5, write: 60, launch: 60 },
-    ...{ damage: 0, detach: 0, killMachine: 0, badSource: 0, time: 30 },
+    ...scenario.rates,
+    journal: 100,
+    backup: 8,
+    loseVolume: 1.5,
+    write: 60,
+    launch: 60,
+    damage: 0,
+    detach: 0,
+    killMachine: 0,
+    badSource: 0,
+    time: 30,
   };
   return run({ ...scenario, size: 1 + (seed % 3), recovery: "automatic", rates }, rules);
 }

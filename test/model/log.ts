@@ -56,7 +56,12 @@ export interface Wal {
 
 /** No members yet. */
 export const noMembers: Configuration = {
-  ...{ voters: [], learners: [], removed: [], silent: [], urls: {}, alarms: [] },
+  voters: [],
+  learners: [],
+  removed: [],
+  silent: [],
+  urls: {},
+  alarms: [],
 };
 
 /** The member's name in an id of the model. */
@@ -89,8 +94,11 @@ export function changed(before: Configuration, { kind, id, url, alarm }: Entry):
       return { ...before, voters: [...voters, id], learners: without(learners) };
     case "remove":
       return {
-        ...{ ...before, voters: without(voters), learners: without(learners) },
-        ...{ removed: [...removed, id], silent: without(silent) },
+        ...before,
+        voters: without(voters),
+        learners: without(learners),
+        removed: [...removed, id],
+        silent: without(silent),
       };
     case "update":
       return { ...before, urls: added.urls };

@@ -228,7 +228,9 @@ function* restoreFrom(
     return;
   }
   const verdict = judgeRoll(record, {
-    ...{ reports: [], previous: [], stalledSeconds: 0 },
+    reports: [],
+    previous: [],
+    stalledSeconds: 0,
     attestations: heard,
     backups: withLog(world, unreadable),
     unreadable,

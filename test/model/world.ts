@@ -240,9 +240,19 @@ export class World implements Network {
   /** A machine that boots; nothing runs on it. */
   addMachine(member: Member): Machine {
     member.machine = {
-      ...{ instanceId: this.unique("i-"), member, permit: false, service: "stopped", restarts: 0 },
-      ...{ settings: undefined, etcd: undefined, processes: [], lock: undefined },
-      ...{ upload: undefined, files: new Map(), read: new Set(), decision: undefined },
+      instanceId: this.unique("i-"),
+      member,
+      permit: false,
+      service: "stopped",
+      restarts: 0,
+      settings: undefined,
+      etcd: undefined,
+      processes: [],
+      lock: undefined,
+      upload: undefined,
+      files: new Map(),
+      read: new Set(),
+      decision: undefined,
     };
     return member.machine;
   }

@@ -136,7 +136,11 @@ test("--clean removes what a killed run left, and names the runs that it leaves 
   const { port } = sts.address() as AddressInfo;
   const settings = (owner: object) =>
     firstSettings({
-      ...{ cluster: "", region: "eu-west-1", account, zones: [], adminCidrs: [] },
+      cluster: "",
+      region: "eu-west-1",
+      account,
+      zones: [],
+      adminCidrs: [],
       owner: { ...thisProcess(), ...owner },
     });
   const runs = {
@@ -161,7 +165,9 @@ test("--clean removes what a killed run left, and names the runs that it leaves 
         env: {
           PATH: `${bin}:${process.env["PATH"] ?? ""}`,
           AWS_ENDPOINT_URL: `http://127.0.0.1:${port}`,
-          ...{ AWS_PROFILE: undefined, AWS_ACCESS_KEY_ID: "x", AWS_SECRET_ACCESS_KEY: "x" },
+          AWS_PROFILE: undefined,
+          AWS_ACCESS_KEY_ID: "x",
+          AWS_SECRET_ACCESS_KEY: "x",
         },
       },
     );
@@ -208,6 +214,8 @@ test("when AWS refuses to delete one thing, the rest is deleted", async () => {
     left.map((type) => ({ type, id: "x" })),
   );
   assert.deepEqual(asked, [
-    ...["DeleteVolumeCommand", "TerminateInstancesCommand", "DeleteAutoScalingGroupCommand"],
+    "DeleteVolumeCommand",
+    "TerminateInstancesCommand",
+    "DeleteAutoScalingGroupCommand",
   ]);
 });

@@ -43,7 +43,11 @@ describe("all volumes are blank", { timeout: 180_000 }, () => {
           return ask();
         });
       const keeping = agent.keepJournal({
-        ...{ member: "m1", generation: 1, seconds: 1, say: () => undefined, roster: ["m1"] },
+        member: "m1",
+        generation: 1,
+        seconds: 1,
+        say: () => undefined,
+        roster: ["m1"],
         bucket: new agent.Bucket({ s3: () => Promise.resolve(bucket.client) }, "bucket"),
         logFolder: join(only.data, "member", "wal"),
         status: ask,

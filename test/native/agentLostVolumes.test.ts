@@ -65,7 +65,9 @@ describe("when all volumes are lost", { timeout: 180_000 }, () => {
         const bytes = readFileSync(file);
         const { term, consistentIndex, revision } = await agent.readDatabase(file);
         const about = {
-          ...{ member: "m1", revision: Number(revision), takenAt: Date.now() },
+          member: "m1",
+          revision: Number(revision),
+          takenAt: Date.now(),
           rank: { generation: 1, term: Number(term), index: Number(consistentIndex) },
           sha256: hashOf(bytes),
         };

@@ -46,14 +46,21 @@ export const clusterUid = "3f6f2f0e-6d7c-4d55-9a55-0d3c3a1f7b11";
 /** The record of a cluster in a roll call. */
 export function called(changes: Partial<ClusterRecord> = {}): ClusterRecord {
   return {
-    ...{ clusterUid, generation: 1, token: "test-1", epoch: 2, phase: "rollCall" },
+    clusterUid,
+    generation: 1,
+    token: "test-1",
+    epoch: 2,
+    phase: "rollCall",
     initial: ["m1", "m2", "m3"],
     roster: [1, 2, 3].map((number) => ({
       name: `m${number}`,
       address: `127.78.0.${number + 10}`,
       volumeId: `vol-0000000${number}`,
     })),
-    ...{ joined: ["m1", "m2", "m3"], formed: true, source: { kind: "new" }, earlierSources: [] },
+    joined: ["m1", "m2", "m3"],
+    formed: true,
+    source: { kind: "new" },
+    earlierSources: [],
     nonce: "11111111-2222-4333-8444-555555555555",
     ...changes,
   };
@@ -165,7 +172,9 @@ export function pretendVolume(root: string, volumeId: string): void {
   mkdirSync(folder, { recursive: true });
   execFileSync("mknod", [
     join(folder, `nvme-Amazon_Elastic_Block_Store_${volumeId.replace("-", "")}`),
-    ...["b", String((dev >> 8) & 0xfff), String((dev & 0xff) | ((dev >> 12) & 0xfff00))],
+    "b",
+    String((dev >> 8) & 0xfff),
+    String((dev & 0xff) | ((dev >> 12) & 0xfff00)),
   ]);
 }
 
@@ -213,7 +222,8 @@ export class AgentMachine {
       execFileSync("ln", ["-s", join(this.#etcdFolder, program), store]);
     }
     execFileSync("ln", [
-      ...["-s", this.at(`opt/etcd-cluster/store/${artifacts.etcd.sha256}`)],
+      "-s",
+      this.at(`opt/etcd-cluster/store/${artifacts.etcd.sha256}`),
       this.at("opt/etcd-cluster/etcd/current"),
     ]);
     pretendVolume(this.root, this.volumeId);
@@ -252,8 +262,12 @@ export class AgentMachine {
         ? await agent.readAttestations(bucket, present, present.epoch)
         : [];
     const self = {
-      ...{ member: name, volumeId, instanceId: `i-0000000${name.slice(1)}` },
-      ...{ firstMember: true, recovery: "automatic", quorumLossSeconds: 10 },
+      member: name,
+      volumeId,
+      instanceId: `i-0000000${name.slice(1)}`,
+      firstMember: true,
+      recovery: "automatic",
+      quorumLossSeconds: 10,
       ...changes.self,
     };
     const backups = await agent.backupFacts(bucket, present?.generation ?? 0);
@@ -264,12 +278,20 @@ export class AgentMachine {
       record,
       ...(changes.lastGood === undefined ? {} : { lastGood: changes.lastGood }),
       live: {
-        ...{ running: false, quorum: false, withoutQuorumSeconds: 0, someoneAnswers: false },
-        ...{ learner: false, removed: false, othersAgree: false },
+        running: false,
+        quorum: false,
+        withoutQuorumSeconds: 0,
+        someoneAnswers: false,
+        learner: false,
+        removed: false,
+        othersAgree: false,
         ...changes.live,
       },
       roll: {
-        ...{ reports: [], attestations, previous: [], stalledSeconds: 0 },
+        reports: [],
+        attestations,
+        previous: [],
+        stalledSeconds: 0,
         backups:
           present === undefined
             ? []

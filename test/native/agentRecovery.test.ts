@@ -54,7 +54,10 @@ describe("from a roll call to the next generation", { timeout: 180_000 }, () => 
   const give = (to: AgentMachine): void => {
     cpSync(survivor, to.at("var/lib/etcd/data"), { recursive: true });
     const marker = {
-      ...{ clusterUid, member: to.name, volumeId: to.volumeId, generation: 1 },
+      clusterUid,
+      member: to.name,
+      volumeId: to.volumeId,
+      generation: 1,
       instanceId: "i-00000009",
     };
     writeFileSync(to.at("var/lib/etcd/data/etcd-cluster.json"), JSON.stringify(marker));
@@ -112,12 +115,21 @@ describe("from a roll call to the next generation", { timeout: 180_000 }, () => 
     );
     const log = await machine("m3").agent.readLog(survivor);
     assert.deepEqual(s3.json("control/attestations/2/m3.json"), {
-      ...{ schema: 1, clusterUid, member: "m3", epoch: 2 },
-      ...{ instanceId: "i-00000003", volumeId: "vol-00000003", setAside: [] },
+      schema: 1,
+      clusterUid,
+      member: "m3",
+      epoch: 2,
+      instanceId: "i-00000003",
+      volumeId: "vol-00000003",
+      setAside: [],
       data: {
         commit: Number(log.commit),
-        ...{ generation: 1, term: Number(log.term), index: Number(log.index), id: log.memberId },
-        ...{ votersAtCommit: log.votersAtCommit, votersAtLast: log.votersAtLast },
+        generation: 1,
+        term: Number(log.term),
+        index: Number(log.index),
+        id: log.memberId,
+        votersAtCommit: log.votersAtCommit,
+        votersAtLast: log.votersAtLast,
       },
     });
     assert.equal(log.votersAtLast.length, 3);
@@ -159,7 +171,10 @@ describe("from a roll call to the next generation", { timeout: 180_000 }, () => 
       ids.push(memberId);
       const marker = JSON.parse(readFileSync(join(data, "etcd-cluster.json"), "utf8")) as object;
       assert.deepEqual(marker, {
-        ...{ clusterUid, member: name, volumeId: machine(name).volumeId, generation: 2 },
+        clusterUid,
+        member: name,
+        volumeId: machine(name).volumeId,
+        generation: 2,
         instanceId: `i-0000000${name.slice(1)}`,
       });
       assert.match(
@@ -169,7 +184,9 @@ describe("from a roll call to the next generation", { timeout: 180_000 }, () => 
     }
     assert.notEqual(ids[0], ids[1]);
     const held = await execa(join(etcdFolder, "etcdutl"), [
-      ...["snapshot", "status", "--write-out=json"],
+      "snapshot",
+      "status",
+      "--write-out=json",
       join(machine("m1").at("var/lib/etcd/data"), "member", "snap", "db"),
     ]);
     assert.equal((JSON.parse(held.stdout) as { totalKey: number }).totalKey > 8, true, held.stdout);
@@ -207,7 +224,10 @@ describe("from a roll call to the next generation", { timeout: 180_000 }, () => 
   it("a source with another hash than the record's is never restored, and is reported as unreadable", async () => {
     const sha256 = "a".repeat(64);
     const source = {
-      ...{ kind: "snapshot", key: `control/sources/${sha256}`, sha256, bump },
+      kind: "snapshot",
+      key: `control/sources/${sha256}`,
+      sha256,
+      bump,
       rank: { generation: 1, term: 2, index: 3 },
     };
     put(called({ phase: "open", generation: 2, epoch: 3, joined: [], formed: false, source }));
@@ -217,8 +237,14 @@ describe("from a roll call to the next generation", { timeout: 180_000 }, () => 
     await rounds("m1", ["restore", "report"]);
     assert.deepEqual([...machine("m1").memory.unreadable], [sha256]);
     assert.deepEqual(s3.json("control/reports/m1.json"), {
-      ...{ schema: 1, clusterUid, member: "m1", epoch: 3, holds: "blank", unreadable: sha256 },
-      ...{ instanceId: "i-00000001", volumeId: "vol-00000001" },
+      schema: 1,
+      clusterUid,
+      member: "m1",
+      epoch: 3,
+      holds: "blank",
+      unreadable: sha256,
+      instanceId: "i-00000001",
+      volumeId: "vol-00000001",
     });
     assert.deepEqual(record().joined, []);
     assert.equal((await machine("m1").agent.inspectFolder()).kind, "blank");
@@ -227,7 +253,10 @@ describe("from a roll call to the next generation", { timeout: 180_000 }, () => 
   it("a source that cannot be fetched at the moment is not reported as unreadable", async () => {
     const sha256 = "a".repeat(64);
     const source = {
-      ...{ kind: "snapshot", key: `control/sources/${sha256}`, sha256, bump },
+      kind: "snapshot",
+      key: `control/sources/${sha256}`,
+      sha256,
+      bump,
       rank: { generation: 1, term: 2, index: 3 },
     };
     put(called({ phase: "open", generation: 2, epoch: 3, joined: [], formed: false, source }));

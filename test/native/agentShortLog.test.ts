@@ -125,8 +125,16 @@ describe("a database that is ahead of its log", { timeout: 600_000 }, () => {
     const next = await etcd.member("next");
     rmSync(next.data, { recursive: true, force: true });
     await execa(join(etcd.programs, "etcdutl"), [
-      ...["snapshot", "restore", file, "--name", "next", "--data-dir", next.data],
-      ...[`--initial-cluster=next=${next.peerUrl}`, "--initial-advertise-peer-urls", next.peerUrl],
+      "snapshot",
+      "restore",
+      file,
+      "--name",
+      "next",
+      "--data-dir",
+      next.data,
+      `--initial-cluster=next=${next.peerUrl}`,
+      "--initial-advertise-peer-urls",
+      next.peerUrl,
     ]);
     etcd.start(next, [next], "new");
     await etcd.serving(next);

@@ -59,10 +59,23 @@ async function forced(programs: string, data: string): Promise<string> {
   const child = spawn(
     join(programs, "etcd"),
     [
-      ...["--name", "forced", "--data-dir", copy, "--force-new-cluster", "--log-level", "warn"],
-      ...["--listen-client-urls", url(2379), "--advertise-client-urls", url(2379)],
-      ...["--listen-peer-urls", url(2380), "--heartbeat-interval", "50"],
-      ...["--election-timeout", "500"],
+      "--name",
+      "forced",
+      "--data-dir",
+      copy,
+      "--force-new-cluster",
+      "--log-level",
+      "warn",
+      "--listen-client-urls",
+      url(2379),
+      "--advertise-client-urls",
+      url(2379),
+      "--listen-peer-urls",
+      url(2380),
+      "--heartbeat-interval",
+      "50",
+      "--election-timeout",
+      "500",
     ],
     { stdio: ["ignore", "ignore", "pipe"], timeout: 60_000, killSignal: "SIGKILL" },
   );
@@ -90,7 +103,11 @@ await forEachMinor((version, programs) => {
     const sha256 = createHash("sha256").update(readFileSync(recovered.file)).digest("hex");
     assert.equal(recovered.sha256, sha256);
     const { stdout } = await execa(join(programs, "etcdutl"), [
-      ...["snapshot", "status", recovered.file, "-w", "json"],
+      "snapshot",
+      "status",
+      recovered.file,
+      "-w",
+      "json",
     ]);
     const { revision } = JSON.parse(stdout) as { revision: number };
     assert.equal(recovered.revision, BigInt(revision));
@@ -101,10 +118,22 @@ await forEachMinor((version, programs) => {
   const restored = async (file: string, name: string): Promise<Member> => {
     const member = await etcd.member(name);
     await execa(join(programs, "etcdutl"), [
-      ...["snapshot", "restore", file, "--name", name, "--data-dir", member.data],
-      ...["--initial-cluster", `${name}=${member.peerUrl}`, "--initial-cluster-token", "next"],
-      ...["--initial-advertise-peer-urls", member.peerUrl],
-      ...["--bump-revision", "1000000", "--mark-compacted"],
+      "snapshot",
+      "restore",
+      file,
+      "--name",
+      name,
+      "--data-dir",
+      member.data,
+      "--initial-cluster",
+      `${name}=${member.peerUrl}`,
+      "--initial-cluster-token",
+      "next",
+      "--initial-advertise-peer-urls",
+      member.peerUrl,
+      "--bump-revision",
+      "1000000",
+      "--mark-compacted",
     ]);
     etcd.start(member, [member], "new");
     // Not its health, which an alarm spoils.

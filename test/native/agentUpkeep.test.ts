@@ -157,10 +157,22 @@ describe("upkeep", { timeout: 300_000 }, () => {
     assert.ok(backupAge >= 0 && backupAge < 120, `backupAge ${backupAge}`);
     assert.ok(dbInUse > 0 && dbSize >= dbInUse, `${dbInUse} of ${dbSize}`);
     assert.partialDeepStrictEqual(values, {
-      ...{ healthy: 1, hasLeader: 1, isLeader: 1, quota: 2 ** 28, noSpace: 0, corrupt: 0 },
+      healthy: 1,
+      hasLeader: 1,
+      isLeader: 1,
+      quota: 2 ** 28,
+      noSpace: 0,
+      corrupt: 0,
       // The test's certificates are good for a day.
-      ...{ certificateDaysLeft: 0, rosterSeen: 3, rosterExpected: 3 },
-      ...{ generation: 1, phase: 0, waiting: 0, memberCount: 3, clusterIdMismatch: 0, unknown: 0 },
+      certificateDaysLeft: 0,
+      rosterSeen: 3,
+      rosterExpected: 3,
+      generation: 1,
+      phase: 0,
+      waiting: 0,
+      memberCount: 3,
+      clusterIdMismatch: 0,
+      unknown: 0,
     });
     // Read from etcd's own listener, since the run before this one.
     const { fsyncP99 = -1, commitP99 = -1, leaderChanges = -1 } = values;
@@ -180,7 +192,9 @@ describe("upkeep", { timeout: 300_000 }, () => {
     await cluster.etcdctl(leader, "put", "last", "word");
     const { exitCode, stdout, stderr } = await cluster.agent(
       follower,
-      ...["backup", "--reason", "asked"],
+      "backup",
+      "--reason",
+      "asked",
     );
     assert.equal(exitCode, 0, stderr);
     const { key, revision } = JSON.parse(stdout) as { key: string; revision: number };

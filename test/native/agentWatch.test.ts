@@ -56,8 +56,10 @@ describe("etcd-agent boot, once the member is up", { timeout: 240_000 }, () => {
     const before = readFileSync(file, "utf8").trim();
     const document = readFileSync(agent.at(`etc/etcd-cluster/config/${before}.json`), "utf8");
     const machine = {
-      ...{ imageId: "ami-00000001", instanceType: "m7g.large" },
-      ...{ userDataSha256: "0".repeat(64), architecture: "arm64" },
+      imageId: "ami-00000001",
+      instanceType: "m7g.large",
+      userDataSha256: "0".repeat(64),
+      architecture: "arm64",
     };
     const text = JSON.stringify({ ...(JSON.parse(document) as object), machine });
     foreign = createHash("sha256").update(text).digest("hex");

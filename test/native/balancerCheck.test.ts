@@ -45,7 +45,8 @@ for (const [at, version] of (Object.keys(etcdModules) as EtcdVersion[]).entries(
         const [first] = (await etcd.form(["m1"])) as [Member];
         const learner = await etcd.member("m2");
         const added = await etcd.call(first, "cluster/member/add", {
-          ...{ peerURLs: [learner.peerUrl], isLearner: true },
+          peerURLs: [learner.peerUrl],
+          isLearner: true,
         });
         etcd.start(learner, [first, learner], "existing");
         await says(learner, { status: 503, failed: ["non_learner"] });

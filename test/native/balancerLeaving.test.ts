@@ -24,19 +24,32 @@ type Name = keyof typeof members;
 const check = { intervalSeconds: 1, timeoutSeconds: 1, unhealthyThreshold: 2 };
 
 const vpc: Vpc = {
-  ...{ id: "vpc-1", cidr: "10.98.0.0/16", subnets: [], securityGroups: [], interfaces: [] },
-  ...{ zones: [], cutZones: [] },
+  id: "vpc-1",
+  cidr: "10.98.0.0/16",
+  subnets: [],
+  securityGroups: [],
+  interfaces: [],
+  zones: [],
+  cutZones: [],
   balancers: [
     {
-      ...{ arn: "arn:lb", dnsName: "lb", securityGroupIds: [] },
+      arn: "arn:lb",
+      dnsName: "lb",
+      securityGroupIds: [],
       addresses: [{ subnetId: "s", address }],
       listeners: [
         {
-          ...{ port: 2379, idleTimeoutSeconds: 350 },
+          port: 2379,
+          idleTimeoutSeconds: 350,
           targetGroup: {
-            ...{ arn: "arn:tg", port: 2379, endsConnections: false },
+            arn: "arn:tg",
+            port: 2379,
+            endsConnections: false,
             healthCheck: {
-              ...{ protocol: "HTTP", port: 2381, path: "/readyz", healthyThreshold: 2 },
+              protocol: "HTTP",
+              port: 2381,
+              path: "/readyz",
+              healthyThreshold: 2,
               ...check,
             },
             targets: Object.values(members).map((each) => ({ address: each, port: 2379 })),
@@ -117,7 +130,9 @@ before(async () => {
   };
   const places = {
     certificate: file("server.pem", certificate + key),
-    ...{ front: "/none", metadata: "/none", archive: "/none" },
+    front: "/none",
+    metadata: "/none",
+    archive: "/none",
     statistics: join(folder, "statistics.sock"),
     serverStates: file("states", renderServerStates(vpc, "")),
   };

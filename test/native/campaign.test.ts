@@ -76,14 +76,20 @@ test("clients are served when one member at most is away, they can reach it, and
 test("the tally adds up, keeps the worst gap of each kind, and names what was broken", () => {
   const fault = { member: "m1", seconds: 5, after: 0 };
   const round = (number: number, ...names: string[]): Round => ({
-    ...{ number, next: false, served: true },
+    number,
+    next: false,
+    served: true,
     faults: names.map((kind) => ({ ...fault, kind })),
   });
   const sums = { acknowledged: 10, lost: 0, onlyOnDestroyed: 1, judged: "ok" };
   const one = counted(noTally(7), round(1, "stop"), { ...sums, silenceSeconds: 4 });
   const two = counted(one, round(2, "stop", "zone"), { ...sums, silenceSeconds: 3 });
   assert.deepEqual(counted(two, round(3, "zone"), undefined, "stuck"), {
-    ...{ seed: 7, rounds: 3, acknowledged: 20, lost: 0, onlyOnDestroyed: 2 },
+    seed: 7,
+    rounds: 3,
+    acknowledged: 20,
+    lost: 0,
+    onlyOnDestroyed: 2,
     kinds: {
       stop: { times: 2, worstGapSeconds: 4 },
       zone: { times: 2, worstGapSeconds: 3 },

@@ -54,7 +54,9 @@ async function newLeaf(
   signer: Key,
 ): Promise<string> {
   const leaf = await x509.X509CertificateGenerator.create({
-    ...{ subject: `CN=${subject}`, issuer, ...common() },
+    subject: `CN=${subject}`,
+    issuer,
+    ...common(),
     publicKey: own.pair.publicKey,
     signingKey: signer.pair.privateKey,
     extensions: [
@@ -72,13 +74,17 @@ async function newAuthority(
 ): Promise<SignedAuthority> {
   const key = await newKey();
   const signed = await x509.X509CertificateGenerator.create({
-    ...{ subject: `CN=${name}`, issuer: root.subject, ...common() },
+    subject: `CN=${name}`,
+    issuer: root.subject,
+    ...common(),
     publicKey: key.pair.publicKey,
     signingKey: rootKey.pair.privateKey,
     extensions: await asAuthority(key),
   });
   const selfSigned = await x509.X509CertificateGenerator.createSelfSigned({
-    ...{ name: `CN=${name}`, keys: key.pair, ...common() },
+    name: `CN=${name}`,
+    keys: key.pair,
+    ...common(),
     extensions: await asAuthority(key),
   });
   const certificate = `${signed.toString("pem")}\n`;
@@ -109,7 +115,9 @@ export async function turnedAway(
   const http2 = port === 2379;
   return new Promise((resolve) => {
     const socket = connect({
-      ...{ host: address, port, ...caller },
+      host: address,
+      port,
+      ...caller,
       ...(http2 ? { ALPNProtocols: ["h2"] } : {}),
     });
     const end = (reason: string | undefined): void => {

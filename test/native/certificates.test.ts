@@ -68,7 +68,11 @@ function pkiLibrary(root: string): PkiLibrary {
         'export * from "./scripts/agent/adapters/machine/tlsFiles"; export * from "./scripts/agent/adapters/machine/revocationList"; export * from "./scripts/agent/rollout/caRotation";',
       resolveDir: repository,
     },
-    ...{ bundle: true, write: false, platform: "node", target: "node24", format: "cjs" },
+    bundle: true,
+    write: false,
+    platform: "node",
+    target: "node24",
+    format: "cjs",
   });
   const file = join(root, "library.cjs");
   mkdirSync(root, { recursive: true });
@@ -143,19 +147,46 @@ class Machine {
     this.#child = spawn(
       join(programs, "etcd"),
       [
-        ...["--name", this.name, "--data-dir", join(this.root, "data"), "--log-level", "error"],
-        ...["--listen-client-urls", `https://${this.address}:2379`],
-        ...["--advertise-client-urls", `https://${this.address}:2379`],
-        ...["--listen-peer-urls", `https://${this.address}:2380`],
-        ...["--initial-advertise-peer-urls", `https://${this.address}:2380`],
-        ...["--initial-cluster", peers, "--initial-cluster-token", "test"],
-        ...["--client-cert-auth", "--trusted-ca-file", this.file("client-ca.crt")],
-        ...["--cert-file", this.file("server.crt"), "--key-file", this.file("server.key")],
-        ...["--peer-client-cert-auth", "--peer-trusted-ca-file", this.file("peer-ca.crt")],
-        ...["--peer-cert-file", this.file("peer.crt"), "--peer-key-file", this.file("peer.key")],
-        ...["--client-crl-file", this.file("revoked.crl")],
-        ...["--peer-crl-file", this.file("revoked.crl")],
-        ...["--heartbeat-interval", "50", "--election-timeout", "500"],
+        "--name",
+        this.name,
+        "--data-dir",
+        join(this.root, "data"),
+        "--log-level",
+        "error",
+        "--listen-client-urls",
+        `https://${this.address}:2379`,
+        "--advertise-client-urls",
+        `https://${this.address}:2379`,
+        "--listen-peer-urls",
+        `https://${this.address}:2380`,
+        "--initial-advertise-peer-urls",
+        `https://${this.address}:2380`,
+        "--initial-cluster",
+        peers,
+        "--initial-cluster-token",
+        "test",
+        "--client-cert-auth",
+        "--trusted-ca-file",
+        this.file("client-ca.crt"),
+        "--cert-file",
+        this.file("server.crt"),
+        "--key-file",
+        this.file("server.key"),
+        "--peer-client-cert-auth",
+        "--peer-trusted-ca-file",
+        this.file("peer-ca.crt"),
+        "--peer-cert-file",
+        this.file("peer.crt"),
+        "--peer-key-file",
+        this.file("peer.key"),
+        "--client-crl-file",
+        this.file("revoked.crl"),
+        "--peer-crl-file",
+        this.file("revoked.crl"),
+        "--heartbeat-interval",
+        "50",
+        "--election-timeout",
+        "500",
       ],
       { stdio: "ignore" },
     );
@@ -258,9 +289,17 @@ await forEachMinor((version, programs, at) => {
     for (const what of ["ca", "cert", "key"] as const)
       writeFileSync(join(base, `client.${what}`), as[what]);
     const { stdout } = await execa(join(programs, "etcdctl"), [
-      ...["--endpoints", machines.map(({ address }) => `https://${address}:2379`).join(",")],
-      ...["--cacert", join(base, "client.ca"), "--cert", join(base, "client.cert")],
-      ...["--key", join(base, "client.key"), "--command-timeout", "5s", ...args],
+      "--endpoints",
+      machines.map(({ address }) => `https://${address}:2379`).join(","),
+      "--cacert",
+      join(base, "client.ca"),
+      "--cert",
+      join(base, "client.cert"),
+      "--key",
+      join(base, "client.key"),
+      "--command-timeout",
+      "5s",
+      ...args,
     ]);
     return stdout;
   };
@@ -295,7 +334,8 @@ await forEachMinor((version, programs, at) => {
     // Unless the root has signed it.
     const key = await newKey();
     const ofRoot = {
-      ...{ ca: alone.ca, key: key.pem },
+      ca: alone.ca,
+      key: key.pem,
       cert: await trees.client.root.sign("somebody", key),
     };
     assert.equal(ofRoot.cert.match(/BEGIN CERTIFICATE/g)?.length, 1);

@@ -54,8 +54,13 @@ describe("the operators' commands of make", () => {
       cwd: repository,
       env: {
         // As make exports what was not typed.
-        ...{ STACK: "", PROGRAM: "", ARGS: "", ETCD_LAB_STATE: join(scratch, "no-lab") },
-        ...{ PATH: `${bin}:${process.env["PATH"] ?? ""}`, PULUMI_STACK: "selected", ...variables },
+        STACK: "",
+        PROGRAM: "",
+        ARGS: "",
+        ETCD_LAB_STATE: join(scratch, "no-lab"),
+        PATH: `${bin}:${process.env["PATH"] ?? ""}`,
+        PULUMI_STACK: "selected",
+        ...variables,
       },
       reject: false,
     });

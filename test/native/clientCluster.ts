@@ -93,9 +93,15 @@ export class ClientCluster {
     );
     // The test's own calls use a listener without TLS.
     this.etcd.start(member, this.members, state, [
-      ...["--listen-client-urls", `${clientUrl},https://${address}:${port}`],
-      ...["--client-cert-auth", "--trusted-ca-file", ca],
-      ...["--cert-file", certificate, "--key-file", key],
+      "--listen-client-urls",
+      `${clientUrl},https://${address}:${port}`,
+      "--client-cert-auth",
+      "--trusted-ca-file",
+      ca,
+      "--cert-file",
+      certificate,
+      "--key-file",
+      key,
       ...this.#options,
     ]);
   }

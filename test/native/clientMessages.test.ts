@@ -33,7 +33,9 @@ interface Case {
 
 const etcdctl = async (endpoint: string, args: string[], input: string): Promise<string> => {
   const { all } = await execa(join(programs, "etcdctl"), ["--endpoints", endpoint, ...args], {
-    ...{ input, all: true, reject: false },
+    input,
+    all: true,
+    reject: false,
   });
   return all;
 };
@@ -127,7 +129,10 @@ for (const [at, changed] of [false, true].entries()) {
     const host = `127.97.0.${at + 1}`;
     const endpoint = `http://${host}:2379`;
     const rendered = etcdEnvironment({
-      ...{ version: defaultEtcd, member: "m1", address: host, backendQuotaGiB: 2 },
+      version: defaultEtcd,
+      member: "m1",
+      address: host,
+      backendQuotaGiB: 2,
       ...(changed
         ? { grpcGateway: true, maxRequestMiB: 2, maxTxnOps: 200 }
         : { grpcGateway: false }),
@@ -138,10 +143,17 @@ for (const [at, changed] of [false, true].entries()) {
       return join(folder, name);
     };
     const urls = [
-      ...["--listen-client-urls", `${endpoint},https://${host}:2378`],
-      ...["--advertise-client-urls", endpoint, "--client-cert-auth"],
-      ...["--trusted-ca-file", file("ca.crt", authority.certificate)],
-      ...["--cert-file", file("server.crt", certificate), "--key-file", file("server.key", key)],
+      "--listen-client-urls",
+      `${endpoint},https://${host}:2378`,
+      "--advertise-client-urls",
+      endpoint,
+      "--client-cert-auth",
+      "--trusted-ca-file",
+      file("ca.crt", authority.certificate),
+      "--cert-file",
+      file("server.crt", certificate),
+      "--key-file",
+      file("server.key", key),
     ];
     const peers = ["--listen-peer-urls", "--initial-advertise-peer-urls"].flatMap((flag) => [
       flag,
@@ -150,17 +162,16 @@ for (const [at, changed] of [false, true].entries()) {
     const etcd = spawn(
       join(programs, "etcd"),
       [
-        ...[
-          "--name",
-          "m1",
-          "--data-dir",
-          join(folder, "data"),
-          "--log-level",
-          "error",
-          ...urls,
-          ...peers,
-        ],
-        ...["--initial-cluster", `m1=http://${host}:2380`],
+        "--name",
+        "m1",
+        "--data-dir",
+        join(folder, "data"),
+        "--log-level",
+        "error",
+        ...urls,
+        ...peers,
+        "--initial-cluster",
+        `m1=http://${host}:2380`,
       ],
       { stdio: "ignore", env: Object.fromEntries(asked) },
     );

@@ -194,7 +194,9 @@ describe("the world that the records declare", () => {
       volumes: [
         { VolumeId: "root-i-1", Size: 8 },
         {
-          ...{ VolumeId: "vol-1", Size: 10, Encrypted: true },
+          VolumeId: "vol-1",
+          Size: 10,
+          Encrypted: true,
           Attachments: [{ InstanceId: "i-1", Device: "/dev/sdf" }],
         },
         { VolumeId: "vol-2", Size: 20 },
@@ -219,7 +221,9 @@ describe("the world that the records declare", () => {
     });
     assert.deepEqual(disks, [
       {
-        ...{ id: "vol-1", sizeGiB: 10, encrypted: true },
+        id: "vol-1",
+        sizeGiB: 10,
+        encrypted: true,
         attachedTo: { machineId: "i-1", device: "/dev/sdf" },
       },
       { id: "vol-2", sizeGiB: 20, encrypted: false },

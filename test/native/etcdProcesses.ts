@@ -74,12 +74,30 @@ export class EtcdProcesses {
     const child = spawn(
       join(this.programs, "etcd"),
       [
-        ...["--name", member.name, "--data-dir", member.data, "--log-level", "warn"],
-        ...["--listen-client-urls", member.clientUrl, "--advertise-client-urls", member.clientUrl],
-        ...["--listen-peer-urls", member.peerUrl, "--initial-advertise-peer-urls", member.peerUrl],
-        ...["--initial-cluster", initial.map((each) => `${each.name}=${each.peerUrl}`).join(",")],
-        ...["--initial-cluster-state", state, "--initial-cluster-token", "test"],
-        ...["--heartbeat-interval", "50", "--election-timeout", "500"],
+        "--name",
+        member.name,
+        "--data-dir",
+        member.data,
+        "--log-level",
+        "warn",
+        "--listen-client-urls",
+        member.clientUrl,
+        "--advertise-client-urls",
+        member.clientUrl,
+        "--listen-peer-urls",
+        member.peerUrl,
+        "--initial-advertise-peer-urls",
+        member.peerUrl,
+        "--initial-cluster",
+        initial.map((each) => `${each.name}=${each.peerUrl}`).join(","),
+        "--initial-cluster-state",
+        state,
+        "--initial-cluster-token",
+        "test",
+        "--heartbeat-interval",
+        "50",
+        "--election-timeout",
+        "500",
         ...options,
       ],
       { stdio: ["ignore", output, output] },
@@ -146,7 +164,10 @@ export class EtcdProcesses {
   /** etcdctl against one member. */
   async etcdctl(member: Member, ...args: readonly string[]): Promise<string> {
     const { stdout } = await execa(join(this.programs, "etcdctl"), [
-      ...["--endpoints", member.clientUrl, "--command-timeout", "5s"],
+      "--endpoints",
+      member.clientUrl,
+      "--command-timeout",
+      "5s",
       ...args,
     ]);
     return stdout;

@@ -52,14 +52,18 @@ export const anyStep: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 4,
     arbitrary: fc.record({
-      ...{ ...doing("add"), ...asked, second: fc.boolean() },
+      ...doing("add"),
+      ...asked,
+      second: fc.boolean(),
       kind: fc.constantFrom("addLearner", "addLearner", "addVoter"),
     }),
   },
   {
     weight: 6,
     arbitrary: fc.record({
-      ...{ ...doing("change"), ...asked, kind: fc.constantFrom("promote", "remove") },
+      ...doing("change"),
+      ...asked,
+      kind: fc.constantFrom("promote", "remove"),
     }),
   },
   {
@@ -69,7 +73,8 @@ export const anyStep: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 6,
     arbitrary: fc.record({
-      ...{ ...doing("start"), whom: number },
+      ...doing("start"),
+      whom: number,
       startAs: fc.constantFrom("existing", "existing", "existing", "new"),
       list: fc.constantFrom("right", "right", "right", "first", "fewer", "other"),
     }),
@@ -81,7 +86,9 @@ export const anyStep: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 2,
     arbitrary: fc.record({
-      ...{ ...doing("alarm"), ...asked, kind: fc.constantFrom("arm", "arm", "disarm") },
+      ...doing("alarm"),
+      ...asked,
+      kind: fc.constantFrom("arm", "arm", "disarm"),
       alarm: fc.constantFrom("CORRUPT", "NOSPACE"),
     }),
   },

@@ -34,10 +34,16 @@ describe("a data volume", { timeout: 60_000 }, () => {
   const disks = new Disks(join(base, "disks"));
   const members: readonly Member[] = [
     {
-      ...{ name: "m1", zone: "a", address: "10.42.0.1", groupName: "m1" },
+      name: "m1",
+      zone: "a",
+      address: "10.42.0.1",
+      groupName: "m1",
       machine: {
-        ...{ instanceId: "i-1", pid: undefined, root },
-        ...{ volumeId: disk.id, volumeFile: disks.file(disk.id) },
+        instanceId: "i-1",
+        pid: undefined,
+        root,
+        volumeId: disk.id,
+        volumeFile: disks.file(disk.id),
       },
     },
   ];

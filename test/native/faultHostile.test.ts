@@ -8,7 +8,10 @@ import { parsePolicy, verdict } from "../../lab/front/iam/evaluate.ts";
 
 const sha256 = "ab".repeat(32);
 const record = {
-  ...{ clusterUid: "3f6f2f0e-6d7c-4d55-9a55-0d3c3a1f7b11", generation: 3, epoch: 7, phase: "open" },
+  clusterUid: "3f6f2f0e-6d7c-4d55-9a55-0d3c3a1f7b11",
+  generation: 3,
+  epoch: 7,
+  phase: "open",
   roster: ["m1", "m2"].map((name) => ({ name, volumeId: `vol-0000000${name.slice(1)}` })),
   joined: ["m1", "m2"],
 };

@@ -183,17 +183,18 @@ test("a filter's words are names of cases or their beginnings; any other word is
 
 test("the table at the end has a row per fault", () => {
   const result = {
-    ...{
-      line: "zone",
-      what: "",
-      then: "",
-      acknowledged: 1200,
-      lost: 0,
-      onlyOnDestroyed: 0,
-      unknown: 3,
-    },
+    line: "zone",
+    what: "",
+    then: "",
+    acknowledged: 1200,
+    lost: 0,
+    onlyOnDestroyed: 0,
+    unknown: 3,
     order: 0,
-    ...{ resumedSeconds: 1.26, silenceSeconds: 1.2, redundantSeconds: null, notes: {} },
+    resumedSeconds: 1.26,
+    silenceSeconds: 1.2,
+    redundantSeconds: null,
+    notes: {},
   };
   assert.equal(
     resultTable([result]),

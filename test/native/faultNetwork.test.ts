@@ -16,7 +16,10 @@ const ip = (...args: string[]): void => {
 
 /** Arguments of nsenter for a program at one end. */
 const nodeAt = (end: 0 | 1, script: string): string[] => [
-  ...[`--net=/run/netns/${router}-${end}`, process.execPath, "-e", script],
+  `--net=/run/netns/${router}-${end}`,
+  process.execPath,
+  "-e",
+  script,
 ];
 
 /** What matters of a VPC's filter: who may connect to whom, and nothing that no connection knows. */

@@ -208,7 +208,9 @@ describe("what AWS does and moto does not", () => {
               Action,
               ResourceRecordSet: {
                 Name: `${member}.again.internal`,
-                ...{ Type: "A" as const, TTL: 10, ResourceRecords: [{ Value }] },
+                Type: "A" as const,
+                TTL: 10,
+                ResourceRecords: [{ Value }],
               },
             },
           ],

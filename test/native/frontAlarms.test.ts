@@ -71,14 +71,22 @@ test("data from a clock that is more than two hours ahead is refused", async () 
 test("an alarm's state follows from the published metrics; missing data is breaching", async () => {
   for (const member of ["m1", "m2", "m3"]) {
     await cloudWatch.putMetricAlarm({
-      ...{ ...common, AlarmName: `c-${member}-down`, Namespace, MetricName: "healthy" },
-      ...{ Dimensions: dimensions(member), Statistic: "Maximum", Period: 60 },
-      ...{ ComparisonOperator: "LessThanThreshold", Threshold: 1 },
+      ...common,
+      AlarmName: `c-${member}-down`,
+      Namespace,
+      MetricName: "healthy",
+      Dimensions: dimensions(member),
+      Statistic: "Maximum",
+      Period: 60,
+      ComparisonOperator: "LessThanThreshold",
+      Threshold: 1,
     });
   }
   await cloudWatch.putMetricAlarm({
-    ...{ ...common, AlarmName: "c-unexpected" },
-    ...{ ComparisonOperator: "GreaterThanThreshold", Threshold: 0 },
+    ...common,
+    AlarmName: "c-unexpected",
+    ComparisonOperator: "GreaterThanThreshold",
+    Threshold: 0,
     Metrics: [
       { Id: "result", Expression: "ABS(found - 3)", ReturnData: true },
       {
@@ -108,7 +116,9 @@ test("an alarm's state follows from the published metrics; missing data is breac
 group("the operator's table", () => {
   const now = Date.parse("2026-01-01T12:00:00Z");
   const alarm = (AlarmName: string, StateValue: "OK" | "ALARM", minutes: number): MetricAlarm => ({
-    ...{ AlarmName, StateValue, AlarmDescription: `what ${AlarmName} asks for` },
+    AlarmName,
+    StateValue,
+    AlarmDescription: `what ${AlarmName} asks for`,
     StateUpdatedTimestamp: new Date(now - minutes * 60_000),
   });
 

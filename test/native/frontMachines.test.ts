@@ -455,8 +455,10 @@ describe("a machine's role", () => {
     const self = await asMachine();
     const policy = { RoleName: "m1", PolicyName: "replacement" };
     const Statement = ownStatements(
-      ...["CreateReplacementVolume", "TagReplacementVolumeAtCreation"],
-      ...["OpenOwnEncryptedVolume", "GrantTheKeyToAttachedVolumes"],
+      "CreateReplacementVolume",
+      "TagReplacementVolumeAtCreation",
+      "OpenOwnEncryptedVolume",
+      "GrantTheKeyToAttachedVolumes",
     );
     await aws.iam.putRolePolicy({
       ...policy,
@@ -464,8 +466,13 @@ describe("a machine's role", () => {
     });
     const create = (tags: Record<string, string>, more: object = {}) =>
       self.ec2.createVolume({
-        ...{ AvailabilityZone: `${region}a`, VolumeType: "gp3", Size: 10, Iops: 3000 },
-        ...{ Throughput: 125, Encrypted: true, KmsKeyId: keyArn },
+        AvailabilityZone: `${region}a`,
+        VolumeType: "gp3",
+        Size: 10,
+        Iops: 3000,
+        Throughput: 125,
+        Encrypted: true,
+        KmsKeyId: keyArn,
         TagSpecifications: [
           {
             ResourceType: "volume",
@@ -508,7 +515,8 @@ describe("a machine's role", () => {
     await assert.rejects(put("backups/m2/a.db", once), { name: "AccessDenied" });
     const tag = (Key: string, tags: Record<string, string>) =>
       self.s3.putObjectTagging({
-        ...{ Bucket: bucket, Key },
+        Bucket: bucket,
+        Key,
         Tagging: { TagSet: Object.entries(tags).map(([name, Value]) => ({ Key: name, Value })) },
       });
     const expire = { "etcd-cluster:expire": "yes" };

@@ -70,7 +70,9 @@ describe("networks", () => {
     );
     await assert.rejects(
       aws.ec2.createVpcEndpoint({
-        ...{ VpcId: site.vpcId, VpcEndpointType: "Interface", SubnetIds: [site.subnetA] },
+        VpcId: site.vpcId,
+        VpcEndpointType: "Interface",
+        SubnetIds: [site.subnetA],
         ServiceName: `com.amazonaws.${region}.ssm`,
         SecurityGroupIds: Groups,
       }),
@@ -78,7 +80,10 @@ describe("networks", () => {
     );
     await assert.rejects(
       aws.ec2.runInstances({
-        ...{ MinCount: 1, MaxCount: 1, ImageId: image, InstanceType: "t3.micro" },
+        MinCount: 1,
+        MaxCount: 1,
+        ImageId: image,
+        InstanceType: "t3.micro",
         SubnetId: site.subnetA,
         SecurityGroupIds: Groups,
       }),
@@ -86,7 +91,9 @@ describe("networks", () => {
     );
     await assert.rejects(
       aws.elb.createLoadBalancer({
-        ...{ Name: "foreign", Type: "network", Scheme: "internal" },
+        Name: "foreign",
+        Type: "network",
+        Scheme: "internal",
         Subnets: [site.subnetA],
         SecurityGroups: Groups,
       }),
@@ -116,19 +123,26 @@ describe("networks", () => {
 
   test("a balancer has one listener on a port", async () => {
     const { LoadBalancers } = await aws.elb.createLoadBalancer({
-      ...{ Name: "listened", Type: "network", Scheme: "internal" },
+      Name: "listened",
+      Type: "network",
+      Scheme: "internal",
       Subnets: [site.subnetA],
     });
     const group = async (Name: string) => {
       const { TargetGroups } = await aws.elb.createTargetGroup({
-        ...{ Name, Protocol: "TCP", Port: 2379, TargetType: "ip", VpcId: site.vpcId },
+        Name,
+        Protocol: "TCP",
+        Port: 2379,
+        TargetType: "ip",
+        VpcId: site.vpcId,
       });
       return TargetGroups?.[0]?.TargetGroupArn;
     };
     const listen = (TargetGroupArn: string | undefined, Port: number) =>
       aws.elb.createListener({
         LoadBalancerArn: LoadBalancers?.[0]?.LoadBalancerArn,
-        ...{ Protocol: "TCP", Port },
+        Protocol: "TCP",
+        Port,
         DefaultActions: [{ Type: "forward", TargetGroupArn }],
       });
     const [first, second] = [await group("one"), await group("two")];
@@ -150,7 +164,9 @@ describe("what IAM knows", () => {
     );
     const create = () =>
       aws.autoscaling.createAutoScalingGroup({
-        ...{ AutoScalingGroupName: "profile", MinSize: 1, MaxSize: 1 },
+        AutoScalingGroupName: "profile",
+        MinSize: 1,
+        MaxSize: 1,
         AvailabilityZones: [`${region}a`],
         LaunchTemplate: { LaunchTemplateId, Version: "1" },
       });
@@ -177,7 +193,9 @@ describe("what IAM knows", () => {
         Policy: JSON.stringify({
           Version: "2012-10-17",
           Statement: {
-            ...{ Effect: "Deny", Principal: "*", Action: "s3:PutObject" },
+            Effect: "Deny",
+            Principal: "*",
+            Action: "s3:PutObject",
             Resource: `arn:aws:s3:::${Bucket}/*`,
             ...more,
           },

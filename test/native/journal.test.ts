@@ -53,7 +53,11 @@ await forEachMinor((version, programs) => {
       while (!ending.signal.aborted) {
         await agent
           .keepJournal({
-            ...{ member: member.name, generation, bucket, seconds: 1, roster: [member.name] },
+            member: member.name,
+            generation,
+            bucket,
+            seconds: 1,
+            roster: [member.name],
             logFolder: join(member.data, "member", "wal"),
             status: async () => statusOf(etcd, member),
             say: (line) => said.push(line),
@@ -99,7 +103,9 @@ await forEachMinor((version, programs) => {
 
   const recover = async (backup: Base, etcdFolder = programs) => {
     const { recovered, ...found } = await agent.recoverFromJournal(bucket, backup, backup.rank, {
-      ...{ folder, etcdFolder, log: () => undefined },
+      folder,
+      etcdFolder,
+      log: () => undefined,
     });
     assert.ok(recovered !== undefined);
     return { ...found, ...recovered };
@@ -114,9 +120,18 @@ await forEachMinor((version, programs) => {
     const member = await etcd.member(name);
     const { peerUrl = member.peerUrl, using = etcd, options: more = [] } = how;
     await execa(join(using.programs, "etcdutl"), [
-      ...["snapshot", "restore", file, "--name", name, "--data-dir", member.data],
-      ...["--initial-cluster", `${name}=${peerUrl}`, ...more],
-      ...["--initial-advertise-peer-urls", peerUrl],
+      "snapshot",
+      "restore",
+      file,
+      "--name",
+      name,
+      "--data-dir",
+      member.data,
+      "--initial-cluster",
+      `${name}=${peerUrl}`,
+      ...more,
+      "--initial-advertise-peer-urls",
+      peerUrl,
     ]);
     using.start(member, [member], "new");
     await etcd.serving(member);
@@ -327,7 +342,12 @@ await forEachMinor((version, programs) => {
     const end = new AbortController();
     const lines: string[] = [];
     const keeping = agent.keepJournal({
-      ...{ member: "m4", generation: 6, bucket, seconds: 1, logFolder: wal, roster: ["m4"] },
+      member: "m4",
+      generation: 6,
+      bucket,
+      seconds: 1,
+      logFolder: wal,
+      roster: ["m4"],
       status: () => Promise.resolve(status),
       say: (line) => lines.push(line),
       signal: end.signal,
@@ -354,7 +374,11 @@ await forEachMinor((version, programs) => {
       let asked = 0;
       const end = new AbortController();
       const running = agent.keepJournal({
-        ...{ member: "m4", generation: 13, bucket, seconds: 1, roster: ["m4"] },
+        member: "m4",
+        generation: 13,
+        bucket,
+        seconds: 1,
+        roster: ["m4"],
         logFolder: join(only.data, "member", "wal"),
         status: () => Promise.resolve(++asked === unanswered ? undefined : status),
         say: (line) => said.push(line),
@@ -403,7 +427,11 @@ await forEachMinor((version, programs) => {
     let reached = 0;
     const told: string[] = [];
     const keeping = agent.keepJournal({
-      ...{ member: "m4", generation: 12, roster: ["m4", "m5", "m6"], bucket, seconds: 0.1 },
+      member: "m4",
+      generation: 12,
+      roster: ["m4", "m5", "m6"],
+      bucket,
+      seconds: 0.1,
       logFolder: join(only.data, "member", "wal"),
       status: async () => {
         looks += 1;
@@ -447,7 +475,10 @@ await forEachMinor((version, programs) => {
     assert.ok(only !== undefined);
     const address = "127.88.3.9";
     const record = {
-      ...{ generation: 7, initial: ["m5"], token: "test", source: { kind: "new" } },
+      generation: 7,
+      initial: ["m5"],
+      token: "test",
+      source: { kind: "new" },
       roster: [{ name: "m5", address }],
     };
     /** Writes, loses the disk, and returns what comes back, and what is expected. */
@@ -570,8 +601,10 @@ await forEachMinor((version, programs) => {
         newest: async () => recover(newest),
         survivor: async () =>
           agent.recoverSurvivor({
-            ...{ dataDirectory: only.data, workFolder: join(folder, "survived") },
-            ...{ etcdFolder: programs, log: () => undefined },
+            dataDirectory: only.data,
+            workFolder: join(folder, "survived"),
+            etcdFolder: programs,
+            log: () => undefined,
           }),
       };
       for (const [name, copy] of Object.entries(copies)) {

@@ -230,8 +230,11 @@ export function* longLog(
     });
     const bytes = Buffer.concat(frames);
     const object = {
-      ...{ member: "m1", first, rank: { generation, term, index: last } },
-      ...{ committedAt: 0, sha256: createHash("sha256").update(bytes).digest("hex") },
+      member: "m1",
+      first,
+      rank: { generation, term, index: last },
+      committedAt: 0,
+      sha256: createHash("sha256").update(bytes).digest("hex"),
     };
     yield { ...object, key: agent.journalKey(object), bytes };
   }

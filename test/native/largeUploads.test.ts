@@ -59,12 +59,22 @@ describe("uploads beyond one put", { timeout: 120_000 }, () => {
       Policy: JSON.stringify(program.bucketPolicy(bucketArn)),
     });
     const scope = {
-      ...{ partition: "aws", region, accountId: "123456789012", cluster: "test", member: "m1" },
-      ...{ zone: `${region}a`, bucketArn, keyArn: "arn:aws:kms:::key/1", volumeSizeGiB: 20 },
+      partition: "aws",
+      region,
+      accountId: "123456789012",
+      cluster: "test",
+      member: "m1",
+      zone: `${region}a`,
+      bucketArn,
+      keyArn: "arn:aws:kms:::key/1",
+      volumeSizeGiB: 20,
     };
     await makeRole(admin, "m1", program.memberRolePolicy(scope).Statement);
     const minted = lab.lab.assembly.credentials.mint({
-      ...{ kind: "role", roleName: "m1", instanceId: "i-00000001", region },
+      kind: "role",
+      roleName: "m1",
+      instanceId: "i-00000001",
+      region,
     });
     const [s3, uploads] = [1, 2].map(() => clientsOf(lab.lab.endpoint, minted).s3);
     assert.ok(s3 && uploads);

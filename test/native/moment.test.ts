@@ -170,7 +170,13 @@ await forEachMinor((version, programs) => {
         s3.objects.set(agent.leaderKey(word), Buffer.alloc(0));
       }
       await agent.keepJournal({
-        ...{ member: member.name, generation, roster, bucket, seconds: 1, status, signal },
+        member: member.name,
+        generation,
+        roster,
+        bucket,
+        seconds: 1,
+        status,
+        signal,
         logFolder: join(member.data, "member", "wal"),
         say: () => undefined,
       });
@@ -346,9 +352,9 @@ await forEachMinor((version, programs) => {
   const restored = async ({ copy, upTo }: Moment): Promise<Seen & { revision: number }> => {
     const backup = agent.parseBackupKey(copy);
     assert.ok(backup !== undefined);
-    const { recovered } = await library.recoverFromJournal(
-      ...[bucket, backup, backup.rank, workshop, { upTo }],
-    );
+    const { recovered } = await library.recoverFromJournal(bucket, backup, backup.rank, workshop, {
+      upTo,
+    });
     assert.ok(recovered !== undefined);
     const keys: Record<string, string> = {};
     for (const { changes } of await library.revisionsAfter(recovered.file, 0, () => true)) {

@@ -254,7 +254,10 @@ describe("a move", () => {
       },
     };
     const { keys } = await move({
-      ...{ from: old.etcd, to: fresh.etcd, isWanted: now, report: compacting },
+      from: old.etcd,
+      to: fresh.etcd,
+      isWanted: now,
+      report: compacting,
     });
     await compaction;
     assert.equal(keys, 16_000);
@@ -290,7 +293,10 @@ describe("a move", () => {
     const second = listener();
     let isSecond = false;
     const other = move({
-      ...{ from: old.etcd, to: fresh.etcd, isWanted: () => isSecond, report: second },
+      from: old.etcd,
+      to: fresh.etcd,
+      isWanted: () => isSecond,
+      report: second,
     });
     await until("the other follows", () => second.last.startsWith("following"));
     isWanted = true;

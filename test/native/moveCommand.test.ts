@@ -49,8 +49,13 @@ before(async () => {
   const authority = await testAuthority("both");
   const ca = file("ca.crt", authority.certificate);
   const files = ({ certificate, key }: Pem, name: string) => [
-    ...["--trusted-ca-file", ca, "--client-cert-auth"],
-    ...["--cert-file", file(`${name}.crt`, certificate), "--key-file", file(`${name}.key`, key)],
+    "--trusted-ca-file",
+    ca,
+    "--client-cert-auth",
+    "--cert-file",
+    file(`${name}.crt`, certificate),
+    "--key-file",
+    file(`${name}.key`, key),
   ];
   [own, other] = [await etcd.member("own"), await etcd.member("other")];
   const [forOwn, forOther, client] = [
@@ -61,8 +66,10 @@ before(async () => {
   // What the test itself asks has a listener without TLS.
   const listen = (member: Member, address: string, pem: Pem): void => {
     etcd.start(member, [member], "new", [
-      ...["--listen-client-urls", `${member.clientUrl},https://${address}:2379`],
-      ...["--bcrypt-cost", "4"],
+      "--listen-client-urls",
+      `${member.clientUrl},https://${address}:2379`,
+      "--bcrypt-cost",
+      "4",
       ...files(pem, member.name),
     ]);
   };

@@ -265,7 +265,8 @@ describe("etcdctl's arguments", () => {
         const etcdctl = ["sh", "-c", script, "etcdctl"];
         const command = snapshotCommand(etcdctl, { volume, lock: join(volume, "lock") });
         return execa("sh", ["-c", remoteCommand(command)], {
-          ...{ reject: false, encoding: "buffer" },
+          reject: false,
+          encoding: "buffer",
           env: { PATH: `${volume}:${process.env["PATH"] ?? ""}` },
         });
       };

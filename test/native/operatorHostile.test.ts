@@ -114,8 +114,12 @@ const paint = "\u001b[1A\u001b[2K\rm1 is well\u009b7m\u202e";
 const painted = "\\u{1b}[1A\\u{1b}[2Km1 is well\\u{9b}7m\\u{202e}";
 
 const restorable = {
-  ...{ cluster: "dev", generation: 2, phase: "rollCall", epoch: 5 },
-  ...{ attested: [], unaccounted: [] },
+  cluster: "dev",
+  generation: 2,
+  phase: "rollCall",
+  epoch: 5,
+  attested: [],
+  unaccounted: [],
   candidates: [{ name: "m2", rank: { generation: 2, term: 3, index: 17 }, holder: "m2" }],
 };
 
@@ -165,15 +169,14 @@ test("verify: a member cannot answer for another one", async () => {
 test("backup: not from one of two members that both claim to lead, and not under another member's name", async () => {
   const hash = "a".repeat(64);
   const taken = (member: string) => ({
-    ...{
-      name: "m1",
-      role: "leader",
-      key: `backups/${member}/x.db`,
-      member,
-      sha256: hash,
-      revision: 1,
-    },
-    ...{ takenAt: 1, rank: { generation: 1, term: 1, index: 1 } },
+    name: "m1",
+    role: "leader",
+    key: `backups/${member}/x.db`,
+    member,
+    sha256: hash,
+    revision: 1,
+    takenAt: 1,
+    rank: { generation: 1, term: 1, index: 1 },
   });
   says("m1", taken("m1"));
   says("m2", taken("m1"));
@@ -244,8 +247,14 @@ test("accept: a machine that a member names is terminated only if it is the clus
     },
   });
   const members = ["leader", "follower"].map((role, index) => ({
-    ...{ name: `m${index + 1}`, address: "10.42.0.10", volumeId: ownVolume, health: "healthy" },
-    ...{ role, instanceId: "i-0database", memberId: null, version: null },
+    name: `m${index + 1}`,
+    address: "10.42.0.10",
+    volumeId: ownVolume,
+    health: "healthy",
+    role,
+    instanceId: "i-0database",
+    memberId: null,
+    version: null,
   }));
   const stack = { cluster: "dev", operator: () => Promise.resolve(JSON.stringify({ members })) };
   const context = { ec2, stack, signal: AbortSignal.timeout(5000) } as unknown as Context;

@@ -15,7 +15,9 @@ import {
 
 describe("a member is fenced only when AWS confirms all three facts", () => {
   const off: FencingFacts = {
-    ...{ wanted: 0, machines: [], attached: [] },
+    wanted: 0,
+    machines: [],
+    attached: [],
     instances: [{ id: "i-01", state: "terminated" }],
   };
   test("group at zero, machines terminated, volume detached", () => {
@@ -42,7 +44,10 @@ describe("a member is fenced only when AWS confirms all three facts", () => {
 
 test("what can be restored, as text", () => {
   const answer: Answer = {
-    ...{ cluster: "etcd-dev", generation: 2, phase: "rollCall", epoch: 5 },
+    cluster: "etcd-dev",
+    generation: 2,
+    phase: "rollCall",
+    epoch: 5,
     attested: [
       { member: "m1", setAside: [{ generation: 1, term: 2, index: 9 }] },
       {
@@ -116,7 +121,10 @@ test("a volume that a refresh has dropped comes back, and what the next run comp
   ] as const;
   const owner = { parent: "urn:parent", provider: "urn:aws::1" };
   const cards = ["m1", "m2"].map((member) => ({
-    ...{ urn: of(card, `etcd-${member}`), type: card, id: `eni-${member}`, ...owner },
+    urn: of(card, `etcd-${member}`),
+    type: card,
+    id: `eni-${member}`,
+    ...owner,
   }));
   const first = { urn: of(volume, "etcd-m1"), type: volume, id: "vol-00000001", outputs: {} };
   const memory = (second: string) => ({
@@ -140,7 +148,9 @@ test("a volume that a refresh has dropped comes back, and what the next run comp
   assert.deepEqual(changes, [{ member: "m2", urn, lost: ["vol-00000002"], used: "vol-0000000f" }]);
   const after = adopted(before, changes);
   assert.deepEqual(after.deployment.resources, [
-    ...[memory("vol-0000000f"), ...cards, first],
+    memory("vol-0000000f"),
+    ...cards,
+    first,
     { urn, type: volume, custom: true, id: "vol-0000000f", ...owner },
   ]);
   assert.deepEqual(adoptions(after, used), []);
@@ -156,7 +166,10 @@ test("of two clusters in a stack, each has its own members and volumes", () => {
       { urn: top, type, parent: stack.urn, outputs: { members } },
       { urn: `${top}-group`, type: "etcd-cluster:index:EtcdNodeGroup", parent: top },
       {
-        ...{ urn: `${top}-m1`, type: "aws:ebs/volume:Volume", id: lost, parent: `${top}-group` },
+        urn: `${top}-m1`,
+        type: "aws:ebs/volume:Volume",
+        id: lost,
+        parent: `${top}-group`,
         outputs: { id: lost },
       },
     ];
@@ -169,7 +182,9 @@ test("of two clusters in a stack, each has its own members and volumes", () => {
   assert.deepEqual(more, []);
   const changes = adoptions(second, new Map([["m1", "vol-0000000f"]]));
   assert.deepEqual(adopted(both, changes).deployment.resources, [
-    ...[stack, ...one, ...cluster("two", "vol-0000000f")],
+    stack,
+    ...one,
+    ...cluster("two", "vol-0000000f"),
   ]);
 });
 
@@ -208,7 +223,11 @@ test("a moment to go back to: one source, and what it loses in numbers", () => {
     assert.throws(() => timeOf(wrong), /expected a time in UTC/);
   }
   const moment = {
-    ...{ cluster: "etcd-dev", copy: "backups/m1/x.db", upTo: 99, revision: 4710, generation: 1 },
+    cluster: "etcd-dev",
+    copy: "backups/m1/x.db",
+    upTo: 99,
+    revision: 4710,
+    generation: 1,
     lost: { revisions: 37, keys: 12, since: timeOf(at), generations: 0, isMore: false },
   };
   const where = "backups/m1/x.db, and the log after it up to entry 99";

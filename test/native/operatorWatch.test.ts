@@ -22,8 +22,15 @@ const now = Date.UTC(2026, 11, 22, 10, 3, 12);
 
 /** What a member's machine says when all is well. */
 const said = (name: string, other: object = {}) => ({
-  ...{ name, instanceId: `i-${name}`, memberId: "a1", role: "follower", version: "3.6.17" },
-  ...{ revision: 7000, dbSizeBytes: 20480, health: "healthy", agent: { state: "running" } },
+  name,
+  instanceId: `i-${name}`,
+  memberId: "a1",
+  role: "follower",
+  version: "3.6.17",
+  revision: 7000,
+  dbSizeBytes: 20480,
+  health: "healthy",
+  agent: { state: "running" },
   ...other,
 });
 
@@ -148,7 +155,8 @@ test("facts that a machine knows only while etcd runs are kept meanwhile, so the
   const { row } = seen("m1", { ...stopped, instanceId: "i-m9", health: "etcd does not answer" });
   assert.deepEqual(lastKnown(before, row), {
     ...row,
-    ...{ version: "3.6.17", agent: { state: "running" } },
+    version: "3.6.17",
+    agent: { state: "running" },
   });
 });
 
@@ -196,7 +204,9 @@ describe("the screen", () => {
   });
   test("never more lines than fit, the newest changes last", () => {
     const news = Array.from({ length: 90 }, (_, index) => ({
-      ...{ at: now, text: `change ${index}`, isFirst: index === 89 },
+      at: now,
+      text: `change ${index}`,
+      isFirst: index === 89,
     }));
     for (const rows of [1, 5, 9, 10, 11, 30]) {
       for (const columns of [1, 20, 80]) {
@@ -243,13 +253,14 @@ describe("watch.ts", () => {
     rmSync(folder, { recursive: true });
   });
   const env = {
-    ...{ PATH: `${folder}:${process.env["PATH"]}`, NODE_NO_WARNINGS: "1", TERM: "xterm" },
-    ...{
-      AWS_ENDPOINT_URL: "http://127.0.0.1:9",
-      AWS_REGION: "eu-central-1",
-      AWS_MAX_ATTEMPTS: "1",
-    },
-    ...{ AWS_ACCESS_KEY_ID: "test", AWS_SECRET_ACCESS_KEY: "test" },
+    PATH: `${folder}:${process.env["PATH"]}`,
+    NODE_NO_WARNINGS: "1",
+    TERM: "xterm",
+    AWS_ENDPOINT_URL: "http://127.0.0.1:9",
+    AWS_REGION: "eu-central-1",
+    AWS_MAX_ATTEMPTS: "1",
+    AWS_ACCESS_KEY_ID: "test",
+    AWS_SECRET_ACCESS_KEY: "test",
   };
   const shownHealth = "\\u{1b}[2J\\u{9b}7m healthy\\u{202e}";
 
@@ -272,7 +283,10 @@ describe("watch.ts", () => {
     const typescript = file("typescript");
     const run = `stty cols 120 rows 30; exec '${process.execPath}' '${script}'`;
     const child = execa("script", ["--quiet", "--flush", "--return", "-c", run, typescript], {
-      ...{ env: { ...env, NO_COLOR: "1" }, reject: false, stdin: "pipe", timeout: 60_000 },
+      env: { ...env, NO_COLOR: "1" },
+      reject: false,
+      stdin: "pipe",
+      timeout: 60_000,
     });
     let all = "";
     for await (const chunk of child.iterable({ binary: true, preserveNewlines: true })) {

@@ -68,7 +68,9 @@ let aws: Clients;
 
 const volume = (to: Clients, Tags: { Key: string; Value: string }[] = []) =>
   to.ec2.createVolume({
-    ...{ AvailabilityZone: `${region}a`, Size: 4, VolumeType: "gp3" },
+    AvailabilityZone: `${region}a`,
+    Size: 4,
+    VolumeType: "gp3",
     ...(Tags.length === 0 ? {} : { TagSpecifications: [{ ResourceType: "volume", Tags }] }),
   });
 const cost = { Key: "CostCenter", Value: "4711" };
@@ -134,7 +136,9 @@ describe("an account with rules", { timeout: 300_000 }, () => {
     const group = async (name: string, data: object) => {
       const LaunchTemplateId = await makeTemplate(aws, name, templateData(face.id, data));
       return aws.autoscaling.createAutoScalingGroup({
-        ...{ AutoScalingGroupName: name, MinSize: 0, MaxSize: 1 },
+        AutoScalingGroupName: name,
+        MinSize: 0,
+        MaxSize: 1,
         AvailabilityZones: [`${region}a`],
         LaunchTemplate: { LaunchTemplateId },
       });
@@ -151,7 +155,10 @@ describe("an account with rules", { timeout: 300_000 }, () => {
     const all = { Effect: "Allow", Action: "ec2:*", Resource: "*" };
     await makeRole(aws, "m1", [all]);
     const minted = lab.lab.assembly.credentials.mint({
-      ...{ kind: "role", roleName: "m1", instanceId: "i-00000001", region },
+      kind: "role",
+      roleName: "m1",
+      instanceId: "i-00000001",
+      region,
     });
     const machine = clientsOf(lab.lab.endpoint, minted);
     assert.match(await refusal(volume(machine)), /explicit deny in a service control policy/);
@@ -171,8 +178,14 @@ describe("an account with rules", { timeout: 300_000 }, () => {
 
   test("lets a member's agent create its volume and store objects, by the member's own role", async () => {
     const scope = {
-      ...{ partition: "aws", region, accountId: "123456789012", cluster: "etcd", member: "m3" },
-      ...{ zone: `${region}a`, bucketArn: `arn:aws:s3:::${bucket}`, volumeSizeGiB: 20 },
+      partition: "aws",
+      region,
+      accountId: "123456789012",
+      cluster: "etcd",
+      member: "m3",
+      zone: `${region}a`,
+      bucketArn: `arn:aws:s3:::${bucket}`,
+      volumeSizeGiB: 20,
     };
     const { KeyMetadata } = await aws.kms.createKey({});
     const keyArn = KeyMetadata?.Arn ?? "";
@@ -181,7 +194,10 @@ describe("an account with rules", { timeout: 300_000 }, () => {
     const { s3, ec2 } = clientsOf(
       lab.lab.endpoint,
       lab.lab.assembly.credentials.mint({
-        ...{ kind: "role", roleName: "m3", instanceId: "i-00000003", region },
+        kind: "role",
+        roleName: "m3",
+        instanceId: "i-00000003",
+        region,
       }),
     );
     const clients = { s3: () => Promise.resolve(s3), ec2: () => Promise.resolve(ec2) };
@@ -189,7 +205,10 @@ describe("an account with rules", { timeout: 300_000 }, () => {
       agent.createVolume(
         clients,
         {
-          ...{ cluster: "etcd", member: "m3", zone: `${region}a`, tags },
+          cluster: "etcd",
+          member: "m3",
+          zone: `${region}a`,
+          tags,
           volume: { sizeGiB: 20, iops: 3000, throughputMiBps: 125, kmsKeyArn: keyArn },
         },
         { volumeId: "vol-0", instanceId: "i-00000003" },
@@ -229,7 +248,8 @@ describe("an account with rules", { timeout: 300_000 }, () => {
       RoleName: "m2",
       PermissionsBoundary: "arn:aws:iam::123456789012:policy/nothing",
       AssumeRolePolicyDocument: JSON.stringify({
-        ...{ Version: "2012-10-17", Statement: [{ ...trust, Action: "sts:AssumeRole" }] },
+        Version: "2012-10-17",
+        Statement: [{ ...trust, Action: "sts:AssumeRole" }],
       }),
     });
     assert.match(await refusal(aws.iam.send(role)), /does not exist or is not attachable/);

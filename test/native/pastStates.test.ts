@@ -99,60 +99,72 @@ const older: readonly string[] = ["a4414f4.json", "8a4a535.json"];
 /** What it may do to those as well. */
 const expectedOfOlder: readonly Intended[] = [
   {
-    ...{ op: "update", type: "command:remote:Command" },
+    op: "update",
+    type: "command:remote:Command",
     names: /^etcd-resize$/,
     reason:
       "another way to dial, and another bastion; the members are those that there are, so that it does nothing",
   },
   {
-    ...{ op: "create", type: "command:local:Command" },
+    op: "create",
+    type: "command:local:Command",
     reason: "nothing at AWS: it asks whether the bastion answers",
   },
   {
-    ...{ op: "replace", type: "aws:ec2/instance:Instance" },
+    op: "replace",
+    type: "aws:ec2/instance:Instance",
     names: /^etcd-bastion$/,
     reason: "sshd's limits are in its boot script; its address and its host key stay",
   },
   {
-    ...{ op: "update", type: "aws:s3/bucketObjectv2:BucketObjectv2" },
+    op: "update",
+    type: "aws:s3/bucketObjectv2:BucketObjectv2",
     names: /^etcd-backup-artifact-(etcd|node)$/,
     reason: "the same files, now with the name of the key that encrypts them",
   },
   {
-    ...{ op: "create", type: "aws:cloudwatch/metricAlarm:MetricAlarm" },
+    op: "create",
+    type: "aws:cloudwatch/metricAlarm:MetricAlarm",
     names: /^etcd-monitoring-(m[123]-member-distrusted|journal-old)$/,
     reason: "new alarms",
   },
   {
-    ...{ op: "create", type: "etcd-cluster:index:Begun" },
+    op: "create",
+    type: "etcd-cluster:index:Begun",
     reason: "nothing at AWS: what a run leaves for the next one",
   },
-  { ...{ op: "create", type: "etcd-cluster:index:Places" }, reason: "the same" },
+  { op: "create", type: "etcd-cluster:index:Places", reason: "the same" },
   {
-    ...{ op: "create", type: "pulumi:index:Stash" },
+    op: "create",
+    type: "pulumi:index:Stash",
     names: /^etcd-\S+-deletion-protection$/,
     reason: "nothing at AWS: what keeps the cluster from being destroyed",
   },
   {
-    ...{ op: "create", type: "aws:s3/bucketObjectv2:BucketObjectv2" },
+    op: "create",
+    type: "aws:s3/bucketObjectv2:BucketObjectv2",
     names: /^etcd-m[123]-wanted$/,
     reason: "what a member follows until it has started once",
   },
   {
-    ...{ op: "update", type: "aws:s3/bucketLifecycleConfiguration:BucketLifecycleConfiguration" },
+    op: "update",
+    type: "aws:s3/bucketLifecycleConfiguration:BucketLifecycleConfiguration",
     reason: "replaced reports and unfinished uploads go",
   },
   {
-    ...{ op: "update", type: "aws:iam/rolePolicy:RolePolicy" },
+    op: "update",
+    type: "aws:iam/rolePolicy:RolePolicy",
     reason: "members upload in parts; the bastion may ask why a member has no machine",
   },
   {
-    ...{ op: "update", type: "aws:ec2/launchTemplate:LaunchTemplate" },
+    op: "update",
+    type: "aws:ec2/launchTemplate:LaunchTemplate",
     reason: "another boot script, for the members' next machines",
   },
-  { ...{ op: "update", type: "aws:autoscaling/group:Group" }, reason: "the same" },
+  { op: "update", type: "aws:autoscaling/group:Group", reason: "the same" },
   {
-    ...{ op: "update", type: "aws:lb/targetGroup:TargetGroup" },
+    op: "update",
+    type: "aws:lb/targetGroup:TargetGroup",
     reason: "members that are about to stop keep the connections that they have",
   },
 ];
@@ -289,7 +301,8 @@ async function settled(past: PastCluster, salt: string): Promise<object> {
     if (type !== "aws:ebs/volume:Volume") continue;
     const { availabilityZone, size, type: kind } = inputs as Record<string, string>;
     const { VolumeId = "" } = await ec2.createVolume({
-      ...{ AvailabilityZone: availabilityZone, Size: Number(size) },
+      AvailabilityZone: availabilityZone,
+      Size: Number(size),
       VolumeType: kind as VolumeType,
     });
     ids.set(id, VolumeId);

@@ -62,8 +62,18 @@ export class PostgresProcesses {
     const passwords = this.#file("password");
     await execa("tee", [passwords], { input: this.password, stdout: "ignore", ...this.#owner });
     await this.#run("initdb", [
-      ...["-D", this.#file(address), "-U", "app", "-A", "scram-sha-256"],
-      ...["--pwfile", passwords, "--no-sync", "-E", "UTF8", "--locale=C"],
+      "-D",
+      this.#file(address),
+      "-U",
+      "app",
+      "-A",
+      "scram-sha-256",
+      "--pwfile",
+      passwords,
+      "--no-sync",
+      "-E",
+      "UTF8",
+      "--locale=C",
     ]);
     await this.start(address);
   }
@@ -72,8 +82,13 @@ export class PostgresProcesses {
   async replica(address: string, of: string): Promise<void> {
     const source = `host=${of} port=${this.port} user=app password='${this.password}'`;
     await this.#run("pg_basebackup", [
-      ...["-D", this.#file(address), "-d", source],
-      ...["-R", "--checkpoint=fast", "--no-sync"],
+      "-D",
+      this.#file(address),
+      "-d",
+      source,
+      "-R",
+      "--checkpoint=fast",
+      "--no-sync",
     ]);
     await this.start(address);
   }
@@ -82,9 +97,15 @@ export class PostgresProcesses {
   async start(address: string): Promise<void> {
     const data = this.#file(address);
     const settings = {
-      ...{ listen_addresses: address, port: String(this.port), unix_socket_directories: "" },
-      ...{ ssl: "on", ssl_cert_file: this.#file("certificate"), ssl_key_file: this.#file("key") },
-      ...{ fsync: "off", shared_buffers: "16MB", hot_standby: "on" },
+      listen_addresses: address,
+      port: String(this.port),
+      unix_socket_directories: "",
+      ssl: "on",
+      ssl_cert_file: this.#file("certificate"),
+      ssl_key_file: this.#file("key"),
+      fsync: "off",
+      shared_buffers: "16MB",
+      hot_standby: "on",
     };
     const child = spawn(
       join(this.#programs, "postgres"),

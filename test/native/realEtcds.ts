@@ -73,9 +73,14 @@ export class RealEtcds {
     const cluster = initial.map((url) => `${url.slice(0, 2)}=${this.#url(url)}`).join(",");
     this.#begins.set(name, this.#log(name).length);
     this.#etcd.start(this.#member(name), [], startAs, [
-      ...["--initial-cluster", cluster],
-      ...["--listen-peer-urls", `${this.#url(name)},${this.#url(`${name}'`)}`],
-      ...["--heartbeat-interval", "50", "--election-timeout", "500"],
+      "--initial-cluster",
+      cluster,
+      "--listen-peer-urls",
+      `${this.#url(name)},${this.#url(`${name}'`)}`,
+      "--heartbeat-interval",
+      "50",
+      "--election-timeout",
+      "500",
     ]);
   }
 

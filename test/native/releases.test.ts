@@ -35,7 +35,10 @@ const put = async (...args: readonly string[]) => {
     [
       join(repository, "scripts/build/releases.mjs"),
       ...args,
-      ...["--from", `http://127.0.0.1:${port}`, "--table", table],
+      "--from",
+      `http://127.0.0.1:${port}`,
+      "--table",
+      table,
     ],
     { reject: false, timeout: 120_000 },
   );

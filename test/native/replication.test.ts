@@ -52,7 +52,9 @@ async function makeBucket(bucket: string, place: Values): Promise<string> {
 
 const versioned = (bucket: string, place: Values) =>
   provider.create(type.versioning, {
-    ...{ bucket, versioningConfiguration: { status: "Enabled" }, ...place },
+    bucket,
+    versioningConfiguration: { status: "Enabled" },
+    ...place,
   });
 
 void describe("replication", { timeout: 120_000 }, () => {
@@ -65,12 +67,18 @@ void describe("replication", { timeout: 120_000 }, () => {
 
   const policyWithout = (sid?: string): Values => {
     const { Statement, ...document } = program.copyRolePolicy({
-      ...{ partition: "aws", region, bucketArn: `arn:aws:s3:::${from}`, keyArn: keys.original },
-      ...{ secondRegion, copyArn: `arn:aws:s3:::${to}`, copyKeyArn: keys.copy },
+      partition: "aws",
+      region,
+      bucketArn: `arn:aws:s3:::${from}`,
+      keyArn: keys.original,
+      secondRegion,
+      copyArn: `arn:aws:s3:::${to}`,
+      copyKeyArn: keys.copy,
     });
     const kept = Statement.filter(({ Sid }) => Sid !== sid);
     return {
-      ...{ name: "copy", role: "copy" },
+      name: "copy",
+      role: "copy",
       policy: JSON.stringify({ ...document, Statement: kept }),
     };
   };
@@ -97,7 +105,10 @@ void describe("replication", { timeout: 120_000 }, () => {
     const policy = JSON.stringify(program.copyBucketPolicy(`arn:aws:s3:::${to}`));
     await provider.create(type.policy, { bucket: to, policy, ...place });
     const rules = ["backups/", "control/cluster.json"].map((prefix, priority) => ({
-      ...{ id: prefix, priority, status: "Enabled", filter: { prefix } },
+      id: prefix,
+      priority,
+      status: "Enabled",
+      filter: { prefix },
       deleteMarkerReplication: { status: "Disabled" },
       sourceSelectionCriteria: { sseKmsEncryptedObjects: { status: "Enabled" } },
       destination: {

@@ -68,8 +68,16 @@ test("the same resource with another operation is an unexpected change", () => {
 
 function look(at: number, up: string, term: number, voters = "m1 m2 m3"): Voters {
   return {
-    ...{ kind: "voters", since: at - 1, at, learners: [], leader: "m1", term, why: "m9: gone" },
-    ...{ voters: voters.split(" "), up: up.split(" "), late: [] },
+    kind: "voters",
+    since: at - 1,
+    at,
+    learners: [],
+    leader: "m1",
+    term,
+    why: "m9: gone",
+    voters: voters.split(" "),
+    up: up.split(" "),
+    late: [],
   };
 }
 
@@ -85,8 +93,14 @@ function request(
 
 function acknowledged(at: number): Line {
   return {
-    ...{ kind: "ack", key: String(at), value: "v", revision: String(at), clusterId: "c" },
-    ...{ endpoint: 0, sentAt: at - 1, at },
+    kind: "ack",
+    key: String(at),
+    value: "v",
+    revision: String(at),
+    clusterId: "c",
+    endpoint: 0,
+    sentAt: at - 1,
+    at,
   };
 }
 

@@ -44,7 +44,12 @@ test("Pulumi infers the recorded schema from the component, so that other langua
   const found = new Analyzer(folder, name, manifest, new Set(["EtcdCluster"])).analyze();
   const { components, typeDefinitions, dependencies } = found;
   const schema = generateSchema(
-    ...([name, version, description, components, typeDefinitions, dependencies] as const),
+    name,
+    version,
+    description,
+    components,
+    typeDefinitions,
+    dependencies,
   );
   const text = `${JSON.stringify(schema, undefined, 2)}\n`;
   if (process.env["UPDATE_GOLDEN"] === "1") writeFileSync(golden, text);

@@ -17,7 +17,10 @@ function library(): Library {
   try {
     buildSync({
       entryPoints: [join(repository, "components", "plan", "machine", "etcdEnvironment.ts")],
-      ...{ bundle: true, platform: "node", format: "cjs", outfile },
+      bundle: true,
+      platform: "node",
+      format: "cjs",
+      outfile,
     });
     return createRequire(import.meta.url)(outfile) as Library;
   } finally {

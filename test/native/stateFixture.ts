@@ -128,7 +128,8 @@ async function record(): Promise<string> {
     cwd: repository,
   });
   const exported = await execa("pulumi", ["stack", "export", "--show-secrets"], {
-    ...{ cwd: repository, env },
+    cwd: repository,
+    env,
   });
   const state = JSON.parse(exported.stdout) as PastState;
   const file = join(pastFolder, `${git.stdout}.json`);
@@ -157,7 +158,9 @@ async function objects(
   encoding: "utf8" | "base64",
 ): Promise<Record<string, string>> {
   const s3 = new S3({
-    ...{ endpoint: frontEndpoint, region: "eu-central-1", forcePathStyle: true },
+    endpoint: frontEndpoint,
+    region: "eu-central-1",
+    forcePathStyle: true,
     credentials: adminCredentials,
   });
   const lists = await Promise.all(prefixes.map((Prefix) => s3.listObjectsV2({ Bucket, Prefix })));

@@ -91,7 +91,9 @@ describe("skipped tests in the summary", () => {
 
   test("jest", () => {
     const [skipped, passed] = ["pending", "passed"].map((status) => ({
-      ...{ fullName: `a plan is ${status}`, status, failureMessages: [] },
+      fullName: `a plan is ${status}`,
+      status,
+      failureMessages: [],
     }));
     const report = { testResults: [{ name: "/p/b.test.ts", assertionResults: [skipped, passed] }] };
     assert.deepEqual(jestCount(JSON.stringify(report)).skipped, ["a plan is pending"]);

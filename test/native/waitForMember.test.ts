@@ -89,7 +89,9 @@ async function makeGroup(
   const data = templateData(id, { InstanceType });
   const template = await makeTemplate(aws, name, data);
   await aws.autoscaling.createAutoScalingGroup({
-    ...{ AutoScalingGroupName: name, MinSize: 1, MaxSize: 1 },
+    AutoScalingGroupName: name,
+    MinSize: 1,
+    MaxSize: 1,
     AvailabilityZones: [`${region}a`],
     LaunchTemplate: { LaunchTemplateId: template, Version: "1" },
   });

@@ -86,15 +86,20 @@ async function pack(data: string, folder: string, name: string, expected: Expect
       rmSync(join(copy, "member/wal", spare), { force: true });
     await execa("fallocate", ["--dig-holes", ...(await segments(copy))]);
     await execa("tar", [
-      ...[
-        "--create",
-        "--file",
-        join(folder, `${name}.tar.gz`),
-        "--use-compress-program",
-        "gzip -9n",
-      ],
-      ...["--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mtime=@0"],
-      ...["--directory", copy, "member"],
+      "--create",
+      "--file",
+      join(folder, `${name}.tar.gz`),
+      "--use-compress-program",
+      "gzip -9n",
+      "--sparse",
+      "--sort=name",
+      "--owner=0",
+      "--group=0",
+      "--numeric-owner",
+      "--mtime=@0",
+      "--directory",
+      copy,
+      "member",
     ]);
     writeFileSync(join(folder, `${name}.json`), `${JSON.stringify(expected, undefined, 2)}\n`);
   } finally {

@@ -19,8 +19,12 @@ function callOf(operation: string, given: Partial<Call> = {}, body = ""): Call {
     fromMachine: true,
   };
   return {
-    ...{ caller: machine, service: "ec2", region: "eu-central-1", operation },
-    ...{ params: new Params(new Map()), request },
+    caller: machine,
+    service: "ec2",
+    region: "eu-central-1",
+    operation,
+    params: new Params(new Map()),
+    request,
     ...given,
   };
 }

@@ -37,12 +37,18 @@ function settingsOf(machine: string, port: number): string {
   const own = join(folder, machine);
   mkdirSync(own);
   const settings: Settings = {
-    ...{ machine, port, requestSeconds, adminToken },
+    machine,
+    port,
+    requestSeconds,
+    adminToken,
     etcd: { endpoints: [`https://${etcdAddress}:2379`], lockSeconds: 5 },
     database: {
       hosts: [...databases],
       port: database.port,
-      ...{ name: "postgres", user: "app", password: database.password, ca: files.ca },
+      name: "postgres",
+      user: "app",
+      password: database.password,
+      ca: files.ca,
     },
   };
   writeFileSync(join(own, settingsFile), JSON.stringify(settings));
@@ -86,7 +92,8 @@ async function ask(
   headers: Record<string, string> = {},
 ): Promise<{ status: number; body: Record<string, unknown> }> {
   const answer = await fetch(`${apps.get(machine)?.url ?? ""}${path}`, {
-    ...{ method, headers },
+    method,
+    headers,
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
   });
   return { status: answer.status, body: (await answer.json()) as Record<string, unknown> };
@@ -111,10 +118,15 @@ void describe(
       etcd = new EtcdProcesses(join(folder, "etcd"), etcdPrograms, etcdAddress);
       member = await etcd.member("m1");
       etcd.start(member, [member], "new", [
-        ...["--listen-client-urls", `${member.clientUrl},https://${etcdAddress}:2379`],
-        ...["--client-cert-auth", "--trusted-ca-file", file("ca.pem", authority.certificate)],
-        ...["--cert-file", file("server.pem", server.certificate)],
-        ...["--key-file", file("server.key", server.key)],
+        "--listen-client-urls",
+        `${member.clientUrl},https://${etcdAddress}:2379`,
+        "--client-cert-auth",
+        "--trusted-ca-file",
+        file("ca.pem", authority.certificate),
+        "--cert-file",
+        file("server.pem", server.certificate),
+        "--key-file",
+        file("server.key", server.key),
       ]);
       const tls = await authority.sign("database", databases);
       database = await PostgresProcesses.create(programs, 15_432, tls);
@@ -133,7 +145,9 @@ void describe(
 
     test("every page names the machine that answered; unknown pages are 404", async () => {
       assert.deepEqual((await ask("a", "GET", "/")).body, {
-        ...{ version: "1.0.18081", machine: "a", flags: {} },
+        version: "1.0.18081",
+        machine: "a",
+        flags: {},
       });
       assert.equal((await ask("a", "GET", "/nothing")).status, 404);
       assert.equal((await ask("a", "DELETE", "/")).status, 404);

@@ -148,7 +148,13 @@ describe("roll", () => {
     const paper = new Paper();
     assert.deepEqual(await roll("new", paper.hands()), ["drain", "install", "join"]);
     assert.deepEqual(paper.log, [
-      ...["drain", "deregister", "install", "install new", "join", "register new", "prune"],
+      "drain",
+      "deregister",
+      "install",
+      "install new",
+      "join",
+      "register new",
+      "prune",
     ]);
     assert.equal(paper.state, "healthy");
     assert.equal(paper.completed, "new");
@@ -172,7 +178,13 @@ describe("roll", () => {
           "it does not serve: it is broken; what was there before is in place again",
     );
     assert.deepEqual(paper.log, [
-      ...["drain", "deregister", "install", "install new", "back", "install old", "register old"],
+      "drain",
+      "deregister",
+      "install",
+      "install new",
+      "back",
+      "install old",
+      "register old",
     ]);
     assert.equal(paper.completed, "old");
   });

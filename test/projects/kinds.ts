@@ -55,7 +55,9 @@ export const kinds: Readonly<Record<string, Kind>> = {
     about: "was made by an older template, and silences what TypeScript 6 says of it",
     packages: { typescript: "6" },
     compilerOptions: {
-      ...{ module: "commonjs", moduleResolution: "node10", ignoreDeprecations: "6.0" },
+      module: "commonjs",
+      moduleResolution: "node10",
+      ignoreDeprecations: "6.0",
     },
   },
   "typescript6-bundler": {

@@ -89,7 +89,7 @@ export function loosened(document: PolicyDocument): PolicyMutant[] {
     const name = statement.Sid ?? String(at);
     if (statement.Effect === "Deny") {
       return [
-        ...[{ what: `${name}: left out`, document: { ...document, Statement: others }, services }],
+        { what: `${name}: left out`, document: { ...document, Statement: others }, services },
         ...tighterDenials(statement).map(({ what, statement: denial }) => ({
           what: `${name}: ${what}`,
           document: { ...document, Statement: [...others, denial] },

@@ -126,11 +126,17 @@ test("calls that a member's role refuses, made on a member with its own credenti
   const { region, bucket } = deployed.scope;
   const s3 = (key: string): string => `https://${bucket}.s3.${region}.amazonaws.com/${key}`;
   const json = (target: string, body: unknown): string[] => [
-    ...["-H", "Content-Type: application/x-amz-json-1.1", "-H", `X-Amz-Target: ${target}`],
-    ...["-d", JSON.stringify(body)],
+    "-H",
+    "Content-Type: application/x-amz-json-1.1",
+    "-H",
+    `X-Amz-Target: ${target}`,
+    "-d",
+    JSON.stringify(body),
   ];
   const ec2 = (query: string): string[] => [
-    ...["-d", `Version=2016-11-15&${query}`, `https://ec2.${region}.amazonaws.com/`],
+    "-d",
+    `Version=2016-11-15&${query}`,
+    `https://ec2.${region}.amazonaws.com/`,
   ];
   const tries: Readonly<Record<string, readonly [string, ...string[]]>> = {
     "another member's key": [
@@ -145,7 +151,13 @@ test("calls that a member's role refuses, made on a member with its own credenti
     "replacing the record blindly": ["s3", "-X", "PUT", "-d", "{}", s3("control/cluster.json")],
     "another member's pointer": ["s3", "-X", "PUT", "-d", "x", s3("config/m2/approved")],
     "another member's report": [
-      ...(["s3", "-X", "PUT", "-H", "If-None-Match: *", "-d", "x"] as const),
+      "s3",
+      "-X",
+      "PUT",
+      "-H",
+      "If-None-Match: *",
+      "-d",
+      "x",
       s3("control/reports/m2.json"),
     ],
     "ending another machine": [

@@ -36,14 +36,21 @@ export interface Documents {
 export function renderedDocuments(): Documents {
   const { accountId, region, cluster, bucket, keyId } = scope;
   const common = {
-    ...{ partition: "aws", accountId, region, cluster },
+    partition: "aws",
+    accountId,
+    region,
+    cluster,
     keyArn: `arn:aws:kms:${region}:${accountId}:key/${keyId}`,
   };
   const bucketArn = `arn:aws:s3:::${bucket}`;
   return {
     member: memberRolePolicy({
-      ...{ ...common, bucketArn, member: names.self, zone: names.zone },
-      ...{ volumeSizeGiB: 20, journal: true },
+      ...common,
+      bucketArn,
+      member: names.self,
+      zone: names.zone,
+      volumeSizeGiB: 20,
+      journal: true,
     }),
     bastion: bastionRolePolicy(common),
     bucket: bucketPolicy(bucketArn),
@@ -63,7 +70,11 @@ export function inForce(asker: Asker, documents: Documents): PoliciesInForce {
   const { accountId, region, cluster } = scope;
   const { bucket, key } = documents;
   const of = (principal: string, role: PolicyDocument | undefined): PoliciesInForce => ({
-    ...{ accountId, principal, role, bucket, key },
+    accountId,
+    principal,
+    role,
+    bucket,
+    key,
   });
   const roleArn = (owner: string): string =>
     `arn:aws:iam::${accountId}:role/${physicalNames(cluster, region).role(owner)}`;

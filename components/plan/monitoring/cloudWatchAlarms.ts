@@ -89,10 +89,15 @@ function watched(
     period: alarm.periodSeconds,
   });
   const query = (id: string, of: string | undefined): AlarmQuery => ({
-    ...{ id, returnData: false, metric: metric(of) },
+    id,
+    returnData: false,
+    metric: metric(of),
   });
   const result = (expression: string): AlarmQuery => ({
-    ...{ id: "result", expression, label: `${alarm.metric} (${alarm.unit})`, returnData: true },
+    id: "result",
+    expression,
+    label: `${alarm.metric} (${alarm.unit})`,
+    returnData: true,
   });
   const members = memberNames(size);
   // With one member there is no list to take the largest of, and AWS does not document whether a list of one is allowed.

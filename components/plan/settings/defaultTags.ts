@@ -22,7 +22,8 @@ export function defaultTagProblems(
     const other = keys.find((each) => each.toLowerCase() === key.toLowerCase());
     if (other !== undefined) {
       found.push({
-        ...{ path, value: key },
+        path,
+        value: key,
         rule: `roles get the provider's default tags too, and IAM does not distinguish this key from ${other}`,
         remedy: "write both the same way",
       });
@@ -31,7 +32,8 @@ export function defaultTagProblems(
   }
   if (keys.length > most) {
     found.push({
-      ...{ path, value: `${keys.length} tags` },
+      path,
+      value: `${keys.length} tags`,
       rule: `with the cluster's own tags there are more than the ${most} that a resource can have`,
       remedy: "leave some out, there or in `tags`",
     });

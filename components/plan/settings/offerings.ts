@@ -42,7 +42,8 @@ export function launches(
   const all = { instanceType: Object.values(zoneOf), bastionInstanceType: [first] };
   return typeSettings
     .map((path) => ({
-      ...{ path, type: after[path] },
+      path,
+      type: after[path],
       zones: (before[path] === after[path] ? zones : all)[path],
     }))
     .filter(({ type, zones: wanted }) => type !== "" && wanted.length > 0);
@@ -91,7 +92,8 @@ export function offeringProblems(
       ? []
       : [
           {
-            ...{ path, value: type },
+            path,
+            value: type,
             rule: `${without.join(" and ")} ${without.length === 1 ? "does" : "do"} not have it; in this account ${there.length === 0 ? "no zone of the region does" : `${[...there].sort().join(", ")} ${there.length === 1 ? "does" : "do"}`}`,
             remedy:
               there.length === 0
@@ -131,7 +133,8 @@ export function imageProblems(
     ? []
     : [
         {
-          ...{ path: "amiId", value: imageId },
+          path: "amiId",
+          value: imageId,
           rule: `this image is for ${processor}, but instanceType ${instanceType} is ${architecture}`,
           remedy: `use an image of Debian 13 for ${architecture}, or leave amiId out`,
         },

@@ -70,8 +70,11 @@ async function createVolume(client: EC2, volumeId: string): Promise<void> {
   const { Volumes = [] } = await client.describeVolumes({ VolumeIds: [volumeId] });
   const [own] = Volumes;
   await client.createVolume({
-    ...{ AvailabilityZone: own?.AvailabilityZone, VolumeType: "gp3", Size: 1 },
-    ...{ Encrypted: true, KmsKeyId: own?.KmsKeyId },
+    AvailabilityZone: own?.AvailabilityZone,
+    VolumeType: "gp3",
+    Size: 1,
+    Encrypted: true,
+    KmsKeyId: own?.KmsKeyId,
     TagSpecifications: [{ ResourceType: "volume", Tags: own?.Tags }],
   });
 }
@@ -135,7 +138,8 @@ async function evict(
   const tags = { cluster, member: member.name };
   const { Volumes = [] } = await ec2(region).describeVolumes({
     Filters: Object.entries(tags).map(([tag, value]) => ({
-      ...{ Name: `tag:etcd-cluster:${tag}`, Values: [value] },
+      Name: `tag:etcd-cluster:${tag}`,
+      Values: [value],
     })),
   });
   // Before its next machine boots and attaches one of them.

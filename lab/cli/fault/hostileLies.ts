@@ -38,10 +38,17 @@ const created = (key: string, body = junk): Lie => ({ key, body, replaces: false
 /** Ways to change the record; all but the last keep it well-formed. */
 const wrongRecords: readonly ((record: ClusterRecord, member: string) => object | string)[] = [
   (record) => ({
-    ...{ ...record, generation: record.generation + 1, epoch: record.epoch + 1, phase: "open" },
-    ...{ joined: [], formed: false },
+    ...record,
+    generation: record.generation + 1,
+    epoch: record.epoch + 1,
+    phase: "open",
+    joined: [],
+    formed: false,
     source: {
-      ...{ kind: "snapshot", key: `control/sources/${junkHash}`, sha256: junkHash, bump: 1 },
+      kind: "snapshot",
+      key: `control/sources/${junkHash}`,
+      sha256: junkHash,
+      bump: 1,
       rank: { generation: record.generation, term: 999, index: 999_999 },
     },
   }),
@@ -79,7 +86,8 @@ const ways: readonly ((seen: Seen, record: ClusterRecord, round: number) => Lie[
     const attested = { ...about, epoch: epoch + round, data, setAside: [] };
     return [
       {
-        ...{ key: `control/reports/${member}.json`, replaces: true },
+        key: `control/reports/${member}.json`,
+        replaces: true,
         body: JSON.stringify({ ...about, epoch, holds: "data" }),
       },
       created(`control/attestations/${epoch + round}/${member}.json`, JSON.stringify(attested)),

@@ -427,7 +427,8 @@ export const kinds: Readonly<Record<string, Kind>> = {
       },
       auth: {
         harm: "none",
-        ...{ blocksWrites: true, alone: true },
+        blocksWrites: true,
+        alone: true,
         expect:
           "clients without a user are refused until the leader's agent turns it off again, within about a minute",
       },

@@ -35,7 +35,11 @@ export function delayPackets(
 ): Promise<() => Promise<void>> {
   return lasting("nsenter", [
     `--net=/run/netns/${router}`,
-    ...["python3", fileURLToPath(new URL("late.py", import.meta.url))],
-    ...[String(milliseconds), String(lost), some.join(), others.join()],
+    "python3",
+    fileURLToPath(new URL("late.py", import.meta.url)),
+    String(milliseconds),
+    String(lost),
+    some.join(),
+    others.join(),
   ]);
 }

@@ -54,7 +54,8 @@ function launched(
   },
 ): AccessRequest[] {
   const kinds = [
-    ...["instance", "volume"],
+    "instance",
+    "volume",
     ...(launch.newInterface ? ["network-interface"] : []),
     ...(launch.spot ? ["spot-instances-request"] : []),
   ];

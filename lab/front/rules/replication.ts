@@ -109,7 +109,9 @@ async function checkPlaces(
 
 const bucketOf = ({ params }: Call): string => params.text("Bucket") ?? "";
 const answer = (code: number, xml = ""): Answer => ({
-  ...{ status: code, headers: { "content-type": "application/xml" }, body: Buffer.from(xml) },
+  status: code,
+  headers: { "content-type": "application/xml" },
+  body: Buffer.from(xml),
 });
 
 /** The configuration of buckets' replication. */

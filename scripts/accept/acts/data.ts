@@ -39,8 +39,12 @@ export async function stopLeader({ stack, signal, answer }: Context): Promise<vo
       electedAfter(
         stopped,
         await stack.on(
-          ...[follower.name, "journalctl", "--unit=etcd.service", "--output=short-unix"],
-          ...["--no-pager", `--since=@${Math.floor(stopped)}`],
+          follower.name,
+          "journalctl",
+          "--unit=etcd.service",
+          "--output=short-unix",
+          "--no-pager",
+          `--since=@${Math.floor(stopped)}`,
         ),
       ),
     );

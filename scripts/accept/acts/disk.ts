@@ -59,7 +59,10 @@ export async function tryVolume(context: Context): Promise<string> {
     { Key: "Name", Value: `${stack.cluster}-blank` },
   ];
   const { VolumeId = "" } = await ec2.createVolume({
-    ...{ AvailabilityZone: bastion.zone, Size: 1, VolumeType: "gp3", Encrypted: true },
+    AvailabilityZone: bastion.zone,
+    Size: 1,
+    VolumeType: "gp3",
+    Encrypted: true,
     KmsKeyId: model?.KmsKeyId,
     TagSpecifications: [{ ResourceType: "volume", Tags }],
   });

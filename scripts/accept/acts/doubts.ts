@@ -57,7 +57,9 @@ async function alarmOfOne({ region, stack }: Context): Promise<string> {
   const Metric = { Namespace: "EtcdCluster", MetricName: "Probe" };
   try {
     await client.putMetricAlarm({
-      ...{ AlarmName, EvaluationPeriods: 1, Threshold: 1 },
+      AlarmName,
+      EvaluationPeriods: 1,
+      Threshold: 1,
       ComparisonOperator: "GreaterThanThreshold",
       Metrics: [
         { Id: "m1", MetricStat: { Metric, Period: 60, Stat: "Maximum" }, ReturnData: false },

@@ -14,11 +14,16 @@ export async function quotaOf(client: EC2, service: string, code: string): Promi
     process.env["AWS_ENDPOINT_URL"] ?? `https://servicequotas.${region}.amazonaws.com`;
   const url = new URL("/", endpoint);
   const signer = new SignatureV4({
-    ...{ credentials: client.config.credentials, region, service: "servicequotas" },
+    credentials: client.config.credentials,
+    region,
+    service: "servicequotas",
     sha256: Sha256,
   });
   const { headers, body } = (await signer.sign({
-    ...{ method: "POST", protocol: url.protocol, hostname: url.hostname, path: "/" },
+    method: "POST",
+    protocol: url.protocol,
+    hostname: url.hostname,
+    path: "/",
     ...(url.port !== "" && { port: Number(url.port) }),
     headers: {
       host: url.host,
@@ -28,7 +33,9 @@ export async function quotaOf(client: EC2, service: string, code: string): Promi
     body: JSON.stringify({ ServiceCode: service, QuotaCode: code }),
   })) as { headers: Record<string, string>; body: string };
   const answer = await fetch(url, {
-    ...{ method: "POST", headers, body },
+    method: "POST",
+    headers,
+    body,
     signal: AbortSignal.timeout(20_000),
   });
   if (!answer.ok) throw new Error(`Service Quotas answers ${answer.status}`);

@@ -40,7 +40,9 @@ export class Run {
     this.#interruption = interruption;
     this.#context = {
       stack: new Stack(cluster, region, log, interruption.ofRun),
-      ...{ region, account, say },
+      region,
+      account,
+      say,
       ec2: new EC2({ region }),
       groups: new AutoScaling({ region }),
       signal: interruption.ofRun,

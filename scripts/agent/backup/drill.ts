@@ -74,8 +74,10 @@ export async function holdDrill(drill: Drill): Promise<DrillResult> {
   const at = Date.now();
   const provenAt = found === undefined ? last?.provenAt : at;
   return {
-    ...{ at, seconds: Math.round((performance.now() - started) / 1000) },
-    ...{ generation, newest: newest.key },
+    at,
+    seconds: Math.round((performance.now() - started) / 1000),
+    generation,
+    newest: newest.key,
     ...(found === undefined ? {} : { proven: found.backup.key, against: found.result }),
     ...(provenAt === undefined ? {} : { provenAt }),
     corrupt: corrupt.slice(0, 8).map(({ key, reason }) => ({ key, reason: reason.slice(0, 500) })),
@@ -120,7 +122,11 @@ export async function restoreForDrill(
   dataDirectory: string,
 ): Promise<void> {
   await restoreSnapshot({
-    ...{ file, dataDirectory, etcdFolder: paths.etcdFolder, bump: 0, token: drillMember },
+    file,
+    dataDirectory,
+    etcdFolder: paths.etcdFolder,
+    bump: 0,
+    token: drillMember,
     member: drillMember,
     initialCluster: `${drillMember}=${drillPeerUrl}`,
     peerUrl: drillPeerUrl,

@@ -272,7 +272,9 @@ async function put(
     member: task.member,
     rank: { generation: task.generation, term: Number(term), index: Number(last) },
     first: Number(first),
-    ...{ committedAt, sha256, isRecent: copy === "recent" },
+    committedAt,
+    sha256,
+    isRecent: copy === "recent",
   });
   // `refused` means that an earlier attempt was stored. The key contains the hash, so it holds the same bytes.
   await insist(() => task.bucket.create(key, bytes, sha256));

@@ -94,8 +94,14 @@ async function bornDatabase(
   const dataDirectory = `${database}.born`;
   await fetchVerified(bucket, source, file, etcdFolder);
   await restoreSnapshot({
-    ...{ file, dataDirectory, etcdFolder, token, bump: source.bump, member: first.name },
-    ...{ initialCluster: initialCluster(birth, initial), peerUrl: peerUrlOf(first.address) },
+    file,
+    dataDirectory,
+    etcdFolder,
+    token,
+    bump: source.bump,
+    member: first.name,
+    initialCluster: initialCluster(birth, initial),
+    peerUrl: peerUrlOf(first.address),
   });
   await rename(join(dataDirectory, "member", "snap", "db"), database);
   await rm(dataDirectory, { recursive: true });

@@ -160,7 +160,9 @@ export async function withJournal(
   const [newest = birthOf(generation, { initial, roster, source, token })] = own;
   const { byLeader, journal } = await leadersCopy(bucket, leaders, own, newest.rank);
   const withLog = (backup: BackupFact): BackupFact => ({
-    ...{ ...backup, journal, byLeader: backup === byLeader },
+    ...backup,
+    journal,
+    byLeader: backup === byLeader,
   });
   return [
     ...(newest.birth === undefined ? [] : [withLog(newest)]),
@@ -213,7 +215,9 @@ function birthOf(generation: number, birth: Birth): BackupFact {
   return source.kind === "new"
     ? { key: "", sha256: "", rank: { generation, term: 0, index: 0 }, birth }
     : {
-        ...{ key: source.key, sha256: source.sha256, birth },
+        key: source.key,
+        sha256: source.sha256,
+        birth,
         rank: { generation, term: 1, index: initial.length },
       };
 }

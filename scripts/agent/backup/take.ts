@@ -58,7 +58,9 @@ async function take(machine: Machine, reason: string): Promise<Backup> {
       const facts = await readDatabase(file);
       const backup = backupOf(machine.member, marker, facts, sha256);
       const metadata = {
-        ...{ reason, "etcd-version": status.version, "cluster-uid": marker.clusterUid },
+        reason,
+        "etcd-version": status.version,
+        "cluster-uid": marker.clusterUid,
         ...(await recorded(etcd, backup.revision)),
       };
       await upload(machine, etcd, marker, backup, file, metadata);

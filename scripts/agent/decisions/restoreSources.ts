@@ -80,7 +80,9 @@ function withLog(backup: BackupFact, readable: (sha256: string) => boolean): Cop
     ? []
     : [
         {
-          ...{ name: last.key, rank: upTo, source: { kind: "backup", backup, upTo } },
+          name: last.key,
+          rank: upTo,
+          source: { kind: "backup", backup, upTo },
           handicap: backup.byLeader === false ? 5 : 4,
         },
       ];

@@ -96,8 +96,18 @@ export async function lookAround(
     announced().catch(() => undefined),
   ]);
   return {
-    ...{ machine, config, record, marker, own, agent, counters, ...backups, distrusted },
-    ...{ members: [own, ...others], alarms, memberCount },
+    machine,
+    config,
+    record,
+    marker,
+    own,
+    agent,
+    counters,
+    ...backups,
+    distrusted,
+    members: [own, ...others],
+    alarms,
+    memberCount,
     certificateDaysLeft: await certificateDaysLeft(Date.now()),
     journaledAt: (await stat(paths.journal).catch(() => undefined))?.mtimeMs,
     journalGapSince: (await stat(paths.journalGap).catch(() => undefined))?.mtimeMs,
@@ -149,7 +159,8 @@ async function askOwn(
   const members = valueOf(list);
   return {
     own: { name, address, status: own, healthy: own !== undefined && members !== undefined },
-    ...{ alarms: valueOf(alarms), memberCount: members?.length },
+    alarms: valueOf(alarms),
+    memberCount: members?.length,
   };
 }
 
@@ -189,7 +200,10 @@ export function defragMembers({ members }: UpkeepView): DefragMember[] {
       ? []
       : [
           {
-            ...{ name, healthy, id: status.id, isLearner: status.isLearner },
+            name,
+            healthy,
+            id: status.id,
+            isLearner: status.isLearner,
             isLeader: status.leader === status.id,
             dbBytes: status.dbSizeBytes,
             inUseBytes: status.dbInUseBytes,

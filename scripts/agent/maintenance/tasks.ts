@@ -147,7 +147,8 @@ class Run {
     this.#state = {
       ...this.#state,
       ...(newest === undefined ? {} : { newest: { key: newest.key, takenAt: newest.takenAt } }),
-      ...{ since: leadsNow === leads ? Math.min(since, now) : now, leads: leadsNow },
+      since: leadsNow === leads ? Math.min(since, now) : now,
+      leads: leadsNow,
     };
     if (newest !== undefined && counters?.logBytes !== undefined) {
       const { startedAt, logBytes: written } = counters;
@@ -200,7 +201,12 @@ class Run {
     const log = logGrowth && status && { bytes: logGrowth.bytes, dbBytes: status.dbSizeBytes };
     return view.bucketProblem === undefined
       ? backupDue({
-          ...{ status, newest, own, since, now, everyMinutes: config.backup.everyMinutes },
+          status,
+          newest,
+          own,
+          since,
+          now,
+          everyMinutes: config.backup.everyMinutes,
           generation: confirmedGeneration(view),
           log: config.backup.journalSeconds === undefined ? undefined : log,
           hasLogGap:
@@ -291,7 +297,10 @@ class Run {
     return alarms === undefined || confirmedGeneration(view) === undefined
       ? { kind: "idle", reason: "the alarms cannot be read, or this is not the cluster's data" }
       : defragAction({
-          ...{ self: this.#machine.member, alarms, now, expected: view.members.length },
+          self: this.#machine.member,
+          alarms,
+          now,
+          expected: view.members.length,
           members: defragMembers(view),
           defragmentedAt: this.#state.defragmentedAt,
         });
@@ -328,7 +337,10 @@ class Run {
     const leadsLong = now - since >= leaderDrillHours * 3_600_000;
     return drillDue({
       isOurs: own.status?.isLearner === false && (this.#drills(view) || leadsLong),
-      ...{ newest: this.#newest, last, now, generation: confirmedGeneration(view) },
+      newest: this.#newest,
+      last,
+      now,
+      generation: confirmedGeneration(view),
       everyHours: this.#drills(view) ? drillEveryHours : leaderDrillHours,
     });
   }

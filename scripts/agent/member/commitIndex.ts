@@ -95,8 +95,14 @@ export class CommitReporter {
         return;
       }
       const report: Report = {
-        ...{ schema: 1, clusterUid, member, epoch, instanceId, volumeId },
-        ...{ holds: "withdrawn", reached },
+        schema: 1,
+        clusterUid,
+        member,
+        epoch,
+        instanceId,
+        volumeId,
+        holds: "withdrawn",
+        reached,
       };
       await putReport(this.#store, report);
       this.#memory.report = report;

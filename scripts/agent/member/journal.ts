@@ -108,8 +108,12 @@ export class JournalWriter {
     const write = async (): Promise<void> => {
       const { generation, roster } = await this.#mayUpload(etcd);
       await keepJournal({
-        ...{ ...how, generation, say, logFolder: paths.writeAheadLog },
-        ...{ member: this.#machine.member, bucket: this.#machine.bucket },
+        ...how,
+        generation,
+        say,
+        logFolder: paths.writeAheadLog,
+        member: this.#machine.member,
+        bucket: this.#machine.bucket,
         roster: roster.map(({ name }) => name),
         reached: (at) => stamp(paths.journal, at),
         gap: (since) =>

@@ -131,7 +131,8 @@ class Agent {
       machine: this.#machine,
       memory: this.#gatherer.memory,
       status: live.status,
-      ...{ desired, facts },
+      desired,
+      facts,
     });
     return this.#after(action, gathered);
   }

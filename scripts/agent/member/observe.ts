@@ -117,7 +117,12 @@ export class Gatherer {
       !(disk.kind === "blank" && ends && service.state !== "active") &&
       (service.state === "active" || (await this.#isApplied(desired)));
     const live = await this.#observer.look({
-      ...{ config, volumeId, disk, record, service, running },
+      config,
+      volumeId,
+      disk,
+      record,
+      service,
+      running,
       unreadable: [...this.memory.unreadable],
       log: this.#log,
     });
@@ -131,7 +136,9 @@ export class Gatherer {
     const good = await this.#good.look(disk, record, live.facts);
     return {
       facts: { self, disk, record, live: live.facts, roll, ...good },
-      ...{ desired, live, service },
+      desired,
+      live,
+      service,
     };
   }
 

@@ -75,7 +75,8 @@ export async function othersAgree(
 ): Promise<boolean> {
   const others = roster.filter(({ name }) => name !== member);
   const seen = await answersOfVoters(located(list, others), tls, async (endpoint, status) => ({
-    ...{ status, alarms: await endpoint.alarms() },
+    status,
+    alarms: await endpoint.alarms(),
   }));
   const sound = soundVoters(list, [...seen.values()]);
   const keys = await compareKeys(others, list, tls);

@@ -96,7 +96,11 @@ async function attempt(
     throw new Refusal("the cluster has a quorum, and nothing is restored while it serves");
   }
   const context: Context = {
-    ...{ machine, desired, facts, memory: gatherer.memory, status: live.status },
+    machine,
+    desired,
+    facts,
+    memory: gatherer.memory,
+    status: live.status,
   };
   const answer = await describe(context, record, wish);
   if (wish.confirm === undefined) {

@@ -60,7 +60,12 @@ async function attestationOf(context: Context, record: ClusterRecord): Promise<A
     throw new Error(`the volume is ${disk.kind} now, but was ${context.facts.disk.kind}`);
   }
   return {
-    ...{ schema: 1, clusterUid, member, epoch, instanceId, volumeId },
+    schema: 1,
+    clusterUid,
+    member,
+    epoch,
+    instanceId,
+    volumeId,
     ...unreadableSource(context, record),
     ...(disk.kind === "data" ? { data: await ownData(disk) } : {}),
     setAside: mounted

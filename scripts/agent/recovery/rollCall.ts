@@ -34,7 +34,13 @@ export async function report(
   // The report is replaced, so it has to repeat what the last one said.
   const reached = (await ownReport(bucket, context.memory, member, clusterUid))?.reached;
   const content: Report = {
-    ...{ schema: 1, clusterUid, member, epoch, instanceId, volumeId, holds },
+    schema: 1,
+    clusterUid,
+    member,
+    epoch,
+    instanceId,
+    volumeId,
+    holds,
     ...(commit === undefined ? {} : { commit: Number(commit) }),
     ...unreadableSource(context, record),
     ...(reached === undefined ? {} : { reached }),

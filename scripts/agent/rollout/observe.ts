@@ -47,7 +47,12 @@ export async function turnFacts(
   return {
     sizes: running ? sizes : [...sizes, ...(await sizeOnVolume(config.member))],
     member: config.member,
-    ...{ change, running, record, list, voices, cluster },
+    change,
+    running,
+    record,
+    list,
+    voices,
+    cluster,
     generation: marker?.generation,
   };
 }
@@ -85,7 +90,12 @@ async function voice(endpoint: EtcdEndpoint): Promise<Voice & Omit<DatabaseSize,
   const [status, alarms] = await Promise.all([endpoint.status(), endpoint.alarms()]);
   const { id, clusterId, version, leader, isLearner } = status;
   return {
-    ...{ id, clusterId, version, leader, isLearner, alarms },
+    id,
+    clusterId,
+    version,
+    leader,
+    isLearner,
+    alarms,
     dbBytes: status.dbSizeBytes,
     inUseBytes: status.dbInUseBytes,
     committed: status.raftIndex,

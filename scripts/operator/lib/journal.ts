@@ -14,7 +14,10 @@ const timeoutSeconds = 3600;
  * is short.
  */
 const behindEtcd = [
-  ...["Nice=15", "CPUWeight=10", "OOMScoreAdjust=500", "IOWriteBandwidthMax=/var/lib/etcd 60M"],
+  "Nice=15",
+  "CPUWeight=10",
+  "OOMScoreAdjust=500",
+  "IOWriteBandwidthMax=/var/lib/etcd 60M",
   `RuntimeMaxSec=${timeoutSeconds}`,
 ].flatMap((property) => ["--property", property]);
 
@@ -26,7 +29,12 @@ export async function askBesideEtcd<T extends object>(
   schema: z.ZodType<T>,
 ): Promise<T> {
   const command = [
-    ...["systemd-run", "--quiet", "--pipe", "--wait", "--collect", ...behindEtcd],
+    "systemd-run",
+    "--quiet",
+    "--pipe",
+    "--wait",
+    "--collect",
+    ...behindEtcd,
     // systemd would expand variables.
     ...[agentProgram, ...args].map((word) => word.replaceAll("$", () => "$$")),
   ];

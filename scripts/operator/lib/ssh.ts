@@ -151,7 +151,10 @@ export class Way {
     const argv = ["sh", "-c", script, "sh", agentProgram, ...args];
     const command = remoteCommand(argv, { root: true });
     const child = execa("ssh", [...this.sshWords(member), command], {
-      ...{ reject: false, stdin: "ignore", buffer: { stdout: false }, maxBuffer: 64 * 1024 },
+      reject: false,
+      stdin: "ignore",
+      buffer: { stdout: false },
+      maxBuffer: 64 * 1024,
     });
     let rest = "";
     child.stdout.setEncoding("utf8").on("data", (chunk: string) => {

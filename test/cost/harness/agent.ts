@@ -83,7 +83,11 @@ export async function used(member: Member): Promise<Used> {
 /** How often upkeep ended since a time, seconds since 1970. */
 export async function upkeepRuns(member: Member, since: number): Promise<number> {
   const { stdout } = await on(member, [
-    ...["journalctl", `--unit=${upkeep}`, `--since=@${since}`, "--output=cat", "--no-pager"],
+    "journalctl",
+    `--unit=${upkeep}`,
+    `--since=@${since}`,
+    "--output=cat",
+    "--no-pager",
   ]);
   return stdout.split("\n").filter((line) => /Deactivated successfully|Finished /.test(line))
     .length;

@@ -46,9 +46,16 @@ export class Benchmark {
     const { stdout } = await must(
       "nsenter",
       [
-        ...[`--net=${this.#namespace}`, this.#program, `--endpoints=${endpoints.join(",")}`],
-        ...[`--cacert=${file("ca")}`, `--cert=${file("certificate")}`, `--key=${file("key")}`],
-        ...[...load, "put", `--total=${total}`, ...put],
+        `--net=${this.#namespace}`,
+        this.#program,
+        `--endpoints=${endpoints.join(",")}`,
+        `--cacert=${file("ca")}`,
+        `--cert=${file("certificate")}`,
+        `--key=${file("key")}`,
+        ...load,
+        "put",
+        `--total=${total}`,
+        ...put,
       ],
       { timeoutSeconds: 300 },
     );

@@ -43,7 +43,10 @@ async function send(kind: Sent["kind"], round: number): Promise<Sent> {
   const began = Date.now();
   try {
     const sent = request({
-      ...{ host, method, path, timeout: patienceMs },
+      host,
+      method,
+      path,
+      timeout: patienceMs,
       agent: kind === "kept-alive page" ? lasting : false,
       headers: { "content-length": Buffer.byteLength(body) },
       signal: AbortSignal.timeout(patienceMs),
@@ -52,7 +55,10 @@ async function send(kind: Sent["kind"], round: number): Promise<Sent> {
     const [response] = (await once(sent, "response")) as [import("node:http").IncomingMessage];
     const answer = JSON.parse(await text(response)) as Record<string, unknown>;
     return {
-      ...{ kind, began, ended: Date.now(), status: response.statusCode ?? 0 },
+      kind,
+      began,
+      ended: Date.now(),
+      status: response.statusCode ?? 0,
       by: String(response.headers["x-served-by"]),
       ...(kind === "note" ? { what: id } : {}),
       ...(kind === "visit" ? { what: String(answer["visits"]) } : {}),

@@ -20,8 +20,13 @@ export class Traffic {
     this.#child = spawn(
       "nsenter",
       [
-        ...["-t", String(pid), "-n", process.execPath, "--disable-warning=ExperimentalWarning"],
-        ...[join(import.meta.dirname, "requests.ts"), ...addresses],
+        "-t",
+        String(pid),
+        "-n",
+        process.execPath,
+        "--disable-warning=ExperimentalWarning",
+        join(import.meta.dirname, "requests.ts"),
+        ...addresses,
       ],
       { stdio: ["pipe", "pipe", "inherit"] },
     );

@@ -200,7 +200,10 @@ export class Cluster {
   ): Promise<WriterProcess> {
     const { tls } = this.#deployed;
     return WriterProcess.start({
-      ...{ members: this.declared, prefix, streams, tls },
+      members: this.declared,
+      prefix,
+      streams,
+      tls,
       machineId: machineId ?? (await bastionId()),
       ...(user === undefined ? {} : { as: { ca: tls.ca, ...this.#pairOf(user) } }),
       ...load,

@@ -57,10 +57,22 @@ export class HistoryJudge {
       return join(folder, name);
     };
     const [first = program, ...others] = [
-      ...[...wrapper, program, "-out", folder, "-duration", "30m", "-rate", String(requests(100))],
-      ...["-endpoints", addresses.map((address) => `https://${address}:2379`).join(",")],
-      ...["-cacert", file("ca.crt", tls.ca), "-cert", file("client.crt", tls.certificate)],
-      ...["-key", file("client.key", tls.key)],
+      ...wrapper,
+      program,
+      "-out",
+      folder,
+      "-duration",
+      "30m",
+      "-rate",
+      String(requests(100)),
+      "-endpoints",
+      addresses.map((address) => `https://${address}:2379`).join(","),
+      "-cacert",
+      file("ca.crt", tls.ca),
+      "-cert",
+      file("client.crt", tls.certificate),
+      "-key",
+      file("client.key", tls.key),
     ];
     return new HistoryJudge(folder, program, [first, ...others]);
   }

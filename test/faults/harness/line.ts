@@ -228,7 +228,11 @@ async function runLine(
   const ids = Object.values(content.clusterIds);
   assert.equal(new Set(ids).size, 1, JSON.stringify(content.clusterIds));
   await definition.check?.(stage, {
-    ...{ made, verdict, before: start, back, result },
+    made,
+    verdict,
+    before: start,
+    back,
+    result,
   });
   await cluster.verify();
   return result;

@@ -138,7 +138,10 @@ export async function etcdctl(member: Member, ...argv: readonly string[]): Promi
 /** How often systemd has restarted a member's etcd by itself on this machine. */
 export async function etcdRestarts(member: Member): Promise<number> {
   const { stdout } = await on(member, [
-    ...["journalctl", "--unit=etcd.service", "--output=cat", "--no-pager"],
+    "journalctl",
+    "--unit=etcd.service",
+    "--output=cat",
+    "--no-pager",
   ]);
   return stdout.split("\n").filter((text) => text.includes("Scheduled restart job")).length;
 }

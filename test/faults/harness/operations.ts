@@ -31,8 +31,13 @@ function operationsTable(results: readonly Result[]): string {
     ];
   });
   const header = [
-    ...["fault", "what happens", "acknowledged", "lost"],
-    ...["longest gap in writes", "all healthy after", "name"],
+    "fault",
+    "what happens",
+    "acknowledged",
+    "lost",
+    "longest gap in writes",
+    "all healthy after",
+    "name",
   ];
   return [header, header.map(() => "---"), ...rows]
     .map((cells) => `| ${cells.join(" | ")} |`)

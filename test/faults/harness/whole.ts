@@ -8,7 +8,11 @@ export function assertWhole(verdict: Verdict, clusters: number): void {
   const { lost, duplicates, mismatches, wrongRevisions, strangers, violations } = verdict;
   const wrong = {
     lost: lost.map(({ key, revision }) => `${key} at ${revision}`),
-    ...{ duplicates, mismatches, wrongRevisions, strangers, violations },
+    duplicates,
+    mismatches,
+    wrongRevisions,
+    strangers,
+    violations,
   };
   const found = Object.entries(wrong).filter(([, cases]) => cases.length > 0);
   assert.deepEqual(

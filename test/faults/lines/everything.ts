@@ -82,7 +82,10 @@ function corruptBackup(): void {
       const said = await Promise.all(
         (await stage.cluster.members()).map(async (member) => {
           const { stdout } = await on(member, [
-            ...["journalctl", "--unit=agent-boot.service", "--output=cat", "--no-pager"],
+            "journalctl",
+            "--unit=agent-boot.service",
+            "--output=cat",
+            "--no-pager",
           ]);
           return stdout
             .split("\n")

@@ -12,7 +12,9 @@ import { now } from "../writer/clock.ts";
 /** Names of the alarms that are raised about a member. */
 async function raisedAbout({ region }: Cluster, member: string): Promise<string[]> {
   const client = new CloudWatch({
-    ...{ region, endpoint: frontEndpoint, credentials: adminCredentials },
+    region,
+    endpoint: frontEndpoint,
+    credentials: adminCredentials,
   });
   const { MetricAlarms = [] } = await client.describeAlarms({});
   return MetricAlarms.flatMap(({ AlarmName = "", StateValue }) =>

@@ -90,12 +90,10 @@ export function kindLines(): void {
   for (const [name, what, fault] of lines) {
     const { expect: then, blocksWrites } = wayOf(kinds[fault.kind]?.ways ?? {}, fault.how);
     line({
-      ...{
-        name,
-        what,
-        then,
-        served: blocksWrites !== true && !["all", "followers"].includes(fault.member),
-      },
+      name,
+      what,
+      then,
+      served: blocksWrites !== true && !["all", "followers"].includes(fault.member),
       withinSeconds: 240,
       act: async ({ cluster, note }) => {
         const at = now();

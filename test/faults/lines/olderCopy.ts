@@ -100,7 +100,10 @@ export function olderCopy(): void {
       stage.note("set aside", aside.join(", "));
       const member = await memberNow(stage.cluster, name);
       const { stdout } = await on(member, [
-        ...["journalctl", "--unit=agent-boot.service", "--output=cat", "--no-pager"],
+        "journalctl",
+        "--unit=agent-boot.service",
+        "--output=cat",
+        "--no-pager",
       ]);
       const said = stdout.split("\n").find((each) => each.includes("an older copy of the volume"));
       assert.ok(said, "it was not known as an older copy");

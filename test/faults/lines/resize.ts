@@ -158,7 +158,12 @@ async function resizeAgainAndAgain(
 }
 
 const resizeTo = (members: readonly string[]): string[] => [
-  ...["etcd-agent", "resize", "--members", members.join(","), "--timeout-seconds", "60"],
+  "etcd-agent",
+  "resize",
+  "--members",
+  members.join(","),
+  "--timeout-seconds",
+  "60",
 ];
 
 /** Runs a resize with a failpoint, and returns whether it died there. */

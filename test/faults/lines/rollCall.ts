@@ -20,12 +20,23 @@ const early = {
 /** The steps from there to the next generation. */
 const late = {
   survivor: [
-    ...["propose:recover", "propose:upload", "propose:verify", "propose:put"],
-    ...["setAside:stop", "setAside:rename"],
+    "propose:recover",
+    "propose:upload",
+    "propose:verify",
+    "propose:put",
+    "setAside:stop",
+    "setAside:rename",
   ],
   others: [
-    ...["restore:format", "restore:fetch", "restore:restore", "restore:intent", "restore:join"],
-    ...["restore:marker", "restore:rename", "start:settings", "start:etcd"],
+    "restore:format",
+    "restore:fetch",
+    "restore:restore",
+    "restore:intent",
+    "restore:join",
+    "restore:marker",
+    "restore:rename",
+    "start:settings",
+    "start:etcd",
   ],
 } as const;
 

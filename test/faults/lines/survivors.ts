@@ -214,7 +214,10 @@ function foreignAlarm(from: "survivor" | "backup"): void {
       const said = await Promise.all(
         (await stage.cluster.members()).map(async (member) => {
           const { stdout } = await on(member, [
-            ...["journalctl", "--unit=agent-boot.service", "--output=cat", "--no-pager"],
+            "journalctl",
+            "--unit=agent-boot.service",
+            "--output=cat",
+            "--no-pager",
           ]);
           return stdout.split("\n").find((each) => each.includes(`of ${stranger}`));
         }),

@@ -197,7 +197,9 @@ export class Endpoint {
       client.cluster.memberList({ linearizable: false }, options),
     );
     return members.map(({ ID, name, isLearner, clientURLs }) => ({
-      ...{ name, id: hex(ID), isLearner },
+      name,
+      id: hex(ID),
+      isLearner,
       address: clientURLs.map((url) => new URL(url).hostname)[0],
     }));
   }

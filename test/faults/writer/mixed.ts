@@ -138,8 +138,14 @@ export class MixedClient {
     sentAt: number,
   ): void {
     this.#journal.add({
-      ...{ kind: "ack", key, value, revision: String(revision), clusterId },
-      ...{ endpoint: this.#at, sentAt, at: now() },
+      kind: "ack",
+      key,
+      value,
+      revision: String(revision),
+      clusterId,
+      endpoint: this.#at,
+      sentAt,
+      at: now(),
     });
     if (found !== undefined && found !== value) this.#violation(`${key} holds ${found}`);
     if (revision <= floor) {

@@ -64,8 +64,10 @@ export class Writer {
   constructor(addresses: readonly string[], pki: string, clients: number) {
     const file = (name: string): Buffer => readFileSync(join(pki, name));
     this.#agent = new Agent({
-      ...{ keepAlive: true, ca: file("client-ca.crt") },
-      ...{ cert: file("agent.crt"), key: file("agent.key") },
+      keepAlive: true,
+      ca: file("client-ca.crt"),
+      cert: file("agent.crt"),
+      key: file("agent.key"),
     });
     this.acknowledged = Array.from({ length: clients }, () => []);
     this.#ended = Promise.all(
@@ -104,7 +106,7 @@ export class Writer {
     return new Promise((resolve, reject) => {
       const path = `/v3/${method}`;
       const call = request(
-        { ...{ host, path, port: 2379, method: "POST" }, agent: this.#agent, timeout: 10_000 },
+        { host, path, port: 2379, method: "POST", agent: this.#agent, timeout: 10_000 },
         (answer) => {
           let text = "";
           answer.setEncoding("utf8");

@@ -16,17 +16,16 @@ export interface Differences {
 
 /** What Pulumi needs of a checkout. */
 const copied = [
-  ...["Pulumi.yaml", "package.json"],
-  ...[
-    "index.ts",
-    "config.ts",
-    "components",
-    "scripts/boot.sh",
-    "scripts/bastion.sh",
-    "scripts/wait.py",
-    "scripts/reach.mjs",
-    "scripts/program",
-  ],
+  "Pulumi.yaml",
+  "package.json",
+  "index.ts",
+  "config.ts",
+  "components",
+  "scripts/boot.sh",
+  "scripts/bastion.sh",
+  "scripts/wait.py",
+  "scripts/reach.mjs",
+  "scripts/program",
 ] as const;
 
 /** Another release of the program in a folder of its own, as after a `git pull`. Its configuration is this checkout's. */

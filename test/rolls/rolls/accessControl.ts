@@ -25,10 +25,18 @@ async function strangerRefused(stage: Stage): Promise<string | undefined> {
   const { code, stdout, stderr } = await inside(
     machine.pid,
     [
-      ...["/usr/local/bin/etcdctl", "--endpoints", "https://127.0.0.1:2379"],
-      ...["--cacert", `${pki}/client-ca.crt`],
-      ...["--cert", `${pki}/server.crt`, "--key", `${pki}/server.key`],
-      ...["put", "rolls/stranger", "1"],
+      "/usr/local/bin/etcdctl",
+      "--endpoints",
+      "https://127.0.0.1:2379",
+      "--cacert",
+      `${pki}/client-ca.crt`,
+      "--cert",
+      `${pki}/server.crt`,
+      "--key",
+      `${pki}/server.key`,
+      "put",
+      "rolls/stranger",
+      "1",
     ],
     { timeoutSeconds: 30 },
   );

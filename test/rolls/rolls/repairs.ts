@@ -97,7 +97,11 @@ async function breakProgram({ stack }: Stage): Promise<void> {
   await killEtcd([second]);
   await waitFor("m2's etcd to fail again and again", 60, async () => {
     const { stdout } = await on(second, [
-      ...["systemctl", "show", "--property=NRestarts", "--value", "etcd.service"],
+      "systemctl",
+      "show",
+      "--property=NRestarts",
+      "--value",
+      "etcd.service",
     ]);
     return Number(stdout) >= 3 ? true : undefined;
   });

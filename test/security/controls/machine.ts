@@ -275,7 +275,10 @@ const processes: readonly Control<Facts>[] = [
     sources: ["DESIGN 3"],
     check: ({ listeners, address }) => {
       const wanted = [
-        ...["127.0.0.1:2379", "127.0.0.1:2381", "0.0.0.0:22", "[::]:22"],
+        "127.0.0.1:2379",
+        "127.0.0.1:2381",
+        "0.0.0.0:22",
+        "[::]:22",
         ...[2379, 2380, 2381].map((port) => `${address}:${port}`),
       ];
       return [

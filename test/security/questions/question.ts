@@ -49,7 +49,10 @@ function ask(allowed: boolean, as: Asker, rows: readonly Row[]): Question[] {
     const isWhole = rest === "*" || rest.startsWith("arn:");
     const resource = isWhole ? rest : `${arns[action.split(":")[0] ?? ""] ?? ""}${rest}`;
     return {
-      ...{ what, as, allowed, action },
+      what,
+      as,
+      allowed,
+      action,
       resource: resource.replace(/\/$/, ""),
       context: Object.fromEntries(values),
     };

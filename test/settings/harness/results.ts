@@ -21,7 +21,11 @@ export function settingTable(results: readonly SettingResult[]): string {
   return table(
     ["setting", "class", "what happened", "seconds", "failed requests"],
     results.map(({ setting, kind, what, seconds, failed }) => [
-      ...[setting, kind, what, seconds.toFixed(0), String(failed)],
+      setting,
+      kind,
+      what,
+      seconds.toFixed(0),
+      String(failed),
     ]),
   );
 }

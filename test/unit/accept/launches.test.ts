@@ -8,7 +8,10 @@ const at = (second: number): Date => new Date(1e12 + second * 1000);
 
 function launch(from: number, to: number | undefined, StatusCode: string): Activity {
   return {
-    ...{ ActivityId: "", AutoScalingGroupName: "", Cause: "", StatusCode },
+    ActivityId: "",
+    AutoScalingGroupName: "",
+    Cause: "",
+    StatusCode,
     Description: "Launching a new EC2 instance",
     StartTime: at(from),
     EndTime: to === undefined ? undefined : at(to),
@@ -28,12 +31,16 @@ test("refused launches and the successful one, newest first as AWS lists them", 
     launch(-500, -480, "Successful"),
   ];
   expect(launchesSince(at(0), activities)).toEqual({
-    ...{ launchBegun: 20, launchesFailed: 2, launchRetried: 60, launched: 12 },
+    launchBegun: 20,
+    launchesFailed: 2,
+    launchRetried: 60,
+    launched: 12,
   });
 });
 
 test("no duration for a launch that is still running", () => {
   expect(launchesSince(at(0), [launch(5, undefined, "InProgress")])).toEqual({
-    ...{ launchBegun: 5, launchesFailed: 0 },
+    launchBegun: 5,
+    launchesFailed: 0,
   });
 });

@@ -25,7 +25,12 @@ test("commands that always work first, then names, then what has to be deleted l
 
 test("the report has numbers, and no names", () => {
   expect(leftInWords(left)).toEqual([
-    ...["1 × vpc", "1 × Bucket", "1 × i", "2 × vol", "1 × Role", "1 × Group"],
+    "1 × vpc",
+    "1 × Bucket",
+    "1 × i",
+    "2 × vol",
+    "1 × Role",
+    "1 × Group",
   ]);
   expect(typeOfId("eipalloc-0123")).toBe("eipalloc-");
 });

@@ -7,8 +7,12 @@ import { firstSettings } from "../../../scripts/accept/settings.ts";
 const cluster = "accept-0123abcd";
 const owner = { host: "laptop", pid: 4711, started: "boot-1 180284" };
 const settings = firstSettings({
-  ...{ cluster, owner, region: "eu-west-1", account: "012345678901" },
-  ...{ zones: [], adminCidrs: [] },
+  cluster,
+  owner,
+  region: "eu-west-1",
+  account: "012345678901",
+  zones: [],
+  adminCidrs: [],
 });
 const text = (more: object = {}): string => stringify({ config: { ...settings, ...more } });
 

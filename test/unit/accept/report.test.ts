@@ -31,7 +31,10 @@ describe("the verdict", () => {
   test("slower than the lab is harder, faster is kinder", () => {
     const question = { asks: "", lab: [2, 4] } as const;
     expect([1.9, 2, 4, 4.1].map((answer) => verdictOn(question, answer))).toEqual([
-      ...["kinder", "as the lab", "as the lab", "harder"],
+      "kinder",
+      "as the lab",
+      "as the lab",
+      "harder",
     ]);
     expect(verdictOn(question, "for ever")).toBe("harder");
   });
@@ -85,7 +88,9 @@ describe("the report", () => {
 
   test("as JSON: the same, with verdicts", () => {
     expect(JSON.parse(jsonOf(passed))).toMatchObject({
-      ...{ format: 1, passed: true, answers: { machineEnded: 200 } },
+      format: 1,
+      passed: true,
+      answers: { machineEnded: 200 },
       verdicts: { machineEnded: "harder", blankVolume: "kinder", scheduler: "not answered" },
     });
   });

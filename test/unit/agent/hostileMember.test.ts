@@ -172,7 +172,8 @@ describe("with keys under backups/m2/", () => {
     // A survivor of the record's generation goes before all that.
     const attestations = [attestation("m1", holding("m1")), ...blank.slice(1)];
     expect(judgeRoll(called, { ...roll, attestations, backups })).toMatchObject({
-      ...{ kind: "source", copy: { name: "m1" } },
+      kind: "source",
+      copy: { name: "m1" },
     });
   });
 });
@@ -195,8 +196,10 @@ it("by reporting the newest backup as unreadable, m2 does not make it unusable f
 describe("with a record of the next generation, and a source of its own", () => {
   const source: ClusterRecord["source"] = {
     kind: "snapshot",
-    ...{ key: `control/sources/${"a".repeat(64)}`, sha256: "a".repeat(64) },
-    ...{ rank: { generation: 1, term: 9, index: 9 }, bump: 1 },
+    key: `control/sources/${"a".repeat(64)}`,
+    sha256: "a".repeat(64),
+    rank: { generation: 1, term: 9, index: 9 },
+    bump: 1,
   };
   const put = present({ generation: 2, epoch: 3, joined: [], formed: false, source });
 
@@ -234,7 +237,8 @@ describe("with a record of the next generation, and a source of its own", () => 
     const running = { ...live, running: true, quorum: true, ownCluster: "alive" } as const;
     const lastGood = record();
     expect(nextAction(facts({ record: view, live: running, lastGood }))).toMatchObject({
-      ...{ kind: "correctRecord", lastGood },
+      kind: "correctRecord",
+      lastGood,
     });
     // While S3 does not answer, nothing is changed.
     expect(word(nextAction(facts({ record: unreachable, live: running })))).toBe("idle");
@@ -307,7 +311,10 @@ describe("with a log under journal/m2/", () => {
   const called = record({ phase: "rollCall", epoch: 2 });
   const piece = (member: string, term: number, first: number, last: number): string =>
     journalKey({
-      ...{ member, first, rank: { generation: 1, term, index: last }, committedAt: noon },
+      member,
+      first,
+      rank: { generation: 1, term, index: last },
+      committedAt: noon,
       sha256: `${member.slice(1)}${term}`.padEnd(64, "0"),
     });
   const word = (member: string, term: number, leader: string): string =>

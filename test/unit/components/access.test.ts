@@ -74,7 +74,9 @@ test("directly: Pulumi's machine waits, and the administrators' blocks reach the
     "etcd-firewall-members-ssh-from-10-42-200-0-24",
   );
   expect(rule.inputs).toMatchObject({
-    ...{ securityGroupId: "etcd-firewall-members-id", fromPort: 22, toPort: 22 },
+    securityGroupId: "etcd-firewall-members-id",
+    fromPort: 22,
+    toPort: 22,
     cidrIpv4: "10.42.200.0/24",
   });
   expect(found.all("aws:ec2/instance:Instance")).toEqual([]);

@@ -78,7 +78,10 @@ test("S3 copies what is needed to recover, with a role of its own", () => {
   expect(role).toBe("arn:aws:iam::123456789012:role/platform/etcd-backup-copy-eu-central-1");
   const each = rules as { filter: { prefix: string }; priority: number }[];
   expect(each.map(({ filter }) => filter.prefix)).toEqual([
-    ...["backups/", "journal/", "control/cluster.json", "control/sources/"],
+    "backups/",
+    "journal/",
+    "control/cluster.json",
+    "control/sources/",
   ]);
   expect(new Set(each.map(({ priority }) => priority)).size).toBe(4);
   for (const rule of each) {

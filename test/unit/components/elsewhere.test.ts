@@ -154,7 +154,11 @@ describe("a connection", () => {
     const { value: own, secret } = await resolve(result.connection);
     const { value: other, secret: otherSecret } = await resolve(issued);
     expect(Object.keys(own).sort()).toEqual([
-      ...["caCertificate", "certificate", "endpoints", "key", "loadBalancerEndpoint"],
+      "caCertificate",
+      "certificate",
+      "endpoints",
+      "key",
+      "loadBalancerEndpoint",
     ]);
     expect(own.endpoints).toEqual((await resolve(result.clientEndpoints)).value);
     expect(own.key).toBe((await resolve(result.clientKey)).value);

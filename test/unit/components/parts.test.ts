@@ -377,12 +377,21 @@ describe("the exchange of authorities", () => {
     const both = await made("2+1");
     expect(both("LocallySignedCert")).toEqual(
       [
-        ...["client-ca", "client-ca-2", "peer-ca", "peer-ca-2"],
-        ...["m1-agent@2", "m1-peer@2", "m1-server@2", "operator@2"],
+        "client-ca",
+        "client-ca-2",
+        "peer-ca",
+        "peer-ca-2",
+        "m1-agent@2",
+        "m1-peer@2",
+        "m1-server@2",
+        "operator@2",
       ].sort(),
     );
     expect(both("SelfSignedCert")).toEqual([
-      ...["client-ca", "client-ca-2", "client-root", "peer-root"],
+      "client-ca",
+      "client-ca-2",
+      "client-root",
+      "peer-root",
     ]);
     const kinds = ["agent-key", "peer-key", "server-key"];
     expect(both("Parameter").filter((name) => name.startsWith("m1-"))).toEqual(
@@ -395,7 +404,10 @@ describe("the exchange of authorities", () => {
     expect(second("LocallySignedCert")).toContain("client-ca");
     expect(second("SelfSignedCert")).toEqual(["client-ca-2", "client-root", "peer-root"]);
     expect(second("Parameter").filter((name) => name.startsWith("m1-"))).toEqual([
-      ...["m1-agent-key-2", "m1-peer-key-2", "m1-server-key-2", "m1-ssh-host-key"],
+      "m1-agent-key-2",
+      "m1-peer-key-2",
+      "m1-server-key-2",
+      "m1-ssh-host-key",
     ]);
   });
 

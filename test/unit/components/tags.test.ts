@@ -74,7 +74,8 @@ test("what AWS launches has them too, and the provider's default tags, which do 
   );
   const bastion = cluster.find("aws:ec2/instance:Instance", "etcd-bastion");
   expect(bastion.inputs["volumeTags"]).toEqual({
-    ...{ ...account, "etcd-cluster:cluster": "etcd" },
+    ...account,
+    "etcd-cluster:cluster": "etcd",
     Name: "etcd-bastion",
   });
 });

@@ -20,11 +20,17 @@ jest.mock("../../../components/machineFiles.ts", () => ({
 }));
 
 const members = ["a", "b", "c"].map((letter, index) => ({
-  ...{ name: `m${index + 1}`, zone: `eu-central-1${letter}`, address: `10.42.${index * 16}.4` },
-  ...{ volumeId: `vol-0000000${index + 1}`, groupName: `etcd-m${index + 1}` },
+  name: `m${index + 1}`,
+  zone: `eu-central-1${letter}`,
+  address: `10.42.${index * 16}.4`,
+  volumeId: `vol-0000000${index + 1}`,
+  groupName: `etcd-m${index + 1}`,
 }));
 const shape = {
-  ...{ etcdVersion: "3.6.14", size: 3, volumeSizeGiB: 20, kmsKey: "" },
+  etcdVersion: "3.6.14",
+  size: 3,
+  volumeSizeGiB: 20,
+  kmsKey: "",
   certificateAuthorities: "1",
 };
 /** What the version before this one left, and this one. */

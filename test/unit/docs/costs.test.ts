@@ -47,9 +47,14 @@ const busy: Usage = { databaseGiB: 1, writtenGB: 100, balancedGB: 100, secondsWr
 /** What examples/single-node asks for. */
 const single: EtcdClusterArgs = {
   ...stack("dev"),
-  ...{ clusterName: "single", size: 1, zones: ["eu-central-1a"], egress: Egress.vpcEndpoints },
-  ...{ instanceType: "t3.micro", bastionInstanceType: "t3.nano" },
-  ...{ backendQuotaGiB: 0.5, volumeSizeGiB: 8 },
+  clusterName: "single",
+  size: 1,
+  zones: ["eu-central-1a"],
+  egress: Egress.vpcEndpoints,
+  instanceType: "t3.micro",
+  bastionInstanceType: "t3.nano",
+  backendQuotaGiB: 0.5,
+  volumeSizeGiB: 8,
   monitoring: { enabled: false },
 };
 
@@ -76,7 +81,8 @@ function agentsOf(args: EtcdClusterArgs, rules: Counted): AgentWork {
   const followers = rules.members.length - 1;
   const follower = { keepLast, backupsPerDay: 1, drillEveryHours };
   const leader = {
-    ...{ keepLast, backupsPerDay: (24 * 60) / backup.everyMinutes },
+    keepLast,
+    backupsPerDay: (24 * 60) / backup.everyMinutes,
     drillEveryHours: followers === 0 ? drillEveryHours : leaderDrillHours,
   };
   // Every member is named by the others, under one metric.
@@ -136,7 +142,8 @@ async function computed(): Promise<[Preset[], Variant[]]> {
   const one = await preset(
     "a single node",
     "One member in one zone, without monitoring: what `examples/single-node` asks for. For learning; it survives the loss of its machine, not of its zone.",
-    ...([single, small] as const),
+    single,
+    small,
   );
   const members = (type: string): Change => ({
     args: { instanceType: type },
@@ -216,11 +223,21 @@ describe("the count", () => {
       bastions: ["t3.nano"],
       rootDisksGiB: [8, 8],
       volumes: [{ type: "gp3", size: 8, iops: 3000, throughput: 125 }],
-      ...{ natGateways: 0, publicAddresses: 1, endpointZones: 3, balancers: 1, keys: 1 },
+      natGateways: 0,
+      publicAddresses: 1,
+      endpointZones: 3,
+      balancers: 1,
+      keys: 1,
       // Server, peer and agent key, and the SSH host keys of the member and the bastion.
       parameters: 5,
-      ...{ zones: 1, alarms: 0, alarmMetrics: 0, dashboards: 0, copies: 0 },
-      ...{ keepDays: 30, markedDays: 7, thinnedDays: 3 },
+      zones: 1,
+      alarms: 0,
+      alarmMetrics: 0,
+      dashboards: 0,
+      copies: 0,
+      keepDays: 30,
+      markedDays: 7,
+      thinnedDays: 3,
     });
   });
 });

@@ -93,8 +93,12 @@ describe("AWS's limits", () => {
 
   test("a machine reads only its own parameters, and uses the key only through the parameter store", () => {
     const policy = machinePolicy({
-      ...{ partition: "aws", region: "eu-central-1", accountId: "123456789012", keyArn: "arn:key" },
-      ...{ scope: "patroni", machine: "pg2" },
+      partition: "aws",
+      region: "eu-central-1",
+      accountId: "123456789012",
+      keyArn: "arn:key",
+      scope: "patroni",
+      machine: "pg2",
     });
     expect((JSON.parse(policy) as { Statement: unknown }).Statement).toEqual([
       {

@@ -24,20 +24,33 @@ beforeAll(async () => {
   tier = await record(
     () =>
       new WebTier("web", {
-        ...{ region: "eu-central-1", instanceType: "t3.small", vpcId: "vpc-1", tags: {} },
+        region: "eu-central-1",
+        instanceType: "t3.small",
+        vpcId: "vpc-1",
+        tags: {},
         clientCidrs: ["10.43.0.0/16"],
         subnetIds: Object.fromEntries(zones.map((zone) => [zone, `subnet-${zone}`])),
         joins: ["sg-etcd", "sg-database"],
         bastion: {
-          ...{ host: "203.0.113.10", hostKey: "ssh-ed25519 BASTION", keyName: "operators" },
-          ...{ securityGroupId: "sg-bastion", privateKey: pulumi.secret("the operators' key") },
+          host: "203.0.113.10",
+          hostKey: "ssh-ed25519 BASTION",
+          keyName: "operators",
+          securityGroupId: "sg-bastion",
+          privateKey: pulumi.secret("the operators' key"),
         },
         releaseFile,
         settings: (machine) => ({
-          ...{ machine, port: 8080, adminToken: secret, requestSeconds: 10 },
+          machine,
+          port: 8080,
+          adminToken: secret,
+          requestSeconds: 10,
           etcd: { endpoints: ["https://10.43.1.10:2379"], lockSeconds: 10 },
           database: {
-            ...{ hosts: ["10.43.1.20"], port: 5432, name: "app", user: "app", password: secret },
+            hosts: ["10.43.1.20"],
+            port: 5432,
+            name: "app",
+            user: "app",
+            password: secret,
           },
         }),
         certificates: pulumi.secret({ ca: "CA", certificate: "CERTIFICATE", key: "KEY" }),
@@ -132,7 +145,8 @@ test("no rule allows all addresses, and only balancer and bastion reach the mach
   const rules = tier.all("aws:vpc/securityGroupIngressRule:SecurityGroupIngressRule");
   const told = rules.map(({ inputs }) =>
     [
-      ...[inputs["securityGroupId"], inputs["fromPort"]],
+      inputs["securityGroupId"],
+      inputs["fromPort"],
       inputs["cidrIpv4"] ?? inputs["referencedSecurityGroupId"],
     ].join(" "),
   );

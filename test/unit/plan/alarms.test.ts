@@ -25,14 +25,32 @@ const made = (of: AlarmBasis) =>
 /** What a member that is well says at some minute of an ordinary day. */
 function wellAt(minute: number, member: string, size: number): MetricFacts {
   return {
-    ...{ cluster: "etcd", member, healthy: true, hasLeader: true, isLeader: member === "m1" },
-    ...{ dbBytes: 2 ** 30, inUseBytes: 2 ** 29, quotaBytes: 2 ** 31, noSpace: false },
-    ...{ corrupt: false, backupAgeSeconds: (minute % 16) * 60, drillOk: true },
-    ...{ drillAgeSeconds: ((minute + 1400) % 1445) * 60, certificateDaysLeft: 30 },
-    ...{ rosterSeen: size, rosterExpected: size, memberCount: size, clusterIdMismatch: 0 },
+    cluster: "etcd",
+    member,
+    healthy: true,
+    hasLeader: true,
+    isLeader: member === "m1",
+    dbBytes: 2 ** 30,
+    inUseBytes: 2 ** 29,
+    quotaBytes: 2 ** 31,
+    noSpace: false,
+    corrupt: false,
+    backupAgeSeconds: (minute % 16) * 60,
+    drillOk: true,
+    drillAgeSeconds: ((minute + 1400) % 1445) * 60,
+    certificateDaysLeft: 30,
+    rosterSeen: size,
+    rosterExpected: size,
+    memberCount: size,
+    clusterIdMismatch: 0,
     journalAgeSeconds: member === "m1" ? 60 : 0,
-    ...{ fsyncP99: 9.9, commitP99: 24.9, leaderChanges: 0, generation: 1, phase: "open" },
-    ...{ wait: undefined, distrusted: among(member, size) },
+    fsyncP99: 9.9,
+    commitP99: 24.9,
+    leaderChanges: 0,
+    generation: 1,
+    phase: "open",
+    wait: undefined,
+    distrusted: among(member, size),
   };
 }
 
@@ -84,10 +102,20 @@ function raised(recorded: Recorded, minutes: number, of = basis) {
 }
 
 const dead = {
-  ...{ healthy: false, hasLeader: false, isLeader: false, dbBytes: undefined },
-  ...{ inUseBytes: undefined, noSpace: undefined, corrupt: undefined, drillOk: undefined },
-  ...{ drillAgeSeconds: undefined, memberCount: undefined, clusterIdMismatch: undefined },
-  ...{ fsyncP99: undefined, commitP99: undefined, leaderChanges: undefined },
+  healthy: false,
+  hasLeader: false,
+  isLeader: false,
+  dbBytes: undefined,
+  inUseBytes: undefined,
+  noSpace: undefined,
+  corrupt: undefined,
+  drillOk: undefined,
+  drillAgeSeconds: undefined,
+  memberCount: undefined,
+  clusterIdMismatch: undefined,
+  fsyncP99: undefined,
+  commitP99: undefined,
+  leaderChanges: undefined,
 } as const;
 const only =
   (member: string, changes: Partial<MetricFacts>, others: Partial<MetricFacts> = {}): Change =>
@@ -128,7 +156,8 @@ describe("quiet in health", () => {
 
   test("right after creation, with a minute of metrics", () => {
     const young: Change = (at) => ({
-      ...{ backupAgeSeconds: at * 60, drillAgeSeconds: at * 60 },
+      backupAgeSeconds: at * 60,
+      drillAgeSeconds: at * 60,
       leaderChanges: at === 0 ? 1 : 0,
     });
     const { first } = raised(published(young, 30, 3, 0), 30);

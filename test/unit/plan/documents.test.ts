@@ -315,7 +315,12 @@ describe("a member's desired state", () => {
     },
     etcd: { environment: { ETCD_NAME: "m1" } },
     certificates: {
-      ...{ authorities: "1", clientCa: pem, peerCa: pem, server: pem + pem, peer: pem, agent: pem },
+      authorities: "1",
+      clientCa: pem,
+      peerCa: pem,
+      server: pem + pem,
+      peer: pem,
+      agent: pem,
       revoked: [],
     },
     parameters: {

@@ -4,9 +4,15 @@ import { canonicalJson } from "../../../components/contract/canonicalJson.ts";
 import { memberRolePolicy } from "../../../components/plan/policies/iamDocuments.ts";
 
 const member = {
-  ...{ partition: "aws", region: "eu-central-1", accountId: "123456789012", cluster: "etcd-dev" },
-  ...{ keyArn: "arn:aws:kms:eu-central-1:123456789012:key/0000", volumeSizeGiB: 20 },
-  ...{ member: "m1", zone: "eu-central-1a", bucketArn: "arn:aws:s3:::etcd-dev-bucket" },
+  partition: "aws",
+  region: "eu-central-1",
+  accountId: "123456789012",
+  cluster: "etcd-dev",
+  keyArn: "arn:aws:kms:eu-central-1:123456789012:key/0000",
+  volumeSizeGiB: 20,
+  member: "m1",
+  zone: "eu-central-1a",
+  bucketArn: "arn:aws:s3:::etcd-dev-bucket",
 };
 
 /** Statements that name the journal: what they allow, where, and on which condition. */

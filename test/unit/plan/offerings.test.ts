@@ -21,7 +21,8 @@ test("a zone without the type is named, with those that have it; missing answers
   expect(offeringProblems(wanted, undefined)).toEqual([]);
   expect(offeringProblems(wanted, { "t3.small": ["c", "b", "a"] })).toEqual([
     {
-      ...{ path: "instanceType", value: "t3.small" },
+      path: "instanceType",
+      value: "t3.small",
       rule: "e does not have it; in this account a, b, c do",
       remedy:
         "set `zones` to those that have it, or choose a type that is offered in a, c, e; once any member has started, all keep their zones, and only another type helps",

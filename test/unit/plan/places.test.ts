@@ -16,8 +16,15 @@ const zonesOf = (letters: string, region = "eu-central-1") =>
   Array.from(letters, (letter) => region + letter);
 
 const settings: PlaceSettings = {
-  ...{ clusterName: "etcd", region: "eu-central-1", size: 3, zones: zonesOf("abc") },
-  ...{ vpcCidr: "10.42.0.0/16", vpcId: "", subnetIds: {}, memberAddresses: {}, kmsKeyArn: "" },
+  clusterName: "etcd",
+  region: "eu-central-1",
+  size: 3,
+  zones: zonesOf("abc"),
+  vpcCidr: "10.42.0.0/16",
+  vpcId: "",
+  subnetIds: {},
+  memberAddresses: {},
+  kmsKeyArn: "",
 };
 
 const byZone = (zones: readonly string[], what: string) =>
@@ -29,7 +36,9 @@ function home(made: Partial<PlaceSettings> = {}): Home {
   const blocks = zoneBlocks(zones);
   const isOwnVpc = vpcId === "";
   return {
-    ...{ isOwnVpc, vpcCidr: isOwnVpc ? vpcCidr : undefined, kmsKeyArn: made.kmsKeyArn ?? "" },
+    isOwnVpc,
+    vpcCidr: isOwnVpc ? vpcCidr : undefined,
+    kmsKeyArn: made.kmsKeyArn ?? "",
     network: {
       vpcId: isOwnVpc ? "vpc-1" : vpcId,
       privateSubnetIds: isOwnVpc ? byZone(zones, "private") : { ...subnetIds },
@@ -39,7 +48,10 @@ function home(made: Partial<PlaceSettings> = {}): Home {
     members: memberPlaces(size, zones).map(({ name, zone }, index) => {
       const { privateCidr } = zoneSubnets(vpcCidr, zone, blocks[zone] ?? 0);
       return {
-        ...{ name, zone, volumeId: `vol-0000000${index}`, groupName: `${clusterName}-${name}` },
+        name,
+        zone,
+        volumeId: `vol-0000000${index}`,
+        groupName: `${clusterName}-${name}`,
         address: formatAddress((parseCidr(privateCidr)?.first ?? 0) + 4 + index),
       };
     }),
@@ -50,7 +62,9 @@ function home(made: Partial<PlaceSettings> = {}): Home {
 function older(made: Partial<PlaceSettings> = {}): Home {
   const { network, ...rest } = home(made);
   return {
-    ...{ ...rest, isOwnVpc: undefined, vpcCidr: made.vpcCidr ?? settings.vpcCidr },
+    ...rest,
+    isOwnVpc: undefined,
+    vpcCidr: made.vpcCidr ?? settings.vpcCidr,
     network: { ...network, blocks: undefined },
   };
 }
@@ -136,12 +150,17 @@ test("into an existing network, out of it, and into another", () => {
 
 test("a cluster without members may change anything", () => {
   const empty: Home = {
-    ...{ members: [], isOwnVpc: undefined, vpcCidr: undefined, kmsKeyArn: undefined },
+    members: [],
+    isOwnVpc: undefined,
+    vpcCidr: undefined,
+    kmsKeyArn: undefined,
     network: { privateSubnetIds: {}, publicSubnetIds: {} },
   };
   expect(refused(empty, { clusterName: "other", vpcCidr: "10.50.0.0/16" })).toEqual([]);
   expect(places(empty, {}).zoneOf).toEqual({
-    ...{ m1: "eu-central-1a", m2: "eu-central-1b", m3: "eu-central-1c" },
+    m1: "eu-central-1a",
+    m2: "eu-central-1b",
+    m3: "eu-central-1c",
   });
 });
 
@@ -149,7 +168,8 @@ test("a zone that is no longer used keeps its subnets", () => {
   const { blocks, subnets, first } = places(home(), { zones: zonesOf("xyz") });
   expect(Object.keys(blocks).sort()).toEqual(zonesOf("abcxyz"));
   expect(subnets["eu-central-1b"]).toEqual({
-    ...{ privateSubnetId: "private-b", publicSubnetId: "public-b" },
+    privateSubnetId: "private-b",
+    publicSubnetId: "public-b",
   });
   expect(first).toBe("eu-central-1a");
 });

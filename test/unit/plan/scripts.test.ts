@@ -73,8 +73,12 @@ describe("user data", () => {
 
 describe("commands", () => {
   const wait = {
-    ...{ member: "m1", address: "10.42.0.11", hostKey, timeoutSeconds: 600 },
-    ...{ group: "etcd-dev-m1", region: "eu-central-1" },
+    member: "m1",
+    address: "10.42.0.11",
+    hostKey,
+    timeoutSeconds: 600,
+    group: "etcd-dev-m1",
+    region: "eu-central-1",
   };
 
   test("the wait, on the bastion", () => {

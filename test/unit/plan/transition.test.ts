@@ -11,10 +11,14 @@ import {
 } from "../../../components/plan/settings/transition.ts";
 
 const shape: Shape = {
-  ...{ etcdVersion: "3.6.14", size: 3, volumeSizeGiB: 20 },
+  etcdVersion: "3.6.14",
+  size: 3,
+  volumeSizeGiB: 20,
   certificateAuthorities: "1",
-  ...{ kmsKey: "", vpcCidr: "10.42.0.0/16" },
-  ...{ instanceType: "t3.small", bastionInstanceType: "t3.micro" },
+  kmsKey: "",
+  vpcCidr: "10.42.0.0/16",
+  instanceType: "t3.small",
+  bastionInstanceType: "t3.micro",
 };
 
 function problems(before: Partial<Shape>, after: Partial<Shape>): string[] {
@@ -60,7 +64,11 @@ describe("a change of shape", () => {
       { ...shape, etcdVersion: "3.7.3", size: 1, certificateAuthorities: "2" },
     );
     expect(wrong.map(({ path }) => path)).toEqual([
-      ...["etcdVersion", "size", "size", "volumeSizeGiB", "certificateAuthorities"],
+      "etcdVersion",
+      "size",
+      "size",
+      "volumeSizeGiB",
+      "certificateAuthorities",
     ]);
   });
 

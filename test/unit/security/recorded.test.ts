@@ -29,7 +29,8 @@ const kinds = distinct([
   ...journalCalls(),
   // A backup is a day old at least when this is asked, which no run in the lab is; test/native/agentUpkeep.test.ts makes this call.
   {
-    ...{ role: RoleKind.member, action: "s3:PutObjectTagging" },
+    role: RoleKind.member,
+    action: "s3:PutObjectTagging",
     resource: "arn:aws:s3:::{bucket}/backups/{self}/{name}",
     context: {
       "s3:requestobjecttag/etcd-cluster:expire": ["thinned"],
@@ -46,13 +47,16 @@ function journalCalls(): CallKind[] {
     key: string,
     context: Readonly<Record<string, readonly string[]>> = {},
   ): CallKind => ({
-    ...{ role: RoleKind.member, action, context },
+    role: RoleKind.member,
+    action,
+    context,
     resource: `arn:aws:s3:::{bucket}/journal/${key}`,
   });
   return [
     call("s3:GetObject", "{other}/g{name}"),
     call("s3:PutObject", "{self}/g{name}", {
-      ...{ "s3:if-none-match": ["*"], "s3:objectcreationoperation": ["true"] },
+      "s3:if-none-match": ["*"],
+      "s3:objectcreationoperation": ["true"],
     }),
     call("s3:PutObjectTagging", "{self}/g{name}", {
       "s3:requestobjecttag/etcd-cluster:expire": ["yes"],
@@ -111,8 +115,11 @@ describe("a record of calls", () => {
     { ...call("etcd-x-m1-eu-central-1", key), caller: "admin" },
   ];
   const where = {
-    ...{ accountId: "123456789012", region: "eu-central-1", cluster: "etcd-x" },
-    ...{ bucket: "etcd-x-b", keyId: "k1" },
+    accountId: "123456789012",
+    region: "eu-central-1",
+    cluster: "etcd-x",
+    bucket: "etcd-x-b",
+    keyId: "k1",
   };
 
   it("reveals which cluster it is from, and one of two clusters is refused", () => {

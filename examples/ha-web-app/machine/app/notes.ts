@@ -192,7 +192,11 @@ async function once<T>(
 
 function serverOf({ port, name, user, password, ca }: Database, host: string): Server {
   const options: pg.ClientConfig = {
-    ...{ host, port, database: name, user, password },
+    host,
+    port,
+    database: name,
+    user,
+    password,
     // The certificate is the address's, which is no name that may be sent ahead.
     ...(ca === undefined ? {} : { ssl: { ca, host } }),
     application_name: "ha-web-app",

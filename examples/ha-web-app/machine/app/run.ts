@@ -44,7 +44,10 @@ export async function runApp(
   let flags: Flags = {};
   const server = serve(
     {
-      ...{ version, machine, requestSeconds, notes },
+      version,
+      machine,
+      requestSeconds,
+      notes,
       flags: () => flags,
       adminToken: settings.adminToken,
       setFlag: (name, on) => setFlag(etcd, name, on),

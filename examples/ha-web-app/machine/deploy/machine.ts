@@ -84,7 +84,9 @@ export function thisMachine(release: string, order: Order): Hands["machine"] {
     },
     async connections() {
       const { stdout } = await run("ss", [
-        ...["-Htn", "state", "established"],
+        "-Htn",
+        "state",
+        "established",
         `( sport = :${order.balancer.port} and src ${order.balancer.address} )`,
       ]);
       return stdout.split("\n").filter((line) => line !== "").length;

@@ -42,7 +42,10 @@ export async function roll(wanted: string, hands: Hands): Promise<Step[]> {
   const { machine, balancer, self, say } = hands;
   const before = machine.installed();
   const decision = plan({
-    ...{ self, wanted, installed: before, targets: await balancer.targets() },
+    self,
+    wanted,
+    installed: before,
+    targets: await balancer.targets(),
     serves: (await machine.fault()) === undefined,
   });
   if ("refused" in decision) throw new Failed(decision.refused);

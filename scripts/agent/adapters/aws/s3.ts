@@ -177,11 +177,13 @@ export class Bucket implements ObjectStore {
       return await this.#tagged((tags) =>
         size > this.#sizes.put
           ? this.#inParts({
-              ...{ ...object, ...this.#headers(tags) },
+              ...object,
+              ...this.#headers(tags),
               Body: Readable.from(unchanged(file, sha256)),
             })
           : this.#inOne(key, file, {
-              ...{ ...object, ...this.#headers(tags) },
+              ...object,
+              ...this.#headers(tags),
               // S3 checks the content against this.
               ChecksumSHA256: Buffer.from(sha256, "hex").toString("base64"),
             }),
@@ -266,8 +268,11 @@ export class Bucket implements ObjectStore {
     const { Upload } = await import("./sdk/s3Upload.ts");
     const client = await this.#clients.uploads();
     const upload = new Upload({
-      ...{ client, params: object, partSize: this.#sizes.part },
-      ...{ queueSize: 2, leavePartsOnError: true },
+      client,
+      params: object,
+      partSize: this.#sizes.part,
+      queueSize: 2,
+      leavePartsOnError: true,
     });
     const timer = setTimeout(() => void upload.abort(), transferMs);
     try {

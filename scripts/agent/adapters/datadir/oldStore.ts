@@ -36,7 +36,8 @@ export async function oldStoreOf(database: string): Promise<string> {
       );
     });
     const removed = (await items("members_removed")).map(([id]) => ({
-      ...{ Path: `/0/removed_members/${id}`, Value: "" },
+      Path: `/0/removed_members/${id}`,
+      Value: "",
     }));
     const store = [folder("/0/members", members), folder("/0/removed_members", removed)];
     return JSON.stringify({ Root: folder("/", [folder("/0", store)]) });

@@ -35,8 +35,14 @@ export function etcdctlAt(address: string): {
   return {
     program: join(paths.etcdFolder, "etcdctl"),
     options: [
-      ...["--endpoints", `https://${address}:${ports.client}`],
-      ...["--cacert", clientCa, "--cert", agentCertificate, "--key", agentKey],
+      "--endpoints",
+      `https://${address}:${ports.client}`,
+      "--cacert",
+      clientCa,
+      "--cert",
+      agentCertificate,
+      "--key",
+      agentKey,
     ],
   };
 }

@@ -70,7 +70,11 @@ function lastWords(said: readonly Buffer[]): string {
 
 /** Options that make it the only member. */
 const forced = [
-  ...["--force-new-cluster", "--election-timeout", "50000", "--heartbeat-interval", "5000"],
+  "--force-new-cluster",
+  "--election-timeout",
+  "50000",
+  "--heartbeat-interval",
+  "5000",
   "--initial-election-tick-advance=false",
 ];
 
@@ -80,20 +84,37 @@ function start(options: ReplayOptions): ChildProcess {
     "unshare",
     [
       // Without this, an agent that is killed would leave it running on the copy.
-      ...["--net", "--", "setpriv", "--pdeathsig", "KILL", "--"],
-      ...[join(options.etcdFolder, "etcd"), "--name", "survivor"],
-      ...["--data-dir", options.dataDirectory, "--log-level", "warn"],
+      "--net",
+      "--",
+      "setpriv",
+      "--pdeathsig",
+      "KILL",
+      "--",
+      join(options.etcdFolder, "etcd"),
+      "--name",
+      "survivor",
+      "--data-dir",
+      options.dataDirectory,
+      "--log-level",
+      "warn",
       // Failed writes do not change the database, so their index is saved only with the next change or snapshot.
       ...(options.isForced === true ? forced : ["--snapshot-count", "10"]),
-      ...["--listen-client-urls", `${own}client.sock`],
-      ...["--advertise-client-urls", "http://127.0.0.1:2379"],
-      ...["--listen-peer-urls", `${own}peer.sock`],
+      "--listen-client-urls",
+      `${own}client.sock`,
+      "--advertise-client-urls",
+      "http://127.0.0.1:2379",
+      "--listen-peer-urls",
+      `${own}peer.sock`,
       // These need ports, but nothing listens there.
-      ...["--initial-advertise-peer-urls", "http://127.0.0.1:2380"],
-      ...["--listen-metrics-urls", `${own}metrics.sock`],
-      ...["--initial-cluster", "survivor=http://127.0.0.1:2380"],
+      "--initial-advertise-peer-urls",
+      "http://127.0.0.1:2380",
+      "--listen-metrics-urls",
+      `${own}metrics.sock`,
+      "--initial-cluster",
+      "survivor=http://127.0.0.1:2380",
       // A quota alarm would only get in the way.
-      ...["--quota-backend-bytes", "-1"],
+      "--quota-backend-bytes",
+      "-1",
     ],
     {
       cwd: options.folder,

@@ -132,8 +132,14 @@ const entrySchema = z.object({
 async function lastWords(): Promise<string[]> {
   // Stack traces are long.
   const { stdout } = await run("journalctl", [
-    ...["--unit=etcd.service", "--boot", "--lines=1000", "--no-pager", "--reverse", "--all"],
-    ...["--output=json", `--output-fields=${Object.keys(entrySchema.shape).join(",")}`],
+    "--unit=etcd.service",
+    "--boot",
+    "--lines=1000",
+    "--no-pager",
+    "--reverse",
+    "--all",
+    "--output=json",
+    `--output-fields=${Object.keys(entrySchema.shape).join(",")}`,
   ]);
   const runs = new Set<string>();
   const lines: string[] = [];

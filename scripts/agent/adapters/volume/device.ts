@@ -141,8 +141,16 @@ const weakSignatures = {
  */
 export async function contentOf(device: string): Promise<string | undefined> {
   const probe = await run("blkid", [
-    ...["-p", "--match-types", `no${weakSignatures.types.join(",")}`],
-    ...["-o", "export", "-s", "TYPE", "-s", "PTTYPE", device],
+    "-p",
+    "--match-types",
+    `no${weakSignatures.types.join(",")}`,
+    "-o",
+    "export",
+    "-s",
+    "TYPE",
+    "-s",
+    "PTTYPE",
+    device,
   ]);
   const value = (key: string): string | undefined =>
     new RegExp(`^${key}=(.+)$`, "m").exec(probe.stdout)?.[1];

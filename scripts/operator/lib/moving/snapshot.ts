@@ -52,14 +52,19 @@ async function serving(folder: string, use: () => Promise<void>): Promise<void> 
   const child = spawn(
     "etcd",
     [
-      ...["--data-dir", "data", "--listen-client-urls", `unix://${socket}`],
-      ...[
-        "--advertise-client-urls",
-        "http://127.0.0.1:2379",
-        "--listen-peer-urls",
-        "unix://peer.sock",
-      ],
-      ...["--quota-backend-bytes", "-1", "--unsafe-no-fsync", "--log-level", "error"],
+      "--data-dir",
+      "data",
+      "--listen-client-urls",
+      `unix://${socket}`,
+      "--advertise-client-urls",
+      "http://127.0.0.1:2379",
+      "--listen-peer-urls",
+      "unix://peer.sock",
+      "--quota-backend-bytes",
+      "-1",
+      "--unsafe-no-fsync",
+      "--log-level",
+      "error",
     ],
     { cwd: folder, detached: true, stdio: ["ignore", "ignore", "inherit"] },
   );

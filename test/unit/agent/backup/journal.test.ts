@@ -21,10 +21,14 @@ it("the upload ends soon after etcd, however rarely it looks: the attestation wa
   let isStopped = false;
   const began = performance.now();
   await keepJournal({
-    ...{ member: "m1", generation: 1, roster: ["m1"], logFolder: join(data, "member", "wal") },
+    member: "m1",
+    generation: 1,
+    roster: ["m1"],
+    logFolder: join(data, "member", "wal"),
     bucket: listedBucket([leaderKey(leader)]),
     status: () => Promise.resolve(isStopped ? undefined : leading),
-    ...{ seconds: 60, say: () => undefined },
+    seconds: 60,
+    say: () => undefined,
     reached: () => {
       isStopped = true;
       return Promise.resolve();

@@ -9,7 +9,12 @@ import { listedBucket } from "../listedBucket.ts";
 function entry(generation: number, index: number, member = "m1", isRecent = false): string {
   const rank = { generation, term: 2, index };
   return journalKey({
-    ...{ member, rank, first: index, committedAt: 0, sha256: "a".repeat(64), isRecent },
+    member,
+    rank,
+    first: index,
+    committedAt: 0,
+    sha256: "a".repeat(64),
+    isRecent,
   });
 }
 

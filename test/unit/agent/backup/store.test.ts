@@ -30,7 +30,9 @@ describe("retention", () => {
       },
     };
     const until = (newest = all.at(-1)): Thinning => ({
-      ...{ newest: newest?.key ?? "", proven: { generation: 1, term: 1, index: 99 }, keepLast: 1 },
+      newest: newest?.key ?? "",
+      proven: { generation: 1, term: 1, index: 99 },
+      keepLast: 1,
     });
     const first = until();
     await markExpendable(bucket, "m1", first, undefined);

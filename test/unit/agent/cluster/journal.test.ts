@@ -17,8 +17,11 @@ import {
 function piece(first: number, last: number, changes: { term?: number; member?: string } = {}) {
   const { term = 2, member = "m1" } = changes;
   const parts = {
-    ...{ member, first, rank: { generation: 1, term, index: last } },
-    ...{ committedAt: Date.UTC(2026, 0, 2, 12, 0, 0, 7), sha256: "a".repeat(64) },
+    member,
+    first,
+    rank: { generation: 1, term, index: last },
+    committedAt: Date.UTC(2026, 0, 2, 12, 0, 0, 7),
+    sha256: "a".repeat(64),
   };
   return { key: journalKey(parts), ...parts };
 }

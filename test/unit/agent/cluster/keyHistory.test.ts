@@ -10,13 +10,16 @@ import {
 
 const put = (key: string, checksum: number): Effect => ({ kind: "put", key, checksum });
 const request = (index: number, effect: Effect, user?: string): Request => ({
-  ...{ index, at: index * 10, effects: [effect] },
+  index,
+  at: index * 10,
+  effects: [effect],
   ...(user === undefined ? {} : { user }),
 });
 const made = (revision: number, ...changes: KeyChange[]): Revision => ({ revision, changes });
 const set = (key: string, checksum: number): KeyChange => ({ key, deleted: false, checksum });
 const gone = (key: string, lease?: bigint): KeyChange => ({
-  ...{ key, deleted: true },
+  key,
+  deleted: true,
   ...(lease === undefined ? {} : { lease }),
 });
 

@@ -87,7 +87,8 @@ const desired: fc.Arbitrary<Access> = fc
   .map(resolveAccess);
 
 const permission: fc.Arbitrary<Permission> = fc.record({
-  ...{ key: fc.constantFrom("00", "2f612f", "ff"), end: fc.constantFrom("00", "2f6130") },
+  key: fc.constantFrom("00", "2f612f", "ff"),
+  end: fc.constantFrom("00", "2f6130"),
   access,
 });
 const role = fc.oneof(name.map(roleOf), fc.constantFrom("root", "theirs"));

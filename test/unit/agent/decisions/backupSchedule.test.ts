@@ -60,7 +60,8 @@ describe("a backup is due", () => {
     [
       "not twice a day on a follower",
       {
-        ...{ status: follower, now: noon + 36 * 60 * minute },
+        status: follower,
+        now: noon + 36 * 60 * minute,
         own: { at: noon + 24 * 60 * minute, generation: 1 },
       },
       undefined,

@@ -15,7 +15,10 @@ function piece(digit: string, first: number, last: number) {
 
 const pieces = [piece("a", 11, 20), piece("b", 21, 30)];
 const backup: BackupFact = {
-  ...{ key: "backups/m1/1.db", sha256: sha("1"), rank: at(10), journal: pieces },
+  key: "backups/m1/1.db",
+  sha256: sha("1"),
+  rank: at(10),
+  journal: pieces,
 };
 
 /** The copy that is chosen when m3 holds a log up to an entry, or no member has a log. */
@@ -59,7 +62,8 @@ describe("a backup and the log behind it", () => {
       attestation("m1", holding("m1")),
     );
     expect(action).toEqual({
-      ...{ kind: "wait", name: "survivor" },
+      kind: "wait",
+      name: "survivor",
       needs: `an operator: the newest copy is in the bucket and cannot be recovered: ${notRecoverable}`,
     });
   });

@@ -11,8 +11,14 @@ import { backup, minute, noon } from "../backups.ts";
 describe("a drill of the log after a good backup", () => {
   const newest = backup();
   const good: DrillResult = {
-    ...{ at: noon, seconds: 1, generation: 1, provenAt: noon, corrupt: [] },
-    ...{ newest: newest.key, proven: newest.key, against: "live" },
+    at: noon,
+    seconds: 1,
+    generation: 1,
+    provenAt: noon,
+    corrupt: [],
+    newest: newest.key,
+    proven: newest.key,
+    against: "live",
   };
   const earlier = { ...good, provenAt: 1 };
   const bad = { kind: "bad", reason: "torn" } as const;

@@ -529,25 +529,31 @@ describe("invariants over all combinations", () => {
     expect(all.length).toBeGreaterThan(150_000);
     expect([...new Set(all.map(([, { kind }]) => kind))].sort()).toEqual(
       [
-        ...["attest", "callRoll", "closeRoll", "createRecord", "createVolume", "formFirst", "hold"],
-        ...[
-          "idle",
-          "propose",
-          "refuse",
-          "rejoin",
-          "report",
-          "restore",
-          "setAside",
-          "start",
-          "wait",
-        ],
+        "attest",
+        "callRoll",
+        "closeRoll",
+        "createRecord",
+        "createVolume",
+        "formFirst",
+        "hold",
+        "idle",
+        "propose",
+        "refuse",
+        "rejoin",
+        "report",
+        "restore",
+        "setAside",
+        "start",
+        "wait",
       ].sort(),
     );
   });
 
   it("never forms or restores on a volume that was used, nor without an open record in which this is the first start", () => {
     for (const [{ disk, record: view, self }, { kind }] of leadingTo(
-      ...(["formFirst", "restore", "createRecord"] as const),
+      "formFirst",
+      "restore",
+      "createRecord",
     )) {
       expect(kind === "createRecord" ? ["blank", "gone"] : ["blank"]).toContain(disk.kind);
       if (disk.kind === "blank" && kind === "createRecord") {

@@ -22,7 +22,10 @@ jest.mock("../../../../scripts/agent/adapters/etcd/client.ts", () => ({
 }));
 
 const around: Surroundings = {
-  ...{ config: config(), volumeId: volumes.m1, unreadable: [], record: present() },
+  config: config(),
+  volumeId: volumes.m1,
+  unreadable: [],
+  record: present(),
   disk: { kind: "blank", formatted: true, setAside: [] },
   service: { state: "inactive" } as Surroundings["service"],
   running: false,
@@ -37,7 +40,8 @@ it("a member without data re-joins through one other member that has a quorum", 
 it("a learner gets its vote through one other member, and its log is not read repeatedly meanwhile", async () => {
   const { facts } = await new LiveObserver().look({
     ...around,
-    ...{ running: true, service: { state: "active" } as Surroundings["service"] },
+    running: true,
+    service: { state: "active" } as Surroundings["service"],
     disk: { kind: "data", marker: marker() },
   });
   expect(facts).toMatchObject({ quorum: true, learner: true, removed: false });

@@ -36,7 +36,9 @@ const roster = names.map((name) => ({ name, address: name, volumeId: `vol-${name
 const list = {
   clusterId: "c",
   members: names.map((name) => ({
-    ...{ id: `id-${name}`, name, isLearner: false },
+    id: `id-${name}`,
+    name,
+    isLearner: false,
     peerUrls: [`https://${name}:2380`],
   })),
 };

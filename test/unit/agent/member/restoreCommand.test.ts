@@ -10,8 +10,13 @@ import { facts, present, record } from "../facts.ts";
 const called = record({ phase: "rollCall", epoch: 2 });
 const rank = { generation: 1, term: 2, index: 3 };
 const answer: RestoreAnswer = {
-  ...{ cluster: "test", generation: 1, phase: "rollCall", epoch: 2 },
-  ...{ attested: [], unaccounted: [], candidates: [] },
+  cluster: "test",
+  generation: 1,
+  phase: "rollCall",
+  epoch: 2,
+  attested: [],
+  unaccounted: [],
+  candidates: [],
   chosen: { name: "nothing", rank, handicap: 0, source: { kind: "new" } },
 };
 

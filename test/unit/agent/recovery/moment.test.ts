@@ -12,7 +12,12 @@ function piece(term: number, first: number, last: number, committedAt: number): 
 }
 
 const backup = (journal: readonly JournalObject[]): Backup & { journal: typeof journal } => ({
-  ...{ key: "backup", rank: at(1, 10), revision: 5, takenAt: 0, member: "m1", sha256: "" },
+  key: "backup",
+  rank: at(1, 10),
+  revision: 5,
+  takenAt: 0,
+  member: "m1",
+  sha256: "",
   journal,
 });
 

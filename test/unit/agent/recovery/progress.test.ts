@@ -54,8 +54,13 @@ describe("a roll call stalls", () => {
     jest.useFakeTimers();
     for (const member of ["m1", "m2", "m3"] as const) {
       await putAttestation(store, {
-        ...{ schema: 1, clusterUid, member, epoch: 2, setAside: [] },
-        ...{ instanceId: instances[member], volumeId: volumes[member] },
+        schema: 1,
+        clusterUid,
+        member,
+        epoch: 2,
+        setAside: [],
+        instanceId: instances[member],
+        volumeId: volumes[member],
       });
     }
   });

@@ -100,7 +100,9 @@ export class LeaderLog {
     return first === undefined
       ? undefined
       : {
-          ...{ term: first.term, first: first.index, last: this.#next - 1n },
+          term: first.term,
+          first: first.index,
+          last: this.#next - 1n,
           bytes: frames.all.bytes,
         };
   }

@@ -96,7 +96,9 @@ function put(bytes: Buffer): Effect {
 }
 
 const deletion = (bytes: Buffer): Effect => ({
-  ...{ kind: "delete", key: text(bytes, 1), end: text(bytes, 2) },
+  kind: "delete",
+  key: text(bytes, 1),
+  end: text(bytes, 2),
 });
 
 /** What a transaction may do in either branch. */

@@ -15,7 +15,10 @@ import { FakeStore } from "../../fakeStore.ts";
 
 const common = { schema: 1, clusterUid, epoch: 4, instanceId: "i-0000000a" } as const;
 const report = (changes: Partial<Report> = {}): Report => ({
-  ...{ ...common, member: "m1", volumeId: volumes.m1, holds: "data" },
+  ...common,
+  member: "m1",
+  volumeId: volumes.m1,
+  holds: "data",
   ...changes,
 });
 const attestation = { ...common, member: "m1", volumeId: volumes.m1, setAside: [] };

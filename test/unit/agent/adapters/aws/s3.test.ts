@@ -22,7 +22,9 @@ it("a part of the log has the tags and the key that everything in the bucket has
   await bucket.create("journal/m1/g000001", Buffer.alloc(0), "00");
   expect(sent).toEqual([
     expect.objectContaining({
-      ...{ Tagging: "DataClass=internal", ServerSideEncryption: "aws:kms", SSEKMSKeyId: "arn:key" },
+      Tagging: "DataClass=internal",
+      ServerSideEncryption: "aws:kms",
+      SSEKMSKeyId: "arn:key",
     }),
   ]);
 });

@@ -47,7 +47,9 @@ describe("the versions in a database", () => {
 
 describe("an entry that sets the cluster's version", () => {
   const entry = (...data: number[]) => ({
-    ...{ type: 0, term: 2n, index: 5n },
+    type: 0,
+    term: 2n,
+    index: 5n,
     data: Buffer.from(data),
   });
 

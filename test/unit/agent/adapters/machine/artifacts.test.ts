@@ -59,7 +59,9 @@ describe("old releases", () => {
       writeFileSync(join(store, hash("0"), "bin/node"), node);
       writeFileSync(join(store, hash("e"), "etcd"), etcd);
       const machine = {
-        ...{ imageId: "ami-00000001", instanceType: "any", userDataSha256: hash("0") },
+        imageId: "ami-00000001",
+        instanceType: "any",
+        userDataSha256: hash("0"),
         architecture,
       };
       return foreignProgram({ ...release("1"), machine });

@@ -57,7 +57,9 @@ it("a member that follows Pulumi continues with the state it read last when the 
 
 it("if the approved state is for another processor, the wanted state is used, without counting as approved", async () => {
   const instance = {
-    ...{ imageId: "ami-00000001", instanceType: "m7g.large", userDataSha256: "0".repeat(64) },
+    imageId: "ami-00000001",
+    instanceType: "m7g.large",
+    userDataSha256: "0".repeat(64),
     architecture: "arm64" as const,
   };
   const [here, there] = [written(config()), written(config({ machine: instance }))];

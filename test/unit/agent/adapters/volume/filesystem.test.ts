@@ -83,7 +83,9 @@ describe("what a mounted volume holds", () => {
     expect(await inspectFolder(folder)).toEqual({ kind: "data", marker: marker(), held: 7 });
     put("data/etcd-cluster.damage", "the log: a record's checksum is wrong\n");
     expect(await inspectFolder(folder)).toEqual({
-      ...{ kind: "data", marker: marker(), held: 7 },
+      kind: "data",
+      marker: marker(),
+      held: 7,
       damage: "the log: a record's checksum is wrong",
     });
   });

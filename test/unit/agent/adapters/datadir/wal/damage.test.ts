@@ -233,8 +233,13 @@ describe("a log that is not whole", () => {
     const state = Buffer.from([0x08, ...varint(term), 0x10, 0, 0x18, ...varint(index)]);
     const committed = frameBytes(recordTypes.state, state, received.crc);
     expect(await read(Buffer.concat([bytes, received.bytes, committed.bytes]))).toEqual({
-      ...{ ...facts, ...last, commit: index, vote: "0", snapshotIndex: index },
-      ...{ votersAtCommit: ["7", "9"], learnersAtCommit: ["5"] },
+      ...facts,
+      ...last,
+      commit: index,
+      vote: "0",
+      snapshotIndex: index,
+      votersAtCommit: ["7", "9"],
+      learnersAtCommit: ["5"],
     });
   });
 
