@@ -86,16 +86,16 @@ export default {
     {
       name: "aws-package-is-loaded-in-parts",
       comment:
-        "All of @pulumi/aws takes a third of a second to load, at every `pulumi` and in every unit test. components/aws.ts has the parts that are used.",
+        "All of @pulumi/aws takes a third of a second to load, at every `pulumi` and in every unit test. components/engine/aws.ts has the parts that are used.",
       severity: "error",
-      from: { path: "^components/", pathNot: "^components/aws\\.ts$" },
+      from: { path: "^components/", pathNot: "^components/engine/aws\\.ts$" },
       to: { path: "node_modules/@pulumi/aws/" },
     },
     {
       name: "users-machines-know-no-lab",
       comment: "What a person runs against AWS works without the lab and the tests.",
       severity: "error",
-      from: { path: "^scripts/(operator|accept)/" },
+      from: { path: "^scripts/(cli|operator|accept)/" },
       to: { path: ["^lab/", "^test/"] },
     },
     {

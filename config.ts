@@ -14,7 +14,7 @@ import {
   type FormName,
   type FormValues,
   type FormWords,
-} from "./components/plan/settings/forms.ts";
+} from "./components/plan/settings/schema.ts";
 import { resolveOptions } from "./components/plan/settings/options.ts";
 import { describeProblems, type Problem } from "./components/contract/problems.ts";
 import { validate } from "./components/plan/settings/validate.ts";

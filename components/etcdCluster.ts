@@ -3,28 +3,28 @@
 import * as pulumi from "@pulumi/pulumi";
 import * as tls from "@pulumi/tls";
 
-import * as aws from "./aws.ts";
-import { BackupBucket } from "./backupBucket.ts";
-import { BackupCopy } from "./backupCopy.ts";
-import { Bastion } from "./bastion.ts";
-import { ClusterKey } from "./clusterKey.ts";
-import { connectionOf, type EtcdConnection } from "./connection.ts";
+import * as aws from "./engine/aws.ts";
+import { BackupBucket } from "./resources/backupBucket.ts";
+import { BackupCopy } from "./resources/backupCopy.ts";
+import { Bastion } from "./resources/bastion.ts";
+import { ClusterKey } from "./resources/clusterKey.ts";
+import { connectionOf, type EtcdConnection } from "./resources/connection.ts";
 import { consumerNameProblem, operator as operatorName } from "./contract/accessControl.ts";
 import { ports } from "./contract/ports.ts";
 import { describeProblems, type Problem } from "./contract/problems.ts";
 import { identityTags } from "./contract/tags.ts";
-import { Discovery } from "./discovery.ts";
-import { artifactProblems } from "./downloads.ts";
+import { Discovery } from "./resources/discovery.ts";
+import { artifactProblems } from "./artifacts/downloads.ts";
 import type { BastionOptions, EtcdClusterArgs } from "./etcdClusterArgs.ts";
-import { EtcdNodeGroup } from "./etcdNodeGroup.ts";
-import { Firewall } from "./firewall.ts";
-import { machineUser, type Gate } from "./gate.ts";
-import { LoadBalancer } from "./loadBalancer.ts";
-import { agentArtifact, machineScript, resolveArtifact } from "./machineFiles.ts";
-import { Monitoring } from "./monitoring.ts";
-import { Network } from "./network.ts";
+import { EtcdNodeGroup } from "./resources/etcdNodeGroup.ts";
+import { Firewall } from "./resources/firewall.ts";
+import { machineUser, type Gate } from "./resources/jumpHost.ts";
+import { LoadBalancer } from "./resources/loadBalancer.ts";
+import { agentArtifact, machineScript, resolveArtifact } from "./artifacts/machineFiles.ts";
+import { Monitoring } from "./resources/monitoring.ts";
+import { Network } from "./resources/network.ts";
 import { architectureOf, sourcesOf } from "./plan/machine/artifacts.ts";
-import { forms, readForms, withoutBroken, type FormWords } from "./plan/settings/forms.ts";
+import { forms, readForms, withoutBroken, type FormWords } from "./plan/settings/schema.ts";
 import type { MemberHealth } from "./plan/machine/health.ts";
 import type { MemberSummary } from "./plan/network/layout.ts";
 import { physicalNames } from "./plan/names.ts";
@@ -32,16 +32,16 @@ import { resolveOptions, type ResolvedOptions } from "./plan/settings/options.ts
 import { prometheusRules } from "./plan/monitoring/prometheusRules.ts";
 import { validate } from "./plan/settings/validate.ts";
 import { validateArtifacts } from "./plan/settings/validateArtifacts.ts";
-import { knownRegion, regionProblems } from "./providerRegion.ts";
-import { sshAgentProblems } from "./sshAgent.ts";
-import { furtherTags } from "./tags.ts";
+import { knownRegion, regionProblems } from "./guards/providerRegion.ts";
+import { sshAgentProblems } from "./guards/sshAgent.ts";
+import { furtherTags } from "./resources/tags.ts";
 import {
   TlsAuthority,
   type ClientCertificateOptions,
   type IssuedCertificate,
-} from "./tlsAuthority.ts";
-import { DeletionProtection, Replacements } from "./replacements.ts";
-import { askedOf, Transition } from "./transition.ts";
+} from "./resources/tlsAuthority.ts";
+import { DeletionProtection, Replacements } from "./guards/replacements.ts";
+import { askedOf, Transition } from "./guards/transition.ts";
 
 /** Signs certificates for a cluster's clients. It is not a field, because other languages see every field as an output, even a private one. */
 const signers = new WeakMap<EtcdCluster, TlsAuthority>();

@@ -2,7 +2,7 @@
 
 import type * as pulumi from "@pulumi/pulumi";
 
-import type { ExistingNetworkArgs } from "./network.ts";
+import type { ExistingNetworkArgs } from "./resources/network.ts";
 import type { AccessControlOptions } from "./contract/accessControl.ts";
 import type { ArtifactSource } from "./plan/machine/artifacts.ts";
 import type { Egress, RecoveryMode } from "./plan/settings/options.ts";

@@ -1,6 +1,6 @@
 /** The package's public API. */
 
-export type { EtcdConnection } from "./connection.ts";
+export type { EtcdConnection } from "./resources/connection.ts";
 export { EtcdCluster, type BastionLogin, type ClientCertificate } from "./etcdCluster.ts";
 export type {
   ArtifactsArgs,
@@ -10,9 +10,9 @@ export type {
   MonitoringArgs,
   RecoveryArgs,
 } from "./etcdClusterArgs.ts";
-export type { ExistingNetworkArgs, ExistingSubnetsArgs } from "./network.ts";
+export type { ExistingNetworkArgs, ExistingSubnetsArgs } from "./resources/network.ts";
 export type { ArtifactSource } from "./plan/machine/artifacts.ts";
 export { MemberRole, type MemberHealth } from "./plan/machine/health.ts";
 export type { MemberSummary } from "./plan/network/layout.ts";
 export { Egress, RecoveryMode } from "./plan/settings/options.ts";
-export type { ClientCertificateOptions, IssuedCertificate } from "./tlsAuthority.ts";
+export type { ClientCertificateOptions, IssuedCertificate } from "./resources/tlsAuthority.ts";

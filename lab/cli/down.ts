@@ -3,7 +3,7 @@
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { execa } from "execa";
-import { progress } from "../../scripts/operator/lib/progress.ts";
+import { progress } from "../../scripts/cli/terminal/progress.ts";
 import { clean } from "../machines/clean.ts";
 import { labState } from "../paths.ts";
 import { repository } from "../toolchain/engine.ts";

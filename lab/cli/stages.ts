@@ -1,6 +1,6 @@
 /** Shows the progress of the lab's commands. */
 
-import { duration } from "../../scripts/operator/lib/table.ts";
+import { duration } from "../../scripts/cli/terminal/table.ts";
 import type { Log } from "../toolchain/progress.ts";
 
 const since = (started: number): string => duration((performance.now() - started) / 1000);

@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { execa } from "execa";
-import { progress } from "../../scripts/operator/lib/progress.ts";
+import { progress } from "../../scripts/cli/terminal/progress.ts";
 import { ensureImage } from "../image/image.ts";
 import { runFolder } from "../paths.ts";
 import { ensureAgent } from "../toolchain/agent.ts";

@@ -12,8 +12,8 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { cache } from "../paths.ts";
-import { progress } from "../../scripts/operator/lib/progress.ts";
-import { duration } from "../../scripts/operator/lib/table.ts";
+import { progress } from "../../scripts/cli/terminal/progress.ts";
+import { duration } from "../../scripts/cli/terminal/table.ts";
 import type { Log } from "./progress.ts";
 
 /** Hash of everything that decides what a cache entry contains: file contents and plain strings. */

@@ -1,6 +1,6 @@
 /** Where the toolchain reports its progress. */
 
-import { progress } from "../../scripts/operator/lib/progress.ts";
+import { progress } from "../../scripts/cli/terminal/progress.ts";
 
 /** Logs progress. Work that may take longer than two seconds also runs in `progress.during`. */
 export type Log = (line: string) => void;

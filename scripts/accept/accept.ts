@@ -6,22 +6,22 @@ import { join } from "node:path";
 import { createInterface } from "node:readline/promises";
 import { EC2 } from "@aws-sdk/client-ec2";
 import { z } from "zod";
-import { printable } from "../operator/lib/machineText.ts";
-import { main, options } from "../operator/lib/main.ts";
-import { progress } from "../operator/lib/progress.ts";
-import { pulumi } from "../operator/lib/stack.ts";
-import { Interruption } from "./acts/interruption.ts";
-import { look } from "./acts/look.ts";
-import { ownAddress } from "./acts/ownAddress.ts";
-import { cleanPastRuns } from "./acts/pastRuns.ts";
-import { thisProcess } from "./acts/process.ts";
-import { Run } from "./acts/run.ts";
-import { project } from "./acts/stack.ts";
+import { printable } from "../cli/terminal/untrustedText.ts";
+import { main, options } from "../cli/terminal/errors.ts";
+import { progress } from "../cli/terminal/progress.ts";
+import { pulumi } from "../cli/stack/outputs.ts";
+import { Interruption } from "./steps/interruption.ts";
+import { look } from "./steps/look.ts";
+import { ownAddress } from "./steps/ownAddress.ts";
+import { cleanPastRuns } from "./steps/pastRuns.ts";
+import { thisProcess } from "./steps/process.ts";
+import { Run } from "./steps/run.ts";
+import { project } from "./steps/stack.ts";
 import { estimatedUsd } from "./estimate.ts";
-import { lacksPassphrase, obstacles, unknowns, zonesFor, type Facts } from "./obstacles.ts";
+import { lacksPassphrase, obstacles, unknowns, zonesFor, type Facts } from "./preflight.ts";
 import { hasPassed, jsonOf, markdownOf } from "./report.ts";
 import { firstSettings, nameOf, sizes, types } from "./settings.ts";
-import { minutesOfAll, stepNames, steps } from "./steps.ts";
+import { minutesOfAll, stepNames, steps } from "./stepList.ts";
 
 const usage = `accept.ts [--yes] [--admin-cidr 203.0.113.7/32] [--anyway] | --clean [--run accept-0123abcd]
 Proves this project on the AWS account of this shell: builds a cluster of its own, breaks, changes and destroys it, and writes what it has

@@ -4,7 +4,7 @@ import { bill } from "../build/costs/bill.ts";
 import type { Counted } from "../build/costs/count.ts";
 import { hoursPerMonth } from "../build/costs/prices.ts";
 import { sizes, types } from "./settings.ts";
-import { minutesOfAll } from "./steps.ts";
+import { minutesOfAll } from "./stepList.ts";
 
 const members = Array.from({ length: sizes.last }, () => types.member);
 

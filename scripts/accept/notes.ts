@@ -2,7 +2,7 @@
 
 import type { Answer, Answers, QuestionName } from "./questions.ts";
 import type { Outcome } from "./report.ts";
-import type { StepName } from "./steps.ts";
+import type { StepName } from "./stepList.ts";
 
 /** What a run has seen so far. */
 export class Notes {

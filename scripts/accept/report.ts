@@ -1,8 +1,8 @@
 /** The report of an acceptance run, for people and for programs. Pure. */
 
-import { duration } from "../operator/lib/table.ts";
+import { duration } from "../cli/terminal/table.ts";
 import { questions, verdictOn, type Answer, type Answers, type QuestionName } from "./questions.ts";
-import { stepNames, steps, type StepName } from "./steps.ts";
+import { stepNames, steps, type StepName } from "./stepList.ts";
 import { withoutSecrets } from "./withoutSecrets.ts";
 
 /** How a step went. */

@@ -150,19 +150,19 @@ async function command(name: string | undefined, args: readonly string[]): Promi
     case "restore":
       return restore(args);
     case "moment": {
-      const { momentWish, moment } = await import("./member/historyCommand.ts");
+      const { momentWish, moment } = await import("./commands/history.ts");
       const wish = given(args, { "before-revision": number, at: number });
       return bounded(replaySeconds, "moment", moment(momentWish(wish)));
     }
     case "history": {
-      const { history } = await import("./member/historyCommand.ts");
+      const { history } = await import("./commands/history.ts");
       const wish = given(args, { prefix: /^/, "since-seconds": number, values: /^yes$/ });
       const since = Date.now() - 1000 * Number(wish["since-seconds"] ?? 3600);
       const keys = { since, prefix: wish.prefix ?? "", values: wish.values === "yes" };
       return bounded(replaySeconds, "history", history(keys));
     }
     case "import": {
-      const { importCopy } = await import("./member/importCommand.ts");
+      const { importCopy } = await import("./commands/import.ts");
       const wish = given(args, {
         uid: /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/,
         key: copyName,
@@ -172,7 +172,7 @@ async function command(name: string | undefined, args: readonly string[]): Promi
     }
     case "status": {
       options(args, {});
-      const { status } = await import("./member/status.ts");
+      const { status } = await import("./commands/status.ts");
       return bounded(graceSeconds, "status", status());
     }
     case "backup": {
@@ -183,13 +183,13 @@ async function command(name: string | undefined, args: readonly string[]): Promi
     }
     case "look": {
       options(args, {});
-      const { look } = await import("./maintenance/tasks.ts");
+      const { look } = await import("./upkeep/tasks.ts");
       const { thisMachine } = await import("./adapters/machine/desiredState.ts");
       return bounded(lookSeconds, "look", thisMachine().then(look)).then((due) => ({ due }));
     }
     case "upkeep": {
       options(args, {});
-      const { upkeep } = await import("./maintenance/tasks.ts");
+      const { upkeep } = await import("./upkeep/tasks.ts");
       return bounded(upkeepSeconds, "upkeep", upkeep());
     }
     case undefined:
@@ -222,7 +222,7 @@ async function restore(args: readonly string[]): Promise<unknown> {
   if ((upTo === undefined) !== (revision === undefined) || (isCut && copy === undefined)) {
     throw new UsageError("--up-to and --revision belong together, with --copy");
   }
-  const { operatorRestore } = await import("./member/restoreCommand.ts");
+  const { operatorRestore } = await import("./commands/restore.ts");
   return bounded(
     limit + restoreGraceSeconds,
     "restore",

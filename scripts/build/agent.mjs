@@ -17,7 +17,7 @@ import { tarGz } from "./archive.mjs";
 const repository = resolve(dirname(fileURLToPath(import.meta.url)), "..", "..");
 const require = createRequire(import.meta.url);
 const entry = join(repository, "scripts", "agent", "main.ts");
-const units = join(repository, "scripts", "systemd");
+const units = join(repository, "scripts/machine/systemd");
 const output = resolve(process.argv[2] ?? join(repository, "components", "dist", "agent.tar.gz"));
 
 /** Folder of the bundle's chunks, beside agent.js. etcd3 loads its proto files from "../proto", relative to it. */

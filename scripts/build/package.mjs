@@ -51,7 +51,7 @@ try {
   node(tsc, "-p", components);
   compile();
   for (const name of ["boot.sh", "bastion.sh", "wait.py", "reach.mjs"]) {
-    copyFileSync(join(repository, "scripts", name), join(dist, name));
+    copyFileSync(join(repository, "scripts/machine", name), join(dist, name));
   }
 } catch (error) {
   console.error(`package: ${error instanceof Error ? error.message : String(error)}`);

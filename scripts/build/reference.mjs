@@ -17,9 +17,9 @@ const declarations = new Map();
 for (const path of [
   "etcdClusterArgs.ts",
   "etcdCluster.ts",
-  "connection.ts",
-  "network.ts",
-  "tlsAuthority.ts",
+  "resources/connection.ts",
+  "resources/network.ts",
+  "resources/tlsAuthority.ts",
   "contract/accessControl.ts",
   "plan/machine/artifacts.ts",
   "plan/machine/health.ts",

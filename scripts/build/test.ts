@@ -6,7 +6,7 @@ import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
 import { compileCache } from "../../lab/paths.ts";
-import { chosen } from "../../test/lab/chosen.ts";
+import { chosen } from "../../test/e2e/lab/chosen.ts";
 import { countOf, inAnotherLab, jestCount, tapCount, type Count } from "./counts.ts";
 import { prepareSideLabs, sideLabs } from "./labs.ts";
 
@@ -88,7 +88,7 @@ async function quickSteps(): Promise<Step[]> {
     prettier: ["prettier", "--check", "--log-level=warn", "."],
     shellcheck: ["shellcheck", ...(await shellScripts())],
   };
-  const native = ["test/native", "test/clients"].flatMap(testFiles);
+  const native = ["test/native", "test/e2e/clients"].flatMap(testFiles);
   return [
     ...Object.entries(checks).map(([name, command]): Step => ({
       name,
@@ -143,8 +143,8 @@ async function inLabs(file: string): Promise<Step[]> {
  */
 function journalSteps(): Step[] {
   const files = new Map([
-    ...testFiles("test/journal").map((file) => [basename(file, ".test.ts"), file] as const),
-    ["moments", "test/native/moment.test.ts"],
+    ...testFiles("test/bench/journal").map((file) => [basename(file, ".test.ts"), file] as const),
+    ["moments", "test/integration/agent/backup/moment.test.ts"],
   ]);
   return chosen([...files.keys()], process.env["JOURNAL"] ?? "").map((name) => ({
     ...nodeTest(name, [files.get(name) ?? ""]),
@@ -155,7 +155,7 @@ function journalSteps(): Step[] {
 /** Every example in a process of its own, with one lab and one installation for all; EXAMPLE names some. */
 function exampleSteps(): Step[] {
   const files = new Map(
-    testFiles("test/examples").map((file) => [basename(file, ".test.ts"), file]),
+    testFiles("test/e2e/examples").map((file) => [basename(file, ".test.ts"), file]),
   );
   const names = chosen([...files.keys()], process.env["EXAMPLE"] ?? "");
   return names.map((name, index) => ({
@@ -189,38 +189,38 @@ async function stepsOf(selection: string | undefined): Promise<Step[]> {
     case undefined:
       return [
         ...(await quickSteps()),
-        ...labSteps("test/lab").map((step): Step => ({ ...step, takes: "lab" })),
+        ...labSteps("test/e2e/lab").map((step): Step => ({ ...step, takes: "lab" })),
       ];
     case "quick":
       return quickSteps();
     case "crash":
-      return labSteps("test/crash");
+      return labSteps("test/e2e/crash");
     case "faults":
-      return inLabs("test/faults/faults.test.ts");
+      return inLabs("test/e2e/faults/faults.test.ts");
     case "campaign":
-      return inLabs("test/campaign/campaign.test.ts");
+      return inLabs("test/e2e/campaign/campaign.test.ts");
     case "rolls":
-      return inLabs("test/rolls/rolls.test.ts");
+      return inLabs("test/e2e/rolls/rolls.test.ts");
     case "settings":
-      return labSteps("test/settings");
+      return labSteps("test/e2e/settings");
     case "runbooks":
-      return labSteps("test/runbooks");
+      return labSteps("test/e2e/runbooks");
     case "security":
-      return labSteps("test/security");
+      return labSteps("test/e2e/security");
     case "cost":
-      return labSteps("test/cost");
+      return labSteps("test/bench/cost");
     case "journal":
       return journalSteps();
     case "elections":
-      return labSteps("test/elections");
+      return labSteps("test/bench/elections");
     case "accept":
-      return labSteps("test/accept");
+      return labSteps("test/e2e/accept");
     case "examples":
       return exampleSteps();
     case "projects":
-      return [nodeTest("projects", ["test/projects/projects.test.ts"])];
+      return [nodeTest("projects", ["test/e2e/projects/projects.test.ts"])];
     case "clients":
-      return [nodeTest("clients", testFiles("test/clients"))];
+      return [nodeTest("clients", testFiles("test/e2e/clients"))];
     case "model":
       return [longModel];
     case "etcd":

@@ -4,7 +4,7 @@ import { storage } from "../../components/contract/storage.ts";
 import { act } from "./act.ts";
 import { Abandoned } from "./etcd.ts";
 import { gather, type Agent } from "./gather.ts";
-import { journal } from "./journal.ts";
+import { journal } from "./logArchive.ts";
 import { Violation } from "./ledger.ts";
 import { positionAt, writesOf } from "./log.ts";
 import { mayUpload, put, read } from "./store.ts";

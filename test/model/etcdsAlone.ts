@@ -1,5 +1,5 @@
 /**
- * The model's etcds without agents, which test/native/modelAgainstEtcd.test.ts compares with real ones. Each call returns etcd's error message, or
+ * The model's etcds without agents, which test/integration/etcd/modelAgainstEtcd.test.ts compares with real ones. Each call returns etcd's error message, or
  * nothing.
  */
 

@@ -1,6 +1,6 @@
 /**
  * Simulates etcd's start on an empty data directory: it bootstraps, or asks its peers for its id. It uses etcd's error messages, so that
- * test/native/modelAgainstEtcd.test.ts can compare them with real ones.
+ * test/integration/etcd/modelAgainstEtcd.test.ts can compare them with real ones.
  */
 
 import { noMembers, urlOf, type Wal } from "./log.ts";

@@ -10,7 +10,7 @@ import type { ClusterRecord, RecordView } from "../../scripts/agent/cluster/reco
 import { storage } from "../../components/contract/storage.ts";
 import { inspect } from "./disk.ts";
 import { Abandoned, leaderOf, type Etcd } from "./etcd.ts";
-import { withLog } from "./journal.ts";
+import { withLog } from "./logArchive.ts";
 import { configurationAt, nameOf, positionAt, type Configuration } from "./log.ts";
 import { isLearner, readMembers } from "./requests.ts";
 import { read, readRecord, type Steps } from "./store.ts";

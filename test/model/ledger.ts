@@ -6,7 +6,7 @@ import { storage } from "../../components/contract/storage.ts";
 import type { Etcd } from "./etcd.ts";
 import type { HonestCopy } from "./eviction.ts";
 import { idOf } from "./firstLog.ts";
-import { assembled } from "./journal.ts";
+import { assembled } from "./logArchive.ts";
 import { changed, nameOf, type Configuration, type Entry, type Wal } from "./log.ts";
 import type { World } from "./world.ts";
 

@@ -6,7 +6,7 @@ import type { ResizeFacts, View } from "../../scripts/agent/decisions/resize.ts"
 import { judgeRoll } from "../../scripts/agent/decisions/quorumLoss.ts";
 import { storage } from "../../components/contract/storage.ts";
 import { Abandoned, leaderOf } from "./etcd.ts";
-import { assembled, withLog } from "./journal.ts";
+import { assembled, withLog } from "./logArchive.ts";
 import { nameOf, writesOf } from "./log.ts";
 import { changeMembers, readMembers } from "./requests.ts";
 import { putRecord, readRecord, type Steps } from "./store.ts";

@@ -1,5 +1,5 @@
 /**
- * The errors of etcd's API, with etcd's messages, so that test/native/modelAgainstEtcd.test.ts can compare them with real ones. The member that is
+ * The errors of etcd's API, with etcd's messages, so that test/integration/etcd/modelAgainstEtcd.test.ts can compare them with real ones. The member that is
  * called first checks against its own applied state.
  */
 

@@ -2,7 +2,7 @@
 
 import type { Attestation } from "../../scripts/agent/cluster/memberReports.ts";
 import type { Action, BackupFact } from "../../scripts/agent/decisions/facts.ts";
-import type { JournalObject } from "../../scripts/agent/cluster/journalKey.ts";
+import type { JournalObject } from "../../scripts/agent/cluster/archiveKey.ts";
 import type { ClusterRecord } from "../../scripts/agent/cluster/record.ts";
 import { storage } from "../../components/contract/storage.ts";
 import { Bucket } from "./bucket.ts";
@@ -10,7 +10,7 @@ import { freshVolume, type Folder, type Volume } from "./disk.ts";
 import { Etcd, lastWords, type Network } from "./etcd.ts";
 import { firstLog } from "./firstLog.ts";
 import type { Hostile } from "./hostile.ts";
-import type { Piece } from "./journal.ts";
+import type { Piece } from "./logArchive.ts";
 import { Ledger } from "./ledger.ts";
 import { configurationAt, tear, type Configuration, type Entry } from "./log.ts";
 import { Random } from "./random.ts";

@@ -8,9 +8,9 @@ import {
 } from "../../components/plan/policies/iamDocuments.ts";
 import { physicalNames } from "../../components/plan/names.ts";
 import type { PolicyDocument } from "../../components/plan/policies/policyDocument.ts";
-import { Asker } from "../security/questions/question.ts";
-import type { CallScope, Names } from "../security/recording.ts";
-import type { PoliciesInForce } from "../security/simulator.ts";
+import { Asker } from "../e2e/security/questions/question.ts";
+import type { CallScope, Names } from "../e2e/security/recording.ts";
+import type { PoliciesInForce } from "../e2e/security/simulator.ts";
 
 /** The cluster whose policies are tested. */
 export const scope: CallScope = {

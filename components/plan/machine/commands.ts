@@ -30,7 +30,7 @@ export interface WaitFor {
   readonly timeoutSeconds: number;
 }
 
-/** Runs on the bastion, with scripts/wait.py as its input: waits until the member's sshd shows the pinned host key. */
+/** Runs on the bastion, with scripts/machine/wait.py as its input: waits until the member's sshd shows the pinned host key. */
 export function waitForSsh(wait: WaitFor): string {
   const { member, address, group, region, timeoutSeconds } = wait;
   const key = wait.hostKey.trim().split(/\s+/).slice(0, 2).join(" ");

@@ -3,7 +3,7 @@
 import type { z } from "zod";
 
 import type { Problem } from "../../contract/problems.ts";
-import type { forms } from "./forms.ts";
+import type { forms } from "./schema.ts";
 
 /** What happens when a setting of a running cluster is changed. */
 export type Change =

@@ -30,7 +30,7 @@ import { delay } from "./late.ts";
 import { leaderOf, type Member } from "./members.ts";
 import { takeOver } from "./hostile.ts";
 import { fill } from "./nospace.ts";
-import { chosen, each, one, type Way, type Ways } from "./ways.ts";
+import { chosen, each, one, type Way, type Ways } from "./faultKind.ts";
 
 /** The inputs of a fault. */
 export interface FaultCall {

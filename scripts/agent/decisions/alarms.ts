@@ -12,7 +12,7 @@ import { quorumOf } from "../cluster/record.ts";
 /** The id under which etcd raises CORRUPT when members differ and it cannot tell which of them is wrong. */
 const anyMember = "0";
 
-/** The id under which `make export` raises CORRUPT, to stop all writes here for good (scripts/operator/lib/moving/stop.ts). It spells "moved". */
+/** The id under which `make export` raises CORRUPT, to stop all writes here for good (scripts/cli/migration/stop.ts). It spells "moved". */
 const movedAway = "6d6f766564";
 
 /** The voters whose keys equal those of a majority, and those whose keys differ. */

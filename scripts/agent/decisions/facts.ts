@@ -2,7 +2,7 @@
 
 import type { Attestation, Report } from "../cluster/memberReports.ts";
 import type { Disk } from "../cluster/volumeMarker.ts";
-import type { JournalObject } from "../cluster/journalKey.ts";
+import type { JournalObject } from "../cluster/archiveKey.ts";
 import type { Rank } from "../cluster/logPosition.ts";
 import type { ClusterRecord, RecordView } from "../cluster/record.ts";
 

@@ -1,6 +1,6 @@
 /** Ranks the copies of the data from which the next generation may begin. */
 
-import { unbrokenLog } from "../cluster/journal.ts";
+import { unbrokenLog } from "../cluster/logArchive.ts";
 import { compareRanks, type Rank } from "../cluster/logPosition.ts";
 import { quorumOf, type ClusterRecord } from "../cluster/record.ts";
 import type { BackupFact, Facts, Source } from "./facts.ts";

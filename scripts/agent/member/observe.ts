@@ -20,7 +20,7 @@ import {
   restartsBeforeLooking,
 } from "../adapters/volume/corruption.ts";
 import { inspect, volumeInUse } from "../adapters/volume/device.ts";
-import { withJournal } from "../backup/journalStore.ts";
+import { withJournal } from "../backup/archiveStore.ts";
 import { backupFacts } from "../backup/store.ts";
 import type { Reached } from "../cluster/memberReports.ts";
 import type { RecordView } from "../cluster/record.ts";

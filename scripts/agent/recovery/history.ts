@@ -5,15 +5,15 @@ import { rm } from "node:fs/promises";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { revisionsAfter } from "../adapters/datadir/revisions.ts";
 import { requestOf, withoutRequest } from "../adapters/datadir/wal/request.ts";
-import { leadersOf, listJournal, type JournalListing } from "../backup/journalStore.ts";
+import { leadersOf, listJournal, type JournalListing } from "../backup/archiveStore.ts";
 import { newestRestorable } from "../backup/store.ts";
 import type { Backup } from "../cluster/backupKey.ts";
-import { commitTimes, unbrokenLog, writtenByLeaders } from "../cluster/journal.ts";
-import type { JournalObject } from "../cluster/journalKey.ts";
+import { commitTimes, unbrokenLog, writtenByLeaders } from "../cluster/logArchive.ts";
+import type { JournalObject } from "../cluster/archiveKey.ts";
 import { placeRevisions, type PlacedRevision, type Request } from "../cluster/keyHistory.ts";
 import type { Rank } from "../cluster/logPosition.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
-import { recoverFromJournal, type Workshop } from "./fromJournal.ts";
+import { recoverFromJournal, type Workshop } from "./fromArchive.ts";
 
 /** The part of the record that decides which log is used. */
 export type Cluster = Pick<ClusterRecord, "generation" | "roster">;

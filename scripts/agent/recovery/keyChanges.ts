@@ -3,9 +3,9 @@
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { listBackups } from "../backup/store.ts";
 import { isTakenBefore, type Backup } from "../cluster/backupKey.ts";
-import { commitTimes, unbrokenLog } from "../cluster/journal.ts";
+import { commitTimes, unbrokenLog } from "../cluster/logArchive.ts";
 import type { PlacedRevision } from "../cluster/keyHistory.ts";
-import type { Workshop } from "./fromJournal.ts";
+import type { Workshop } from "./fromArchive.ts";
 import {
   afterUsableBackup,
   readHistory,

@@ -6,11 +6,11 @@ import type { Bucket } from "../adapters/aws/s3.ts";
 import { Refusal } from "../adapters/os/retry.ts";
 import { listBackups } from "../backup/store.ts";
 import { isTakenBefore, type Backup } from "../cluster/backupKey.ts";
-import { commitTimes, endWithin, unbrokenLog } from "../cluster/journal.ts";
-import type { JournalObject } from "../cluster/journalKey.ts";
+import { commitTimes, endWithin, unbrokenLog } from "../cluster/logArchive.ts";
+import type { JournalObject } from "../cluster/archiveKey.ts";
 import type { PlacedRevision } from "../cluster/keyHistory.ts";
 import { compareRanks, type Rank } from "../cluster/logPosition.ts";
-import { recoverFromJournal, type Workshop } from "./fromJournal.ts";
+import { recoverFromJournal, type Workshop } from "./fromArchive.ts";
 import {
   afterUsableBackup,
   leadersLog,

@@ -5,7 +5,7 @@ import { rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 
 import { storage } from "../../../components/contract/storage.ts";
-import { insist } from "../adapters/aws/insist.ts";
+import { insist } from "../adapters/aws/throttling.ts";
 import { WrongContent } from "../adapters/aws/objectStore.ts";
 import { lastKeyRevision } from "../adapters/datadir/database.ts";
 import { restoreSnapshot } from "../adapters/etcd/snapshot.ts";
@@ -22,7 +22,7 @@ import { nextGeneration, type NextSource } from "../cluster/recordChanges.ts";
 import type { Source } from "../decisions/facts.ts";
 import { revisionBump, type Evidence } from "../decisions/revisionBump.ts";
 import { putRecord, type Context } from "./context.ts";
-import { recoverFromJournal } from "./fromJournal.ts";
+import { recoverFromJournal } from "./fromArchive.ts";
 import { atWork } from "./rollCall.ts";
 import { recoverSurvivor, SurvivorRefusal } from "./snapshotFromWal.ts";
 

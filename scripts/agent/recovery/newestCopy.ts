@@ -5,13 +5,13 @@ import { join } from "node:path";
 import { WrongContent } from "../adapters/aws/objectStore.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { Refusal } from "../adapters/os/retry.ts";
-import { journalBehind, leadersOf, withJournal } from "../backup/journalStore.ts";
+import { journalBehind, leadersOf, withJournal } from "../backup/archiveStore.ts";
 import { backupFacts, fetchBackup, fetchVerified } from "../backup/store.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
-import type { JournalObject } from "../cluster/journalKey.ts";
+import type { JournalObject } from "../cluster/archiveKey.ts";
 import type { BackupFact, Source } from "../decisions/facts.ts";
 import { copies } from "../decisions/restoreSources.ts";
-import { recoverFromJournal, type Workshop } from "./fromJournal.ts";
+import { recoverFromJournal, type Workshop } from "./fromArchive.ts";
 
 /** A snapshot in the work folder. */
 export interface Snapshot {

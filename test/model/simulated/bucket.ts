@@ -120,7 +120,7 @@ export class SurvivorRefusal extends Error {
   readonly reason = "survivorDoesNotReplay";
 }
 
-/** The whole log of a member as a file. test/native/agentSurvivor.test.ts has the real one. */
+/** The whole log of a member as a file. test/integration/agent/survivor.test.ts has the real one. */
 export async function recoverSurvivor({
   dataDirectory,
   workFolder,

@@ -216,7 +216,7 @@ export class Log {
 
 export const damageOf = (): Promise<undefined> => done(undefined);
 
-/** A database is never ahead of its log here. test/native/agentShortLog.test.ts has that. */
+/** A database is never ahead of its log here. test/integration/agent/shortLog.test.ts has that. */
 export const lastApplied = (): Promise<undefined> => done(undefined);
 
 /** The model has no revisions. */

@@ -6,8 +6,8 @@ import { count } from "../../../scripts/build/costs/count.ts";
 import { readConfig } from "../../../config.ts";
 import { recordCluster } from "../../support/cluster.ts";
 
-jest.mock("../../../components/machineFiles.ts", () => ({
-  ...jest.requireActual<object>("../../../components/machineFiles.ts"),
+jest.mock("../../../components/artifacts/machineFiles.ts", () => ({
+  ...jest.requireActual<object>("../../../components/artifacts/machineFiles.ts"),
   agentArtifact: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
 }));
 

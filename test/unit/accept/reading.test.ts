@@ -1,7 +1,7 @@
 /** Tests how `make accept` parses the output of etcd and Pulumi. */
 
 import { electedAfter } from "../../../scripts/accept/elections.ts";
-import { changedBy, reasonIn } from "../../../scripts/accept/pulumiSaid.ts";
+import { changedBy, reasonIn } from "../../../scripts/accept/pulumiOutput.ts";
 
 test("the first election after a moment", () => {
   const line = (time: string, what: string): string =>

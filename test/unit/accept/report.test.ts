@@ -3,8 +3,8 @@
 import { leavingSeconds } from "../../../components/contract/balancerCheck.ts";
 import { questions, verdictOn } from "../../../scripts/accept/questions.ts";
 import { hasPassed, jsonOf, markdownOf, type Result } from "../../../scripts/accept/report.ts";
-import { duration } from "../../../scripts/operator/lib/table.ts";
-import { stepNames } from "../../../scripts/accept/steps.ts";
+import { duration } from "../../../scripts/cli/terminal/table.ts";
+import { stepNames } from "../../../scripts/accept/stepList.ts";
 import { withoutSecrets } from "../../../scripts/accept/withoutSecrets.ts";
 
 const passed: Result = {

@@ -2,14 +2,14 @@
 
 import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
 import { withCorrected } from "../../../scripts/agent/cluster/recordChanges.ts";
-import { withJournal } from "../../../scripts/agent/backup/journalStore.ts";
+import { withJournal } from "../../../scripts/agent/backup/archiveStore.ts";
 import {
   backupFacts,
   listBackups,
   markExpendable,
   newestBackup,
 } from "../../../scripts/agent/backup/store.ts";
-import { journalKey } from "../../../scripts/agent/cluster/journalKey.ts";
+import { journalKey } from "../../../scripts/agent/cluster/archiveKey.ts";
 import { leaderKey } from "../../../scripts/agent/cluster/leaders.ts";
 import { WrongContent, type ObjectStore } from "../../../scripts/agent/adapters/aws/objectStore.ts";
 import { readRecord } from "../../../scripts/agent/adapters/aws/recordStore.ts";
@@ -26,11 +26,8 @@ import {
   shownByMost,
   type MemberList,
 } from "../../../scripts/agent/cluster/memberList.ts";
-import { metricData, metricFacts } from "../../../scripts/agent/maintenance/metrics.ts";
-import {
-  confirmedGeneration,
-  type UpkeepView,
-} from "../../../scripts/agent/maintenance/observe.ts";
+import { metricData, metricFacts } from "../../../scripts/agent/upkeep/metrics.ts";
+import { confirmedGeneration, type UpkeepView } from "../../../scripts/agent/upkeep/observe.ts";
 import { backup, minute, noon } from "./backups.ts";
 import { config } from "./config.ts";
 import { knownFacts } from "./metricFacts.ts";

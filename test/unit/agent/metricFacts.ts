@@ -1,6 +1,6 @@
 /** Metrics for the agent's tests. */
 
-import type { MetricFacts } from "../../../scripts/agent/maintenance/metrics.ts";
+import type { MetricFacts } from "../../../scripts/agent/upkeep/metrics.ts";
 
 /** The metrics of a healthy member with no unknown values. */
 export const knownFacts: MetricFacts = {

@@ -8,7 +8,10 @@ import { paths } from "../../../scripts/agent/adapters/os/paths.ts";
 
 /** Settings of a unit, by section and name; a name may stand several times. */
 function unit(name: string): Map<string, string[]> {
-  const text = readFileSync(join(import.meta.dirname, "../../../scripts/systemd", name), "utf8");
+  const text = readFileSync(
+    join(import.meta.dirname, "../../../scripts/machine/systemd", name),
+    "utf8",
+  );
   const settings = new Map<string, string[]>();
   let section = "";
   for (const line of text.split("\n")) {

@@ -1,4 +1,4 @@
-/** Logs that etcd wrote, kept under test/fixtures/wal; test/native/walFixtures.ts makes them. */
+/** Logs that etcd wrote, kept under test/fixtures/wal; test/fixtures/walFixtures.ts makes them. */
 
 import { execFileSync } from "node:child_process";
 import {

@@ -4,8 +4,8 @@ import type { EtcdCluster } from "../../../components/index.ts";
 import { recordCluster } from "../../support/cluster.ts";
 import { resolve, type RecordedResource, type Recording } from "../../support/recordingMocks.ts";
 
-jest.mock("../../../components/machineFiles.ts", () => ({
-  ...jest.requireActual<object>("../../../components/machineFiles.ts"),
+jest.mock("../../../components/artifacts/machineFiles.ts", () => ({
+  ...jest.requireActual<object>("../../../components/artifacts/machineFiles.ts"),
   agentArtifact: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
 }));
 

@@ -8,8 +8,8 @@ import { answers, outputs } from "../../support/awsMocks.ts";
 import { leastArgs, recordCluster } from "../../support/cluster.ts";
 import { record, resolve } from "../../support/recordingMocks.ts";
 
-jest.mock("../../../components/machineFiles.ts", () => ({
-  ...jest.requireActual<object>("../../../components/machineFiles.ts"),
+jest.mock("../../../components/artifacts/machineFiles.ts", () => ({
+  ...jest.requireActual<object>("../../../components/artifacts/machineFiles.ts"),
   agentArtifact: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
 }));
 

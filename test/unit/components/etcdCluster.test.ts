@@ -5,8 +5,8 @@ import { recordCluster, leastArgs } from "../../support/cluster.ts";
 import { expectGolden } from "../../support/golden.ts";
 import { resolve, type Recording, type RecordedResource } from "../../support/recordingMocks.ts";
 
-jest.mock("../../../components/machineFiles.ts", () => ({
-  ...jest.requireActual<object>("../../../components/machineFiles.ts"),
+jest.mock("../../../components/artifacts/machineFiles.ts", () => ({
+  ...jest.requireActual<object>("../../../components/artifacts/machineFiles.ts"),
   agentArtifact: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
 }));
 
@@ -273,7 +273,7 @@ describe("commands", () => {
     }
   });
 
-  /** Commands by the time at which they are registered. The state has no dependencies of theirs: components/order.ts says why. */
+  /** Commands by the time at which they are registered. The state has no dependencies of theirs: components/engine/order.ts says why. */
   const begins = (...names: string[]): number[] =>
     names.map((name) =>
       cluster.resources.findIndex(

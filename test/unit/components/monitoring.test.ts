@@ -12,8 +12,8 @@ import { recordCluster } from "../../support/cluster.ts";
 import { resolve, type Recording } from "../../support/recordingMocks.ts";
 import { unhandled } from "../../support/unhandled.ts";
 
-jest.mock("../../../components/machineFiles.ts", () => ({
-  ...jest.requireActual<object>("../../../components/machineFiles.ts"),
+jest.mock("../../../components/artifacts/machineFiles.ts", () => ({
+  ...jest.requireActual<object>("../../../components/artifacts/machineFiles.ts"),
   agentArtifact: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
 }));
 

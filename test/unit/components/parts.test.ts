@@ -1,13 +1,17 @@
 /** Tests network, firewall, load balancer and bucket. */
 
 import { Egress, type EtcdCluster, type IssuedCertificate } from "../../../components/index.ts";
-import { agentArtifact, machineScript, resolveArtifact } from "../../../components/machineFiles.ts";
+import {
+  agentArtifact,
+  machineScript,
+  resolveArtifact,
+} from "../../../components/artifacts/machineFiles.ts";
 import { publishedSums } from "../../../components/plan/machine/releases.ts";
 import { recordCluster } from "../../support/cluster.ts";
 import { resolve, type Recording } from "../../support/recordingMocks.ts";
 
-jest.mock("../../../components/machineFiles.ts", () => {
-  const real = jest.requireActual<object>("../../../components/machineFiles.ts");
+jest.mock("../../../components/artifacts/machineFiles.ts", () => {
+  const real = jest.requireActual<object>("../../../components/artifacts/machineFiles.ts");
   return {
     ...real,
     agentArtifact: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
@@ -458,7 +462,7 @@ describe("files of machines", () => {
     agentArtifact: typeof agentArtifact;
     machineScript: typeof machineScript;
     resolveArtifact: typeof resolveArtifact;
-  }>("../../../components/machineFiles.ts");
+  }>("../../../components/artifacts/machineFiles.ts");
 
   test("scripts are those of the repository", () => {
     expect(real.machineScript("boot.sh")).toContain("@MEMBER@");

@@ -1,6 +1,6 @@
 /** Tests which replacements are refused. */
 
-import { replacementProblems } from "../../../components/replacements.ts";
+import { replacementProblems } from "../../../components/guards/replacements.ts";
 
 const replaced = (size: number, ...members: (string | undefined)[]) =>
   replacementProblems(

@@ -10,8 +10,8 @@ import { leastArgs } from "../../support/cluster.ts";
 import { record, type Recording, type RecordedResource } from "../../support/recordingMocks.ts";
 import { unhandled } from "../../support/unhandled.ts";
 
-jest.mock("../../../components/machineFiles.ts", () => ({
-  ...jest.requireActual<object>("../../../components/machineFiles.ts"),
+jest.mock("../../../components/artifacts/machineFiles.ts", () => ({
+  ...jest.requireActual<object>("../../../components/artifacts/machineFiles.ts"),
   agentArtifact: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
 }));
 

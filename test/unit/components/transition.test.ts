@@ -8,14 +8,14 @@ import * as pulumi from "@pulumi/pulumi";
 import { EtcdCluster, type EtcdClusterArgs } from "../../../components/index.ts";
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
 import { publishedSums } from "../../../components/plan/machine/releases.ts";
-import { sshAgentProblems } from "../../../components/sshAgent.ts";
+import { sshAgentProblems } from "../../../components/guards/sshAgent.ts";
 import { answers, outputs } from "../../support/awsMocks.ts";
 import { leastArgs } from "../../support/cluster.ts";
 import { record, type Answers, type RecordedCall } from "../../support/recordingMocks.ts";
 import { unhandled } from "../../support/unhandled.ts";
 
-jest.mock("../../../components/machineFiles.ts", () => ({
-  ...jest.requireActual<object>("../../../components/machineFiles.ts"),
+jest.mock("../../../components/artifacts/machineFiles.ts", () => ({
+  ...jest.requireActual<object>("../../../components/artifacts/machineFiles.ts"),
   agentArtifact: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
 }));
 

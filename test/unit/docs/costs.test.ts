@@ -9,7 +9,7 @@ import { Egress, resolveOptions } from "../../../components/plan/settings/option
 import { describeProblems } from "../../../components/contract/problems.ts";
 import { readConfig } from "../../../config.ts";
 import { leaderDrillHours } from "../../../scripts/agent/decisions/drill.ts";
-import { metricData } from "../../../scripts/agent/maintenance/metrics.ts";
+import { metricData } from "../../../scripts/agent/upkeep/metrics.ts";
 import { bill, type AgentWork, type Usage } from "../../../scripts/build/costs/bill.ts";
 import { count, type Counted } from "../../../scripts/build/costs/count.ts";
 import { withCosts, type Preset, type Variant } from "../../../scripts/build/costs/page.ts";
@@ -17,8 +17,8 @@ import { recordCluster } from "../../support/cluster.ts";
 import { knownFacts } from "../agent/metricFacts.ts";
 import { copiesOf } from "./backupCopies.ts";
 
-jest.mock("../../../components/machineFiles.ts", () => ({
-  ...jest.requireActual<object>("../../../components/machineFiles.ts"),
+jest.mock("../../../components/artifacts/machineFiles.ts", () => ({
+  ...jest.requireActual<object>("../../../components/artifacts/machineFiles.ts"),
   agentArtifact: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
 }));
 

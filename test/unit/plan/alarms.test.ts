@@ -12,7 +12,7 @@ import { memberNames } from "../../../components/plan/network/layout.ts";
 import { dashboard } from "../../../components/plan/monitoring/dashboard.ts";
 import { resolveOptions } from "../../../components/plan/settings/options.ts";
 import { prometheusRules } from "../../../components/plan/monitoring/prometheusRules.ts";
-import { metricData, type MetricFacts } from "../../../scripts/agent/maintenance/metrics.ts";
+import { metricData, type MetricFacts } from "../../../scripts/agent/upkeep/metrics.ts";
 import { judge, Recorded, stateAt } from "../../../lab/front/alarmStates.ts";
 import { expectGolden } from "../../support/golden.ts";
 

@@ -13,7 +13,7 @@ import {
 } from "../../../components/plan/machine/userData.ts";
 import { expectGolden } from "../../support/golden.ts";
 
-const scripts = join(import.meta.dirname, "..", "..", "..", "scripts");
+const scripts = join(import.meta.dirname, "..", "..", "..", "scripts/machine");
 const hostKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIExample";
 
 function shellcheck(text: string): void {

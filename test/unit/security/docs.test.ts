@@ -3,7 +3,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { withParts } from "../../security/controls/table.ts";
+import { withParts } from "../../e2e/security/controls/table.ts";
 
 const page = join(import.meta.dirname, "../../../docs/reference/controls.md");
 

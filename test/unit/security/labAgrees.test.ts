@@ -2,10 +2,10 @@
 
 import { join } from "node:path";
 
-import { questions } from "../../security/questions/all.ts";
-import { Asker } from "../../security/questions/question.ts";
-import { recordedKinds, requestOf, RoleKind } from "../../security/recording.ts";
-import { decide, type AccessRequest, type PoliciesInForce } from "../../security/simulator.ts";
+import { questions } from "../../e2e/security/questions/all.ts";
+import { Asker } from "../../e2e/security/questions/question.ts";
+import { recordedKinds, requestOf, RoleKind } from "../../e2e/security/recording.ts";
+import { decide, type AccessRequest, type PoliciesInForce } from "../../e2e/security/simulator.ts";
 import { parsePolicy, verdict, type Statement } from "../../../lab/front/iam/evaluate.ts";
 import { inForce, names, renderedDocuments, scope } from "../../support/policiesInForce.ts";
 
@@ -42,7 +42,7 @@ function labAllows(request: AccessRequest, policies: PoliciesInForce): boolean {
 }
 
 const kinds = recordedKinds
-  .read(join(import.meta.dirname, "../../security/golden/calls.json"))
+  .read(join(import.meta.dirname, "../../e2e/security/golden/calls.json"))
   .map((kind) => ({
     ...kind,
     as: kind.role === RoleKind.member ? Asker.member : Asker.bastion,

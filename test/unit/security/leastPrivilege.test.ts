@@ -1,10 +1,10 @@
 /** Runs the policy tests, and checks that every clause is needed. */
 
-import { equivalent, loosened, type PolicyMutant } from "../../security/mutants.ts";
-import { questions } from "../../security/questions/all.ts";
-import { Asker, type Question } from "../../security/questions/question.ts";
-import { requestOf, RoleKind } from "../../security/recording.ts";
-import { decide } from "../../security/simulator.ts";
+import { equivalent, loosened, type PolicyMutant } from "../../e2e/security/mutants.ts";
+import { questions } from "../../e2e/security/questions/all.ts";
+import { Asker, type Question } from "../../e2e/security/questions/question.ts";
+import { requestOf, RoleKind } from "../../e2e/security/recording.ts";
+import { decide } from "../../e2e/security/simulator.ts";
 import {
   inForce,
   names,

@@ -3,13 +3,13 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { machineControls } from "../../security/controls/machine.ts";
-import { type MachineFacts, readFacts } from "../../security/controls/machineFacts.ts";
+import { machineControls } from "../../e2e/security/controls/machine.ts";
+import { type MachineFacts, readFacts } from "../../e2e/security/controls/machineFacts.ts";
 import { etcdEnvironment } from "../../../components/plan/machine/etcdEnvironment.ts";
 
 /** What a member's machine said in the lab, and etcd's settings as they are rendered now. */
 const recorded = readFacts(
-  readFileSync(join(import.meta.dirname, "../../security/golden/machine.txt"), "utf8"),
+  readFileSync(join(import.meta.dirname, "../../e2e/security/golden/machine.txt"), "utf8"),
   "10.42.0.5",
 );
 const rendered = etcdEnvironment({

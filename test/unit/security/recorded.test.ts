@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 
-import { Asker } from "../../security/questions/question.ts";
+import { Asker } from "../../e2e/security/questions/question.ts";
 import {
   distinct,
   kindsOf,
@@ -13,21 +13,23 @@ import {
   scopeOf,
   type CallKind,
   type RecordedCall,
-} from "../../security/recording.ts";
-import { decide } from "../../security/simulator.ts";
-import { unused, type AllowedCall } from "../../security/usage.ts";
+} from "../../e2e/security/recording.ts";
+import { decide } from "../../e2e/security/simulator.ts";
+import { unused, type AllowedCall } from "../../e2e/security/usage.ts";
 import { inForce, names, renderedDocuments, scope } from "../../support/policiesInForce.ts";
 
 /**
  * What machines asked for in the lab, about the policies as they are now; with CALLS=calls.jsonl, what they asked for in that run as
  * well.
  */
-const golden = recordedKinds.read(join(import.meta.dirname, "../../security/golden/calls.json"));
+const golden = recordedKinds.read(
+  join(import.meta.dirname, "../../e2e/security/golden/calls.json"),
+);
 const file = process.env["CALLS"];
 const kinds = distinct([
   ...golden,
   ...journalCalls(),
-  // A backup is a day old at least when this is asked, which no run in the lab is; test/native/agentUpkeep.test.ts makes this call.
+  // A backup is a day old at least when this is asked, which no run in the lab is; test/integration/agent/upkeep/upkeep.test.ts makes this call.
   {
     role: RoleKind.member,
     action: "s3:PutObjectTagging",
@@ -40,7 +42,7 @@ const kinds = distinct([
   ...(file === undefined ? [] : kindsOfFile(file)),
 ]);
 
-/** What etcd's log in the bucket needs. The record is older; test/native/journal.test.ts makes these calls. */
+/** What etcd's log in the bucket needs. The record is older; test/integration/agent/backup/logArchive.test.ts makes these calls. */
 function journalCalls(): CallKind[] {
   const call = (
     action: string,

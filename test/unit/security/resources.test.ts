@@ -1,11 +1,11 @@
 /** Runs the security controls for resources, and checks that each can fail. */
 
-import { resourceControls } from "../../security/controls/resources.ts";
+import { resourceControls } from "../../e2e/security/controls/resources.ts";
 import { Egress, type EtcdClusterArgs } from "../../../components/index.ts";
 import { recordCluster } from "../../support/cluster.ts";
 
-jest.mock("../../../components/machineFiles.ts", () => ({
-  ...jest.requireActual<object>("../../../components/machineFiles.ts"),
+jest.mock("../../../components/artifacts/machineFiles.ts", () => ({
+  ...jest.requireActual<object>("../../../components/artifacts/machineFiles.ts"),
   agentArtifact: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
 }));
 

@@ -8,9 +8,9 @@ import { MockMonitor } from "@pulumi/pulumi/runtime/mocks.js";
 
 import type { EtcdClusterArgs } from "../../../components/index.ts";
 import { jsonOf } from "../../../scripts/accept/report.ts";
-import { stepNames } from "../../../scripts/accept/steps.ts";
+import { stepNames } from "../../../scripts/accept/stepList.ts";
 import type { AgentState } from "../../../scripts/agent/adapters/machine/agentState.ts";
-import type { UpkeepState } from "../../../scripts/agent/maintenance/lastRun.ts";
+import type { UpkeepState } from "../../../scripts/agent/upkeep/lastRun.ts";
 import { recordCluster } from "../../support/cluster.ts";
 import { filesMatching, root } from "../docs/files.ts";
 import { jsonFields, makeTargets, makeVariables, printedJson, scriptFlags } from "./commandLine.ts";

@@ -12,7 +12,7 @@ import type { SSMClient } from "@aws-sdk/client-ssm";
 
 import { memoized } from "../os/memoize.ts";
 import { machineCredentials } from "./imds.ts";
-import { insist } from "./insist.ts";
+import { insist } from "./throttling.ts";
 
 const limits = {
   credentials: machineCredentials,

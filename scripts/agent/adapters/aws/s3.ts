@@ -10,7 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { GetObjectCommandOutput, PutObjectCommandInput } from "@aws-sdk/client-s3";
 
 import { transferMs, type AwsClients } from "./clients.ts";
-import { httpStatus, insist } from "./insist.ts";
+import { httpStatus, insist } from "./throttling.ts";
 import { listObjects, mostKeys, type KeyRange, type Listing } from "./listing.ts";
 import { WrongContent, type ObjectStore, type PutCondition } from "./objectStore.ts";
 

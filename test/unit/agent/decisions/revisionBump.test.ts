@@ -1,7 +1,7 @@
 /** Tests that a generation begins above every revision that was handed out before it. */
 
 import { backupKey } from "../../../../scripts/agent/cluster/backupKey.ts";
-import type { JournalObject } from "../../../../scripts/agent/cluster/journalKey.ts";
+import type { JournalObject } from "../../../../scripts/agent/cluster/archiveKey.ts";
 import type { ClusterRecord } from "../../../../scripts/agent/cluster/record.ts";
 import type { BackupFact } from "../../../../scripts/agent/decisions/facts.ts";
 import { revisionBump, type Evidence } from "../../../../scripts/agent/decisions/revisionBump.ts";

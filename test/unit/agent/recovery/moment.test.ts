@@ -1,7 +1,7 @@
 /** Tests finding the log entry for a point in time. */
 
 import type { Backup } from "../../../../scripts/agent/cluster/backupKey.ts";
-import type { JournalObject } from "../../../../scripts/agent/cluster/journalKey.ts";
+import type { JournalObject } from "../../../../scripts/agent/cluster/archiveKey.ts";
 import { lastEntryAt } from "../../../../scripts/agent/recovery/moment.ts";
 
 const at = (term: number, index: number) => ({ generation: 1, term, index });

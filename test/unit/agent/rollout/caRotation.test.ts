@@ -1,5 +1,5 @@
 /**
- * Tests which steps of a rotation `converge` refuses, even if the preview allowed them. test/native/certificates.test.ts covers members
+ * Tests which steps of a rotation `converge` refuses, even if the preview allowed them. test/integration/etcd/certificates.test.ts covers members
  * that still present a dropped authority's certificate.
  */
 

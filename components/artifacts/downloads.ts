@@ -1,0 +1,137 @@
+/** Downloads the archives that the machines install, and checks their hashes. */
+
+import { createHash, randomUUID } from "node:crypto";
+import { createReadStream, createWriteStream } from "node:fs";
+import { mkdir, rename, rm } from "node:fs/promises";
+import { homedir } from "node:os";
+import { dirname, join } from "node:path";
+import { Readable, Transform } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import type { Problem } from "../contract/problems.ts";
+import { withoutKeys, type ArtifactSource } from "../plan/machine/artifacts.ts";
+
+/** Milliseconds between attempts to download a file. */
+const pauses = [1000, 3000];
+
+/** This process's downloads, by file. */
+const underWay = new Map<string, ReturnType<typeof download>>();
+
+/** Path of a download, by its hash. All stacks of this user share it. */
+export function downloadPath(sha256: string): string {
+  const cache = process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache");
+  return join(cache, "etcd-cluster", "downloads", sha256);
+}
+
+/**
+ * Downloads the files that are not cached yet, and checks every file's hash. Pulumi's own downloads are not used: they accept an error page
+ * as the file, and are repeated with every preview.
+ * @returns what is wrong with any of them; a file with a wrong hash is not kept
+ */
+export async function artifactProblems(
+  sources: Readonly<Record<string, ArtifactSource>>,
+  { download: mayDownload = true } = {},
+): Promise<Problem[]> {
+  const found = Object.entries(sources)
+    .filter(([, { path }]) => path !== undefined || mayDownload)
+    .map(([what, source]) => problemsOf(`artifacts.${what}`, source));
+  return (await Promise.all(found)).flat();
+}
+
+async function problemsOf(
+  at: string,
+  { path, url = "", sha256: given }: ArtifactSource,
+): Promise<Problem[]> {
+  const file = path ?? downloadPath(given ?? "");
+  const there = await hashOf(file).catch(() => undefined);
+  // A local file without a given hash is accepted as it is.
+  const sha256 = given ?? there ?? "";
+  if (there !== undefined && there === sha256) {
+    return [];
+  }
+  const otherHash = (rule: string): Problem => ({
+    path: `${at}.sha256`,
+    value: sha256,
+    rule,
+    remedy: `compare the hash with the publisher's for this file, and correct ${at}`,
+  });
+  if (path !== undefined) {
+    return [
+      otherHash(`${path} ${there === undefined ? "cannot be read" : `has the SHA-256 ${there}`}`),
+    ];
+  }
+  try {
+    // Once for all clusters of a program, which start at the same time.
+    const begun = underWay.get(file) ?? withRetries(() => download(url, file, sha256));
+    underWay.set(file, begun);
+    const got = await begun.finally(() => underWay.delete(file));
+    return got.sha256 === sha256
+      ? []
+      : [
+          otherHash(
+            `the file at ${withoutKeys(url)} has the SHA-256 ${got.sha256} (${got.bytes} bytes, ${got.type})`,
+          ),
+        ];
+  } catch (error) {
+    return [
+      {
+        path: `${at}.url`,
+        value: withoutKeys(url),
+        rule: `it cannot be fetched: ${reasonOf(error)}`,
+        remedy: `try again later, or download the file yourself and set ${at}.path to it. Behind a proxy, Node wants NODE_USE_ENV_PROXY=1`,
+      },
+    ];
+  }
+}
+
+async function hashOf(file: string): Promise<string> {
+  const hash = createHash("sha256");
+  await pipeline(createReadStream(file), hash);
+  return hash.digest("hex");
+}
+
+/** Downloads a file, and keeps it if it has the expected hash. */
+async function download(url: string, file: string, sha256: string) {
+  const response = await fetch(url);
+  if (!response.ok || response.body === null) {
+    await response.body?.cancel();
+    throw new Error(`the server answers ${response.status} ${response.statusText}`.trim());
+  }
+  const hash = createHash("sha256");
+  let bytes = 0;
+  const count = new Transform({
+    transform(chunk: Buffer, _encoding, done) {
+      bytes += chunk.length;
+      hash.update(chunk);
+      done(null, chunk);
+    },
+  });
+  const part = `${file}.${randomUUID()}`;
+  await mkdir(dirname(file), { recursive: true });
+  try {
+    await pipeline(Readable.fromWeb(response.body), count, createWriteStream(part));
+    const found = hash.digest("hex");
+    if (found === sha256) await rename(part, file);
+    return { sha256: found, bytes, type: response.headers.get("content-type") ?? "of no type" };
+  } finally {
+    await rm(part, { force: true });
+  }
+}
+
+async function withRetries<T>(attempt: () => Promise<T>): Promise<T> {
+  for (const pause of pauses) {
+    try {
+      return await attempt();
+    } catch {
+      await sleep(pause);
+    }
+  }
+  return attempt();
+}
+
+/** The reason is in the error's cause, because fetch itself only reports that it failed. */
+function reasonOf(error: unknown): string {
+  const { cause, message } = error as Error;
+  return cause instanceof Error ? cause.message : message;
+}

@@ -1,0 +1,97 @@
+/** Creates the cluster's DNS names. */
+
+import * as pulumi from "@pulumi/pulumi";
+
+import * as aws from "../engine/aws.ts";
+import { ports } from "../contract/ports.ts";
+import { after } from "../engine/order.ts";
+import { mostZoneTags, surplusTagPaths, zoneTagKeys } from "../plan/settings/zoneTags.ts";
+
+/** What a Discovery needs. */
+export interface DiscoveryArgs {
+  vpcId: pulumi.Input<string>;
+  /** Domain of the private zone, without a final dot. */
+  domain: string;
+  /** Id of an existing zone, or `none`; undefined for one of the cluster's own. */
+  hostedZone: string | undefined;
+  /** Members and their addresses. */
+  members: readonly { readonly member: string; readonly address: pulumi.Input<string> }[];
+  /** What has to be done before clients find out about a change of members. */
+  inService: readonly pulumi.Resource[];
+  tags: Record<string, pulumi.Input<string>>;
+  /** Default tags of the AWS provider. */
+  defaultTags: pulumi.Output<Readonly<Record<string, string>>>;
+}
+
+/**
+ * Seconds for which resolvers may cache an answer. A member keeps its address for life, so this matters only when members are added or
+ * removed.
+ */
+const ttl = 60;
+
+/**
+ * DNS names, in a private zone of the VPC (unless `hostedZone` is `none`):
+ *
+ * 1. an A record per member, `m1.<domain>`;
+ * 2. the SRV records of etcd's DNS discovery, for clients (`_etcd-client-ssl._tcp`) and for members (`_etcd-server-ssl._tcp`).
+ */
+export class Discovery extends pulumi.ComponentResource {
+  constructor(name: string, args: DiscoveryArgs, opts?: pulumi.ComponentResourceOptions) {
+    super("etcd-cluster:index:Discovery", name, {}, opts);
+    if (args.hostedZone === "none") {
+      this.registerOutputs({});
+      return;
+    }
+    // Names are created once the members serve them, and old ones are deleted last. The provider by itself would delete those first.
+    const order = { parent: this, dependsOn: after(args.inService), deleteBeforeReplace: false };
+    const zoneId = args.hostedZone ?? this.zone(name, args, order).zoneId;
+    const record = (what: string, host: string, type: string, records: pulumi.Input<string>[]) =>
+      new aws.route53.Record(
+        `${name}-${what}`,
+        { zoneId, name: `${host}.${args.domain}`, type, ttl, records },
+        order,
+      );
+    for (const { member, address } of args.members) {
+      record(member, member, "A", [address]);
+    }
+    const services = { "client-ssl": ports.client, "server-ssl": ports.peer };
+    for (const [service, port] of Object.entries(services)) {
+      record(
+        service,
+        `_etcd-${service}._tcp`,
+        "SRV",
+        args.members.map(({ member }) => `0 0 ${port} ${member}.${args.domain}.`),
+      );
+    }
+    this.registerOutputs({});
+  }
+
+  private zone(
+    name: string,
+    args: DiscoveryArgs,
+    order: pulumi.CustomResourceOptions,
+  ): aws.route53.Zone {
+    const keys = Object.keys(args.tags);
+    const tags = args.defaultTags.apply(async (defaults) => {
+      const kept = zoneTagKeys(keys, Object.keys(defaults));
+      const others = keys.filter((key) => !kept.includes(key));
+      if (others.length > 0) {
+        await pulumi.log.warn(
+          `Route 53 takes ${mostZoneTags} tags at once, default tags included, so the zone ${args.domain} does not get ${others.join(", ")}. List first in \`tags\` what it has to have.`,
+          this,
+        );
+      }
+      return Object.fromEntries(Object.entries(args.tags).filter(([key]) => kept.includes(key)));
+    });
+    return new aws.route53.Zone(
+      name,
+      {
+        name: args.domain,
+        vpcs: [{ vpcId: args.vpcId }],
+        comment: "etcd members",
+        tags,
+      },
+      { ...order, ignoreChanges: surplusTagPaths(keys) },
+    );
+  }
+}

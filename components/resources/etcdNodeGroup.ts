@@ -1,0 +1,344 @@
+/** Creates the members, and updates them one at a time. */
+
+import * as command from "@pulumi/command";
+import * as pulumi from "@pulumi/pulumi";
+
+import { bring, resize, timeouts, verify, waitForSsh } from "../plan/machine/commands.ts";
+import { firstMembersFor, type FirstMember } from "../plan/machine/firstMembers.ts";
+import { parseHealth, type MemberHealth } from "../plan/machine/health.ts";
+import { memberNames, type MemberSummary } from "../plan/network/layout.ts";
+import { ports } from "../contract/ports.ts";
+import { machineUser, type Gate } from "./jumpHost.ts";
+import { machineScript } from "../artifacts/machineFiles.ts";
+import { MemberIdentity, type MemberFoundation } from "./memberIdentity.ts";
+import { MemberMachine, type MachineFoundation } from "./memberMachine.ts";
+import type { Network } from "./network.ts";
+import { after } from "../engine/order.ts";
+import { physicalNames } from "../plan/names.ts";
+import { keepVolumes } from "../guards/replacements.ts";
+
+/** How Pulumi's remote commands reach the members. */
+export interface SshWay {
+  /** The bastion; undefined if the machine that runs Pulumi reaches the members directly. */
+  gate: Gate | undefined;
+  /** Id of the bastion's machine, if the cluster created it. */
+  bastionId: pulumi.Output<string> | undefined;
+  /** The operator's private key, OpenSSH format; a secret. */
+  privateKey: pulumi.Output<string>;
+}
+
+/** What an EtcdNodeGroup needs. */
+export interface EtcdNodeGroupArgs {
+  /** What the members share before any machine exists. */
+  foundation: MemberFoundation;
+  /** What their machines share. */
+  machines: MachineFoundation;
+  /** Zones and addresses of the members. */
+  network: Network;
+  /** How the commands reach them. */
+  ssh: SshWay;
+}
+
+/**
+ * How a remote command connects. The first two commands of every run wait for the bastion and for the members' machines, and say why one
+ * does not come up. So a failure here either passes within seconds or ends within two minutes.
+ */
+const dialling = { dialErrorLimit: 10, perDialTimeout: 5 };
+
+/**
+ * The members, their machines, and the remote commands that take each member to its desired state, in this order:
+ *
+ * 1. every member's identity: address, volume, role, certificates;
+ * 2. every member's machine;
+ * 3. `reach`, on the machine that runs Pulumi, waits until the bastion answers. Then, for all members at once, `wait` (on the bastion, or
+ * without one on the machine that runs Pulumi) waits for the member's sshd, and `repair` applies the desired state where etcd is down;
+ * 4. one member after another: `converge` updates it, and may replace its machine; `back` (on the bastion) waits for the sshd of the
+ * machine that is there afterwards; `bootstrap` waits until the next member may change;
+ * 5. `resize` adds and removes members. It runs on m1, which is never removed, after m1's `bootstrap` and before the next member's turn;
+ * 6. `verify`, for all members at once.
+ *
+ * Every member's `converge` is triggered by the ids of all `repair` commands, not by the desired state alone. After an interrupted run,
+ * Pulumi's state still has the old `converge` of some members. If the change were then undone, Pulumi would find nothing to do for them,
+ * and they would stay half updated.
+ *
+ * If a command fails, the members after it do not change. No command waits for the machine of a later one: all machines exist, and form the
+ * cluster by themselves, before the first turn. New members' machines boot and wait until `resize` adds them. Resources of removed members
+ * are deleted at the end of the same run, and only if everything before has succeeded.
+ */
+export class EtcdNodeGroup extends pulumi.ComponentResource {
+  /** The members' identities, m1 first. */
+  readonly identities: readonly MemberIdentity[];
+  /** The members, as soon as each has a volume and an address. */
+  readonly homes: pulumi.Output<MemberSummary[]>;
+  /** The same, once their machines' groups exist. */
+  readonly members: pulumi.Output<MemberSummary[]>;
+  /** The members' objects in the bucket. */
+  readonly documents: readonly pulumi.Resource[];
+  /** Resolves when the cluster has the configured members, each in its desired state. */
+  readonly inService: readonly pulumi.Resource[];
+  /** Done when every member has been verified. */
+  readonly verified: readonly pulumi.Resource[];
+  /** The results of `verify`; they resolve only after every member was verified. */
+  readonly health: pulumi.Output<MemberHealth[]>;
+
+  private readonly base: string;
+  private readonly region: string;
+
+  constructor(name: string, args: EtcdNodeGroupArgs, opts?: pulumi.ComponentResourceOptions) {
+    super("etcd-cluster:index:EtcdNodeGroup", name, {}, opts);
+    this.base = name;
+    const { allowed, options } = args.foundation;
+    this.region = options.region;
+    this.identities = memberNames(options.size).map((member) => {
+      const zone = allowed.apply(({ places }) => places.zoneOf[member] ?? "");
+      const subnetId = args.network.subnetOf(zone, "privateSubnetId");
+      return new MemberIdentity(
+        `${name}-${member}`,
+        { ...args.foundation, member, zone, subnetId },
+        { parent: this },
+      );
+    });
+    const names = physicalNames(options.clusterName, options.region);
+    // Every desired state waits for this check, and so do the placements saved for the next run.
+    const present = pulumi
+      .all([pulumi.unsecret(allowed), pulumi.all(this.identities.map(place))])
+      .apply(([before, members]) => {
+        keepVolumes(before, members);
+        return members;
+      });
+    const homes = pulumi.all(
+      this.identities.map((identity) => summary(identity, names.group(identity.member))),
+    );
+    this.homes = pulumi.all([homes, present]).apply(([checked]) => checked);
+    const first = this.firstMembers(present);
+    const machines = this.identities.map((identity) => ({
+      identity,
+      machine: new MemberMachine(
+        `${name}-${identity.member}`,
+        {
+          ...args.machines,
+          identity,
+          initialMembers: pulumi
+            .all([place(identity), first])
+            .apply(([own, remembered]) => firstMembersFor(own, remembered)),
+        },
+        { parent: this },
+      ),
+    }));
+    this.documents = machines.flatMap(({ machine }) => machine.documents);
+    const attempt = allowed.apply(({ attempt: number }) => number);
+    const configs = machines.map(({ machine }) => machine.configSha256);
+    const reach = this.reach(args, [attempt, ...configs]);
+    const repaired = machines.map(({ identity, machine }) => {
+      const earlier = [machine, ...reach];
+      const wait = this.wait("wait", identity, machine, args.ssh, earlier, attempt);
+      const repair = this.bring("repair", identity, machine, args.ssh, [wait]);
+      return { identity, machine, repair };
+    });
+    const repairs = repaired.map(({ repair }) => repair);
+    const bootstraps: command.remote.Command[] = [];
+    const resizes: command.remote.Command[] = [];
+    for (const { identity, machine, repair } of repaired) {
+      // All repairs come first, because a turn is refused while another member is down. Then the previous member, because members change
+      // one at a time.
+      const earlier = [...repairs, ...resizes, ...bootstraps.slice(-1)];
+      const turn = this.bring("converge", identity, machine, args.ssh, earlier, repair);
+      const back = this.wait("back", identity, machine, args.ssh, [turn], repair.id);
+      const made = this.bring("bootstrap", identity, machine, args.ssh, [back], repair);
+      bootstraps.push(made);
+      if (resizes.length === 0) {
+        resizes.push(this.resize(identity, present, args.ssh, [...repairs, made]));
+      }
+    }
+    this.inService = [...resizes, ...bootstraps];
+    const attempts = pulumi.all([...configs, ...repairs.map(({ id }) => id)]);
+    this.members = pulumi.all(
+      machines.map(({ identity, machine }) => summary(identity, machine.groupName)),
+    );
+    const verified = this.identities.map((identity) => ({
+      member: identity.member,
+      run: this.verify(identity, attempts, args.ssh, this.inService),
+    }));
+    this.verified = verified.map(({ run }) => run);
+    this.health = pulumi.all(
+      verified.map(({ member, run }) => run.stdout.apply((stdout) => parseHealth(member, stdout))),
+    );
+    this.registerOutputs({ members: this.members, health: this.health });
+  }
+
+  /**
+   * The members with which the cluster began, remembered in the stack's state. Every desired state lists them; if the list followed the
+   * cluster's size, a resize would change every document for nothing.
+   */
+  private firstMembers(present: pulumi.Output<FirstMember[]>): pulumi.Output<FirstMember[]> {
+    const memory = new pulumi.Stash(
+      `${this.base}-first-members`,
+      { input: present },
+      { parent: this, ignoreChanges: ["input"] },
+    );
+    return memory.output as pulumi.Output<FirstMember[]>;
+  }
+
+  /** Runs before any other remote command, so that a refused address or a missing bastion is reported once and at once. */
+  private reach(
+    { ssh, foundation, machines }: EtcdNodeGroupArgs,
+    triggers: pulumi.Input<string | number>[],
+  ): command.local.Command[] {
+    const { gate, bastionId } = ssh;
+    if (gate === undefined) {
+      return [];
+    }
+    return [
+      new command.local.Command(
+        `${this.base}-reach`,
+        {
+          interpreter: ["node", "--input-type=module"],
+          create: "-",
+          stdin: machineScript("reach.mjs"),
+          environment: {
+            ETCD_BASTION_HOST: gate.host,
+            ...(bastionId === undefined
+              ? { ETCD_BASTION_PORT: String(gate.port) }
+              : { ETCD_BASTION_ID: bastionId }),
+            ETCD_BASTION_REGION: this.region,
+            ETCD_ADMIN_CIDRS: foundation.options.adminCidrs.join(", "),
+          },
+          addPreviousOutputInEnv: false,
+          triggers,
+        },
+        { parent: this, dependsOn: after(machines.bootNeeds) },
+      ),
+    ];
+  }
+
+  private wait(
+    what: "wait" | "back",
+    identity: MemberIdentity,
+    machine: MemberMachine,
+    ssh: SshWay,
+    earlier: pulumi.Resource[],
+    attempt: pulumi.Output<string | number>,
+  ): pulumi.Resource {
+    const name = `${this.base}-${identity.member}-${what}`;
+    const options = { parent: this, dependsOn: after(earlier) };
+    const run = {
+      create: pulumi
+        .all([identity.address, identity.hostKey, machine.groupName])
+        .apply(([address, hostKey, group]) =>
+          waitForSsh({
+            member: identity.member,
+            address,
+            hostKey,
+            group,
+            region: this.region,
+            timeoutSeconds: timeouts.waitSeconds,
+          }),
+        ),
+      stdin: machineScript("wait.py"),
+      addPreviousOutputInEnv: false,
+      triggers: [machine.groupName, machine.configSha256, attempt],
+    };
+    return ssh.gate === undefined
+      ? new command.local.Command(name, run, options)
+      : new command.remote.Command(name, { connection: gateConnection(ssh.gate), ...run }, options);
+  }
+
+  private bring(
+    how: "repair" | "converge" | "bootstrap",
+    identity: MemberIdentity,
+    machine: MemberMachine,
+    ssh: SshWay,
+    earlier: pulumi.Resource[],
+    attempt?: command.remote.Command,
+  ): command.remote.Command {
+    return new command.remote.Command(
+      `${this.base}-${identity.member}-${how}`,
+      {
+        connection: memberConnection(identity, ssh),
+        create: machine.configSha256.apply((sha256) => bring(how, sha256)),
+        addPreviousOutputInEnv: false,
+        triggers: [machine.configSha256, ...idOf(attempt)],
+      },
+      { parent: this, dependsOn: after(earlier) },
+    );
+  }
+
+  private resize(
+    runner: MemberIdentity,
+    members: pulumi.Output<FirstMember[]>,
+    ssh: SshWay,
+    earlier: pulumi.Resource[],
+  ): command.remote.Command {
+    return new command.remote.Command(
+      `${this.base}-resize`,
+      {
+        connection: memberConnection(runner, ssh),
+        // No triggers: another list makes another command text, and Pulumi runs the command again.
+        create: members.apply((list) => resize(list, timeouts.resizeSeconds)),
+        addPreviousOutputInEnv: false,
+      },
+      { parent: this, dependsOn: after(earlier) },
+    );
+  }
+
+  private verify(
+    identity: MemberIdentity,
+    attempts: pulumi.Output<string[]>,
+    ssh: SshWay,
+    earlier: readonly pulumi.Resource[],
+  ): command.remote.Command {
+    return new command.remote.Command(
+      `${this.base}-${identity.member}-verify`,
+      {
+        connection: memberConnection(identity, ssh),
+        create: verify(timeouts.verifySeconds),
+        addPreviousOutputInEnv: false,
+        // Any change of a member is followed by a verification of all.
+        triggers: attempts,
+      },
+      { parent: this, dependsOn: after(earlier) },
+    );
+  }
+}
+
+/** A trigger that changes whenever the command ran again. */
+function idOf(attempt: command.remote.Command | undefined): pulumi.Output<string>[] {
+  return attempt === undefined ? [] : [attempt.id];
+}
+
+function place(identity: MemberIdentity): pulumi.Output<FirstMember> {
+  return pulumi
+    .all([identity.address, identity.volumeId])
+    .apply(([address, volumeId]) => ({ name: identity.member, address, volumeId }));
+}
+
+function summary(
+  identity: MemberIdentity,
+  group: pulumi.Input<string>,
+): pulumi.Output<MemberSummary> {
+  return pulumi
+    .all([identity.zone, identity.address, identity.volumeId, group])
+    .apply(([zone, address, volumeId, groupName]) => ({
+      name: identity.member,
+      zone,
+      address,
+      volumeId,
+      groupName,
+    }));
+}
+
+function gateConnection(gate: Gate) {
+  return { ...gate, ...dialling };
+}
+
+function memberConnection(identity: MemberIdentity, ssh: SshWay) {
+  return {
+    host: identity.address,
+    port: ports.ssh,
+    user: machineUser,
+    privateKey: ssh.privateKey,
+    hostKey: identity.hostKey,
+    ...dialling,
+    ...(ssh.gate === undefined ? {} : { proxy: gateConnection(ssh.gate) }),
+  };
+}

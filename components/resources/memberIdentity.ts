@@ -1,0 +1,226 @@
+/** Creates a member's address, volume, role and keys. */
+
+import * as pulumi from "@pulumi/pulumi";
+import * as tls from "@pulumi/tls";
+
+import * as aws from "../engine/aws.ts";
+import { agentOf } from "../contract/accessControl.ts";
+import type { MemberConfig } from "../contract/memberConfig.ts";
+import { memberSecrets, parameterName } from "../contract/storage.ts";
+import { MachineRole } from "./machineRole.ts";
+import { memberRolePolicy } from "../plan/policies/iamDocuments.ts";
+import { parseAddress } from "../plan/network/ipv4.ts";
+import { physicalNames } from "../plan/names.ts";
+import type { ResolvedOptions } from "../plan/settings/options.ts";
+import { memberTags, type GivenTags } from "./tags.ts";
+import type { Allowed } from "../guards/transition.ts";
+import { ofAuthority, type IssuedForMember, type TlsAuthority } from "./tlsAuthority.ts";
+
+/** The secrets that belong to a certificate. */
+const memberKeys = ["serverKey", "peerKey", "agentKey"] as const;
+
+/** What all members share before any machine exists. */
+export interface MemberFoundation {
+  options: ResolvedOptions;
+  /** Fails when the requested change of the cluster is not allowed; no member is changed before it resolves. */
+  allowed: pulumi.Output<Allowed>;
+  partition: pulumi.Output<string>;
+  accountId: pulumi.Output<string>;
+  kmsKeyArn: pulumi.Output<string>;
+  bucketArn: pulumi.Output<string>;
+  securityGroupId: pulumi.Output<string>;
+  authority: TlsAuthority;
+  /** DNS name of the load balancer, which is in every server certificate. */
+  balancerName: pulumi.Output<string>;
+  tags: GivenTags;
+}
+
+/** What a MemberIdentity needs. */
+export interface MemberIdentityArgs extends MemberFoundation {
+  /** Name of the member: m1, m2, … */
+  member: string;
+  /** Its zone, and that zone's private subnet. */
+  zone: pulumi.Output<string>;
+  subnetId: pulumi.Output<string>;
+}
+
+/**
+ * Everything of a member that outlives its machines:
+ *
+ * 1. a network interface with its address and the members' security group;
+ * 2. the encrypted data volume;
+ * 3. the IAM role;
+ * 4. its server, peer and agent certificates, its SSH host key, and the SecureStrings with the private keys.
+ */
+export class MemberIdentity extends pulumi.ComponentResource {
+  /** Name of the member. */
+  readonly member: string;
+  /** Availability zone. */
+  readonly zone: pulumi.Output<string>;
+  /** Address of the interface. */
+  readonly address: pulumi.Output<string>;
+  /** Id of the interface. */
+  readonly networkInterfaceId: pulumi.Output<string>;
+  /** Id of the data volume. */
+  readonly volumeId: pulumi.Output<string>;
+  /** Instance profile for the member's machines. */
+  readonly profileName: pulumi.Output<string>;
+  /** SSH host key, `ssh-ed25519 AAAA…`. */
+  readonly hostKey: pulumi.Output<string>;
+  /** Public certificates for the desired state. */
+  readonly certificates: pulumi.Output<MemberConfig["certificates"]>;
+  /** Names of the SecureStrings with the private keys of these certificates. */
+  readonly parameters: MemberConfig["parameters"];
+  /** What a machine needs in SSM and IAM before its first boot. */
+  readonly bootNeeds: pulumi.Resource[];
+
+  constructor(name: string, args: MemberIdentityArgs, opts?: pulumi.ComponentResourceOptions) {
+    super("etcd-cluster:index:MemberIdentity", name, {}, opts);
+    const { options } = args;
+    this.member = args.member;
+    this.zone = args.zone;
+    const tags = memberTags(args.tags, options.clusterName, args.member);
+    const fixedAddress = options.memberAddresses[args.member];
+    const networkInterface = new aws.ec2.NetworkInterface(
+      name,
+      {
+        subnetId: args.subnetId,
+        securityGroups: [args.securityGroupId],
+        ...(fixedAddress === undefined ? {} : { privateIps: [fixedAddress] }),
+        description: `etcd member ${args.member} of ${options.clusterName}`,
+        tags,
+      },
+      // A fixed address can belong to one interface at a time.
+      { parent: this, deleteBeforeReplace: true },
+    );
+    this.networkInterfaceId = networkInterface.id;
+    this.address = networkInterface.privateIp;
+    this.volumeId = this.volume(name, args, tags).id;
+    const role = new MachineRole(
+      name,
+      {
+        roleName: physicalNames(options.clusterName, options.region).role(args.member),
+        policy: pulumi
+          .all([args.partition, args.accountId, args.bucketArn, args.kmsKeyArn, args.zone])
+          .apply(([partition, accountId, bucketArn, keyArn, zone]) =>
+            memberRolePolicy({
+              partition,
+              accountId,
+              bucketArn,
+              keyArn,
+              region: options.region,
+              cluster: options.clusterName,
+              member: args.member,
+              zone,
+              volumeSizeGiB: options.volumeSizeGiB,
+              objectTags: Object.keys(options.objectTags),
+              journal: options.backup.journalSeconds > 0,
+            }),
+          ),
+        options,
+        tags,
+      },
+      { parent: this },
+    );
+    this.profileName = role.profileName;
+    const hostKey = new tls.PrivateKey(
+      `${name}-ssh-host`,
+      { algorithm: "ED25519" },
+      { parent: this },
+    );
+    this.hostKey = hostKey.publicKeyOpenssh.apply((key) => key.trim());
+    const issued = this.issue(args);
+    const { authority } = args;
+    this.certificates = pulumi
+      .all([
+        authority.clientRootPem,
+        authority.peerRootPem,
+        issued.serverKey.certificatePem,
+        issued.peerKey.certificatePem,
+        issued.agentKey.certificatePem,
+        authority.revokedPems,
+      ])
+      .apply(([clientCa, peerCa, server, peer, agent, revoked]) => ({
+        authorities: options.certificateAuthorities,
+        clientCa,
+        peerCa,
+        server,
+        peer,
+        agent,
+        revoked,
+      }));
+    const parameter = (what: string, value: pulumi.Output<string>): aws.ssm.Parameter =>
+      new aws.ssm.Parameter(
+        `${name}-${what}`,
+        {
+          name: parameterName(options.clusterName, args.member, what),
+          type: "SecureString",
+          keyId: args.kmsKeyArn,
+          value: pulumi.secret(value),
+          tags,
+        },
+        { parent: this },
+      );
+    const parameters = [
+      parameter(memberSecrets.sshHostKey, hostKey.privateKeyOpenssh),
+      // Every key has its own parameter, which is never overwritten, so that a machine that boots from the previous document still finds
+      // its key.
+      ...memberKeys.flatMap((secret) =>
+        [...issued[secret].privateKeyPems].map(([number, key]) =>
+          parameter(`${memberSecrets[secret]}${ofAuthority(number)}`, key),
+        ),
+      ),
+    ];
+    const { signer } = authority.authorities;
+    const at = (secret: keyof typeof memberSecrets, suffix = ""): string =>
+      parameterName(options.clusterName, args.member, `${memberSecrets[secret]}${suffix}`);
+    this.parameters = {
+      serverKey: at("serverKey", ofAuthority(signer)),
+      peerKey: at("peerKey", ofAuthority(signer)),
+      agentKey: at("agentKey", ofAuthority(signer)),
+      sshHostKey: at("sshHostKey"),
+    };
+    this.bootNeeds = [role.policy, ...parameters];
+    this.registerOutputs({ address: this.address, volumeId: this.volumeId, hostKey: this.hostKey });
+  }
+
+  private volume(name: string, args: MemberIdentityArgs, tags: GivenTags): aws.ebs.Volume {
+    return new aws.ebs.Volume(
+      name,
+      {
+        availabilityZone: args.zone,
+        type: "gp3",
+        size: args.allowed.shape.volumeSizeGiB,
+        iops: args.options.volumeIops,
+        throughput: args.options.volumeThroughputMiBps,
+        encrypted: true,
+        kmsKeyId: args.kmsKeyArn,
+        tags,
+      },
+      // The data outlives a destroyed stack. (`protect` would also forbid a planned change of the volume.)
+      { parent: this, retainOnDelete: args.options.deletionProtection },
+    );
+  }
+
+  private issue(args: MemberIdentityArgs): Record<(typeof memberKeys)[number], IssuedForMember> {
+    const { member, authority } = args;
+    const { domain, endpointNames } = args.options;
+    const own = `${member}.${domain}`;
+    const isAddress = (name: string): boolean => parseAddress(name) !== undefined;
+    const names = endpointNames.filter((name) => !isAddress(name));
+    return {
+      serverKey: authority.issueServer(`${member}-server`, {
+        commonName: own,
+        // `domain` is what `--discovery-srv` clients check.
+        dnsNames: [own, domain, args.balancerName, "localhost", ...names],
+        ipAddresses: [this.address, "127.0.0.1", ...endpointNames.filter(isAddress)],
+      }),
+      peerKey: authority.issuePeer(`${member}-peer`, {
+        commonName: own,
+        dnsNames: [own, domain],
+        ipAddresses: [this.address],
+      }),
+      agentKey: authority.issueClient(`${member}-agent`, { commonName: agentOf(member) }),
+    };
+  }
+}

@@ -1,0 +1,324 @@
+/** Creates a member's desired state, launch template and auto scaling group. */
+
+import * as pulumi from "@pulumi/pulumi";
+
+import * as aws from "../engine/aws.ts";
+import { architectureOf, sha256, suffixOf, type Artifact } from "../plan/machine/artifacts.ts";
+import { etcdEnvironment } from "../plan/machine/etcdEnvironment.ts";
+import { renderMemberConfig, type MemberConfig } from "../contract/memberConfig.ts";
+import { physicalNames } from "../plan/names.ts";
+import type { ResolvedOptions } from "../plan/settings/options.ts";
+import { followsWanted, storage } from "../contract/storage.ts";
+import { renderUserData } from "../plan/machine/userData.ts";
+import type { MemberIdentity } from "./memberIdentity.ts";
+import { identityTags } from "../contract/tags.ts";
+import { memberTags, type FurtherTags, type GivenTags } from "./tags.ts";
+import type { Allowed } from "../guards/transition.ts";
+
+/** What the machines of all members share. */
+export interface MachineFoundation {
+  options: ResolvedOptions;
+  /** Fails when the requested change of the cluster is not allowed. */
+  allowed: pulumi.Output<Allowed>;
+  bucketName: pulumi.Output<string>;
+  kmsKeyArn: pulumi.Output<string>;
+  artifacts: Readonly<Record<"node" | "agent" | "etcd", pulumi.Input<Artifact>>>;
+  /** Template of the boot script. */
+  bootScript: string;
+  imageId: pulumi.Output<string>;
+  /** Whether the image was configured: then another image is an intended change. */
+  imageIsPinned: boolean;
+  keyName: pulumi.Output<string>;
+  /** What a first boot needs, beside the member's own resources. */
+  bootNeeds: pulumi.Resource[];
+  tags: GivenTags;
+  furtherTags: FurtherTags;
+}
+
+/** What a MemberMachine needs. */
+export interface MemberMachineArgs extends MachineFoundation {
+  identity: MemberIdentity;
+  /** The configured first members. */
+  initialMembers: pulumi.Output<MemberConfig["initialMembers"]>;
+}
+
+/**
+ * Launches a member's machine, and replaces it when it dies:
+ *
+ * 1. the member's desired state in the bucket, and the pointers to the wanted and the approved one, of which the member moves the latter;
+ * 2. a launch template with the member's own interface, and user data that stays the same;
+ * 3. an auto scaling group of exactly one machine.
+ */
+export class MemberMachine extends pulumi.ComponentResource {
+  /** Name of the auto scaling group. */
+  readonly groupName: pulumi.Output<string>;
+  /** Hash of the desired state. */
+  readonly configSha256: pulumi.Output<string>;
+  /** The desired state and its pointers in the bucket. */
+  readonly documents: readonly pulumi.Resource[];
+
+  constructor(name: string, args: MemberMachineArgs, opts?: pulumi.ComponentResourceOptions) {
+    super("etcd-cluster:index:MemberMachine", name, {}, opts);
+    const { options, identity } = args;
+    const names = physicalNames(options.clusterName, options.region);
+    const userData = bootUserData(args);
+    const kind = suffixOf(options.instanceType);
+    const template = this.template(
+      name + kind,
+      args,
+      names.launchTemplate(identity.member) + kind,
+      userData,
+    );
+    const rendered = desiredState(args, template, userData).apply(renderMemberConfig);
+    this.configSha256 = rendered.sha256;
+    this.documents = [
+      new aws.s3.BucketObjectv2(
+        `${name}-config`,
+        {
+          bucket: args.bucketName,
+          key: rendered.sha256.apply((sha256) => storage.config(identity.member, sha256)),
+          contentType: "application/json",
+          content: rendered.text,
+          ...args.furtherTags.object,
+        },
+        // A member that was not updated yet still boots from the document that was approved before.
+        { parent: this, retainOnDelete: true },
+      ),
+      new aws.s3.BucketObjectv2(
+        `${name}-wanted`,
+        {
+          bucket: args.bucketName,
+          key: storage.wanted(identity.member),
+          contentType: "text/plain",
+          content: pulumi.interpolate`${rendered.sha256}\n`,
+          ...args.furtherTags.object,
+        },
+        { parent: this },
+      ),
+      new aws.s3.BucketObjectv2(
+        `${name}-approved`,
+        {
+          bucket: args.bucketName,
+          key: storage.approved(identity.member),
+          contentType: "text/plain",
+          content: `${followsWanted}\n`,
+          ...args.furtherTags.object,
+        },
+        // After its first start, only the member itself moves this pointer, when it is safe. If `up` moved it, the next reboot would change the
+        // machine at any time. A new KMS key would also make the provider rewrite it.
+        { parent: this, ignoreChanges: ["content", "kmsKeyId"] },
+      ),
+    ];
+    const group = new aws.autoscaling.Group(
+      name,
+      {
+        name: names.group(identity.member),
+        // Zones instead of subnets, because only then may a launch template name an existing interface.
+        availabilityZones: [identity.zone],
+        minSize: 1,
+        maxSize: 1,
+        desiredCapacity: 1,
+        launchTemplate: { id: template.id, version: template.latestVersion.apply(String) },
+        healthCheckType: "EC2",
+        healthCheckGracePeriod: 30,
+        // Terminate first, then launch: interface and volume can be attached to one machine only.
+        instanceMaintenancePolicy: { minHealthyPercentage: 0, maxHealthyPercentage: 100 },
+        // The wait on the bastion is stricter. AWS retries a failed launch, so that is no reason to stop here.
+        waitForCapacityTimeout: "0",
+        // The provider's default tags do not reach groups either.
+        tags: args.furtherTags.launched.apply((tags) =>
+          Object.entries(memberTags(tags, options.clusterName, identity.member)).map(
+            ([key, value]) => ({ key, value, propagateAtLaunch: false }),
+          ),
+        ),
+      },
+      {
+        parent: this,
+        // Two groups would compete for one interface.
+        deleteBeforeReplace: true,
+        dependsOn: [...this.documents, ...identity.bootNeeds, ...args.bootNeeds],
+      },
+    );
+    this.groupName = group.name;
+    this.registerOutputs({ groupName: this.groupName, configSha256: this.configSha256 });
+  }
+
+  private template(
+    name: string,
+    args: MemberMachineArgs,
+    templateName: string,
+    userData: pulumi.Output<string>,
+  ): aws.ec2.LaunchTemplate {
+    const { options, identity } = args;
+    const { launched } = args.furtherTags;
+    const ofMember = (tags: GivenTags) => memberTags(tags, options.clusterName, identity.member);
+    // Not the member's tags, or the agent could take the root disk for the data volume.
+    const ofRest = launched.apply((tags) => ({ ...tags, Name: `${templateName}-root` }));
+    return new aws.ec2.LaunchTemplate(
+      name,
+      {
+        name: templateName,
+        imageId: args.imageId,
+        instanceType: options.instanceType,
+        ...(options.spot ? { instanceMarketOptions: { marketType: "spot" } } : {}),
+        keyName: args.keyName,
+        iamInstanceProfile: { name: identity.profileName },
+        networkInterfaces: [
+          {
+            deviceIndex: 0,
+            networkInterfaceId: identity.networkInterfaceId,
+            deleteOnTermination: "false",
+          },
+        ],
+        blockDeviceMappings: [
+          {
+            deviceName: "/dev/xvda",
+            ebs: {
+              volumeType: "gp3",
+              volumeSize: options.rootVolumeSizeGiB,
+              encrypted: "true",
+              kmsKeyId: args.kmsKeyArn,
+              deleteOnTermination: "true",
+            },
+          },
+        ],
+        metadataOptions: {
+          httpEndpoint: "enabled",
+          httpTokens: "required",
+          httpPutResponseHopLimit: 1,
+        },
+        userData: userData.apply((text) => Buffer.from(text).toString("base64")),
+        updateDefaultVersion: true,
+        tagSpecifications: [
+          { resourceType: "instance", tags: launched.apply(ofMember) },
+          { resourceType: "volume", tags: ofRest },
+          ...(options.spot ? [{ resourceType: "spot-instances-request", tags: ofRest }] : []),
+        ],
+        tags: ofMember(args.tags),
+      },
+      {
+        parent: this,
+        // A newer default image must not replace machines during an unrelated update. An image named in `amiId` does, member by member.
+        // Another processor needs another image, and therefore a template of its own.
+        ignoreChanges: args.imageIsPinned ? [] : ["imageId"],
+      },
+    );
+  }
+}
+
+/** The same for every version, so that a version change does not replace the machine. */
+function bootUserData(args: MemberMachineArgs): pulumi.Output<string> {
+  return args.bucketName.apply((bucket) =>
+    renderUserData(args.bootScript, {
+      CLUSTER: args.options.clusterName,
+      MEMBER: args.identity.member,
+      BUCKET: bucket,
+      REGION: args.options.region,
+    }),
+  );
+}
+
+/** The template's own image decides the processor type; a newer one in the catalogue does not change it. */
+function desiredState(
+  args: MemberMachineArgs,
+  template: aws.ec2.LaunchTemplate,
+  userData: pulumi.Output<string>,
+): pulumi.Output<MemberConfig> {
+  const { options, identity } = args;
+  const { member } = identity;
+  const known = pulumi
+    .output({
+      bucket: args.bucketName,
+      zone: identity.zone,
+      address: identity.address,
+      volumeId: identity.volumeId,
+      certificates: identity.certificates,
+      initialMembers: args.initialMembers,
+      kmsKeyArn: args.kmsKeyArn,
+      imageId: template.imageId,
+      bootText: userData,
+      artifacts: args.artifacts,
+      etcdVersion: args.allowed.apply(({ shape }) => shape.etcdVersion),
+      tags: args.furtherTags.launched,
+      objectTags: options.objectTags,
+    })
+    .apply(
+      ({
+        bucket,
+        zone,
+        address,
+        volumeId,
+        certificates,
+        initialMembers,
+        kmsKeyArn,
+        imageId,
+        bootText,
+        artifacts,
+        etcdVersion,
+        tags,
+        objectTags,
+      }): MemberConfig => ({
+        schema: 1,
+        cluster: options.clusterName,
+        region: options.region,
+        bucket,
+        member,
+        zone,
+        address,
+        volume: {
+          id: volumeId,
+          device: "/dev/sdf",
+          sizeGiB: options.volumeSizeGiB,
+          iops: options.volumeIops,
+          throughputMiBps: options.volumeThroughputMiBps,
+          kmsKeyArn,
+        },
+        machine: {
+          imageId: imageId ?? "",
+          instanceType: options.instanceType,
+          userDataSha256: sha256(bootText),
+          ...(architectureOf(options.instanceType) === "arm64" ? { architecture: "arm64" } : {}),
+        },
+        artifacts: {
+          node: { sha256: artifacts.node.sha256 },
+          agent: { sha256: artifacts.agent.sha256 },
+          etcd: { sha256: artifacts.etcd.sha256, version: etcdVersion },
+        },
+        etcd: {
+          environment: etcdEnvironment({
+            ...options,
+            version: etcdVersion,
+            member,
+            address,
+          }),
+        },
+        certificates,
+        parameters: identity.parameters,
+        initialMembers,
+        recovery: { ...options.recovery },
+        access: options.accessControl,
+        backup: {
+          everyMinutes: options.backup.everyMinutes,
+          keepLast: options.backup.keepLast,
+          drillEveryHours: options.backup.drillEveryHours,
+          ...(options.backup.journalSeconds === 0
+            ? {}
+            : { journalSeconds: options.backup.journalSeconds }),
+        },
+        ...unlessEmpty("tags", withoutOwn(tags)),
+        ...unlessEmpty("objectTags", objectTags),
+      }),
+    );
+  return args.allowed.apply(() => known);
+}
+
+/** Without the tags that the agent adds itself. */
+function withoutOwn(tags: Record<string, string>): Record<string, string> {
+  const own: readonly string[] = ["Name", identityTags.cluster];
+  return Object.fromEntries(Object.entries(tags).filter(([key]) => !own.includes(key)));
+}
+
+/** A field that a document has only when it is not empty, because an older agent would refuse it. */
+function unlessEmpty(field: "tags" | "objectTags", tags: Record<string, string>) {
+  return Object.keys(tags).length === 0 ? {} : { [field]: tags };
+}

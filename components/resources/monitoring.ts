@@ -1,0 +1,141 @@
+/** Creates the alarms, their topic and the dashboard. */
+
+import * as pulumi from "@pulumi/pulumi";
+
+import * as aws from "../engine/aws.ts";
+import { alarmTopicPolicy } from "../plan/policies/alarmPolicies.ts";
+import { alarms, type AlarmBasis } from "../plan/monitoring/alarms.ts";
+import { canonicalJson } from "../contract/canonicalJson.ts";
+import { cloudWatchAlarms } from "../plan/monitoring/cloudWatchAlarms.ts";
+import { dashboard } from "../plan/monitoring/dashboard.ts";
+import { topicProblems } from "../plan/settings/monitoring.ts";
+import { physicalNames } from "../plan/names.ts";
+import { after } from "../engine/order.ts";
+import { refuse } from "../engine/refusal.ts";
+
+/** What a Monitoring needs. */
+export interface MonitoringArgs {
+  /** The cluster that the alarms watch. */
+  basis: AlarmBasis;
+  region: string;
+  partition: pulumi.Input<string>;
+  accountId: pulumi.Input<string>;
+  /** Key of the topic; its policy admits CloudWatch. */
+  keyArn: pulumi.Input<string>;
+  /** An existing topic, instead of a new one. */
+  topicArn: pulumi.Input<string> | undefined;
+  /** The address to notify, if the topic is the cluster's own. */
+  email: string | undefined;
+  /** The verification of all members: an alarm that is created before its metrics exist would start with a false alarm. */
+  verified: readonly pulumi.Resource[];
+  tags: Record<string, pulumi.Input<string>>;
+}
+
+/** Address of CloudWatch's console, by partition. */
+const consoles: Readonly<Record<string, string>> = {
+  aws: "console.aws.amazon.com",
+  "aws-cn": "console.amazonaws.cn",
+  "aws-us-gov": "console.amazonaws-us-gov.com",
+};
+
+/**
+ * The cluster's alarms and its dashboard:
+ *
+ * 1. a topic, encrypted with the cluster's key, to which only this cluster's alarms may publish; or an existing one;
+ * 2. the alarms of plan/monitoring/alarms.ts, `member-down` once per member; each notifies when it is raised and when it is over;
+ * 3. if configured, an e-mail subscription, which the owner of the address has to confirm;
+ * 4. a dashboard with one row per question.
+ *
+ * CloudWatch charges for alarms, metrics and the dashboard; docs/costs.md has the sum. The bastion, the load balancer and the NAT gateways
+ * are not monitored.
+ */
+export class Monitoring extends pulumi.ComponentResource {
+  /** ARN of the topic that gets the notifications. */
+  readonly topicArn: pulumi.Output<string>;
+  /** Name of the dashboard. */
+  readonly dashboardName: pulumi.Output<string>;
+  /** Where the dashboard is in the console. */
+  readonly dashboardUrl: pulumi.Output<string>;
+
+  private readonly base: string;
+
+  constructor(name: string, args: MonitoringArgs, opts?: pulumi.ComponentResourceOptions) {
+    super("etcd-cluster:index:Monitoring", name, {}, opts);
+    this.base = name;
+    const { basis, region } = args;
+    const names = physicalNames(basis.clusterName, region);
+    this.topicArn =
+      args.topicArn === undefined
+        ? this.ownTopic(args)
+        : pulumi.output(args.topicArn).apply((arn) => {
+            // A literal was checked with everything else; this is for one that was not known then.
+            refuse(topicProblems(arn, region));
+            return arn;
+          });
+    const actions = [this.topicArn];
+    const made = alarms(basis).flatMap((row) =>
+      cloudWatchAlarms(row, basis).map(
+        ({ suffix, alarm }) =>
+          new aws.cloudwatch.MetricAlarm(
+            `${name}-${suffix}`,
+            {
+              ...(alarm as aws.cloudwatch.MetricAlarmArgs),
+              alarmActions: actions,
+              okActions: actions,
+              tags: { ...args.tags, severity: row.severity },
+            },
+            { parent: this, dependsOn: after(args.verified) },
+          ),
+      ),
+    );
+    if (args.topicArn === undefined && args.email !== undefined) {
+      new aws.sns.TopicSubscription(
+        `${name}-email`,
+        { topic: this.topicArn, protocol: "email", endpoint: args.email },
+        // A new alarm has no data, and notifies when it becomes OK. No subscription should be confirmed by then.
+        { parent: this, dependsOn: made },
+      );
+    }
+    const board = new aws.cloudwatch.Dashboard(
+      name,
+      {
+        dashboardName: names.dashboard,
+        dashboardBody: pulumi
+          .all(made.map((alarm) => alarm.arn))
+          .apply((alarmArns) => canonicalJson(dashboard({ ...basis, region, alarmArns }))),
+      },
+      { parent: this },
+    );
+    this.dashboardName = board.dashboardName;
+    this.dashboardUrl = pulumi
+      .all([args.partition, this.dashboardName])
+      .apply(
+        ([partition, dashboardName]) =>
+          `https://${region}.${consoles[partition] ?? "console.aws.amazon.com"}/cloudwatch/home?region=${region}#dashboards/dashboard/${dashboardName}`,
+      );
+    this.registerOutputs({ topicArn: this.topicArn, dashboardName: this.dashboardName });
+  }
+
+  /** The cluster's own topic, and its subscription. */
+  private ownTopic(args: MonitoringArgs): pulumi.Output<string> {
+    const { region, basis } = args;
+    const { clusterName: cluster } = basis;
+    const topic = new aws.sns.Topic(
+      this.base,
+      {
+        name: physicalNames(cluster, region).topic,
+        displayName: `etcd cluster ${cluster}`,
+        kmsMasterKeyId: args.keyArn,
+        // Created together with the topic, so that others can never publish to it.
+        policy: pulumi
+          .all([args.partition, args.accountId])
+          .apply(([partition, accountId]) =>
+            canonicalJson(alarmTopicPolicy({ partition, region, accountId, cluster })),
+          ),
+        tags: args.tags,
+      },
+      { parent: this },
+    );
+    return topic.arn;
+  }
+}

@@ -1,0 +1,392 @@
+/** Creates the VPC, or uses an existing one. */
+
+import * as pulumi from "@pulumi/pulumi";
+
+import * as aws from "../engine/aws.ts";
+import { zoneSubnets, type Places } from "../plan/network/layout.ts";
+import { endpointService } from "../plan/network/regions.ts";
+import { Egress } from "../plan/settings/options.ts";
+import { ports } from "../contract/ports.ts";
+import { foundation } from "../guards/replacements.ts";
+
+/** An existing VPC to build in. */
+export interface ExistingNetworkArgs {
+  /** Id of the VPC. It needs DNS support and DNS host names, for the private zone. */
+  vpcId: pulumi.Input<string>;
+  /** Subnets, one entry for each zone; their zones are the cluster's zones unless `zones` lists some of them. */
+  subnets: ExistingSubnetsArgs[];
+}
+
+/** Existing subnets of one zone. */
+export interface ExistingSubnetsArgs {
+  /** Availability zone, for instance `eu-central-1a`. */
+  zone: string;
+  /** Subnet for members and the load balancer. Its route to the AWS API is up to the VPC's owner. */
+  privateSubnetId: pulumi.Input<string>;
+  /** Subnet for the bastion, with a route to an internet gateway. Defaults to none, which is right if the cluster creates no bastion. */
+  publicSubnetId?: pulumi.Input<string> | undefined;
+}
+
+/** What a Network needs. */
+export interface NetworkArgs {
+  region: string;
+  /** The configured availability zones. */
+  zones: readonly string[];
+  /** CIDR of the new VPC. */
+  vpcCidr: string;
+  /** The private subnets' route to AWS in a new VPC. */
+  egress: Egress;
+  /** Fails when the requested change of the cluster is not allowed; nothing is created or remembered before it resolves. */
+  allowed: pulumi.Output<pulumi.Resource[]>;
+  /** The places of subnets and members. */
+  places: pulumi.Output<Places>;
+  /** An existing VPC, to use instead of a new one. */
+  existing?: ExistingNetworkArgs | undefined;
+  /** Name, for the Name tags. */
+  clusterName: string;
+  tags: Record<string, pulumi.Input<string>>;
+}
+
+/** APIs that machines call. A VPC without access to the internet needs endpoints for them. */
+const endpointServices = ["ec2", "ssm", "monitoring"] as const;
+
+/** A zone of the network. */
+interface Zone {
+  readonly privateSubnetId: pulumi.Input<string>;
+  readonly publicSubnetId: pulumi.Input<string>;
+  /** The private subnet's route table; none in an existing network. */
+  readonly tableId?: pulumi.Input<string>;
+}
+
+/** Zones by name: the configured ones, and earlier ones that stay, which are known only when the places are. */
+interface Zones {
+  readonly asked: Readonly<Record<string, Zone>>;
+  readonly kept: pulumi.Output<Readonly<Record<string, Zone>>>;
+}
+
+/**
+ * The cluster's network:
+ *
+ * 1. a VPC with an internet gateway, and in each zone a public and a private subnet, each private one with its own route table;
+ * 2. the S3 gateway endpoint;
+ * 3. the private subnets' route to AWS: one NAT gateway, one per zone, or interface endpoints only.
+ *
+ * With an existing VPC none of this is created. NAT gateways and interface endpoints are charged by the hour.
+ *
+ * A zone that was removed from the settings keeps its subnets: members may be there, and the load balancer cannot give up its address there
+ * without being replaced.
+ */
+export class Network extends pulumi.ComponentResource {
+  /** Id of the VPC. */
+  readonly vpcId: pulumi.Output<string>;
+  /** Ids of the private subnets by zone, for the configured zones. */
+  readonly privateSubnetIds: Readonly<Record<string, pulumi.Output<string>>>;
+  /** Ids of all subnets by zone. */
+  readonly subnets: pulumi.Output<Readonly<Record<string, pulumi.Unwrap<Zone>>>>;
+  /** Security group of the interface endpoints, when there are any. */
+  readonly endpointSecurityGroupId: pulumi.Output<string> | undefined;
+  /** What a machine needs, beside its subnet, before it can call AWS. */
+  readonly waysOut: pulumi.Resource[];
+
+  private readonly base: string;
+
+  constructor(name: string, args: NetworkArgs, opts?: pulumi.ComponentResourceOptions) {
+    super("etcd-cluster:index:Network", name, {}, opts);
+    this.base = name;
+    const { existing, places } = args;
+    let asked: Zones["asked"];
+    if (existing !== undefined) {
+      const used = existing.subnets.filter(({ zone }) => args.zones.includes(zone));
+      asked = Object.fromEntries(
+        used.map(({ zone, privateSubnetId, publicSubnetId = "" }) => [
+          zone,
+          { privateSubnetId, publicSubnetId },
+        ]),
+      );
+      this.vpcId = pulumi.output(existing.vpcId);
+      this.subnets = all({ asked, kept: places.subnets });
+      this.waysOut = [];
+    } else {
+      const vpc = this.vpc(args);
+      this.vpcId = vpc.id;
+      const open = this.internet(vpc, args);
+      const closed: pulumi.Resource[] = [];
+      const zone = (each: string): Zone => this.zone(vpc, each, { open, closed }, args);
+      asked = Object.fromEntries(args.zones.map((each) => [each, zone(each)]));
+      const kept = places.blocks.apply((blocks) =>
+        Object.fromEntries(
+          Object.keys(blocks)
+            .filter((each) => !args.zones.includes(each))
+            .map((each) => [each, zone(each)]),
+        ),
+      );
+      this.subnets = all({ asked, kept });
+      const s3 = this.s3Endpoint(vpc, args);
+      const { waysOut, endpointGroup } = this.waysOutOf(vpc, { asked, kept }, open.ways, args);
+      this.endpointSecurityGroupId = endpointGroup?.id;
+      this.waysOut = [s3, ...open.ways, ...closed, ...waysOut];
+    }
+    this.privateSubnetIds = Object.fromEntries(
+      Object.entries(asked).map(([each, { privateSubnetId }]) => [
+        each,
+        pulumi.output(privateSubnetId),
+      ]),
+    );
+    const ids = {
+      vpcId: this.vpcId,
+      privateSubnetIds: this.idsOf("privateSubnetId"),
+      publicSubnetIds: this.idsOf("publicSubnetId"),
+    };
+    this.registerOutputs(places.blocks.apply((blocks) => ({ ...ids, blocks })));
+  }
+
+  /** Id of a subnet of a zone that is known only later. */
+  subnetOf(
+    zone: pulumi.Input<string>,
+    which: "privateSubnetId" | "publicSubnetId",
+  ): pulumi.Output<string> {
+    return pulumi.all([zone, this.subnets]).apply(([name, zones]) => zones[name]?.[which] ?? "");
+  }
+
+  private idsOf(
+    which: "privateSubnetId" | "publicSubnetId",
+  ): pulumi.Output<Record<string, string>> {
+    return this.subnets.apply((zones) =>
+      Object.fromEntries(Object.entries(zones).map(([name, zone]) => [name, zone[which]])),
+    );
+  }
+
+  private tags(args: NetworkArgs, part: string): Record<string, pulumi.Input<string>> {
+    return { ...args.tags, Name: `${args.clusterName}-${part}` };
+  }
+
+  private vpc(args: NetworkArgs): aws.ec2.Vpc {
+    return new aws.ec2.Vpc(
+      this.base,
+      {
+        cidrBlock: args.vpcCidr,
+        // The private zone and the endpoints' private names need both.
+        enableDnsSupport: true,
+        enableDnsHostnames: true,
+        tags: this.tags(args, "vpc"),
+      },
+      // Everything else here needs the VPC, and so waits with it.
+      { parent: this, dependsOn: args.allowed, ...foundation },
+    );
+  }
+
+  /** The public subnets' route to the internet. */
+  private internet(vpc: aws.ec2.Vpc, args: NetworkArgs): PublicSide {
+    const gateway = new aws.ec2.InternetGateway(
+      `${this.base}-internet`,
+      { vpcId: vpc.id, tags: this.tags(args, "internet") },
+      { parent: this },
+    );
+    const table = new aws.ec2.RouteTable(
+      `${this.base}-public`,
+      { vpcId: vpc.id, tags: this.tags(args, "public") },
+      { parent: this },
+    );
+    const route = new aws.ec2.Route(
+      `${this.base}-public-internet`,
+      { routeTableId: table.id, destinationCidrBlock: "0.0.0.0/0", gatewayId: gateway.id },
+      { parent: this },
+    );
+    return { table, ways: [route] };
+  }
+
+  private zone(
+    vpc: aws.ec2.Vpc,
+    zone: string,
+    { open, closed }: { open: PublicSide; closed: pulumi.Resource[] },
+    args: NetworkArgs,
+  ): Zone {
+    const letter = letterOf(zone, args.region);
+    const subnet = (side: "public" | "private", table: aws.ec2.RouteTable) => {
+      const part = `${side}-${letter}`;
+      const made = new aws.ec2.Subnet(
+        `${this.base}-${part}`,
+        {
+          vpcId: vpc.id,
+          availabilityZone: zone,
+          cidrBlock: args.places.blocks.apply(
+            (blocks) => zoneSubnets(args.vpcCidr, zone, blocks[zone] ?? 0)[`${side}Cidr`],
+          ),
+          mapPublicIpOnLaunch: false,
+          tags: this.tags(args, part),
+        },
+        { parent: this },
+      );
+      const association = new aws.ec2.RouteTableAssociation(
+        `${this.base}-${part}`,
+        { subnetId: made.id, routeTableId: table.id },
+        { parent: this },
+      );
+      return { id: made.id, association };
+    };
+    const outside = subnet("public", open.table);
+    const table = new aws.ec2.RouteTable(
+      `${this.base}-private-${letter}`,
+      { vpcId: vpc.id, tags: this.tags(args, `private-${letter}`) },
+      { parent: this },
+    );
+    const inside = subnet("private", table);
+    open.ways.push(outside.association);
+    closed.push(inside.association);
+    return { publicSubnetId: outside.id, privateSubnetId: inside.id, tableId: table.id };
+  }
+
+  private s3Endpoint(vpc: aws.ec2.Vpc, args: NetworkArgs): aws.ec2.VpcEndpoint {
+    return new aws.ec2.VpcEndpoint(
+      `${this.base}-s3`,
+      {
+        vpcId: vpc.id,
+        serviceName: `com.amazonaws.${args.region}.s3`,
+        vpcEndpointType: "Gateway",
+        routeTableIds: this.subnets.apply((zones) =>
+          Object.values(zones).flatMap(({ tableId }) => tableId ?? []),
+        ),
+        tags: this.tags(args, "s3"),
+      },
+      { parent: this },
+    );
+  }
+
+  private waysOutOf(
+    vpc: aws.ec2.Vpc,
+    zones: Zones,
+    open: pulumi.Resource[],
+    args: NetworkArgs,
+  ): { waysOut: pulumi.Resource[]; endpointGroup?: aws.ec2.SecurityGroup } {
+    const gateway = (part: string, zone: pulumi.Input<string>) =>
+      this.natGateway(part, this.subnetOf(zone, "publicSubnetId"), open, args);
+    switch (args.egress) {
+      case Egress.nat: {
+        const one = gateway("nat", args.places.first);
+        return { waysOut: this.routes(zones, args, () => one) };
+      }
+      case Egress.natPerZone:
+        return {
+          waysOut: this.routes(zones, args, (zone) =>
+            gateway(`nat-${letterOf(zone, args.region)}`, zone),
+          ),
+        };
+      case Egress.vpcEndpoints:
+        return this.interfaceEndpoints(vpc, args);
+    }
+  }
+
+  private natGateway(
+    part: string,
+    subnetId: pulumi.Input<string>,
+    open: pulumi.Resource[],
+    args: NetworkArgs,
+  ): aws.ec2.NatGateway {
+    const address = new aws.ec2.Eip(
+      `${this.base}-${part}`,
+      { domain: "vpc", tags: this.tags(args, part) },
+      // AWS refuses an elastic address in a VPC that has no route to the internet yet.
+      { parent: this, dependsOn: open },
+    );
+    return new aws.ec2.NatGateway(
+      `${this.base}-${part}`,
+      {
+        subnetId,
+        allocationId: address.allocationId,
+        connectivityType: "public",
+        tags: this.tags(args, part),
+      },
+      { parent: this, dependsOn: open },
+    );
+  }
+
+  private routes(
+    { asked, kept }: Zones,
+    args: NetworkArgs,
+    gatewayOf: (zone: string) => aws.ec2.NatGateway,
+  ): aws.ec2.Route[] {
+    const route = ([zone, { tableId = "" }]: [string, Zone]): aws.ec2.Route =>
+      new aws.ec2.Route(
+        `${this.base}-private-${letterOf(zone, args.region)}-nat`,
+        {
+          routeTableId: tableId,
+          destinationCidrBlock: "0.0.0.0/0",
+          natGatewayId: gatewayOf(zone).id,
+        },
+        { parent: this },
+      );
+    kept.apply((zones) => Object.entries(zones).map(route));
+    return Object.entries(asked).map(route);
+  }
+
+  private interfaceEndpoints(
+    vpc: aws.ec2.Vpc,
+    args: NetworkArgs,
+  ): { waysOut: pulumi.Resource[]; endpointGroup: aws.ec2.SecurityGroup } {
+    const endpointGroup = new aws.ec2.SecurityGroup(
+      `${this.base}-endpoints`,
+      {
+        vpcId: vpc.id,
+        name: `${args.clusterName}-endpoints`,
+        description: "AWS endpoints inside the VPC",
+        tags: this.tags(args, "endpoints"),
+      },
+      // Another description would replace the group, as in firewall.ts.
+      { parent: this, ignoreChanges: ["description"] },
+    );
+    const rule = new aws.vpc.SecurityGroupIngressRule(
+      `${this.base}-endpoints-https`,
+      {
+        securityGroupId: endpointGroup.id,
+        description: "machines of the VPC call AWS",
+        ipProtocol: "tcp",
+        fromPort: ports.https,
+        toPort: ports.https,
+        cidrIpv4: args.vpcCidr,
+        tags: args.tags,
+      },
+      { parent: this },
+    );
+    const endpoints = endpointServices.map(
+      (service) =>
+        new aws.ec2.VpcEndpoint(
+          `${this.base}-${service}`,
+          {
+            vpcId: vpc.id,
+            serviceName: endpointService(args.region, service),
+            vpcEndpointType: "Interface",
+            privateDnsEnabled: true,
+            subnetIds: this.idsOf("privateSubnetId").apply((ids) => Object.values(ids)),
+            securityGroupIds: [endpointGroup.id],
+            tags: this.tags(args, service),
+          },
+          { parent: this },
+        ),
+    );
+    return { waysOut: [rule, ...endpoints], endpointGroup };
+  }
+}
+
+/** The public subnets' route table, and the gateway that it needs. */
+interface PublicSide {
+  readonly table: aws.ec2.RouteTable;
+  readonly ways: pulumi.Resource[];
+}
+
+/** `b` of `eu-central-1b`: logical names stay short, and follow the zone instead of a position. */
+function letterOf(zone: string, region: string): string {
+  return zone.slice(region.length);
+}
+
+/** All zones by name, in an order that does not depend on the settings. */
+function all({ asked, kept }: Zones): Network["subnets"] {
+  return pulumi
+    .all([kept, pulumi.output(asked)])
+    .apply((zones) =>
+      Object.fromEntries(
+        Object.entries({ ...zones[0], ...zones[1] }).sort(([one], [other]) =>
+          one < other ? -1 : 1,
+        ),
+      ),
+    );
+}

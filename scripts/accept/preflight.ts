@@ -1,0 +1,150 @@
+/** Finds, before a run starts, what in an account would make it fail after it has started to cost money. Pure. */
+
+import { sizes, types } from "./settings.ts";
+import { minutesOfAll } from "./stepList.ts";
+
+/** A quota in a region, and how much of it is in use. */
+export interface Quota {
+  readonly most: number;
+  readonly used: number;
+}
+
+/** The facts. Undefined where AWS did not answer. */
+export interface Facts {
+  readonly region: string;
+  readonly account: string;
+  /** Zones of the region that have an instance type, by type. */
+  readonly offered: Readonly<Record<string, readonly string[]>>;
+  /** vCPUs of running On-Demand Standard instances. */
+  readonly vcpus: Quota | undefined;
+  readonly addresses: Quota | undefined;
+  readonly networks: Quota | undefined;
+  readonly hasImage: boolean | undefined;
+  /** Actions that the caller is denied. */
+  readonly denied: readonly string[] | undefined;
+  /** Minutes for which the credentials last; Infinity if they do not expire. */
+  readonly credentialMinutes: number | undefined;
+  /** Seconds by which this machine's clock is ahead of AWS's. */
+  readonly clockAhead: number | undefined;
+}
+
+/** vCPUs of the cluster at its largest: both types have two. */
+const vcpusNeeded = 2 * (sizes.last + 1);
+
+/** Minutes until everything is removed again, even if that does not succeed at once. */
+const minutesNeeded = minutesOfAll + 30;
+
+/** Zones that the run uses: the first three that have both types. Local Zones, which lack other things, have longer names. */
+export function zonesFor({ region, offered }: Pick<Facts, "region" | "offered">): string[] {
+  const bastion = offered[types.bastion] ?? [];
+  return (offered[types.member] ?? [])
+    .filter((zone) => zone.length === region.length + 1 && bastion.includes(zone))
+    .sort()
+    .slice(0, sizes.first);
+}
+
+type Obstacle = readonly [isInTheWay: boolean, text: string];
+
+function lack(
+  what: string,
+  need: number,
+  { most, used }: Quota = { most: need, used: 0 },
+): Obstacle {
+  return [
+    used + need > most,
+    `${what}: ${need} are needed, but ${used} of this account's ${most} here are in use. Ask for more at Service Quotas, or choose another region`,
+  ];
+}
+
+/** All problems, each with its remedy; none if the run may start. */
+export function obstacles(facts: Facts): string[] {
+  const { region, vcpus, addresses, networks, hasImage, denied = [] } = facts;
+  const { credentialMinutes = Infinity, clockAhead = 0 } = facts;
+  const zones = zonesFor(facts).length;
+  const all: readonly Obstacle[] = [
+    [
+      zones < sizes.first,
+      `instance types: only ${zones} zones of ${region} have both ${types.member} and ${types.bastion}, but ${sizes.first} are needed. Choose another region`,
+    ],
+    lack("vCPUs of standard instances", vcpusNeeded, vcpus),
+    lack("elastic addresses", 2, addresses),
+    lack("VPCs", 1, networks),
+    [
+      hasImage === false,
+      `image: there is no image of Debian 13 in ${region}. Choose another region`,
+    ],
+    [
+      denied.length > 0,
+      `permissions: these credentials may not do ${denied.join(", ")}. Use an administrator's`,
+    ],
+    [
+      credentialMinutes < minutesNeeded,
+      `credentials: they end in ${Math.floor(credentialMinutes)} minutes, but ${minutesNeeded} are needed until everything is removed again. Use credentials that last longer`,
+    ],
+    [
+      Math.abs(clockAhead) > 5,
+      `clock: this machine's differs from AWS's by ${Math.round(Math.abs(clockAhead))} s. Synchronise it with NTP`,
+    ],
+  ];
+  return all.flatMap(([isInTheWay, text]) => (isInTheWay ? [text] : []));
+}
+
+/** The facts that AWS did not give, which the run will find out. */
+export function unknowns(facts: Facts): string[] {
+  const { vcpus, addresses, networks, hasImage, denied, credentialMinutes } = facts;
+  const all = {
+    "the quota of vCPUs": vcpus,
+    "the quota of elastic addresses": addresses,
+    "the quota of VPCs": networks,
+    "whether Debian has an image": hasImage,
+    "the permissions of these credentials": denied,
+    [`how long these credentials last, which are temporary. ${minutesNeeded} minutes are needed; if they end before, what is there costs money until \`make accept ARGS=--clean\` with new ones`]:
+      credentialMinutes,
+  };
+  return Object.entries(all).flatMap(([what, fact]) => (fact === undefined ? [what] : []));
+}
+
+/**
+ * Actions without which a run cannot create, change or delete its cluster: one or two of every service, the ones that are most rarely
+ * allowed.
+ */
+export const actionsNeeded = [
+  "ec2:CreateVpc",
+  "ec2:CreateNatGateway",
+  "ec2:AllocateAddress",
+  "ec2:CreateLaunchTemplate",
+  "ec2:RunInstances",
+  "ec2:TerminateInstances",
+  "ec2:DeleteVolume",
+  "autoscaling:CreateAutoScalingGroup",
+  "autoscaling:UpdateAutoScalingGroup",
+  "elasticloadbalancing:CreateLoadBalancer",
+  "iam:CreateRole",
+  "iam:PutRolePolicy",
+  "iam:PassRole",
+  "iam:DeleteRole",
+  "kms:CreateKey",
+  "kms:ScheduleKeyDeletion",
+  "s3:CreateBucket",
+  "s3:PutBucketPolicy",
+  "s3:DeleteBucket",
+  "ssm:PutParameter",
+  "route53:CreateHostedZone",
+  "cloudwatch:PutMetricAlarm",
+  "cloudwatch:PutDashboard",
+  "sns:CreateTopic",
+] as const;
+
+/** The name of the role that a caller has assumed, from the caller's own ARN. The role's ARN may have a path, which this one lacks. */
+export function roleOf(arn: string): string | undefined {
+  return /:assumed-role\/([^/]+)\//.exec(arn)?.[1];
+}
+
+/** Whether Pulumi lacks the passphrase for a stack's secrets. Pulumi's own service needs none; every other backend does. */
+export function lacksPassphrase(
+  backend: string,
+  environment: Readonly<Record<string, string | undefined>>,
+): boolean {
+  const { PULUMI_CONFIG_PASSPHRASE: phrase, PULUMI_CONFIG_PASSPHRASE_FILE: file } = environment;
+  return !/^https?:/.test(backend) && phrase === undefined && !file;
+}

@@ -1,0 +1,85 @@
+/** What each step of steps.ts does. All but the last two, which are the clean-up. */
+
+import { changes, versions } from "../settings.ts";
+import type { StepName } from "../stepList.ts";
+import { tryBalancer } from "./balancer.ts";
+import { membersOf, verify, type Context } from "./context.ts";
+import { restoreBackup, stopLeader } from "./data.ts";
+import { tryDoubts } from "./probes.ts";
+import { loseMachine, loseVolume } from "./machines.ts";
+import type { Applied } from "./stack.ts";
+
+/** Carries a step out; returns what was harder than in the lab, if something was. */
+type Act = (context: Context) => Promise<string | undefined>;
+
+const plain =
+  (act: (context: Context) => Promise<void>): Act =>
+  async (context) => {
+    await act(context);
+    return undefined;
+  };
+
+/** A note for the report if a Pulumi command had to be retried. */
+export function retried({ atOnce }: Pick<Applied, "atOnce">): string | undefined {
+  return atOnce ? undefined : "not at the first attempt";
+}
+
+/** Changes settings, runs `pulumi up`, and waits until all members are healthy. */
+async function change({ stack }: Context, name: keyof typeof changes): Promise<string | undefined> {
+  stack.set(changes[name]);
+  const applied = await stack.up();
+  await verify(stack);
+  return retried(applied);
+}
+
+/** `pulumi up`, which must not change anything. */
+async function settle({ stack }: Context): Promise<string | undefined> {
+  const applied = await stack.up();
+  if (applied.changed.length > 0) throw new Error(`it has changed ${applied.changed.join(", ")}`);
+  return retried(applied);
+}
+
+const serialOf = ({ stack }: Context): Promise<string> =>
+  stack.on("m1", "openssl", "x509", "-noout", "-serial", "-in", "/etc/etcd/pki/server.crt");
+
+/** The acts by the names of their steps. */
+export const acts: Readonly<Record<Exclude<StepName, "destroy" | "left">, Act>> = {
+  up: async ({ stack, answer }) => {
+    const applied = await stack.up();
+    answer("keyForGroups", "yes");
+    return retried(applied);
+  },
+  verify: plain(({ stack }) => verify(stack)),
+  again: settle,
+  refresh: async (context) => {
+    const refreshed = await context.stack.refresh();
+    const changed = refreshed.changed.join(", ");
+    context.answer("refreshed", changed || "none");
+    // A difference only matters if `up` keeps finding it.
+    const hitch = await settle(context);
+    return changed ? `differs from the program: ${changed}` : (hitch ?? retried(refreshed));
+  },
+  doubts: plain(tryDoubts),
+  balancer: plain(tryBalancer),
+  machine: plain(loseMachine),
+  volume: plain(loseVolume),
+  leader: plain(stopLeader),
+  restore: plain(restoreBackup),
+  grow: (context) => change(context, "grow"),
+  version: async (context) => {
+    const hitch = await change(context, "version");
+    const others = (await membersOf(context.stack)).filter(
+      ({ version }) => version !== versions.next,
+    );
+    if (others.length === 0) return hitch;
+    throw new Error(
+      others.map(({ name, version }) => `${name} runs ${version ?? "nothing"}`).join(),
+    );
+  },
+  certificates: async (context) => {
+    const before = await serialOf(context);
+    const hitch = await change(context, "certificates");
+    if ((await serialOf(context)) === before) throw new Error("m1 shows the same certificate");
+    return hitch;
+  },
+};

@@ -1,0 +1,150 @@
+/** Connects through the balancer, and measures for how long it sends new connections to a member that has left it. */
+
+import { z } from "zod";
+import { clusterTag } from "../../cli/aws/inventory.ts";
+import { rolesIn, type Context } from "./context.ts";
+import { bastionOf } from "./disk.ts";
+
+/** The unit with which an agent makes its member fail the balancer's checks. */
+const leavingUnit = "etcd-leaving.service";
+
+/** Seconds for which connections are tried at most; the unit ends by itself after 120. */
+const limit = 100;
+
+/** Seconds without a connection to the member after which it counts as left: a hundred tries at each address of the balancer. */
+const quietSeconds = 20;
+
+/**
+ * Connects to every address of the balancer again and again, checks the certificate against the balancer's name as a client does, and
+ * recognises the member by its address in it. Ends when the member is reached or, with seconds of quiet, when it was not for that long.
+ */
+const prober = `
+import json, socket, ssl, sys, time, urllib.parse
+endpoint, authority, member, limit, quiet = sys.argv[1:]
+url = urllib.parse.urlsplit(endpoint)
+tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+tls.load_verify_locations(cadata=authority)
+begun = time.time()
+seen = {"begun": begun, "others": 0}
+def is_over():
+    if time.time() - begun > float(limit):
+        return True
+    return time.time() - seen.get("reached", begun) > float(quiet) if float(quiet) else "reached" in seen
+while not is_over():
+    try:
+        addresses = socket.gethostbyname_ex(url.hostname)[2]
+    except OSError as error:
+        addresses, seen["failure"] = [], str(error)
+    for address in addresses:
+        at = time.time()
+        try:
+            with socket.create_connection((address, url.port), 2) as plain:
+                with tls.wrap_socket(plain, server_hostname=url.hostname) as secure:
+                    names = secure.getpeercert()["subjectAltName"]
+            if ("IP Address", member) in names:
+                seen["reached"] = at
+            else:
+                seen["others"] += 1
+        except OSError as error:
+            seen["failure"] = str(error)
+    time.sleep(0.2)
+print(json.dumps(seen))
+`;
+
+/** Times are in seconds since 1970. */
+const seenSchema = z.object({
+  begun: z.number(),
+  /** When the last connection to the member began. */
+  reached: z.number().optional(),
+  /** Number of connections to other members. */
+  others: z.int(),
+  failure: z.string().optional(),
+});
+
+type Seen = z.infer<typeof seenSchema>;
+
+const outputsSchema = z.object({ loadBalancerEndpoint: z.string(), caCertificate: z.string() });
+
+/** The step: from the bastion, a follower is reached through the balancer, leaves it as before a restart, and comes back. */
+export async function tryBalancer(context: Context): Promise<void> {
+  const close = await admitBastion(context);
+  try {
+    context.answer("balancerLeft", await secondsToLeave(context));
+  } finally {
+    await close();
+  }
+}
+
+/** Seconds from a member's leaving to the last new connection that it got. Both times come from AWS's clock. */
+export async function secondsToLeave(
+  { stack }: Pick<Context, "stack">,
+  quiet = quietSeconds,
+): Promise<number> {
+  const { name, address } = (await rolesIn(stack)).follower;
+  const { loadBalancerEndpoint, caCertificate } = outputsSchema.parse(await stack.outputs());
+  const probe = async (seconds: number): Promise<Seen> => {
+    const args = [loadBalancerEndpoint, caCertificate, address, String(limit), String(seconds)];
+    return seenSchema.parse(
+      JSON.parse(await stack.on("bastion", "python3", "-c", prober, ...args)),
+    );
+  };
+  const reach = async (when: string): Promise<void> => {
+    const { reached, failure = "only other members answer" } = await probe(0);
+    if (reached === undefined) {
+      throw new Error(
+        `${name} is not reached through the balancer within ${limit} s ${when}: ${failure}`,
+      );
+    }
+  };
+  await reach("while it is healthy");
+  const left = Number(
+    await stack.on(name, "sh", "-c", 'systemctl restart "$0" && date +%s.%N', leavingUnit),
+  );
+  const {
+    begun,
+    reached = begun,
+    others,
+    failure = "it gets every connection",
+  } = await probe(quiet).finally(() => stack.on(name, "systemctl", "stop", leavingUnit));
+  if (others === 0)
+    throw new Error(`no other member is reached after ${name} has left the balancer: ${failure}`);
+  await reach("after it has come back");
+  return reached - left;
+}
+
+/**
+ * Lets the bastion reach the balancer; returns how to undo that. The rules name addresses: one that named a group, or the clients' group on
+ * the bastion, would keep `destroy` from deleting that group after a run that was killed.
+ */
+async function admitBastion(context: Context): Promise<() => Promise<void>> {
+  const { ec2, stack } = context;
+  const { SecurityGroups = [] } = await ec2.describeSecurityGroups({
+    Filters: [{ Name: `tag:${clusterTag}`, Values: [stack.cluster] }],
+  });
+  const { address, vpcId } = await bastionOf(context);
+  const { Vpcs: [vpc] = [] } = await ec2.describeVpcs({ VpcIds: [vpcId] });
+  const rule = (part: string, CidrIp: string | undefined) => {
+    const GroupId = SecurityGroups.find(
+      ({ GroupName }) => GroupName === `${stack.cluster}-${part}`,
+    )?.GroupId;
+    if (GroupId === undefined)
+      throw new Error(`there is no security group ${stack.cluster}-${part}`);
+    return {
+      GroupId,
+      IpPermissions: [{ IpProtocol: "tcp", FromPort: 2379, ToPort: 2379, IpRanges: [{ CidrIp }] }],
+    };
+  };
+  const [out, into] = [rule("bastion", vpc?.CidrBlock), rule("balancer", `${address}/32`)];
+  await ec2.authorizeSecurityGroupEgress(out).catch(unlessDone);
+  await ec2.authorizeSecurityGroupIngress(into).catch(unlessDone);
+  return async () => {
+    await ec2.revokeSecurityGroupIngress(into).catch(unlessDone);
+    await ec2.revokeSecurityGroupEgress(out).catch(unlessDone);
+  };
+}
+
+/** The SDK repeats a call whose answer was lost, and EC2 refuses the repetition. */
+function unlessDone(error: unknown): void {
+  if (!(error instanceof Error) || !/^InvalidPermission\.(Duplicate|NotFound)$/.test(error.name))
+    throw error;
+}

@@ -1,0 +1,121 @@
+/** Terminates machines, and measures what AWS does then. */
+
+import { clusterTag } from "../../cli/aws/inventory.ts";
+import { launchesSince } from "../launches.ts";
+import type { QuestionName } from "../questions.ts";
+import { secondsUntil, stopwatch, until } from "./clock.ts";
+import { membersOf, rolesIn, verify, type Context, type Member } from "./context.ts";
+
+/** The longest time that AWS may take for something, in seconds. */
+const limit = 1800;
+
+/** A machine of this cluster. Its id comes from the machine itself, which might name any instance in the account. */
+async function stateOf({ ec2, stack }: Context, id: string) {
+  const Filters = [
+    // A filter, because asking for an id that EC2 no longer knows is an error.
+    { Name: "instance-id", Values: [id] },
+    { Name: `tag:${clusterTag}`, Values: [stack.cluster] },
+  ];
+  const { Reservations = [] } = await ec2.describeInstances({ Filters });
+  return Reservations[0]?.Instances?.[0];
+}
+
+async function volumeExists({ ec2 }: Context, id: string): Promise<boolean> {
+  const { Volumes = [] } = await ec2.describeVolumes({
+    Filters: [{ Name: "volume-id", Values: [id] }],
+  });
+  return Volumes.some(({ State }) => State !== "deleted");
+}
+
+/** Deletes a volume as soon as AWS releases it. */
+export async function deleteVolume(context: Context, VolumeId: string): Promise<void> {
+  await until(`${VolumeId} is deleted`, limit, context.signal, async () => {
+    try {
+      await context.ec2.deleteVolume({ VolumeId });
+      return true;
+    } catch (error) {
+      if (!(error instanceof Error) || !/InUse|NotFound/.test(error.name)) throw error;
+      return error.name.endsWith("NotFound") ? true : undefined;
+    }
+  });
+}
+
+/** Seconds from now until a deleted volume is gone; `deleting` is the time to measure. */
+export function secondsUntilGone(context: Context, VolumeId: string): Promise<number> {
+  return secondsUntil(stopwatch(), `${VolumeId} is gone`, limit, context.signal, async () =>
+    (await volumeExists(context, VolumeId)) ? undefined : true,
+  );
+}
+
+/** Terminates a member's machine and waits until its group has another one. Returns the stopwatch that started then. */
+async function terminate(
+  context: Context,
+  { name, instanceId }: Member,
+  meanwhile: () => Promise<unknown>,
+): Promise<() => number> {
+  const { ec2, groups, stack, signal, answer } = context;
+  if (instanceId === null) throw new Error(`${name} has no machine`);
+  const card = (await stateOf(context, instanceId))?.NetworkInterfaces?.[0]?.NetworkInterfaceId;
+  if (card === undefined) {
+    throw new Error(
+      `${name} reports that it is ${instanceId}, which is not a machine of ${stack.cluster}`,
+    );
+  }
+  await ec2.terminateInstances({ InstanceIds: [instanceId] });
+  const begun = new Date();
+  const past = stopwatch();
+  const ended = await secondsUntil(
+    past,
+    `${name}'s machine is terminated`,
+    limit,
+    signal,
+    async () => {
+      const state = (await stateOf(context, instanceId))?.State?.Name ?? "terminated";
+      return state === "terminated" ? true : undefined;
+    },
+  );
+  answer("machineEnded", ended);
+  const free = await secondsUntil(past, `${name}'s interface is free`, limit, signal, async () => {
+    const { NetworkInterfaces: [found] = [] } = await ec2.describeNetworkInterfaces({
+      NetworkInterfaceIds: [card],
+    });
+    // The next machine may have it already.
+    return found?.Attachment?.InstanceId === instanceId ? undefined : true;
+  });
+  answer("interfaceFree", free - ended);
+  await meanwhile();
+  const launches = await until(`${name} has another machine`, limit, signal, async () => {
+    const { Activities = [] } = await groups.describeScalingActivities({
+      AutoScalingGroupName: `${stack.cluster}-${name}`,
+    });
+    const found = launchesSince(begun, Activities);
+    return found.launched === undefined ? undefined : found;
+  });
+  for (const [question, value] of Object.entries(launches)) answer(question as QuestionName, value);
+  return past;
+}
+
+/** Terminates a follower's machine. The replacement has to be the same member, not an empty one with its name. */
+export async function loseMachine(context: Context): Promise<void> {
+  const { stack } = context;
+  const { follower } = await rolesIn(stack);
+  const past = await terminate(context, follower, () => Promise.resolve());
+  await verify(stack);
+  context.answer("memberBack", past());
+  const back = (await membersOf(stack)).find(({ name }) => name === follower.name);
+  if (back?.memberId !== follower.memberId) {
+    throw new Error(`${follower.name} has come back as another member, without its data`);
+  }
+}
+
+/** Terminates a follower's machine and deletes its volume. The volume that it then creates is adopted into Pulumi's state. */
+export async function loseVolume(context: Context): Promise<void> {
+  const { stack } = context;
+  const { follower } = await rolesIn(stack);
+  const past = await terminate(context, follower, () => deleteVolume(context, follower.volumeId));
+  await verify(stack);
+  context.answer("volumeReplaced", past());
+  context.answer("keyForVolumes", "yes");
+  await stack.operator("adopt-volumes", "--apply");
+  await stack.up();
+}

@@ -1,0 +1,191 @@
+/** Downloads a backup and the journal after it. */
+
+import { mkdir, readFile, rename, rm, stat, truncate } from "node:fs/promises";
+import { join } from "node:path";
+
+import { insist } from "../adapters/aws/throttling.ts";
+import { WrongContent } from "../adapters/aws/objectStore.ts";
+import type { Bucket } from "../adapters/aws/s3.ts";
+import { sealBytes } from "../adapters/datadir/snapshotFile.ts";
+import { entriesOf, largestPiece, type PlacedEntry } from "../adapters/datadir/wal/entries.ts";
+import { isV2Request, setsVersion, withoutRequest } from "../adapters/datadir/wal/request.ts";
+import { restoreSnapshot } from "../adapters/etcd/snapshot.ts";
+import { initialCluster } from "../adapters/machine/etcdEnvironment.ts";
+import type { Backup } from "../cluster/backupKey.ts";
+import type { BackupFact, Birth } from "../decisions/facts.ts";
+import { inventions, unbrokenLog } from "../cluster/logArchive.ts";
+import { peerUrlOf } from "../cluster/memberList.ts";
+import type { JournalObject } from "../cluster/archiveKey.ts";
+import type { Rank } from "../cluster/logPosition.ts";
+import { AppliedLog, type Apply } from "./appliedLog.ts";
+import { journalBehind } from "./archiveStore.ts";
+import { fetchBackup, fetchVerified } from "./store.ts";
+
+/** The result of joining a backup and the log after it. */
+export interface Assembled {
+  /** The last entry. */
+  readonly end: Rank;
+  /** Damaged and missing objects, by name; empty if the log is complete. */
+  readonly problems: readonly string[];
+  /** SHA-256 of the damaged objects, as their keys have it. */
+  readonly unreadable: readonly string[];
+}
+
+/** Which part of the log after the backup to use. */
+export interface LogPart {
+  /** Index of the last entry to take; without it, the whole log. */
+  readonly upTo?: number;
+  /** Whether a log that ends before `upTo` is used as far as it goes. */
+  readonly acceptsShortLog?: boolean;
+  /** How much of it is applied at once. */
+  readonly portionBytes?: number;
+  /** Gets every entry before it is added, and returns what is added in its place. */
+  readonly each?: (entry: PlacedEntry, object: JournalObject) => PlacedEntry;
+}
+
+/** Number of parallel downloads. */
+const atOnce = 8;
+
+/**
+ * Makes a data directory from a backup and the log after it. It is like that of a member whose etcd was killed: a database, and a log of
+ * which the end is not applied yet. The log ends before the first entry that is in no intact object. `backup.journal` has the objects that may be used;
+ * without it every member's are.
+ */
+export async function assemble(
+  bucket: Bucket,
+  backup: BackupFact & Partial<Pick<Backup, "revision">>,
+  folder: { readonly dataDirectory: string; readonly etcdFolder: string; readonly apply: Apply },
+  part: LogPart = {},
+): Promise<Assembled> {
+  const { dataDirectory, etcdFolder, apply } = folder;
+  const snapshots = join(dataDirectory, "member", "snap");
+  await mkdir(snapshots, { recursive: true, mode: 0o700 });
+  const database = join(snapshots, "db");
+  if (backup.birth === undefined) {
+    await fetchBackup(bucket, backup, `${database}.new`, etcdFolder);
+    await truncate(`${database}.new`, (await stat(`${database}.new`)).size - sealBytes);
+    await rename(`${database}.new`, database);
+  } else if (backup.birth.source.kind === "snapshot") {
+    await bornDatabase(bucket, backup.birth, database, etcdFolder);
+  }
+  const log = await AppliedLog.behind(dataDirectory, apply, part.portionBytes);
+  try {
+    const objects = backup.journal ?? (await journalBehind(bucket, backup.rank));
+    const known = { start: backup.rank, objects };
+    return await addAll(bucket, known, log, join(dataDirectory, "piece"), part);
+  } finally {
+    await log.close();
+  }
+}
+
+/** The database with which the first members of a generation began, from its source. */
+async function bornDatabase(
+  bucket: Bucket,
+  birth: Birth,
+  database: string,
+  etcdFolder: string,
+): Promise<void> {
+  const { source, initial, roster, token } = birth;
+  const [first] = roster.filter(({ name }) => initial.includes(name));
+  if (source.kind !== "snapshot" || first === undefined) {
+    throw new Error("this generation did not begin with a snapshot");
+  }
+  const file = `${database}.source`;
+  const dataDirectory = `${database}.born`;
+  await fetchVerified(bucket, source, file, etcdFolder);
+  await restoreSnapshot({
+    file,
+    dataDirectory,
+    etcdFolder,
+    token,
+    bump: source.bump,
+    member: first.name,
+    initialCluster: initialCluster(birth, initial),
+    peerUrl: peerUrlOf(first.address),
+  });
+  await rename(join(dataDirectory, "member", "snap", "db"), database);
+  await rm(dataDirectory, { recursive: true });
+  await rm(file);
+}
+
+/** Adds all entries. If an object is damaged, others may have the same entries. */
+async function addAll(
+  bucket: Bucket,
+  { start, ...known }: { readonly start: Rank; readonly objects: readonly JournalObject[] },
+  log: AppliedLog,
+  file: string,
+  part: LogPart,
+): Promise<Assembled> {
+  const { upTo = Infinity } = part;
+  // Checked against the whole log, before any of it is left out.
+  const isInvented = inventions(known.objects);
+  let objects = known.objects.filter((object) => object.first <= upTo && !isInvented(object));
+  const problems: string[] = [];
+  const unreadable: string[] = [];
+  let end = start;
+  for (;;) {
+    const plan = unbrokenLog(end, objects);
+    const broken = await addUntilBroken(bucket, plan.objects, log, file, part);
+    if (broken === undefined) {
+      if (plan.gap !== undefined) {
+        const { first, last, before } = plan.gap;
+        problems.push(`entries ${first} to ${last} are missing before ${before}`);
+      }
+      const index = Math.min(plan.end.index, upTo);
+      return { end: { ...plan.end, index }, problems, unreadable };
+    }
+    problems.push(`a damaged part of the log is not used: ${broken.reason}`);
+    unreadable.push(broken.object.sha256);
+    const added = plan.objects.slice(0, plan.objects.indexOf(broken.object)).at(-1);
+    end = added?.rank ?? end;
+    objects = objects.filter((object) => object !== broken.object);
+  }
+}
+
+async function addUntilBroken(
+  bucket: Bucket,
+  objects: readonly JournalObject[],
+  log: AppliedLog,
+  file: string,
+  { upTo = Infinity, each = (entry) => entry }: LogPart,
+): Promise<{ readonly object: JournalObject; readonly reason: string } | undefined> {
+  for (let at = 0; at < objects.length; at += atOnce) {
+    const some = objects.slice(at, at + atOnce);
+    const pieces = await Promise.all(
+      some.map(async (object, place) => fetchPiece(bucket, object, `${file}-${place}`)),
+    );
+    for (const [place, object] of some.entries()) {
+      const entries = pieces[place];
+      if (typeof entries === "string") return { object, reason: entries };
+      for (const entry of entries ?? []) {
+        if (entry.index <= log.index || entry.index > upTo) continue;
+        // The etcd that applies them may be of another minor than the one that wrote them.
+        const isLeftOut = setsVersion(entry) || isV2Request(entry);
+        await log.add(isLeftOut ? withoutRequest(entry) : each(entry, object));
+      }
+    }
+  }
+  return undefined;
+}
+
+/** All entries of an object, or why it is damaged. Throws if the bucket cannot be reached. */
+async function fetchPiece(
+  bucket: Bucket,
+  { key, sha256, rank, first }: JournalObject,
+  file: string,
+): Promise<PlacedEntry[] | string> {
+  try {
+    await insist(() => bucket.download(key, sha256, file, largestPiece));
+    const bytes = await readFile(file);
+    const { term, index } = rank;
+    const piece = { term: BigInt(term), first: BigInt(first), last: BigInt(index), bytes };
+    return [...entriesOf(piece)];
+  } catch (error) {
+    if (error instanceof WrongContent) {
+      return error.message.startsWith(key) ? error.message : `${key}: ${error.message}`;
+    }
+    throw error;
+  } finally {
+    await rm(file, { force: true });
+  }
+}

@@ -1,0 +1,281 @@
+/**
+ * The journal: while a member leads, it uploads the committed entries of its log within a second of their commit. It only asks etcd for its
+ * status and reads its files, so a failure here does not affect etcd.
+ */
+
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { insist } from "../adapters/aws/throttling.ts";
+import type { Bucket } from "../adapters/aws/s3.ts";
+import { LeaderLog } from "../adapters/datadir/wal/entries.ts";
+import { unbrokenLog, type UnbrokenLog } from "../cluster/logArchive.ts";
+import { journalKey } from "../cluster/archiveKey.ts";
+import type { Rank } from "../cluster/logPosition.ts";
+import type { MemberStatus } from "../cluster/memberList.ts";
+import { Pack, stamped, type Stamped } from "./archivePack.ts";
+import { leadersCopy, leadersOf, type Copy } from "./archiveStore.ts";
+import { listBackups, newestBackup } from "./store.ts";
+
+/** What the journal needs. */
+export interface JournalTask {
+  readonly member: string;
+  /** The generation of the data. */
+  readonly generation: number;
+  /** The names of all members. */
+  readonly roster: readonly string[];
+  /** etcd's write-ahead log. */
+  readonly logFolder: string;
+  readonly bucket: Bucket;
+  /** Asks this machine's etcd; undefined when it does not answer. */
+  readonly status: () => Promise<
+    Pick<MemberStatus, "id" | "leader" | "raftTerm" | "raftAppliedIndex"> | undefined
+  >;
+  /** Seconds within which a committed entry is to be in the bucket. */
+  readonly seconds: number;
+  readonly say: (line: string) => void;
+  /**
+   * Called repeatedly with a time, in milliseconds since 1970. Everything committed by then is in the bucket, and a restore would use it, because a
+   * majority has named this leader.
+   */
+  readonly reached?: (at: number) => Promise<void>;
+  /**
+   * Called when a gap in the log keeps a restore from reaching the present, with the time that it would reach. Called with undefined once there
+   * is no such gap, because a backup covers it. `reached` is not called in between.
+   */
+  readonly gap?: (since: number | undefined) => Promise<void>;
+  /** Ends the upload. */
+  readonly signal?: AbortSignal;
+}
+
+/** Milliseconds between checks that this member still leads, even while the log is not being read. */
+const askMs = 1000;
+
+/** A write waits for the next read of the log and then for its upload. So each read starts early by the last one's duration, up to this limit. */
+const earliestMs = 100;
+
+/** Rate limit in bytes per millisecond: after an outage the log is read from the disk, which etcd needs too. */
+const pace = 40_000;
+
+/** Milliseconds before an unreadable applied entry is an error, and before a warning that no majority has named this leader. */
+const blindMs = 10_000;
+
+/**
+ * Uploads both copies of the log while this member leads. Returns when this member no longer leads. After an error, call it again: the keys in
+ * the bucket say where to continue.
+ */
+export async function keepJournal(task: JournalTask): Promise<void> {
+  const first = await task.status();
+  if (first === undefined || first.leader !== first.id) return;
+  const term = first.raftTerm;
+  const applied = async (): Promise<bigint | undefined> => {
+    const now = await task.status();
+    return now?.leader === first.id && now.raftTerm === term ? now.raftAppliedIndex : undefined;
+  };
+  const ends = await endsOfJournal(task, { term, index: first.raftAppliedIndex });
+  const ending = new AbortController();
+  const signal = AbortSignal.any([ending.signal, ...(task.signal ? [task.signal] : [])]);
+  const leading = { ...task, signal, term, applied, ends };
+  await both(
+    followLog(leading).finally(() => {
+      ending.abort();
+    }),
+    catchUp(leading).catch((error: unknown) => {
+      ending.abort();
+      throw error;
+    }),
+  );
+}
+
+/** The task of a member that leads. */
+interface Leading extends JournalTask {
+  readonly signal: AbortSignal;
+  readonly term: bigint;
+  /** The last applied entry; undefined once this member no longer leads in the term. */
+  readonly applied: () => Promise<bigint | undefined>;
+  /** Where the copies ended when the upload began, and the backup that they follow. */
+  readonly ends: JournalEnds;
+}
+
+/** The last entry of each copy's unbroken log after the newest backup, and where that log starts. */
+interface JournalEnds extends Record<"start" | Copy, Rank> {
+  /** When the recent copy's last entry was known to be committed, or else when the backup was taken; 0 without either. */
+  readonly at: number;
+}
+
+/** Uploads what follows the end of the recent copy, into both copies. */
+async function followLog(task: Leading): Promise<void> {
+  const { term, applied, signal, ends } = task;
+  const lasting = new Pack((piece) => put("lasting", task, piece));
+  let log: LeaderLog | undefined;
+  let blindSince: number | undefined;
+  let counts = false;
+  /** The last entry that is neither in the bucket nor in etcd's log any more. */
+  let missing: bigint | undefined;
+  /** An earlier upload may have reported one. */
+  let hasGap = true;
+  let uploadedAt = ends.at;
+  let isTold = false;
+  const next = (): bigint => log?.next ?? BigInt(ends.recent.index) + 1n;
+  const opened = performance.now();
+  try {
+    while (!signal.aborted) {
+      const began = performance.now();
+      const index = await applied();
+      // etcd reads the applied index before the term of the last applied entry. If a second answer has the same term, no entry up to that
+      // index can be of a later term, and the log's entries are the committed ones.
+      if (index === undefined || (index >= next() && (await applied()) === undefined)) return;
+      const knownAt = Date.now();
+      log ??= await openAfter("recent", task);
+      const from = next();
+      const read = index < from ? undefined : await log?.piece(index);
+      if (read !== undefined) {
+        if (read.first > from) {
+          task.say(`entries ${from} to ${read.first - 1n} are in no log: a backup is due`);
+          if (missing === undefined) await task.gap?.(uploadedAt);
+          [missing, hasGap] = [read.first - 1n, true];
+        }
+        uploadedAt = knownAt;
+        const piece = stamped(read, knownAt);
+        await both(put("recent", task, piece), lasting.add(piece));
+      }
+      const isComplete = index < next();
+      blindSince = read === undefined && !isComplete ? (blindSince ?? began) : undefined;
+      if (blindSince !== undefined && performance.now() - blindSince > blindMs) {
+        throw new Error(
+          `etcd has applied entry ${index}, and its log cannot be read from ${from} on`,
+        );
+      }
+      if (missing !== undefined && (await hasBackupOf(task, missing))) missing = undefined;
+      if (hasGap && missing === undefined && blindSince === undefined) {
+        await task.gap?.(undefined);
+        hasGap = false;
+      }
+      if (isComplete) {
+        counts ||= await isNamed(task, term);
+        if (counts && missing === undefined) await task.reached?.(knownAt);
+        else if (!counts && !isTold && performance.now() - opened > blindMs) {
+          task.say(
+            "a restore would ignore this log: too few members have reported this member as leader",
+          );
+          isTold = true;
+        }
+        await lasting.putIfDueWithin(1000 * (task.seconds - 1));
+      }
+      const early = Math.min(performance.now() - began, earliestMs);
+      const turn = isComplete ? 1000 * task.seconds - early : (read?.bytes.length ?? pace) / pace;
+      if (!(await leadsUntil(began + turn, task))) return;
+    }
+  } finally {
+    await log?.close();
+  }
+}
+
+/** Brings the lasting copy up to where the recent one ended. That is usually a minute of log, which the previous leader had not packed yet. */
+async function catchUp(task: Leading): Promise<void> {
+  const upTo = BigInt(task.ends.recent.index);
+  let log: LeaderLog | undefined;
+  try {
+    while (!task.signal.aborted) {
+      // After a second answer with the same term, as in `followLog`, which also ends this when the member no longer leads.
+      if (log === undefined && (await task.applied()) !== undefined)
+        log = await openAfter("lasting", task);
+      const piece = await log?.piece(upTo);
+      if (piece !== undefined) await put("lasting", task, stamped(piece, Date.now()));
+      else if (log !== undefined) return;
+      await sleep((piece?.bytes.length ?? 100 * pace) / pace);
+    }
+  } finally {
+    await log?.close();
+  }
+}
+
+/** Opens the log after the end of a copy, or after the backup if that copy is of another log. */
+async function openAfter(
+  copy: Copy,
+  { logFolder, term, ends, say }: Leading,
+): Promise<LeaderLog | undefined> {
+  const after = ({ index }: Rank) => LeaderLog.open(logFolder, term, BigInt(index) + 1n);
+  const log = await after(ends[copy]);
+  if (log === undefined || log.has(ends[copy])) return log;
+  if (copy === "recent")
+    say(`the log in the bucket up to entry ${ends[copy].index} is not this cluster's`);
+  await log.close();
+  return after(ends.start);
+}
+
+/** Waits until a time; returns false as soon as this member no longer leads, because an attestation waits only seconds for this upload's end. */
+async function leadsUntil(end: number, { signal, applied }: Leading): Promise<boolean> {
+  for (;;) {
+    const rest = Math.max(0, end - performance.now());
+    await sleep(Math.min(rest, askMs), undefined, { signal }).catch(() => undefined);
+    if (rest <= askMs || signal.aborted) return true;
+    if ((await applied()) === undefined) return false;
+  }
+}
+
+/** Waits for both, even if one fails: no put may be under way when the upload's lock is released. */
+async function both(one: Promise<void>, other: Promise<void>): Promise<void> {
+  for (const end of await Promise.allSettled([one, other])) {
+    if (end.status === "rejected") throw end.reason;
+  }
+}
+
+/** Whether more than half of the members say in the bucket that this one leads in a term. */
+async function isNamed(
+  { bucket, generation, member, roster }: JournalTask,
+  term: bigint,
+): Promise<boolean> {
+  return (await leadersOf(bucket, generation, roster)).get(Number(term)) === member;
+}
+
+/** Whether this member has taken a backup that contains an entry. */
+async function hasBackupOf(
+  { bucket, generation, member }: JournalTask,
+  index: bigint,
+): Promise<boolean> {
+  const rank = (await newestBackup(bucket, [member], {}, generation))?.rank;
+  return rank?.generation === generation && rank.index >= index;
+}
+
+/**
+ * Where the log in the bucket ends. Objects that claim to be newer than this leader's
+ * log are ignored, and so are those that a restore would ignore: the next ones have their entries.
+ */
+async function endsOfJournal(
+  { bucket, generation, member, roster }: JournalTask,
+  leader: { readonly term: bigint; readonly index: bigint },
+): Promise<JournalEnds> {
+  const isOurs = ({ rank }: { readonly rank: Rank }): boolean =>
+    rank.generation === generation && rank.term <= leader.term && rank.index <= leader.index;
+  // This member knows that it leads, even before the others report it.
+  const said = await leadersOf(bucket, generation, roster);
+  const leaders = new Map([...said, [Number(leader.term), member]]);
+  const backups = (await listBackups(bucket, generation)).filter(isOurs);
+  const newest = backups[0]?.rank ?? { generation, term: 0, index: 0 };
+  const { byLeader, journal } = await leadersCopy(bucket, leaders, backups, newest);
+  const start = byLeader?.rank ?? newest;
+  const logOf = (copy: Copy): UnbrokenLog => {
+    const own = journal.filter(({ isRecent = false }) => isRecent === (copy === "recent"));
+    return unbrokenLog(start, own.filter(isOurs));
+  };
+  const recent = logOf("recent");
+  const at = recent.objects.at(-1)?.committedAt ?? (byLeader ?? backups[0])?.takenAt ?? 0;
+  return { start, recent: recent.end, lasting: logOf("lasting").end, at };
+}
+
+async function put(
+  copy: Copy,
+  task: JournalTask,
+  { term, first, last, bytes, sha256, committedAt }: Stamped,
+): Promise<void> {
+  const key = journalKey({
+    member: task.member,
+    rank: { generation: task.generation, term: Number(term), index: Number(last) },
+    first: Number(first),
+    committedAt,
+    sha256,
+    isRecent: copy === "recent",
+  });
+  // `refused` means that an earlier attempt was stored. The key contains the hash, so it holds the same bytes.
+  await insist(() => task.bucket.create(key, bytes, sha256));
+}

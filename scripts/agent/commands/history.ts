@@ -1,0 +1,93 @@
+/** The commands `history` and `moment`. They read the log in the bucket on this machine, but put no load on its etcd. */
+
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { mustReadRecord } from "../adapters/aws/recordStore.ts";
+import { approvedState, thisMachine } from "../adapters/machine/desiredState.ts";
+import { quotaOf } from "../adapters/machine/etcdEnvironment.ts";
+import { withLock } from "../adapters/os/lock.ts";
+import { say } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { Refusal } from "../adapters/os/retry.ts";
+import { isMounted, volumeInUse } from "../adapters/volume/device.ts";
+import { mustHaveRoom, withWorkFolder } from "../adapters/volume/scratch.ts";
+import type { Workshop } from "../recovery/fromArchive.ts";
+import type { Cluster } from "../recovery/history.ts";
+import { keyChanges, type HistoryAnswer, type HistoryRequest } from "../recovery/keyChanges.ts";
+import { findMoment, type Moment, type MomentWish } from "../recovery/moment.ts";
+
+/** Lists who changed which key when. */
+export async function history(request: HistoryRequest): Promise<HistoryAnswer> {
+  return withJournalOnly((bucket, cluster, workshop) =>
+    keyChanges(bucket, cluster, request, workshop),
+  );
+}
+
+/** What `moment` prints. */
+export interface MomentAnswer extends Moment {
+  readonly cluster: string;
+}
+
+/** Reads the options of `moment`; exactly one is needed. */
+export function momentWish(given: {
+  readonly "before-revision"?: string;
+  readonly at?: string;
+}): MomentWish {
+  const { "before-revision": revision, at } = given;
+  if (revision !== undefined && at === undefined) return { beforeRevision: Number(revision) };
+  if (at !== undefined && revision === undefined) return { at: Number(at) };
+  throw new Refusal("either a revision or a time is needed");
+}
+
+/** Finds a moment in the log, and what a restore to it would lose. */
+export async function moment(wish: MomentWish): Promise<MomentAnswer> {
+  const { cluster } = await thisMachine();
+  const found = await withJournalOnly((bucket, record, workshop) =>
+    findMoment(bucket, record, wish, workshop),
+  );
+  return { cluster, ...found };
+}
+
+type Bucket = Awaited<ReturnType<typeof thisMachine>>["bucket"];
+
+/** Runs something that replays this cluster's log in the bucket. */
+async function withJournalOnly<T>(
+  action: (bucket: Bucket, cluster: Cluster, workshop: Workshop) => Promise<T>,
+): Promise<T> {
+  const machine = await thisMachine();
+  const { config } = await approvedState(machine);
+  if (config.backup.journalSeconds === undefined) {
+    throw new Refusal("the bucket has no log: set backup.journalSeconds to get one");
+  }
+  const { bucket } = machine;
+  const { record } = await mustReadRecord(bucket);
+  return replayed(config, bucket, (workshop) => action(bucket, record, workshop));
+}
+
+/**
+ * Replays a log that follows a backup, in a folder on the data volume. One at a time.
+ *
+ * @param mostGrowth the most that a log can add to a database; there is no limit when its compactions are left out
+ */
+export async function replayed<T>(
+  config: MemberConfig,
+  bucket: Bucket,
+  action: (workshop: Workshop) => Promise<T>,
+  mostGrowth = Infinity,
+): Promise<T> {
+  if (!(await isMounted((await volumeInUse()) ?? config.volume.id))) {
+    throw new Refusal("this machine has no data volume to work on: use another member");
+  }
+  const checkRoom: Workshop["checkRoom"] = async ({ key }, logBytes) =>
+    mustHaveRoom({
+      // The source of a first generation is empty.
+      dbBytes: key === "" ? 0 : (await bucket.head(key)).bytes,
+      logBytes: Math.min(logBytes, mostGrowth),
+      quotaBytes: quotaOf(config),
+      copies: 3,
+    });
+  const replay = async (): Promise<T> =>
+    withWorkFolder("history", (folder) =>
+      action({ folder, etcdFolder: paths.etcdFolder, log: say, checkRoom }),
+    );
+  return withLock(replay, 5, paths.historyLock);
+}

@@ -1,0 +1,210 @@
+/** The command `restore`: begins the next generation when an operator wants that. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { readAttestations } from "../adapters/aws/reportStore.ts";
+import { agentTls } from "../adapters/etcd/client.ts";
+import { thisMachine, type Machine } from "../adapters/machine/desiredState.ts";
+import { withLock } from "../adapters/os/lock.ts";
+import { say } from "../adapters/os/log.ts";
+import { Refusal } from "../adapters/os/retry.ts";
+import { withJournal } from "../backup/archiveStore.ts";
+import { backupFacts } from "../backup/store.ts";
+import type { Attestation } from "../cluster/memberReports.ts";
+import type { ClusterRecord } from "../cluster/record.ts";
+import { withRollCalled } from "../cluster/recordChanges.ts";
+import type { Cut } from "../decisions/facts.ts";
+import { copies, type Copy } from "../decisions/restoreSources.ts";
+import { putRecord, type Context } from "../recovery/context.ts";
+import { leadersLog } from "../recovery/history.ts";
+import { propose } from "../recovery/newGeneration.ts";
+import { Gatherer } from "../member/observe.ts";
+import { confirmedByOthers } from "../member/peers.ts";
+
+/** The operator's choices. */
+export interface RestoreWish {
+  /** Name of the copy to begin with; without it, the newest. */
+  readonly copy: string | undefined;
+  /** With a backup as the copy: also restores the log after it, up to this entry. */
+  readonly cut?: Cut;
+  /** The cluster's name, as typed by the operator; without it nothing is changed. */
+  readonly confirm: string | undefined;
+  /**
+   * Members that cannot answer. `make restore` has checked, with the operator's credentials, that they are fenced: no machine, volume
+   * detached.
+   */
+  readonly fenced: readonly string[];
+  readonly timeoutSeconds: number;
+}
+
+/** What `restore` prints. */
+export interface RestoreAnswer {
+  readonly cluster: string;
+  readonly generation: number;
+  readonly phase: ClusterRecord["phase"];
+  readonly epoch: number;
+  readonly attested: readonly Pick<Attestation, "member" | "data" | "setAside">[];
+  /** Members of the roster that have not attested this epoch and are not fenced. */
+  readonly unaccounted: readonly string[];
+  /** Newest first. */
+  readonly candidates: readonly Copy[];
+  readonly chosen: Copy | undefined;
+  /** The generation that was begun; absent in a dry run. */
+  readonly begun?: number;
+}
+
+/**
+ * The operator's restore. Like any roll call, it needs every member that is not fenced to stop etcd and report its data. Without the
+ * cluster's name it only prints what it would do.
+ */
+export async function operatorRestore(wish: RestoreWish): Promise<RestoreAnswer> {
+  const machine = await thisMachine();
+  const gatherer = new Gatherer(machine);
+  if (wish.confirm !== undefined && wish.confirm !== machine.cluster) {
+    throw new Refusal(`this is the cluster ${machine.cluster}, not ${wish.confirm}`);
+  }
+  const end = performance.now() + wish.timeoutSeconds * 1000;
+  for (;;) {
+    const answer = await withLock(() => attempt(machine, gatherer, wish), wish.timeoutSeconds);
+    if (answer !== "waiting") {
+      return answer;
+    }
+    if (performance.now() > end) {
+      throw new Error(
+        `not all members answered the roll call within ${wish.timeoutSeconds} s; fence those that cannot, or try again`,
+      );
+    }
+    await sleep(1000);
+  }
+}
+
+async function attempt(
+  machine: Machine,
+  gatherer: Gatherer,
+  wish: RestoreWish,
+): Promise<RestoreAnswer | "waiting"> {
+  const gathered = await gatherer.gather(await gatherer.basis());
+  const { facts, desired, live } = gathered;
+  const view = facts.record;
+  if (view.kind !== "present") {
+    throw new Refusal(
+      view.kind === "absent" ? "there is no cluster record, and nothing to restore" : view.reason,
+    );
+  }
+  const { record } = view;
+  if (facts.live.quorum || (await othersHaveQuorum(machine, record))) {
+    throw new Refusal("the cluster has a quorum, and nothing is restored while it serves");
+  }
+  const context: Context = {
+    machine,
+    desired,
+    facts,
+    memory: gatherer.memory,
+    status: live.status,
+  };
+  const answer = await describe(context, record, wish);
+  if (wish.confirm === undefined) {
+    return answer;
+  }
+  if (record.phase === "open") {
+    say(`calling the roll: epoch ${record.epoch + 1}`);
+    await putRecord(context, withRollCalled(record));
+    return "waiting";
+  }
+  if (answer.unaccounted.length > 0) {
+    say(`waiting for ${answer.unaccounted.join(", ")} to attest epoch ${record.epoch}`);
+    return "waiting";
+  }
+  return begin(context, record, answer, wish.copy !== undefined);
+}
+
+/** A member that waits for its volume has not read the other members' state, because it does not need that to serve. */
+async function othersHaveQuorum({ member }: Machine, { roster }: ClusterRecord): Promise<boolean> {
+  const others = roster.filter(({ name }) => name !== member).map(({ address }) => address);
+  return (await confirmedByOthers(others, await agentTls())).length > 0;
+}
+
+/** Begins the next generation with the chosen copy. Throws the reason when it was not begun. */
+export async function begin(
+  context: Context,
+  record: ClusterRecord,
+  answer: RestoreAnswer,
+  acceptDamage: boolean,
+): Promise<RestoreAnswer> {
+  const { chosen } = answer;
+  const { member } = context.facts.self;
+  if (chosen === undefined) {
+    throw new Refusal("there is no copy of the data to begin with");
+  }
+  if (chosen.holder !== undefined && chosen.holder !== member) {
+    throw new Refusal(
+      `the newest copy is on ${chosen.holder}: run this there, or choose another copy with --copy`,
+    );
+  }
+  const attestations = answer.attested as readonly Attestation[];
+  // With fenced members the roll call is never complete, so the facts have no backups. They show which revisions were handed out.
+  const backups = answer.candidates.flatMap(({ source }) =>
+    source.kind === "backup" ? [source.backup] : [],
+  );
+  const roll = { ...context.facts.roll, attestations, backups };
+  const rolled = { ...context, facts: { ...context.facts, roll } };
+  const outcome = await propose(rolled, record, chosen.source, acceptDamage);
+  if (outcome === "unusable") {
+    const refusal = context.memory.notRecoverable.get(record.epoch);
+    throw new Error(
+      `${chosen.name} cannot be restored${refusal === undefined ? "" : `: ${refusal}`}`,
+    );
+  }
+  if (outcome === "lost") {
+    throw new Error(
+      `${chosen.name} may not have been restored: another member changed the cluster record meanwhile. Run \`make restore\` again to see what there is now`,
+    );
+  }
+  return { ...answer, begun: record.generation + 1 };
+}
+
+async function describe(
+  { machine, facts, memory }: Context,
+  record: ClusterRecord,
+  wish: RestoreWish,
+): Promise<RestoreAnswer> {
+  const attestations =
+    record.phase === "rollCall" ? await readAttestations(machine.bucket, record, record.epoch) : [];
+  const known = await backupFacts(machine.bucket, record.generation);
+  const backups = await withJournal(machine.bucket, known, memory.unreadable, record);
+  const all = copies(record, { ...facts.roll, attestations, backups });
+  const named = wish.copy === undefined ? all[0] : all.find(({ name }) => name === wish.copy);
+  if (wish.copy !== undefined && named === undefined) {
+    throw new Refusal(`there is no copy ${wish.copy}`);
+  }
+  const chosen = named && wish.cut ? await cutAt(machine.bucket, record, named, wish.cut) : named;
+  return {
+    cluster: machine.cluster,
+    generation: record.generation,
+    phase: record.phase,
+    epoch: record.epoch,
+    attested: attestations,
+    unaccounted: record.roster
+      .map(({ name }) => name)
+      .filter(
+        (name) =>
+          !wish.fenced.includes(name) && !attestations.some(({ member }) => member === name),
+      ),
+    candidates: all,
+    chosen,
+  };
+}
+
+/** The copy with the log after it, up to an entry. */
+async function cutAt(
+  bucket: Machine["bucket"],
+  record: ClusterRecord,
+  copy: Copy,
+  cut: Cut,
+): Promise<Copy> {
+  if (copy.source.kind !== "backup") throw new Refusal(`${copy.name} is not a backup`);
+  const { rank } = copy;
+  const journal = await leadersLog(bucket, record, rank, cut.index);
+  const backup = { ...copy.source.backup, journal };
+  return { ...copy, source: { kind: "backup", backup, cut } };
+}

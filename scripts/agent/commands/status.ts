@@ -1,0 +1,91 @@
+/** The command `status`. */
+
+import { volumeInUse } from "../adapters/volume/device.ts";
+import { throughEndpoint, type EtcdEndpoint } from "../adapters/etcd/client.ts";
+import { readIfThere } from "../adapters/os/files.ts";
+import { approvedState, thisMachine } from "../adapters/machine/desiredState.ts";
+import { instanceId } from "../adapters/aws/imds.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { reasonOf } from "../adapters/os/log.ts";
+import { etcdState } from "../adapters/os/systemd.ts";
+import { announced } from "../adapters/machine/agentState.ts";
+import { readNoSpaceState, readUpkeepState } from "../upkeep/lastRun.ts";
+
+/**
+ * Collects what `status` prints about this machine and its member, whatever state they are in. A value that is unknown is left out, or
+ * replaced by the reason.
+ */
+export async function status(): Promise<Record<string, unknown>> {
+  const machine = await thisMachine();
+  const { config } = await approvedState(machine);
+  const [instance, agent, notice, service, applied, volume, upkeep, etcd] = await Promise.all([
+    instanceId().catch(() => undefined),
+    announced(),
+    readIfThere(paths.notice),
+    etcdState(),
+    readIfThere(paths.applied),
+    volumeInUse(),
+    upkeepFacts(),
+    etcdFacts(config.address),
+  ]);
+  return {
+    name: config.member,
+    zone: config.zone,
+    address: config.address,
+    instanceId: instance,
+    volumeId: volume ?? config.volume.id,
+    agent,
+    ...(notice === undefined ? {} : { notice: notice.trim() }),
+    service,
+    configSha256: applied?.trim(),
+    ...(upkeep === undefined ? {} : { upkeep }),
+    ...etcd,
+  };
+}
+
+/** The results of upkeep and of clearing NOSPACE, as one. */
+async function upkeepFacts(): Promise<Record<string, unknown> | undefined> {
+  const [upkeep, { problem, ...noSpace }] = await Promise.all([
+    readUpkeepState(),
+    readNoSpaceState(),
+  ]);
+  const at = upkeep.at || noSpace.curedAt;
+  const [defragmentation] = [upkeep.defragmentation, noSpace.defragmentation]
+    .filter((each) => each !== undefined)
+    .sort((a, b) => b.at - a.at);
+  const problems = {
+    ...upkeep.problems,
+    ...(problem === undefined ? {} : { defragmentation: problem }),
+  };
+  // `budget` is the earlier name, which scripts may still read.
+  return at === undefined
+    ? undefined
+    : { ...upkeep, ...noSpace, at, problems, defragmentation, budget: defragmentation };
+}
+
+async function etcdFacts(address: string): Promise<Record<string, unknown>> {
+  try {
+    return await throughEndpoint(address, 2000, factsFrom);
+  } catch (error) {
+    return { health: `etcd does not answer: ${reasonOf(error)}` };
+  }
+}
+
+async function factsFrom(endpoint: EtcdEndpoint): Promise<Record<string, unknown>> {
+  const facts = await endpoint.status();
+  const role = facts.isLearner ? "learner" : facts.leader === facts.id ? "leader" : "follower";
+  // This read needs a quorum, and no permission if access control is on.
+  const health = await endpoint.memberList().then(
+    () => (facts.errors.length === 0 ? "healthy" : facts.errors.join("; ")),
+    (error: unknown) => `no quorum: ${reasonOf(error)}`,
+  );
+  return {
+    memberId: facts.id,
+    clusterId: facts.clusterId,
+    role: facts.leader === undefined && !facts.isLearner ? "no leader" : role,
+    version: facts.version,
+    revision: Number(facts.revision),
+    dbSizeBytes: facts.dbSizeBytes,
+    health,
+  };
+}

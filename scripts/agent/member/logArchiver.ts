@@ -1,0 +1,159 @@
+/** Reports this member's leader, and runs the journal while it leads. */
+
+import { rename, rm, utimes, writeFile } from "node:fs/promises";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { throughEndpoint, type EtcdEndpoint } from "../adapters/etcd/client.ts";
+import type { Machine } from "../adapters/machine/desiredState.ts";
+import { readGoodRecord } from "../adapters/machine/goodRecord.ts";
+import { withLock } from "../adapters/os/lock.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import type { JournalTask } from "../backup/archiveUpload.ts";
+import { leaderKey } from "../cluster/leaders.ts";
+import { namedEntries, type MemberStatus } from "../cluster/memberList.ts";
+import type { ClusterRecord } from "../cluster/record.ts";
+
+/** Milliseconds between checks whether this member leads. */
+const lookMs = 1000;
+
+/** Milliseconds after which the certificates are read again, and the record. */
+const sessionMs = 600_000;
+
+/** Milliseconds for one call to etcd. */
+const askMs = 3000;
+
+/** Uploads the log of this machine's etcd while it leads, if `backup.journalSeconds` is set. Runs beside the agent's rounds and never throws. */
+export class JournalWriter {
+  readonly #machine: Machine;
+  #config: MemberConfig | undefined;
+  #runs = false;
+  #said = "";
+  /** The term and leader that were last named in the bucket. */
+  #named = "";
+
+  constructor(machine: Machine) {
+    this.#machine = machine;
+  }
+
+  /** Applies a desired state: starts, changes or ends the upload. */
+  follow(config: MemberConfig): void {
+    this.#config = config;
+    if (!this.#runs && config.backup.journalSeconds !== undefined) {
+      this.#runs = true;
+      void this.#run();
+    }
+  }
+
+  async #run(): Promise<void> {
+    for (;;) {
+      const address = this.#config?.address;
+      const seconds = this.#config?.backup.journalSeconds;
+      if (address === undefined || seconds === undefined) break;
+      try {
+        await throughEndpoint(address, askMs, (etcd) => this.#session(etcd, seconds));
+        this.#said = "";
+      } catch (error) {
+        const words = `the log does not reach the bucket: ${reasonOf(error)}`;
+        if (words !== this.#said) say(words);
+        this.#said = words;
+      }
+      await sleep(lookMs);
+    }
+    this.#runs = false;
+  }
+
+  async #session(etcd: EtcdEndpoint, seconds: number): Promise<void> {
+    const signal = AbortSignal.timeout(sessionMs);
+    // If etcd does not answer, the agent's rounds report it.
+    const status = () => etcd.status().catch(() => undefined);
+    while (!signal.aborted && this.#config?.backup.journalSeconds === seconds) {
+      const now = await status();
+      if (now?.leader !== undefined && !now.isLearner) {
+        const isNamed = await this.#nameLeader(etcd, now);
+        if (isNamed && now.id === now.leader) await this.#upload(etcd, { status, seconds, signal });
+      }
+      await sleep(lookMs);
+    }
+  }
+
+  /** Reports this member's leader once per term, because only a leader's log counts. Returns false while the term is not certain. */
+  async #nameLeader(etcd: EtcdEndpoint, status: MemberStatus): Promise<boolean> {
+    const { clusterId, raftTerm, leader } = status;
+    const named = `${clusterId} ${raftTerm} ${leader ?? ""}`;
+    if (named === this.#named) return true;
+    if (!(await leadsInTerm(etcd, status))) return false;
+    const { emptyHash } = await import("../backup/archiveStore.ts");
+    const { generation, roster } = await this.#mayUpload(etcd);
+    const name = namedEntries(await etcd.members(), roster).find(({ id }) => id === leader)?.name;
+    if (name === undefined) throw new Error(`the leader ${leader ?? ""} is not in the record`);
+    const { member, bucket } = this.#machine;
+    const key = leaderKey({ member, generation, term: Number(raftTerm), leader: name });
+    await bucket.create(key, Buffer.alloc(0), emptyHash);
+    this.#named = named;
+    return true;
+  }
+
+  /**
+   * Holds the upload lock while the log is uploaded, so that this machine cannot attest meanwhile. An attestation stops etcd first, which ends
+   * the upload. Backups share the lock.
+   */
+  async #upload(
+    etcd: EtcdEndpoint,
+    how: Pick<JournalTask, "status" | "seconds" | "signal">,
+  ): Promise<void> {
+    // Loaded only when needed, to keep the agent small.
+    const { keepJournal } = await import("../backup/archiveUpload.ts");
+    const write = async (): Promise<void> => {
+      const { generation, roster } = await this.#mayUpload(etcd);
+      await keepJournal({
+        ...how,
+        generation,
+        say,
+        logFolder: paths.writeAheadLog,
+        member: this.#machine.member,
+        bucket: this.#machine.bucket,
+        roster: roster.map(({ name }) => name),
+        reached: (at) => stamp(paths.journal, at),
+        gap: (since) =>
+          since === undefined
+            ? rm(paths.journalGap, { force: true })
+            : stamp(paths.journalGap, since),
+      });
+    };
+    await withLock(write, askMs / 1000, paths.uploadLock, "shared");
+  }
+
+  /** The record with this generation and its members, if the log may be uploaded now. */
+  async #mayUpload(etcd: EtcdEndpoint): Promise<ClusterRecord> {
+    const { mayUpload } = await import("../backup/take.ts");
+    const record = await readGoodRecord(await mayUpload(etcd));
+    if (record === undefined) throw new Error("the cluster record was not read yet");
+    return record;
+  }
+}
+
+/** Stores a time, in milliseconds since 1970, as a file's modification time. */
+async function stamp(file: string, at: number): Promise<void> {
+  // Renamed into place, so that a reader never sees the time of the write.
+  await writeFile(`${file}.new`, "");
+  await utimes(`${file}.new`, at / 1000, at / 1000);
+  await rename(`${file}.new`, file);
+}
+
+/**
+ * Whether the leader and the term in a member's status belong together. etcd reports the current leader with the term of the last applied entry,
+ * which is the old term until the new leader's first entry is applied. No linearizable read succeeds before that.
+ */
+export async function leadsInTerm(
+  etcd: {
+    readonly status: () => Promise<Pick<MemberStatus, "leader" | "raftTerm">>;
+    readonly linearizableRead: () => Promise<unknown>;
+  },
+  { leader, raftTerm }: Pick<MemberStatus, "leader" | "raftTerm">,
+): Promise<boolean> {
+  await etcd.linearizableRead();
+  const now = await etcd.status();
+  return now.leader === leader && now.raftTerm === raftTerm;
+}

@@ -1,0 +1,55 @@
+/** Turns a backup and the journal into a generation's source. */
+
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+
+import type { Bucket } from "../adapters/aws/s3.ts";
+import type { Apply } from "../backup/appliedLog.ts";
+import { assemble, type Assembled, type LogPart } from "../backup/archiveSource.ts";
+import { logBytes } from "../cluster/logArchive.ts";
+import { compareRanks, type Rank } from "../cluster/logPosition.ts";
+import type { BackupFact } from "../decisions/facts.ts";
+import { applyLog, recoverSurvivor, type RecoveredSurvivor } from "./snapshotFromWal.ts";
+
+/** Where the work is done. */
+export interface Workshop {
+  /** An existing folder, with room for the data three times. */
+  readonly folder: string;
+  readonly etcdFolder: string;
+  readonly log: (line: string) => void;
+  /** Throws if the folder has no room for a backup and this many bytes of log. Without it, nothing is checked beforehand. */
+  readonly checkRoom?: (backup: BackupFact, logBytes: number) => Promise<void>;
+}
+
+/**
+ * Makes one snapshot from a backup and the log after it, as from a surviving member's data: etcd applies the log in a sandbox and never
+ * becomes leader, so leases, users, compactions and revisions are right.
+ *
+ * @returns no file if the log ends before `upTo`, because then another copy may be newer
+ */
+export async function recoverFromJournal(
+  bucket: Bucket,
+  backup: BackupFact,
+  upTo: Rank,
+  { folder, etcdFolder, log, checkRoom }: Workshop,
+  part: LogPart = {},
+): Promise<Assembled & { readonly recovered?: RecoveredSurvivor }> {
+  await checkRoom?.(backup, logBytes(backup.rank, backup.journal ?? [], part.upTo));
+  const dataDirectory = join(folder, "assembled");
+  await rm(dataDirectory, { recursive: true, force: true });
+  try {
+    const apply: Apply = (data, index) =>
+      applyLog({ dataDirectory: data, folder, etcdFolder, index });
+    const assembled = await assemble(bucket, backup, { dataDirectory, etcdFolder, apply }, part);
+    for (const problem of assembled.problems) log(problem);
+    const start = backup.birth === undefined ? backup.key : "the source of this generation";
+    log(`${start}, and the log after it up to entry ${assembled.end.index}`);
+    const isShort = part.acceptsShortLog !== true && assembled.end.index < (part.upTo ?? 0);
+    if (isShort || compareRanks(assembled.end, upTo) < 0) return assembled;
+    const workFolder = join(folder, "survivor");
+    const recovered = await recoverSurvivor({ dataDirectory, workFolder, etcdFolder, log });
+    return { ...assembled, recovered };
+  } finally {
+    await rm(dataDirectory, { recursive: true, force: true });
+  }
+}

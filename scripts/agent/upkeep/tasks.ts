@@ -1,0 +1,402 @@
+/** The tasks of upkeep, and the check whether one is due. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { canonicalJson } from "../../../components/contract/canonicalJson.ts";
+import {
+  accessStatus,
+  agentTls,
+  throughEndpoint,
+  type AccessStatus,
+  type ClientTls,
+  type EtcdEndpoint,
+} from "../adapters/etcd/client.ts";
+import { approvedState, thisMachine, type Machine } from "../adapters/machine/desiredState.ts";
+import { withLock } from "../adapters/os/lock.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { dropWork } from "../adapters/volume/scratch.ts";
+import { markJournal } from "../backup/archiveStore.ts";
+import { markExpendable } from "../backup/store.ts";
+import { takeBackup } from "../backup/take.ts";
+import { parseBackupKey, type Backup } from "../cluster/backupKey.ts";
+import { mayBeCorrupt } from "../decisions/alarms.ts";
+import { backupDue, grownLog } from "../decisions/backupSchedule.ts";
+import { defragAction, type DefragAction } from "../decisions/defragment.ts";
+import { drillDue, drillInWords, leaderDrillHours, type DrillResult } from "../decisions/drill.ts";
+import { keepAccess } from "./accessControl.ts";
+import { runDefrag } from "./defragment.ts";
+import { readUpkeepState, writeUpkeepState, type UpkeepState } from "./lastRun.ts";
+import { metricFacts, publish } from "./metrics.ts";
+import { defragMembers, confirmedGeneration, lookAround, type UpkeepView } from "./observe.ts";
+
+const minuteMs = 60_000;
+
+/** Milliseconds for etcd's answers in a drill. */
+const drillAskMs = 120_000;
+
+/** Milliseconds for a call about users and roles, which goes through a quorum. */
+const accessAskMs = 5000;
+
+/** What a run did. */
+export interface Upkeep {
+  readonly member: string;
+  /** What was done, in words. */
+  readonly done: readonly string[];
+  /** What failed, by task. The next run tries again. */
+  readonly problems: Readonly<Record<string, string>>;
+}
+
+/** Seconds to wait for the agent's own check to end. */
+const lookSeconds = 60;
+
+/**
+ * What etcd-upkeep.service runs when something is due: metrics, users and roles, a backup, defragmentation, a restore drill. A task that
+ * fails does not affect the others, and none stops or starts etcd.
+ */
+export async function upkeep(): Promise<Upkeep> {
+  const machine = await thisMachine();
+  return withLock(
+    async () => new Run(machine, await readUpkeepState()).all(),
+    lookSeconds,
+    paths.upkeepLock,
+  );
+}
+
+/**
+ * What the agent does every minute: it gathers the facts, sends metrics, and returns whether upkeep has something to do. It does nothing
+ * while upkeep runs, which sends the metrics itself.
+ */
+export async function look(machine: Machine): Promise<boolean> {
+  return withLock(
+    async () => new Run(machine, await readUpkeepState()).look(),
+    0,
+    paths.upkeepLock,
+  );
+}
+
+class Run {
+  readonly #machine: Machine;
+  readonly #done: string[] = [];
+  readonly #problems: Record<string, string> = {};
+  #state: UpkeepState;
+  #newest: Backup | undefined;
+
+  constructor(machine: Machine, state: UpkeepState) {
+    this.#machine = machine;
+    this.#state = { ...state, newestSeen: { ...state.newestSeen } };
+  }
+
+  async look(): Promise<boolean> {
+    const view = await this.#look();
+    await this.#part("metrics", () => this.#publish(view));
+    if (view.bucketProblem !== undefined) {
+      this.#problems["backup"] = view.bucketProblem;
+    }
+    const accessIsDue = await this.#part("access", () => this.#accessIsDue(view));
+    const due =
+      accessIsDue === true ||
+      this.#backupReason(view) !== undefined ||
+      this.#defragAction(view).kind !== "idle" ||
+      this.#drillIsDue(view);
+    // Its failure is reported when upkeep runs it.
+    const problems = due ? { ...this.#state.problems, ...this.#problems } : this.#problems;
+    await writeUpkeepState({ ...this.#state, at: Date.now(), problems });
+    return due;
+  }
+
+  async all(): Promise<Upkeep> {
+    const view = await this.#look();
+    await this.#part("metrics", () => this.#publish(view));
+    const ended = new AbortController();
+    // A task may take minutes. Missing metrics raise alarms, and wrong access control locks clients out.
+    const meanwhile = [this.#everyMinute("metrics", (now) => this.#publish(now), ended.signal)];
+    try {
+      await this.#part("access", () => this.#access(view));
+      meanwhile.push(this.#everyMinute("access", (now) => this.#access(now), ended.signal));
+      await this.#part("backup", () => this.#backup(view));
+      if (this.#defragAction(view).kind !== "idle") {
+        // After a long backup, another member may lead.
+        await this.#part("defragmentation", async () => this.#defragment(await this.#look()));
+      }
+      await this.#part("drill", () => this.#drill(view));
+      await this.#part("thinning", () => this.#thinOut(view));
+      await this.#part("journal", () => this.#markJournal(view));
+    } finally {
+      ended.abort();
+      await Promise.all(meanwhile);
+    }
+    await writeUpkeepState({ ...this.#state, at: Date.now(), problems: this.#problems });
+    return { member: this.#machine.member, done: this.#done, problems: this.#problems };
+  }
+
+  async #look(): Promise<UpkeepView> {
+    const { config } = await approvedState(this.#machine);
+    const view = await lookAround(
+      this.#machine,
+      config,
+      await tlsIfThere(),
+      this.#state.newestSeen,
+    );
+    const { newest, now, own, counters } = view;
+    this.#newest = newest;
+    const { since = now, leads } = this.#state;
+    const { status } = own;
+    // Without a leader every member keeps its last role.
+    const leadsNow = status?.leader === undefined ? leads : status.leader === status.id;
+    this.#state = {
+      ...this.#state,
+      ...(newest === undefined ? {} : { newest: { key: newest.key, takenAt: newest.takenAt } }),
+      since: leadsNow === leads ? Math.min(since, now) : now,
+      leads: leadsNow,
+    };
+    if (newest !== undefined && counters?.logBytes !== undefined) {
+      const { startedAt, logBytes: written } = counters;
+      const reading = { after: newest.key, startedAt, written };
+      this.#state.logGrowth = grownLog(this.#state.logGrowth, reading);
+    }
+    return view;
+  }
+
+  /** Every follower runs drills, and a leader without followers. */
+  #drills({ members }: UpkeepView): boolean {
+    return this.#state.leads === false || members.length === 1;
+  }
+
+  async #part<T>(name: string, action: () => Promise<T>): Promise<T | undefined> {
+    try {
+      return await action();
+    } catch (error) {
+      const reason = reasonOf(error).slice(0, 2000);
+      this.#problems[name] = reason;
+      say(`${name}: ${reason}`);
+      return undefined;
+    }
+  }
+
+  async #publish(view: UpkeepView): Promise<void> {
+    const { since = view.now, counters, newest, own, drilled } = this.#state;
+    const earlier = { since, counters, newestAt: newest?.takenAt, ownAt: own?.at };
+    const drills = this.#drills(view) ? { drilled } : undefined;
+    await publish(this.#machine.clients, metricFacts(view, earlier, drills));
+    const seen = view.counters === undefined ? {} : { counters: view.counters };
+    this.#state = { ...this.#state, ...seen };
+  }
+
+  /** Repeats a task with new facts, until the signal. */
+  async #everyMinute(
+    name: string,
+    task: (view: UpkeepView) => Promise<void>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    while (await sleep(minuteMs, true, { signal }).catch(() => false)) {
+      await this.#part(name, async () => task(await this.#look()));
+    }
+  }
+
+  #backupReason(view: UpkeepView): string | undefined {
+    const { config, newest, now, alarms } = view;
+    const { status } = view.own;
+    const { own, since = now, logGrowth } = this.#state;
+    const log = logGrowth && status && { bytes: logGrowth.bytes, dbBytes: status.dbSizeBytes };
+    return view.bucketProblem === undefined
+      ? backupDue({
+          status,
+          newest,
+          own,
+          since,
+          now,
+          everyMinutes: config.backup.everyMinutes,
+          generation: confirmedGeneration(view),
+          log: config.backup.journalSeconds === undefined ? undefined : log,
+          hasLogGap:
+            config.backup.journalSeconds !== undefined && view.journalGapSince !== undefined,
+          corrupt: mayBeCorrupt(alarms ?? [], status?.id),
+        })
+      : undefined;
+  }
+
+  async #backup(view: UpkeepView): Promise<void> {
+    if (view.bucketProblem !== undefined) {
+      throw new Error(view.bucketProblem);
+    }
+    const due = this.#backupReason(view);
+    if (due === undefined) {
+      return;
+    }
+    const backup = await takeBackup(this.#machine, due);
+    this.#newest = backup;
+    this.#did(`backup ${backup.key}`);
+    this.#state.newestSeen[backup.member] = backup.key;
+    const { key, takenAt, rank } = backup;
+    const own = { at: takenAt, generation: rank.generation };
+    // Reset even if another member's falsely named backup stays the newest.
+    const logGrowth = this.#state.logGrowth && { ...this.#state.logGrowth, after: key, bytes: 0 };
+    this.#state = { ...this.#state, own, logGrowth, newest: { key, takenAt } };
+  }
+
+  /** Thins out this member's backups, up to the newest one that it has proven. */
+  async #thinOut(view: UpkeepView): Promise<void> {
+    const { newestSeen, thinned } = this.#state;
+    const { member, bucket } = this.#machine;
+    const proven = this.#proven(view)?.rank ?? thinned?.proven;
+    const newest = newestSeen[member] ?? "";
+    if (proven === undefined || newest === "") {
+      return;
+    }
+    const now = { newest, proven, keepLast: view.config.backup.keepLast };
+    if (canonicalJson(now) !== canonicalJson(thinned ?? {})) {
+      await markExpendable(bucket, member, now, thinned);
+      this.#state = { ...this.#state, thinned: now };
+    }
+  }
+
+  /** Whether etcd's users and roles, or the desired ones, have changed since they were last brought in line; one cheap call. */
+  async #accessIsDue(view: UpkeepView): Promise<boolean> {
+    const status = await this.#asLeader(view, ({ access }) => accessStatus(access));
+    return status !== undefined && this.#accessDiffers(view, status);
+  }
+
+  #accessDiffers({ config }: UpkeepView, { enabled, revision }: AccessStatus): boolean {
+    const last = this.#state.access;
+    const right = last?.desired === canonicalJson(config.access) && last.revision === revision;
+    return enabled !== config.access.enabled || !right;
+  }
+
+  async #access(view: UpkeepView): Promise<void> {
+    await this.#asLeader(view, async ({ access }) => {
+      const status = await accessStatus(access);
+      if (!this.#accessDiffers(view, status)) {
+        return;
+      }
+      const wish = view.config.access;
+      const done = await keepAccess(access, wish, status.enabled);
+      if (done.length > 0) {
+        this.#did(done.join("; "));
+      }
+      const { revision } = await accessStatus(access);
+      this.#state = { ...this.#state, access: { desired: canonicalJson(wish), revision } };
+    });
+  }
+
+  /** Only the leader's agent does what concerns the whole cluster. */
+  async #asLeader<T>(
+    { config, own }: UpkeepView,
+    ask: (endpoint: EtcdEndpoint) => Promise<T>,
+  ): Promise<T | undefined> {
+    const { status } = own;
+    if (status === undefined || status.leader !== status.id) {
+      return undefined;
+    }
+    const tls = await tlsIfThere();
+    return tls === undefined ? undefined : throughEndpoint(config.address, accessAskMs, ask, tls);
+  }
+
+  #defragAction(view: UpkeepView): DefragAction {
+    const { alarms, now } = view;
+    return alarms === undefined || confirmedGeneration(view) === undefined
+      ? { kind: "idle", reason: "the alarms cannot be read, or this is not the cluster's data" }
+      : defragAction({
+          self: this.#machine.member,
+          alarms,
+          now,
+          expected: view.members.length,
+          members: defragMembers(view),
+          defragmentedAt: this.#state.defragmentedAt,
+        });
+  }
+
+  async #defragment(view: UpkeepView): Promise<void> {
+    const action = this.#defragAction(view);
+    const tls = await tlsIfThere();
+    if (action.kind === "idle" || tls === undefined) {
+      return;
+    }
+    const done = await runDefrag(action, {
+      self: this.#machine.member,
+      tls,
+      targets: view.members.flatMap(({ name, address, status }) =>
+        status === undefined ? [] : [{ name, address, id: status.id, dbBytes: status.dbSizeBytes }],
+      ),
+    });
+    const at = Date.now();
+    this.#did(done.said);
+    const again = Object.fromEntries(done.defragmented.map((name) => [name, at]));
+    this.#state = {
+      ...this.#state,
+      defragmentation: { at, said: done.said },
+      defragmentedAt: { ...this.#state.defragmentedAt, ...again },
+    };
+  }
+
+  #drillIsDue(view: UpkeepView): boolean {
+    const { config, now, own } = view;
+    const { since = now, drilled: last } = this.#state;
+    const { drillEveryHours } = config.backup;
+    // A leader's backups and log expire only after a drill of its own.
+    const leadsLong = now - since >= leaderDrillHours * 3_600_000;
+    return drillDue({
+      isOurs: own.status?.isLearner === false && (this.#drills(view) || leadsLong),
+      newest: this.#newest,
+      last,
+      now,
+      generation: confirmedGeneration(view),
+      everyHours: this.#drills(view) ? drillEveryHours : leaderDrillHours,
+    });
+  }
+
+  /** The backup that this member itself has restored last, if it was equal to the live cluster. */
+  #proven(view: UpkeepView): Backup | undefined {
+    const { proven = "", against, generation } = this.#state.drilled ?? {};
+    return against === "live" && generation === confirmedGeneration(view)
+      ? parseBackupKey(proven)
+      : undefined;
+  }
+
+  /** Lets this member's log expire up to the backup that it has proven. */
+  async #markJournal(view: UpkeepView): Promise<void> {
+    const backup = this.#proven(view);
+    if (backup === undefined || backup.key === this.#state.journalMarkedUpTo) {
+      return;
+    }
+    if (await markJournal(this.#machine.bucket, this.#machine.member, backup.rank)) {
+      this.#state = { ...this.#state, journalMarkedUpTo: backup.key };
+    }
+  }
+
+  async #drill(view: UpkeepView): Promise<void> {
+    // Left by a run that was interrupted; only one runs at a time.
+    await dropWork("drill");
+    const { config } = view;
+    const generation = confirmedGeneration(view);
+    const due = this.#drillIsDue(view);
+    const tls = await tlsIfThere();
+    if (!due || generation === undefined || tls === undefined) {
+      return;
+    }
+    const last = this.#state.drilled;
+    const keep = async (drilled: DrillResult): Promise<void> => {
+      const drill = { ...drillInWords(drilled), by: this.#machine.member };
+      this.#state = { ...this.#state, drill, drilled };
+      await writeUpkeepState(this.#state);
+    };
+    // Loaded only when needed, to keep the agent small.
+    const { drillWithLog } = await import("./logDrill.ts");
+    const roster = view.members.map(({ name }) => name);
+    const hold = (etcd: EtcdEndpoint): Promise<DrillResult> =>
+      drillWithLog({ machine: this.#machine, config, etcd, generation, last }, roster, keep);
+    const drilled = await throughEndpoint(config.address, drillAskMs, hold, tls);
+    await keep(drilled);
+    this.#did(`drill: ${drillInWords(drilled).said}`);
+  }
+
+  #did(what: string): void {
+    this.#done.push(what);
+    say(what);
+  }
+}
+
+/** Before its first start a machine has no keys, but it still reports that it is waiting. */
+async function tlsIfThere(): Promise<ClientTls | undefined> {
+  return agentTls().catch(() => undefined);
+}

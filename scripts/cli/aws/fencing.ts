@@ -1,0 +1,88 @@
+/**
+ * Checks that a member that does not answer is certainly off. This uses the operator's own credentials, because no machine may declare
+ * another one dead.
+ */
+
+import { AutoScaling, type AutoScalingGroup } from "@aws-sdk/client-auto-scaling";
+import { EC2 } from "@aws-sdk/client-ec2";
+import { clusterTag, memberTag } from "./inventory.ts";
+import type { Member } from "../stack/outputs.ts";
+
+/** The state of a member's resources in AWS. */
+export interface FencingFacts {
+  /** The group's desired capacity, and the machines that it has. */
+  readonly wanted: number;
+  readonly machines: readonly string[];
+  /** State of every instance with the member's tags. */
+  readonly instances: readonly { readonly id: string; readonly state: string }[];
+  /** Attached volumes with the member's tags. */
+  readonly attached: readonly { readonly id: string; readonly to: string }[];
+}
+
+/** Why the member may still be running; undefined when it is fenced. */
+export function judgeFencing(facts: FencingFacts): string | undefined {
+  if (facts.wanted !== 0)
+    return `its group has the desired capacity ${facts.wanted}; \`make fence\` sets it to 0`;
+  if (facts.machines.length > 0) return `its group still has ${facts.machines.join(", ")}`;
+  const alive = facts.instances.find(({ state }) => state !== "terminated");
+  if (alive !== undefined) return `${alive.id} is ${alive.state}, not terminated`;
+  const [volume] = facts.attached;
+  return volume === undefined ? undefined : `${volume.id} is still attached to ${volume.to}`;
+}
+
+/** The member's group, and the cluster that its tag names; or what is wrong with it. */
+export async function groupOf({
+  groupName,
+}: Member): Promise<{ group: AutoScalingGroup; cluster: string } | string> {
+  const groups = await new AutoScaling({}).describeAutoScalingGroups({
+    AutoScalingGroupNames: [groupName],
+  });
+  const group = groups.AutoScalingGroups?.[0];
+  if (group === undefined) return `there is no group ${groupName}`;
+  const cluster = group.Tags?.find(({ Key }) => Key === clusterTag)?.Value;
+  return cluster === undefined ? `its group has no tag ${clusterTag}` : { group, cluster };
+}
+
+/** The cluster that the members' groups belong to, by their tags; throws if they name several. */
+export async function clusterOf(members: readonly Member[]): Promise<string> {
+  const names = new Set<string>();
+  for (const member of members) {
+    const found = await groupOf(member);
+    if (typeof found === "string") throw new Error(`${member.name}: ${found}`);
+    names.add(found.cluster);
+  }
+  const [name, ...others] = names;
+  if (name === undefined) throw new Error("the stack has no members");
+  if (others.length > 0) {
+    throw new Error(`the members' groups belong to several clusters: ${[...names].join(", ")}`);
+  }
+  return name;
+}
+
+/** Reads the facts from AWS, and judges them. */
+export async function fencingProblem(member: Member): Promise<string | undefined> {
+  const found = await groupOf(member);
+  if (typeof found === "string") return found;
+  const { group, cluster } = found;
+  const Filters = [
+    { Name: `tag:${clusterTag}`, Values: [cluster] },
+    { Name: `tag:${memberTag}`, Values: [member.name] },
+  ];
+  const ec2 = new EC2({});
+  const { Reservations = [] } = await ec2.describeInstances({ Filters });
+  const { Volumes = [] } = await ec2.describeVolumes({ Filters });
+  return judgeFencing({
+    wanted: Math.max(group.DesiredCapacity ?? 0, group.MinSize ?? 0),
+    machines: (group.Instances ?? []).map(({ InstanceId = "" }) => InstanceId),
+    instances: Reservations.flatMap(({ Instances = [] }) => Instances).map((instance) => ({
+      id: instance.InstanceId ?? "",
+      state: instance.State?.Name ?? "unknown",
+    })),
+    attached: Volumes.flatMap(({ VolumeId = "", Attachments = [] }) =>
+      Attachments.filter(({ State }) => State !== "detached").map(({ InstanceId }) => ({
+        id: VolumeId,
+        to: InstanceId ?? "a machine",
+      })),
+    ),
+  });
+}

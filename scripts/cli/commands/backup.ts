@@ -1,0 +1,77 @@
+/** Takes a backup now. */
+
+import { z } from "zod";
+import { main, options } from "../terminal/errors.ts";
+import { answerOf, Way, type RemoteOutcome } from "../remote/sshSession.ts";
+import { memberNamed, readStack, type Stack } from "../stack/outputs.ts";
+import { askAgent } from "./status.ts";
+
+const usage = `backup.ts [--member m1] [--reason asked] [--json]
+Takes a backup now, on the leader unless a member is named, and prints its key. The backup is verified before and after the upload.`;
+
+/** Seconds for the largest database; the agent's own limit is lower. */
+const timeoutSeconds = 1900;
+
+const rank = z.object({ generation: z.int(), term: z.int(), index: z.int() });
+
+/** The agent's output. */
+const backupSchema = z.object({
+  key: z.string().regex(/^backups\/m[1-9][0-9]?\/[0-9a-zA-Z.-]+$/),
+  member: z.string(),
+  rank,
+  revision: z.int(),
+  takenAt: z.int(),
+  sha256: z.string().regex(/^[0-9a-f]{64}$/),
+});
+
+/** A backup that was taken. */
+export type TakenBackup = z.infer<typeof backupSchema>;
+
+/** Reads a member's answer, which must be about a backup of its own. */
+export function readBackup(member: string, outcome: RemoteOutcome): TakenBackup {
+  const taken = answerOf(outcome, backupSchema);
+  if (typeof taken === "string") throw new Error(`${member}: ${taken}`);
+  if (taken.member === member && taken.key.startsWith(`backups/${member}/`)) return taken;
+  throw new Error(`${member} reports a backup that is not its own: ${taken.key}`);
+}
+
+/** The leader, as the members report it. */
+async function leaderOf(way: Way, stack: Stack): Promise<string> {
+  const rows = await Promise.all(stack.members.map((member) => askAgent(way, member)));
+  const [leader, ...others] = rows.flatMap(({ name, role }) => (role === "leader" ? [name] : []));
+  if (others.length > 0) {
+    throw new Error(
+      `${leader} and ${others.join()} both report that they are the leader; choose one with --member`,
+    );
+  }
+  if (leader === undefined) {
+    const said = rows.map(({ name, health }) => `${name}: ${health}`);
+    throw new Error(`no member is the leader\n  ${said.join("\n  ")}`);
+  }
+  return leader;
+}
+
+async function backup(): Promise<number> {
+  const { values } = options(usage, {
+    member: { type: "string" },
+    reason: { type: "string", default: "asked" },
+    json: { type: "boolean", default: false },
+    help: { type: "boolean" },
+  } as const);
+  if (values.help === true) {
+    process.stdout.write(`${usage}\n`);
+    return 0;
+  }
+  const stack = await readStack();
+  const way = new Way(stack);
+  const member =
+    values.member === undefined
+      ? await leaderOf(way, stack)
+      : memberNamed(stack, values.member).name;
+  const outcome = await way.agent(member, ["backup", "--reason", values.reason], timeoutSeconds);
+  const taken = readBackup(member, outcome);
+  process.stdout.write(values.json ? `${JSON.stringify(taken)}\n` : `${taken.key}\n`);
+  return 0;
+}
+
+if (import.meta.main) await main("backup", backup);

@@ -1,0 +1,173 @@
+/** Deletes the volumes, bucket and key that a destroyed cluster left behind. */
+
+import { EC2, paginateDescribeVolumes } from "@aws-sdk/client-ec2";
+import { KMS, paginateListAliases } from "@aws-sdk/client-kms";
+import { paginateListBuckets, S3 } from "@aws-sdk/client-s3";
+import { keysOf } from "../stateRepair/find.ts";
+import { clusterTag, taggedThings } from "../aws/inventory.ts";
+import { main, options, UsageError } from "../terminal/errors.ts";
+
+const usage = `delete-kept.ts --cluster NAME [--region REGION] [--apply]
+Permanently deletes what deletionProtection kept of a destroyed cluster in this account and region: its members' volumes, its bucket with
+every backup, and its key. Without --apply it only lists them. It refuses while anything else of that cluster exists, or another volume
+needs the key. The region defaults to the shell's (AWS_REGION).`;
+
+/** Days until AWS deletes the key; until then `aws kms cancel-key-deletion` restores it. AWS accepts 7 to 30. */
+const keyDays = 7;
+
+/** What a destroyed cluster has left behind. */
+export interface Kept {
+  readonly volumes: readonly string[];
+  readonly buckets: readonly string[];
+  readonly aliases: readonly string[];
+  readonly keys: readonly string[];
+}
+
+/** What shows that the cluster is not destroyed: everything with its tag except volumes, and volumes that are attached. */
+export function atWork(tagged: readonly string[], attached: readonly string[]): string[] {
+  return tagged.filter((id) => !id.startsWith("vol-") || attached.includes(id));
+}
+
+/** Buckets with the name that the component gives a cluster's bucket: `<cluster>-<account>-<region>`. */
+export function bucketsOf(cluster: string, region: string, names: readonly string[]): string[] {
+  const [head, tail] = [`${cluster}-`, `-${region}`];
+  return names.filter(
+    (name) =>
+      name.startsWith(head) &&
+      name.endsWith(tail) &&
+      /^\d{12}$/.test(name.slice(head.length, -tail.length)),
+  );
+}
+
+async function attachedOf(client: EC2, cluster: string): Promise<string[]> {
+  const Filters = [
+    { Name: `tag:${clusterTag}`, Values: [cluster] },
+    { Name: "status", Values: ["in-use"] },
+  ];
+  const { Volumes = [] } = await client.describeVolumes({ Filters });
+  return Volumes.map(({ VolumeId = "" }) => VolumeId);
+}
+
+/** Volumes that could not be read without these keys, except those that are deleted too. */
+async function otherUses(
+  client: EC2,
+  { keys, volumes }: Pick<Kept, "keys" | "volumes">,
+): Promise<string[]> {
+  const found: string[] = [];
+  const Filters = [{ Name: "encrypted", Values: ["true"] }];
+  for await (const { Volumes = [] } of paginateDescribeVolumes({ client }, { Filters })) {
+    for (const { VolumeId = "", KmsKeyId = "" } of Volumes) {
+      const isKept = volumes.includes(VolumeId);
+      if (!isKept && keys.some((key) => KmsKeyId.endsWith(`/${key}`))) found.push(VolumeId);
+    }
+  }
+  return found;
+}
+
+async function keptOf(cluster: string, region: string): Promise<Kept> {
+  const ec2 = new EC2();
+  const tagged = (await taggedThings(ec2, cluster)).map(({ id }) => id);
+  const left = atWork(tagged, await attachedOf(ec2, cluster));
+  if (left.length > 0) {
+    throw new Error(
+      `${cluster} is not destroyed: ${left.slice(0, 5).join(", ")}${left.length > 5 ? ` and ${left.length - 5} more` : ""} still exist; run \`pulumi destroy\` first`,
+    );
+  }
+  const keys = await keysOf(cluster, new Set());
+  const others = await otherUses(ec2, { keys, volumes: tagged });
+  if (others.length > 0) {
+    throw new Error(
+      `the key of ${cluster} (${keys.join(", ")}) is in use elsewhere: without it, ${others.slice(0, 5).join(", ")} could not be read. To keep the key, remove its tag ${clusterTag} and run this again`,
+    );
+  }
+  const s3 = new S3();
+  const names: string[] = [];
+  for await (const { Buckets = [] } of paginateListBuckets({ client: s3 }, { Prefix: cluster })) {
+    names.push(...Buckets.map(({ Name = "" }) => Name));
+  }
+  const aliases: string[] = [];
+  for await (const { Aliases = [] } of paginateListAliases({ client: new KMS() }, {})) {
+    aliases.push(...Aliases.map(({ AliasName = "" }) => AliasName));
+  }
+  return {
+    volumes: tagged,
+    buckets: bucketsOf(cluster, region, names),
+    aliases: aliases.filter((name) => name === `alias/etcd-cluster/${cluster}`),
+    keys,
+  };
+}
+
+/** Deletes a bucket with every version of every object. */
+async function deleteBucket(Bucket: string): Promise<void> {
+  const client = new S3();
+  // The bucket's policy forbids deleting the cluster record.
+  await client.deleteBucketPolicy({ Bucket });
+  for (;;) {
+    const { Versions = [], DeleteMarkers = [] } = await client.listObjectVersions({ Bucket });
+    const Objects = [...Versions, ...DeleteMarkers].map(({ Key = "", VersionId }) => ({
+      Key,
+      VersionId,
+    }));
+    if (Objects.length === 0) break;
+    const { Errors = [] } = await client.deleteObjects({
+      Bucket,
+      Delete: { Objects, Quiet: true },
+    });
+    const [error] = Errors;
+    if (error !== undefined) {
+      throw new Error(
+        `${Bucket}: ${Errors.length} objects cannot be deleted, first ${error.Key}: ${error.Message}; run this again to continue`,
+      );
+    }
+  }
+  await client.deleteBucket({ Bucket });
+}
+
+/** The key is deleted last, so that an interrupted run leaves readable data. */
+async function deleteKept({ volumes, buckets, aliases, keys }: Kept): Promise<void> {
+  const ec2 = new EC2();
+  for (const VolumeId of volumes) await ec2.deleteVolume({ VolumeId });
+  for (const bucket of buckets) await deleteBucket(bucket);
+  const kms = new KMS();
+  for (const AliasName of aliases) await kms.deleteAlias({ AliasName });
+  for (const KeyId of keys) {
+    await kms.scheduleKeyDeletion({ KeyId, PendingWindowInDays: keyDays });
+  }
+}
+
+async function run(): Promise<number> {
+  const { values } = options(usage, {
+    cluster: { type: "string" },
+    region: { type: "string" },
+    apply: { type: "boolean", default: false },
+    help: { type: "boolean" },
+  } as const);
+  if (values.help === true) {
+    process.stdout.write(`${usage}\n`);
+    return 0;
+  }
+  const { cluster, apply } = values;
+  if (cluster === undefined) throw new UsageError(`--cluster is missing\nusage: ${usage}`);
+  if (values.region !== undefined) process.env["AWS_REGION"] = values.region;
+  const region = await new EC2().config.region();
+  const kept = await keptOf(cluster, region);
+  const all = Object.values(kept).flat() as string[];
+  if (all.length === 0) {
+    process.stdout.write(`nothing is left of cluster ${cluster} in this account and ${region}\n`);
+    return 0;
+  }
+  process.stdout.write(`${all.join("\n")}\n`);
+  if (!apply) {
+    process.stdout.write(
+      "\nnothing was changed; --apply deletes them, with all data and backups\n",
+    );
+    return 0;
+  }
+  await deleteKept(kept);
+  process.stdout.write(
+    `\ndeleted; AWS deletes the key in ${keyDays} days. The name ${cluster} can be used again\n`,
+  );
+  return 0;
+}
+
+if (import.meta.main) await main("delete-kept", run);

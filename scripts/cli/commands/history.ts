@@ -1,0 +1,96 @@
+/** Lists changes of keys from the log in the bucket. */
+
+import { z } from "zod";
+import { askBesideEtcd, durationOf } from "../remote/agentCalls.ts";
+import { main, options } from "../terminal/errors.ts";
+import { Way } from "../remote/sshSession.ts";
+import { readStack, type Member } from "../stack/outputs.ts";
+import { table } from "../terminal/table.ts";
+import { askAgent } from "./status.ts";
+
+const usage = `history.ts [--prefix /app] [--since 1h] [--values]
+Lists who changed which key when, oldest first, from the log in the bucket (backup.journalSeconds). A member replays that log beside its
+etcd, which gets no load from it. Times are by the leader's clock, accurate to backup.journalSeconds. Users are known if access control is on.`;
+
+const historySchema = z.object({
+  changes: z.array(
+    z.object({
+      revision: z.int(),
+      at: z.int(),
+      user: z.string().optional(),
+      kind: z.enum(["put", "delete"]),
+      key: z.string(),
+      value: z.string().optional(),
+    }),
+  ),
+  omitted: z.int(),
+  // The agents of earlier releases say nothing of these two.
+  missing: z.array(z.object({ from: z.int(), to: z.int().optional() })).optional(),
+  until: z.int().optional(),
+});
+
+/** The agent's answer. */
+export type History = z.infer<typeof historySchema>;
+
+/** The changes as a table, one per line. */
+export function describe({ changes, omitted }: History, values: boolean): string {
+  const rows = changes.map(({ revision, at, user = "-", kind, key, value = "" }) => [
+    String(revision),
+    new Date(at).toISOString(),
+    user,
+    kind,
+    key,
+    ...(values ? [value] : []),
+  ]);
+  const header = ["REVISION", "TIME", "USER", "CHANGE", "KEY", ...(values ? ["VALUE"] : [])];
+  const more = `${omitted} older changes are left out: choose a narrower --prefix or a shorter --since\n`;
+  return `${omitted === 0 ? "" : more}${table(header, rows)}`;
+}
+
+/** What the table cannot show: periods without a log, and where the log ends. */
+export function describeCoverage({ missing = [], until }: History): string[] {
+  const time = (at: number): string => new Date(at).toISOString();
+  return [
+    ...missing.map(
+      ({ from, to }) =>
+        `INCOMPLETE: changes from ${time(from)} ${to === undefined ? "on" : `to ${time(to)}`} cannot be listed: the bucket lacks their log, or a backup from before it`,
+    ),
+    ...(until === undefined ? [] : [`the log was read up to ${time(until)}`]),
+  ];
+}
+
+/** A follower, if there is one, else any member that can be reached. */
+export async function memberBesideLeader(way: Way, members: readonly Member[]): Promise<string> {
+  const rows = await Promise.all(members.map((member) => askAgent(way, member)));
+  const follower = rows.find(({ role }) => role === "follower");
+  return follower?.name ?? way.reachable(members.map(({ name }) => name));
+}
+
+async function history(): Promise<number> {
+  const { values } = options(usage, {
+    prefix: { type: "string", default: "" },
+    since: { type: "string", default: "1h" },
+    values: { type: "boolean", default: false },
+    help: { type: "boolean" },
+  } as const);
+  if (values.help === true) {
+    process.stdout.write(`${usage}\n`);
+    return 0;
+  }
+  const seconds = durationOf(values.since);
+  const stack = await readStack();
+  const way = new Way(stack);
+  const member = await memberBesideLeader(way, stack.members);
+  const wish = ["--since-seconds", String(seconds), "--prefix", values.prefix];
+  const found = await askBesideEtcd(
+    way,
+    member,
+    ["history", ...wish, ...(values.values ? ["--values", "yes"] : [])],
+    historySchema,
+  );
+  process.stdout.write(`${describe(found, values.values)}\n`);
+  for (const line of describeCoverage(found)) process.stderr.write(`${line}\n`);
+  return 0;
+}
+
+if (import.meta.main) await main("history", history);

@@ -1,0 +1,308 @@
+/** Repairs Pulumi's state after a killed `pulumi up`. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { realpathSync } from "node:fs";
+import { EC2 } from "@aws-sdk/client-ec2";
+import {
+  exportState,
+  halfReplaced,
+  importState,
+  pendingOperations,
+  resourcesOf,
+  settled,
+  takenBack,
+  type Checkpoint,
+  type Settlement,
+  type StateResource,
+} from "../stack/deployment.ts";
+import { backendFolder, brokenSideFiles, removeSideFiles } from "../stateRepair/fileBackend.ts";
+import { finders, input, keysOf, wantedTags, type Search } from "../stateRepair/find.ts";
+import { clusterTag, isMadeByCluster, taggedThings, type Tagged } from "../aws/inventory.ts";
+import { printable } from "../terminal/untrustedText.ts";
+import { main, options } from "../terminal/errors.ts";
+import { endPlugins, pulumiProcesses } from "../stateRepair/processes.ts";
+import { useRegionOf } from "../stack/region.ts";
+import { removers, type Removal } from "../stateRepair/remove.ts";
+import { pulumi } from "../stack/outputs.ts";
+
+const usage = `recover-state.ts [--dry-run | --apply] [--take-back]
+Cleans up after a \`pulumi up\` that was killed: releases its lock, finds in AWS what it had started to create, and adopts that into the
+state (or deletes it, if it is only an attachment), so that the next \`pulumi up\` creates nothing twice.
+--take-back also undoes replacements that the run had started: the state has the old resources again, and the next \`pulumi up\`, with the
+previous settings, deletes the new ones. A resource that was still being created is only named; delete it yourself.
+Without --apply it only prints what it would do. Run it in the shell in which you run \`pulumi up\`; it refuses while Pulumi runs.`;
+
+/** Names in AWS may have been chosen by a machine. */
+const say = (line: string): void => {
+  process.stdout.write(`${printable(line)}\n`);
+};
+
+/** What to do about one operation that was in progress. */
+interface Finding {
+  readonly settlement?: Settlement;
+  readonly removals: readonly Removal[];
+  readonly text: string;
+  /** The operator has to decide. */
+  readonly open: boolean;
+}
+
+function shortName(urn: string): string {
+  const [type = "", name = ""] = urn.split("::").slice(-2);
+  return `${type.slice(type.lastIndexOf("$") + 1)} ${name}`;
+}
+
+/**
+ * Decides about one create that was in progress. `taken` are the ids that the state has for the same type, because a role and its instance
+ * profile, for example, have the same id. When replacements are taken back, the new resource is left alone: it may be a volume that a
+ * member created by itself, with data.
+ */
+async function examine(
+  client: EC2,
+  search: Search,
+  inState: boolean,
+  taken: ReadonlySet<string>,
+  takesBack: boolean,
+): Promise<Finding> {
+  const { wanted, known } = search;
+  const { urn, type } = wanted;
+  const name = shortName(urn);
+  const forget: Settlement = { kind: "forget", urn };
+  const remover = removers[type];
+  if (remover !== undefined) {
+    const removals = await remover(client, wanted, known);
+    const what = removals.map((each) => each.what).join(", ");
+    const text =
+      removals.length === 0
+        ? `${name}: was not created`
+        : `${name}: remove ${what}; the next \`pulumi up\` creates it again`;
+    return { settlement: forget, removals, text, open: false };
+  }
+  const finder = finders[type];
+  if (finder === undefined) {
+    return {
+      settlement: forget,
+      removals: [],
+      text: `${name}: the next \`pulumi up\` repeats it`,
+      open: false,
+    };
+  }
+  const ids = (await finder(search)).filter((id) => !taken.has(id));
+  const [id] = ids;
+  if (id === undefined) {
+    return { settlement: forget, removals: [], text: `${name}: was not created`, open: false };
+  }
+  if (inState && takesBack) {
+    const text = `${name}: ${ids.join(", ")} is not in use; check it, then delete it`;
+    return { settlement: forget, removals: [], text, open: false };
+  }
+  if (ids.length > 1 || inState) {
+    const why = inState
+      ? "the state has another resource under this name"
+      : "more than one matches";
+    return { removals: [], text: `${name}: ${ids.join(", ")} in AWS; ${why}`, open: true };
+  }
+  return {
+    settlement: { kind: "adopt", urn, id },
+    removals: [],
+    text: `${name}: adopt ${id}`,
+    open: false,
+  };
+}
+
+/**
+ * Requests of a killed process may still be running inside AWS. An immediate search would miss what they create a moment later, and leave
+ * it as an orphan.
+ */
+const settleSeconds = 4;
+
+/** Ids of all resources in the state. */
+function knownIds(resources: readonly Pick<StateResource, "id">[]): Set<string> {
+  return new Set(resources.flatMap(({ id }) => (id === undefined ? [] : [id])));
+}
+
+/** Names of the clusters in the state, and of the one in the stack's settings: a killed first `up` may have left no state. */
+async function clustersOf(checkpoint: Checkpoint): Promise<string[]> {
+  const all = [
+    ...resourcesOf(checkpoint),
+    ...pendingOperations(checkpoint).map(({ resource }) => resource),
+  ];
+  const names = all.flatMap((resource) => wantedTags(resource)[clusterTag] ?? []);
+  const setting = await pulumi("config", "get", "etcd-cluster:clusterName").catch(() => "");
+  return [...new Set([...names, setting.trim()])].filter((name) => name !== "");
+}
+
+/** Removes half-written side files of the file backend. False: nothing can be read before --apply. */
+function settleBackend(apply: boolean): boolean {
+  const folder = backendFolder(process.env["PULUMI_BACKEND_URL"]);
+  const broken = folder === undefined ? [] : brokenSideFiles(folder);
+  for (const path of broken)
+    say(`${path} was only half written: ${apply ? "removed" : "to be removed"}`);
+  if (apply) removeSideFiles(broken);
+  return apply || broken.length === 0;
+}
+
+/** Refuses while an engine runs. Ends plugins that outlived theirs, or names them in a dry run. */
+async function settleProcesses(apply: boolean): Promise<void> {
+  const folder = realpathSync(process.cwd());
+  const found = pulumiProcesses(folder).filter(({ pid }) => pid !== process.pid);
+  const engine = found.find(({ kind }) => kind === "engine");
+  if (engine !== undefined) {
+    throw new Error(
+      `pulumi is running here (process ${engine.pid}: ${engine.command}) and holds the lock`,
+    );
+  }
+  if (found.length === 0) return;
+  say(
+    `${found.length} Pulumi plugins are still running (${found.map(({ pid }) => pid).join(", ")})`,
+  );
+  if (apply) await endPlugins(found);
+}
+
+/** Resources with the cluster's tag that neither the state nor the cluster itself accounts for. */
+async function unclaimed(
+  clusters: readonly string[],
+  tagged: readonly Tagged[],
+  known: ReadonlySet<string>,
+): Promise<string[]> {
+  const keys = await Promise.all(clusters.map((cluster) => keysOf(cluster, known)));
+  return [
+    ...tagged
+      // The state has a key pair by its name.
+      .filter(({ id }) => !id.startsWith("key-"))
+      .filter((thing) => !known.has(thing.id) && !isMadeByCluster(thing))
+      .map(({ id, tags }) => `${id} (${tags["Name"] ?? "no name"})`),
+    ...keys.flat().map((id) => `${id} (KMS key)`),
+  ];
+}
+
+async function recover(): Promise<number> {
+  const { values } = options(usage, {
+    apply: { type: "boolean", default: false },
+    "dry-run": { type: "boolean", default: false },
+    "take-back": { type: "boolean", default: false },
+    help: { type: "boolean" },
+  } as const);
+  if (values.help === true) {
+    say(usage);
+    return 0;
+  }
+  const apply = values.apply && !values["dry-run"];
+  await settleProcesses(apply);
+  if (!settleBackend(apply)) {
+    say("the state cannot be read until then; --apply removes it and continues");
+    return 1;
+  }
+  if (apply) {
+    // Removes the lock that the killed process left; does nothing when there is none.
+    await pulumi("cancel", "--yes");
+    say("the stack's lock is released");
+  }
+  const checkpoint = await exportState();
+  const operations = pendingOperations(checkpoint);
+  const creates = operations.filter(({ type }) => type === "creating");
+  if (creates.length > 0) {
+    say(`waiting ${settleSeconds} s for AWS to finish requests from before the kill`);
+    await sleep(settleSeconds * 1000);
+  }
+  const zones = resourcesOf(checkpoint).map((each) => input(each, "availabilityZone"));
+  const zone = zones.find((each) => each !== "");
+  if (zone !== undefined) useRegionOf(zone);
+  const known = knownIds(resourcesOf(checkpoint));
+  const client = new EC2();
+  const clusters = await clustersOf(checkpoint);
+  const tagged = (
+    await Promise.all(clusters.map((cluster) => taggedThings(client, cluster)))
+  ).flat();
+  const findings: Finding[] = [];
+  const claimed: Pick<StateResource, "type" | "id">[] = [];
+  for (const { resource } of creates) {
+    const inState = resourcesOf(checkpoint).some(
+      (each) =>
+        each.urn === resource.urn && each.delete !== true && each.pendingReplacement !== true,
+    );
+    const taken = knownIds([
+      ...resourcesOf(checkpoint).filter(({ type }) => type === resource.type),
+      // Two creates must not get the same resource.
+      ...claimed.filter(({ type }) => type === resource.type),
+    ]);
+    const search = { wanted: resource, tagged, known };
+    const finding = await examine(client, search, inState, taken, values["take-back"]);
+    if (finding.settlement?.kind === "adopt") {
+      const { id } = finding.settlement;
+      known.add(id);
+      claimed.push({ type: resource.type, id });
+    }
+    findings.push(finding);
+    say(`  ${finding.text}`);
+  }
+  const open = findings.filter((finding) => finding.open);
+  const adopted = findings.flatMap(({ settlement }) =>
+    settlement?.kind === "adopt" ? [settlement.urn] : [],
+  );
+  const removals = findings.flatMap((finding) => finding.removals);
+  if (apply && open.length === 0 && operations.length > 0) {
+    for (const removal of removals) await removal.remove();
+    await importState(
+      settled(
+        checkpoint,
+        findings.flatMap(({ settlement }) => settlement ?? []),
+      ),
+    );
+    if (adopted.length > 0) {
+      // Reads the adopted resources from AWS; the rest of the stack is not touched.
+      const targets = adopted.flatMap((urn) => ["--target", urn]);
+      await pulumi("refresh", "--yes", "--skip-preview", ...targets);
+    }
+  }
+  await takeBack(apply && values["take-back"]);
+  // The removals still are in `tagged`, which was read before.
+  for (const { what } of removals) known.add(what);
+  const strangers = await unclaimed(clusters, tagged, known);
+  for (const each of strangers) say(`  ${each}: has the cluster's tag, but is not in the state`);
+  return conclude({ apply, adopted, removals, operations, open, strangers });
+}
+
+/** Last, because everything else may have changed the state. */
+async function takeBack(apply: boolean): Promise<void> {
+  const checkpoint = await exportState();
+  const olds = halfReplaced(checkpoint);
+  if (olds.length === 0) return;
+  for (const { urn, id = "" } of olds) say(`  ${shortName(urn)}: ${id} was to be replaced`);
+  if (!apply) {
+    say(`${olds.length} replacements had started; --apply --take-back undoes them`);
+    return;
+  }
+  await importState(takenBack(checkpoint, olds));
+  say(`${olds.length} replacements were undone`);
+}
+
+function conclude(result: {
+  readonly apply: boolean;
+  readonly adopted: readonly string[];
+  readonly removals: readonly Removal[];
+  readonly operations: readonly unknown[];
+  readonly open: readonly Finding[];
+  readonly strangers: readonly string[];
+}): number {
+  const { apply, adopted, removals, operations, open, strangers } = result;
+  const orphans = adopted.length + removals.length + open.length + strangers.length;
+  const begun = `${operations.length} operations had started`;
+  if (open.length > 0) {
+    say(`${open.length} resources need your decision; nothing was changed`);
+    return 1;
+  }
+  if (orphans === 0) {
+    say(`no orphans; ${begun}`);
+  } else if (apply) {
+    say(
+      `${begun}: ${adopted.length} orphans adopted, ${removals.length} removed, ${strangers.length} left for you to check`,
+    );
+  } else {
+    say(
+      `${begun}: would adopt ${adopted.length} orphans, remove ${removals.length}, leave ${strangers.length} for you to check (--apply does it)`,
+    );
+  }
+  return 0;
+}
+
+if (import.meta.main) await main("recover-state", recover);

@@ -1,0 +1,74 @@
+/** Replaces a member's machine. */
+
+import { z } from "zod";
+import { main, options, secondsOf, UsageError } from "../terminal/errors.ts";
+import { answerOf, Way } from "../remote/sshSession.ts";
+import { memberNamed, readStack, type Member } from "../stack/outputs.ts";
+import { untilDone, type Look } from "../terminal/waiting.ts";
+import { askAgent } from "./status.ts";
+import { askToVerify } from "./verify.ts";
+
+const usage = `replace.ts --member m2 [--timeout-seconds 900]
+Replaces a member's machine, if all other members are healthy and there is no alarm and no learner. The old machine hands leadership over,
+stops etcd, detaches the volume and terminates itself. Its group launches another one, which is the same member with the same data. Waits
+until that member is verified.`;
+
+/** Seconds for a turn to be granted or refused. */
+const turnSeconds = 90;
+
+/** Seconds for one verification, which is repeated. */
+const verifySeconds = 20;
+
+/** The agent's answer on the machine that leaves. */
+const leavesSchema = z.object({
+  leaves: z.object({ instanceId: z.string().regex(/^i-[0-9a-f]+$/) }),
+});
+
+/** Asks the member's machine to replace itself; returns its id. */
+async function askToGo(way: Way, { name }: Member): Promise<string> {
+  const argv = ["replace", "--timeout-seconds", String(turnSeconds)];
+  const answer = answerOf(await way.agent(name, argv, turnSeconds + 60), leavesSchema);
+  if (typeof answer === "string") throw new Error(`${name}: ${answer}`);
+  return answer.leaves.instanceId;
+}
+
+/** The new machine's answer about the member, or why there is none yet. */
+async function look(way: Way, member: Member, old: string): Promise<Look<string>> {
+  const { name } = member;
+  const { instanceId } = await askAgent(way, member);
+  if (instanceId === null || instanceId === old) {
+    return { still: `${name}: the new machine does not answer yet` };
+  }
+  const result = await askToVerify(way, name, verifySeconds);
+  return "failure" in result ? { still: `${name}: ${result.failure}` } : { done: instanceId };
+}
+
+async function replace(): Promise<number> {
+  const { values } = options(usage, {
+    member: { type: "string" },
+    "timeout-seconds": { type: "string", default: "900" },
+    help: { type: "boolean" },
+  } as const);
+  if (values.help === true) {
+    process.stdout.write(`${usage}\n`);
+    return 0;
+  }
+  const seconds = secondsOf(values["timeout-seconds"]);
+  if (values.member === undefined) throw new UsageError(`--member is missing\nusage: ${usage}`);
+  const stack = await readStack();
+  const member = memberNamed(stack, values.member);
+  const { name, groupName } = member;
+  const way = new Way(stack);
+  const old = await askToGo(way, member);
+  process.stderr.write(`${name}: ${old} hands over and terminates\n`);
+  const { done, elapsed } = await untilDone(
+    () => look(way, member, old),
+    seconds,
+    (still, past) =>
+      `not verified after ${past}: ${still}. See the activities of its group (${groupName}), and make logs MEMBER=${name}`,
+  );
+  process.stdout.write(`${name}: verified on ${done} after ${elapsed}\n`);
+  return 0;
+}
+
+if (import.meta.main) await main("replace", replace);

@@ -1,0 +1,179 @@
+/** Shows the cluster's state live. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { alarmsOf } from "./alarms.ts";
+import { clusterOf } from "../aws/fencing.ts";
+import { oneLine } from "../terminal/untrustedText.ts";
+import { main, options } from "../terminal/errors.ts";
+import { Way } from "../remote/sshSession.ts";
+import { readStack, type Member } from "../stack/outputs.ts";
+import {
+  changes,
+  lastKnown,
+  screen,
+  type Alarms,
+  type Change,
+  type Line,
+  type Seen,
+  type Sight,
+} from "../status/screen.ts";
+import { machineOf, rowOf } from "./status.ts";
+
+const usage = `watch.ts
+Shows members, alarms, backups and what changes, until Ctrl-C. Without a terminal it prints one line for each change, with its time.`;
+
+/** Milliseconds without an answer after which a member counts as silent; its agent takes up to five seconds when etcd hangs. */
+const patience = 15_000;
+
+/** Number of changes that are kept for the screen. */
+const memory = 200;
+
+/** One member, which reports for as long as this process lives. Its last line is read once a second, however many it sends. */
+class Follower {
+  readonly #member: Member;
+  #row: Seen["row"];
+  #line: string | undefined;
+  #heardAt = Date.now();
+  #why: string | undefined;
+  #isAsked = true;
+
+  constructor(member: Member) {
+    this.#member = member;
+    this.#row = rowOf(member, { code: 1, stdout: "", stderr: "asked", timedOut: false });
+  }
+
+  /** Keeps a connection to the machine. */
+  async follow(way: Way): Promise<never> {
+    const { name, groupName } = this.#member;
+    for (;;) {
+      const reason = await way.repeat(name, ["status"], (line) => {
+        this.#line = line;
+        this.#heardAt = Date.now();
+        this.#why = undefined;
+      });
+      // Auto scaling may know more about a machine that does not answer, or that there is none.
+      const { instanceId, health } = await machineOf(groupName);
+      if (instanceId !== undefined) this.#row = { ...this.#row, instanceId };
+      this.#why = health === undefined ? reason : oneLine(health);
+      await sleep(2000);
+    }
+  }
+
+  /** The member as last seen. */
+  look(now: number): Seen {
+    if (this.#line !== undefined) {
+      const isAnswer = this.#line.startsWith("{");
+      const said = isAnswer
+        ? { code: 0, stdout: this.#line, stderr: "" }
+        : { code: 1, stdout: "", stderr: this.#line };
+      this.#row = lastKnown(this.#row, rowOf(this.#member, { ...said, timedOut: false }));
+      this.#line = undefined;
+      this.#isAsked = false;
+    }
+    const why = this.#why ?? (now - this.#heardAt > patience ? "no answer in time" : undefined);
+    if (why === undefined) return { row: this.#row, isAsked: this.#isAsked };
+    this.#isAsked = false;
+    return { row: this.#row, silent: { since: this.#heardAt, why } };
+  }
+}
+
+/** The cluster's alarms, read every half minute. */
+class AlarmWatch {
+  seen: Alarms = {};
+
+  async follow(members: readonly Member[]): Promise<never> {
+    for (;;) {
+      try {
+        const cluster = await clusterOf(members);
+        const all = await alarmsOf(cluster);
+        const raised = all.filter(({ StateValue }) => StateValue === "ALARM");
+        this.seen =
+          all.length === 0
+            ? { problem: "the cluster has none" }
+            : { raised: raised.map(({ AlarmName = "" }) => oneLine(AlarmName)).sort() };
+      } catch (error) {
+        const problem = oneLine(error instanceof Error ? error.message : String(error));
+        this.seen = { ...this.seen, problem };
+      }
+      await sleep(30_000);
+    }
+  }
+}
+
+/** Control sequences for the terminal: switch to its second screen without a cursor, and back. */
+const screens = { second: "\u001b[?1049h\u001b[?25l", first: "\u001b[?25h\u001b[?1049l" } as const;
+
+/** Overwrites the previous lines. */
+function paint(lines: readonly Line[], isColoured: boolean): void {
+  const shown = lines.map(({ text, isBad }) =>
+    isBad === true && isColoured ? `\u001b[31m${text}\u001b[39m` : text,
+  );
+  process.stdout.write(`\u001b[H${shown.join("\u001b[K\r\n")}\u001b[K\u001b[J`);
+}
+
+/** Looks once a second, and passes on what it sees and what has changed. */
+async function look(
+  followers: readonly Follower[],
+  alarms: AlarmWatch,
+  show: (sight: Sight, news: readonly Change[], now: number) => void,
+): Promise<never> {
+  let before: Sight | undefined;
+  for (;;) {
+    const now = Date.now();
+    const sight = { members: followers.map((each) => each.look(now)), alarms: alarms.seen };
+    show(sight, changes(before, sight, now), now);
+    before = sight;
+    await sleep(1000);
+  }
+}
+
+/** Shows everything on the terminal's screen. */
+function onScreen(): Parameters<typeof look>[2] {
+  const isColoured = (process.env["NO_COLOR"] ?? "") === "";
+  const since = Date.now();
+  let past: Change[] = [];
+  process.stdout.write(screens.second);
+  return (sight, news, now) => {
+    past = [...past, ...news].slice(-memory);
+    paint(screen(sight, { changes: past, since, now }, process.stdout), isColoured);
+  };
+}
+
+/** Prints one line for each change. */
+const inLines: Parameters<typeof look>[2] = (_, news) => {
+  for (const { at, text } of news) {
+    process.stdout.write(`${new Date(at).toISOString().slice(0, 19)}Z ${text}\n`);
+  }
+};
+
+async function watch(): Promise<number> {
+  const { values } = options(usage, { help: { type: "boolean" } } as const);
+  if (values.help === true) {
+    process.stdout.write(`${usage}\n`);
+    return 0;
+  }
+  // Ctrl-C is the normal end, not a failure.
+  process.once("SIGINT", () => process.exit(0));
+  const stack = await readStack();
+  const way = new Way(stack);
+  const followers = stack.members.map((member) => new Follower(member));
+  const alarms = new AlarmWatch();
+  const isTerminal = process.stdout.isTTY && process.env["TERM"] !== "dumb";
+  const leave = (): void => {
+    if (isTerminal) process.stdout.write(screens.first);
+  };
+  process.once("exit", leave);
+  try {
+    return await Promise.race([
+      look(followers, alarms, isTerminal ? onScreen() : inLines),
+      alarms.follow(stack.members),
+      ...followers.map((each) => each.follow(way)),
+    ]);
+  } finally {
+    // Before the reason of a failure is written.
+    process.off("exit", leave);
+    leave();
+  }
+}
+
+if (import.meta.main) await main("watch", watch);

@@ -1,0 +1,318 @@
+/**
+ * Connects to the machines with the system's ssh, through the bastion if there is one. Every host key is pinned, and all temporary files
+ * are removed at the end.
+ */
+
+import { spawn, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer, type AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { constants } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
+import { execa, type Options } from "execa";
+import type { z } from "zod";
+import { agentProgram } from "./paths.ts";
+import { oneLine, parsed, printable } from "../terminal/untrustedText.ts";
+import { progress } from "../terminal/progress.ts";
+import { memberNamed, type Stack } from "../stack/outputs.ts";
+
+/** The result of a remote program. Its output is exactly what the machine sent: `answerOf` and `explain` make it safe to show. */
+export interface RemoteOutcome {
+  readonly code: number;
+  readonly stdout: string;
+  readonly stderr: string;
+  readonly timedOut: boolean;
+}
+
+/** Name of the bastion as a host in the ssh configuration. */
+export const bastion = "bastion";
+
+/** The exit code of ssh when ssh itself failed. */
+export const sshFailed = 255;
+
+/**
+ * A command that runs an argument vector on a machine exactly as given, without any shell interpreting it: ssh passes one string to the
+ * remote side, so the words travel in base64, and python (part of every cloud image) unpacks and executes them.
+ */
+export function remoteCommand(argv: readonly string[], options: { root?: boolean } = {}): string {
+  const packed = Buffer.from(JSON.stringify(argv)).toString("base64");
+  const program =
+    "import base64,json,os,sys;a=json.loads(base64.b64decode(sys.argv[1]));os.execvp(a[0],a)";
+  return `${options.root === true ? "sudo -n " : ""}python3 -c '${program}' ${packed}`;
+}
+
+/** Characters in one line of an agent's answer, far more than any has. */
+const longestLine = 64 * 1024;
+
+/** How often to retry when a machine refuses the connection. */
+const attempts = 5;
+
+/** Whether sshd, the machine's or the bastion's, closed the connection before the login, as it does when there are too many at once. */
+function wasTurnedAway({ code, stderr }: RemoteOutcome): boolean {
+  return code === sshFailed && stderr.includes("kex_exchange_identification");
+}
+
+/** The ssh configuration. Every value in it was checked when the stack was read. */
+export function sshConfig(stack: Stack, folder: string): string {
+  const common = [
+    "Host *",
+    "  User admin",
+    `  IdentityFile ${folder}/key`,
+    "  IdentitiesOnly yes",
+    "  IdentityAgent none",
+    `  UserKnownHostsFile ${folder}/known_hosts`,
+    "  GlobalKnownHostsFile /dev/null",
+    "  StrictHostKeyChecking yes",
+    "  UpdateHostKeys no",
+    "  BatchMode yes",
+    "  ForwardAgent no",
+    "  ConnectTimeout 10",
+    "  ServerAliveInterval 5",
+    "  ServerAliveCountMax 3",
+    "  LogLevel ERROR",
+  ];
+  const { bastionHost, bastionLogin: login } = stack;
+  const ownLogin =
+    login === undefined
+      ? []
+      : [`  User ${login.user}`, `  Port ${login.port}`, `  IdentityFile ${folder}/bastion-key`];
+  const gate =
+    bastionHost === ""
+      ? []
+      : [`Host ${bastion}`, `  HostName ${bastionHost}`, `  HostKeyAlias ${bastion}`, ...ownLogin];
+  const members = stack.members.flatMap(({ name, address }) => [
+    `Host ${name}`,
+    `  HostName ${address}`,
+    `  HostKeyAlias ${name}`,
+    ...(bastionHost === "" ? [] : [`  ProxyJump ${bastion}`]),
+  ]);
+  // ssh uses the first value it finds, so the specific ones come before the common ones.
+  return `${[...gate, ...members, ...common].join("\n")}\n`;
+}
+
+/** The accepted host keys, by the aliases of the configuration. */
+export function knownHosts(stack: Stack): string {
+  const lines = Object.entries(stack.memberHostKeys).map(([name, key]) => `${name} ${key}`);
+  const gate = stack.bastionHost === "" ? [] : [`${bastion} ${stack.bastionHostKey}`];
+  return `${[...gate, ...lines].join("\n")}\n`;
+}
+
+/** An open connection to a cluster's machines. Its folder contains the private key and is removed when the process ends, however it ends. */
+export class Way {
+  readonly folder: string;
+  private readonly stack: Stack;
+  private readonly config: string;
+
+  constructor(stack: Stack) {
+    this.stack = stack;
+    this.folder = mkdtempSync(join(tmpdir(), "etcd-operator-"));
+    removeAtExit(this.folder);
+    this.config = join(this.folder, "config");
+    const keys = { key: stack.sshPrivateKey, "bastion-key": stack.bastionLogin?.privateKey };
+    for (const [name, key] of Object.entries(keys)) {
+      if (key === undefined) continue;
+      const text = key.endsWith("\n") ? key : `${key}\n`;
+      writeFileSync(join(this.folder, name), text, { mode: 0o600 });
+    }
+    writeFileSync(join(this.folder, "known_hosts"), knownHosts(stack), { mode: 0o600 });
+    writeFileSync(this.config, sshConfig(stack, this.folder), { mode: 0o600 });
+  }
+
+  /** Arguments of every ssh call. A host must be the bastion or one of the stack's members, even if a machine has named it. */
+  private sshWords(host: string, ...options: readonly string[]): string[] {
+    if (host === bastion && this.stack.bastionHost === "") {
+      throw new Error("there is no bastion: members are reached directly");
+    }
+    const name = host === bastion ? bastion : memberNamed(this.stack, host).name;
+    return ["-F", this.config, ...options, "--", name];
+  }
+
+  /** Runs the agent on a member's machine. */
+  async agent(member: string, args: readonly string[], timeoutSeconds: number) {
+    const command = remoteCommand([agentProgram, ...args], { root: true });
+    return progress.during(`${member}: ${args[0] ?? ""}`, () =>
+      this.run(member, command, timeoutSeconds),
+    );
+  }
+
+  /**
+   * Runs the agent on a member's machine again and again over one connection, a few seconds apart, and passes on the last line that each
+   * run prints. Returns why the connection ended.
+   */
+  async repeat(
+    member: string,
+    args: readonly string[],
+    heard: (line: string) => void,
+  ): Promise<string> {
+    // `tail` fails when the connection is gone, which ends the loop.
+    const script = 'while "$@" 2>&1 | tail -n 1; do sleep 2; done';
+    const argv = ["sh", "-c", script, "sh", agentProgram, ...args];
+    const command = remoteCommand(argv, { root: true });
+    const child = execa("ssh", [...this.sshWords(member), command], {
+      reject: false,
+      stdin: "ignore",
+      buffer: { stdout: false },
+      maxBuffer: 64 * 1024,
+    });
+    let rest = "";
+    child.stdout.setEncoding("utf8").on("data", (chunk: string) => {
+      const lines = `${rest}${chunk}`.split("\n");
+      rest = lines.pop() ?? "";
+      if (rest.length > longestLine) child.kill();
+      const last = lines.at(-1);
+      if (last !== undefined) heard(last);
+    });
+    const { exitCode = sshFailed, stderr } = await child;
+    return explain({ code: exitCode, stdout: "", stderr, timedOut: false });
+  }
+
+  /** Runs a command on a host, with a time limit, and collects its output. Retries when sshd has too many connections. */
+  async run(host: string, command: string, timeoutSeconds: number): Promise<RemoteOutcome> {
+    for (let attempt = 1; ; attempt += 1) {
+      const outcome = await this.runOnce(host, command, timeoutSeconds);
+      if (attempt === attempts || !wasTurnedAway(outcome)) return outcome;
+      await sleep(attempt * 500 * (1 + Math.random()));
+    }
+  }
+
+  private async runOnce(host: string, command: string, timeoutSeconds: number) {
+    const options = {
+      reject: false,
+      stdin: "ignore",
+      timeout: timeoutSeconds * 1000,
+      maxBuffer: 64 * 1024 * 1024,
+    } satisfies Options;
+    const result = await execa("ssh", [...this.sshWords(host), command], options);
+    return {
+      code: result.exitCode ?? -1,
+      stdout: result.stdout,
+      stderr: result.stderr,
+      timedOut: result.timedOut,
+    };
+  }
+
+  /**
+   * Runs a command, or a shell, on a host with this terminal's input and output. Returns its exit code.
+   *
+   * @param output `printable`: control characters are shown by their numbers; `raw`: byte for byte; or a file in place of the terminal
+   */
+  async become(
+    host: string,
+    command: string | undefined,
+    output: "printable" | "raw" | { readonly file: string },
+  ): Promise<number> {
+    const isFile = typeof output === "object";
+    const isTerminal = process.stdin.isTTY && process.stdout.isTTY && !isFile;
+    const words = command === undefined ? [] : [command];
+    const result = await execa(
+      "ssh",
+      [...this.sshWords(host, isTerminal ? "-t" : "-T"), ...words],
+      {
+        reject: false,
+        // Otherwise the whole file would also be kept in memory, and cut off at 100 MB.
+        buffer: false,
+        stdin: "inherit",
+        stdout: isFile ? output : output === "raw" ? "inherit" : [shown(isTerminal), "inherit"],
+        stderr: [shown(isTerminal), "inherit"],
+      },
+    );
+    return result.exitCode ?? sshFailed;
+  }
+
+  /**
+   * Opens a port for every member on this machine's loopback, through the bastion, for as long as this process runs.
+   * @returns the local ports, in the order of the members
+   */
+  async forward(port: number): Promise<number[]> {
+    await this.reachable([bastion]);
+    const { members } = this.stack;
+    const ports = await freePorts(members.length);
+    const words = members.flatMap(({ address }, at) => [
+      "-L",
+      `127.0.0.1:${ports[at] ?? 0}:${address}:${port}`,
+    ]);
+    const argv = this.sshWords(bastion, "-N", "-o", "ExitOnForwardFailure=yes", ...words);
+    let ssh: ChildProcess | undefined;
+    const start = (): void => {
+      // In a process group of its own, so that Ctrl-C leaves it to this process to end it in order.
+      ssh = spawn("ssh", argv, { stdio: "ignore", detached: true });
+      ssh.unref();
+      // The bastion may be being replaced.
+      ssh.once("exit", () => setTimeout(start, 1000).unref());
+    };
+    start();
+    process.once("exit", () => ssh?.kill());
+    return ports;
+  }
+
+  /** The first of some hosts that accepts the connection; if none does, the error has every host's reason. */
+  async reachable(hosts: readonly string[]): Promise<string> {
+    const answers: string[] = [];
+    for (const host of hosts) {
+      const outcome = await this.run(host, "true", 15);
+      if (outcome.code === 0) return host;
+      answers.push(`${host}: ${explain(outcome)}`);
+    }
+    throw new Error(`no machine can be reached by SSH:\n  ${answers.join("\n  ")}`);
+  }
+}
+
+/** Free ports of loopback. */
+async function freePorts(count: number): Promise<number[]> {
+  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
+  await Promise.all(servers.map(async (server) => once(server, "listening")));
+  const ports = servers.map((server) => (server.address() as AddressInfo).port);
+  await Promise.all(servers.map(async (server) => once(server.close(), "close")));
+  return ports;
+}
+
+/** Makes a stream printable. A terminal that ssh has taken over needs a carriage return at the end of each line. */
+function shown(isTerminal: boolean) {
+  const decoder = new TextDecoder();
+  const lineEnd = isTerminal ? "\r\n" : "\n";
+  return {
+    *transform(chunk: unknown) {
+      const text = decoder.decode(chunk as Uint8Array, { stream: true });
+      yield printable(text).replaceAll("\n", lineEnd);
+    },
+    binary: true,
+  };
+}
+
+/** The agent's answer, or in one line why there is none. */
+export function answerOf<T extends object>(
+  outcome: RemoteOutcome,
+  schema: z.ZodType<T>,
+): T | string {
+  if (outcome.code !== 0 || outcome.timedOut) return explain(outcome);
+  try {
+    return parsed(schema, outcome.stdout);
+  } catch {
+    return `the agent's output cannot be read: ${oneLine(outcome.stdout.slice(0, 200))}`;
+  }
+}
+
+/** Why a remote program failed, in one line. */
+export function explain(outcome: RemoteOutcome): string {
+  if (outcome.timedOut) return "no answer in time";
+  const lines = outcome.stderr.trim().split("\n");
+  // When the connection to the bastion fails, ssh's last line only says that the connection was closed.
+  const cause = lines.find((line) => /^Host key verification failed|Permission denied/.test(line));
+  const last = (outcome.code === sshFailed ? cause : undefined) ?? lines.at(-1) ?? "";
+  return last === "" ? `ended with ${outcome.code}` : oneLine(last);
+}
+
+function removeAtExit(folder: string): void {
+  process.once("exit", () => {
+    rmSync(folder, { recursive: true, force: true });
+  });
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
+    process.once(signal, () => {
+      // A script that handles these signals too ends by itself.
+      if (process.listenerCount(signal) > 0) return;
+      process.exit(128 + constants.signals[signal]);
+    });
+  }
+}

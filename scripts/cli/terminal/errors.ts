@@ -1,0 +1,74 @@
+/** Runs the operators' scripts and parses their options. */
+
+import { parseArgs, type ParseArgsConfig } from "node:util";
+import { printable } from "./untrustedText.ts";
+
+/**
+ * Runs a script: its return value is the exit code, and a failure is one line on stderr, without a stack trace.
+ * @param whenUnread what to do when its output is closed; by default that is not a failure, as in `make logs | head`
+ */
+export async function main(
+  name: string,
+  script: () => Promise<number>,
+  whenUnread: () => void = () => process.exit(0),
+): Promise<void> {
+  process.stdout.on("error", (error: NodeJS.ErrnoException) => {
+    if (error.code === "EPIPE") whenUnread();
+  });
+  // AWS throttles calls for seconds at a time. The SDK's three attempts are over in one; eight take about half a minute.
+  process.env["AWS_MAX_ATTEMPTS"] ??= "8";
+  try {
+    process.exitCode = await script();
+  } catch (error) {
+    const reason = error instanceof Error ? error.message : String(error);
+    // The message may quote a machine, or a name in AWS that a machine has set.
+    process.stderr.write(`${name}: ${printable(reason)}\n`);
+    process.exitCode = error instanceof UsageError ? 2 : 1;
+  }
+}
+
+/** The script was called with wrong arguments. */
+export class UsageError extends Error {}
+
+/** Parses the script's options; an unknown one is an error that shows the usage. */
+export function options<T extends NonNullable<ParseArgsConfig["options"]>>(
+  usage: string,
+  definition: T,
+  args: readonly string[] = process.argv.slice(2),
+) {
+  try {
+    return parseArgs({ args: [...args], options: definition, strict: true });
+  } catch (error) {
+    const reason = error instanceof Error ? error.message : String(error);
+    throw new UsageError(`${reason}\nusage: ${usage}`, { cause: error });
+  }
+}
+
+/** Reads `--timeout-seconds`: a whole number of seconds, from 1 to `most`. */
+export function secondsOf(text: string, most = 9999): number {
+  const seconds = Number(text);
+  if (!/^[1-9]\d*$/.test(text) || seconds > most) {
+    throw new UsageError(`--timeout-seconds ${text}: expected a whole number from 1 to ${most}`);
+  }
+  return seconds;
+}
+
+/**
+ * Splits arguments into the script's own options, which come first, and the rest. `--` ends the options explicitly; otherwise the first
+ * word does that is neither an option of the script nor an option's value.
+ */
+export function splitOwn(
+  args: readonly string[],
+  withValue: readonly string[],
+  flags: readonly string[] = [],
+): { own: string[]; rest: string[] } {
+  let at = 0;
+  while (at < args.length) {
+    const word = args[at] ?? "";
+    if (word === "--") return { own: args.slice(0, at), rest: args.slice(at + 1) };
+    if (withValue.includes(word)) at += 2;
+    else if (flags.includes(word) || withValue.some((name) => word.startsWith(`${name}=`))) at += 1;
+    else break;
+  }
+  return { own: args.slice(0, at), rest: args.slice(at) };
+}

@@ -1,0 +1,124 @@
+/**
+ * Measures how long a machine with 2 GiB of memory needs to recover from a small backup and a long log, compared with copying the same
+ * bytes. `GIB=0.1,1,4` are the log's sizes.
+ */
+
+import assert from "node:assert/strict";
+import { fork } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { it } from "node:test";
+import { fileURLToPath } from "node:url";
+import {
+  createGroup,
+  groupFolders,
+  killGroup,
+  limitMemory,
+  removeGroup,
+} from "../../../lab/host/cgroups.ts";
+import { defaultEtcd, ensureEtcd, etcdPrograms } from "../../../lab/toolchain/artifacts.ts";
+import { called } from "../../support/agent/agentMachine.ts";
+import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
+import { FakeS3 } from "../../support/agent/fakeS3.ts";
+import { agent, longLog, putBackup } from "../../support/agent/archiveSupport.ts";
+import type { Done } from "./harness/machine.ts";
+
+process.env["ETCD_LAB_NAME"] = "jrnl";
+
+const sizes = (process.env["GIB"] ?? "0.1,1,4").split(",").map(Number);
+const memoryMiB = 2048;
+const valueBytes = 8000;
+
+/**
+ * Objects of 4 MiB between two compactions. A cluster cannot write more than its quota without one. `COMPACT_MIB=Infinity` leaves them out,
+ * and the database outgrows the memory.
+ */
+const compactEvery = Number(process.env["COMPACT_MIB"] ?? 512) / 4;
+
+/** Makes a group whose processes have so much memory together; returns its folder. */
+function groupWithMemory(group: string): string {
+  createGroup(group);
+  assert.ok(limitMemory(group, memoryMiB), "this host cannot limit memory");
+  const folder = groupFolders(group).find((each) => existsSync(join(each, "memory.stat")));
+  assert.ok(folder !== undefined);
+  return folder;
+}
+
+/** Memory of a group's processes without the pages of their files, MiB. */
+function usedMiB(folder: string): number {
+  const stat = readFileSync(join(folder, "memory.stat"), "utf8");
+  return Number(/^(?:total_rss|anon) (\d+)$/m.exec(stat)?.[1]) / 2 ** 20;
+}
+
+for (const gibibytes of sizes) {
+  it(`${gibibytes} GiB of log`, { timeout: 3_600_000 }, async (t) => {
+    const base = mkdtempSync(join(tmpdir(), "etcd-journal-size-"));
+    const group = `size-${gibibytes}`;
+    const etcdFolder = etcdPrograms(await ensureEtcd(defaultEtcd, () => undefined), defaultEtcd);
+    const etcd = new EtcdProcesses(join(base, "before"), etcdFolder, "127.93.2.1");
+    const s3 = new FakeS3();
+    s3.folder = join(base, "bucket");
+    mkdirSync(s3.folder);
+    await s3.start();
+    const program = fileURLToPath(new URL("harness/machine.ts", import.meta.url));
+    const machine = fork(program, { stdio: ["ignore", "inherit", "inherit", "ipc"] });
+    t.after(async () => {
+      machine.kill("SIGKILL");
+      await killGroup(group);
+      removeGroup(group);
+      await etcd.end();
+      await s3.stop();
+      rmSync(base, { recursive: true, force: true });
+    });
+    const [only] = await etcd.form(["m1"]);
+    assert.ok(only !== undefined);
+    const backup = await putBackup(etcd, only, 1, s3);
+    await etcd.end();
+    const { generation, term } = backup.rank;
+    const word = agent.leaderKey({ member: "m1", generation, term, leader: "m1" });
+    s3.objects.set(word, Buffer.alloc(0));
+    const roster = [{ name: "m1", address: "127.78.0.11", volumeId: "vol-00000001" }];
+    const record = called({ initial: ["m1"], joined: ["m1"], roster });
+    s3.objects.set("control/cluster.json", Buffer.from(JSON.stringify(record)));
+    const puts = Math.ceil((gibibytes * 2 ** 30) / valueBytes);
+    for (const { key, bytes } of longLog(backup, puts, valueBytes, compactEvery)) {
+      const file = join(s3.folder, String(s3.files.size));
+      writeFileSync(file, bytes);
+      s3.files.set(key, file);
+    }
+
+    const limits = groupWithMemory(group);
+    writeFileSync(join(limits, "cgroup.procs"), String(machine.pid));
+    let most = 0;
+    const look = setInterval(() => {
+      most = Math.max(most, usedMiB(limits));
+    }, 500);
+    const ended = once(machine, "exit").then(([code, signal]) => {
+      throw new Error(`the machine's agent ended with ${code ?? signal}`);
+    });
+    const answer = once(machine, "message") as Promise<[Done]>;
+    machine.send({ base, endpoint: s3.endpoint, etcdFolder, keys: [...s3.files.keys()] });
+    const [{ seconds, clientUrl }] = await Promise.race([answer, ended]).finally(() => {
+      clearInterval(look);
+    });
+    const { copy = 0, ...parts } = seconds;
+    const toService = Object.values(parts).reduce((a, b) => a + b, 0);
+    t.diagnostic(
+      `in service after ${toService.toFixed(1)} s (${JSON.stringify(parts)}); copying takes ${copy.toFixed(1)} s; ${Math.round(most)} MiB of memory`,
+    );
+    const found = await etcd.call({ ...only, clientUrl }, "kv/range", {
+      key: "AA==",
+      range_end: "AA==",
+      count_only: true,
+    });
+    const { header, count } = found as {
+      readonly header: { readonly revision: string };
+      readonly count: string;
+    };
+    assert.equal(Number(count), Math.min(1000, puts) + 1);
+    const { source } = s3.json("control/cluster.json") as { source: { bump: number } };
+    assert.equal(Number(header.revision), source.bump + backup.revision + puts + 1);
+  });
+}

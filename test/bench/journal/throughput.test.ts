@@ -1,0 +1,107 @@
+/**
+ * Measures what the journal costs a saturated leader in throughput and latency, by running and freezing its agent in turn. PAIRS (60) says
+ * how often.
+ */
+
+import assert from "node:assert/strict";
+import { statSync } from "node:fs";
+import { join } from "node:path";
+import { it } from "node:test";
+import { execa } from "execa";
+import { ensureBenchmark } from "../../../lab/toolchain/artifacts.ts";
+import {
+  orders,
+  p99,
+  requestsPerSecond,
+  throughputOf,
+  type Pair,
+} from "../cost/harness/figures.ts";
+import { BootedAgent } from "../../support/agent/bootedAgent.ts";
+import { eventually, UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
+
+const pairs = Number(process.env["PAIRS"] ?? 60);
+const runSeconds = 5;
+
+/** The bounds, as shares of what etcd does alone. */
+const leastThroughput = 0.98;
+const mostLatency = 1.05;
+
+const load = ["--conns=8", "--clients=32"];
+const put = ["--key-space-size=10000", "--key-size=16", "--val-size=256"];
+
+it("with and without the upload, in turn", { timeout: 7_200_000 }, async (t) => {
+  const program = await ensureBenchmark(() => undefined);
+  const cluster = new UpkeepCluster("127.93.3", 1, 2 ** 32, { journalSeconds: 1 });
+  cluster.cloud.pageOfKeys = 1000;
+  cluster.cloud.dropsJournal = true;
+  await cluster.start();
+  const agent = new BootedAgent(cluster, "m1");
+  t.after(async () => {
+    agent.process.kill("SIGCONT");
+    await agent.stop();
+    await cluster.stop();
+  });
+
+  const pki = join(cluster.root("m1"), "etc/etcd/pki");
+  const writes = async (total: number): Promise<string> => {
+    const { stdout } = await execa(program, [
+      `--endpoints=https://${cluster.members[0]?.address ?? ""}:2379`,
+      `--cacert=${join(pki, "client-ca.crt")}`,
+      `--cert=${join(pki, "agent.crt")}`,
+      `--key=${join(pki, "agent.key")}`,
+      ...load,
+      "put",
+      `--total=${total}`,
+      ...put,
+    ]);
+    return stdout;
+  };
+
+  /** Waits until all that was written meanwhile is in the bucket: each run pays for its own writes only. */
+  const upToDate = async (): Promise<void> => {
+    const since = Date.now();
+    await eventually(() => {
+      assert.ok(statSync(agent.at("run/etcd-cluster/journal")).mtimeMs > since);
+      return Promise.resolve();
+    });
+  };
+
+  await upToDate();
+  const total = Math.round(requestsPerSecond(await writes(20_000)) * runSeconds);
+  const rates: Pair[] = [];
+  const latencies: Pair[] = [];
+  const run = async (withAgent: boolean): Promise<string> => {
+    agent.process.kill("SIGCONT");
+    // Every run begins with a database of the same size.
+    const status = await cluster.etcdctl("m1", "endpoint", "status", "--write-out=json");
+    await cluster.etcdctl(
+      "m1",
+      "compact",
+      "--physical",
+      /"revision":(\d+)/.exec(status)?.[1] ?? "",
+    );
+    await upToDate();
+    if (!withAgent) agent.process.kill("SIGSTOP");
+    return writes(total);
+  };
+  for (const first of orders(pairs)) {
+    const one = await run(first === "with agent");
+    const other = await run(first === "bare");
+    const [bare, withAgent] = first === "bare" ? [one, other] : [other, one];
+    const pairOf = (figure: (report: string) => number): Pair => ({
+      first,
+      bare: figure(bare),
+      withAgent: figure(withAgent),
+    });
+    rates.push(pairOf(requestsPerSecond));
+    latencies.push(pairOf(p99));
+    const figures = JSON.stringify({ rate: rates.at(-1), p99: latencies.at(-1) });
+    process.stdout.write(`   pair ${rates.length} of ${pairs}: ${figures}\n`);
+  }
+  const rate = throughputOf(rates);
+  const latency = throughputOf(latencies);
+  t.diagnostic(`writes a second: ${JSON.stringify(rate)}`);
+  t.diagnostic(`p99, ms: ${JSON.stringify(latency)}`);
+  assert.ok(rate.ratio >= leastThroughput, `${rate.ratio} of the throughput`);
+  assert.ok(latency.ratio <= mostLatency, `${latency.ratio} of the p99`);
+});

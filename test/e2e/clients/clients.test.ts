@@ -1,0 +1,139 @@
+/** Installs and runs the programs of docs/clients.md, and kills the member that each one uses. CLIENT selects some. */
+
+import assert from "node:assert/strict";
+import { copyFileSync, writeFileSync } from "node:fs";
+import { Resolver } from "node:dns/promises";
+import { join } from "node:path";
+import { after, before, test, type TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { repository } from "../../../lab/toolchain/engine.ts";
+import { chosen } from "../lab/chosen.ts";
+import { install } from "./installed.ts";
+import { recipes } from "./page.ts";
+import { Program } from "./program.ts";
+import { World } from "./world.ts";
+
+/** The longest that a client may be without an answer, in seconds: an election, and an attempt or two at members that cannot answer. */
+const patience = 15;
+
+const orders = "/shop/orders/";
+
+const world = new World();
+before(async () => world.start());
+after(async () => world.stop());
+
+/** What a test of a recipe gets: the folder in which it is installed, and the command that runs it there. */
+type Body = (
+  home: string,
+  command: readonly [string, ...string[]],
+  context: TestContext,
+) => Promise<void>;
+
+/** A program that writes goes on by itself, and what it was promised is there. */
+const writes: Body = async (home, command, context) => {
+  for (const fault of ["killed", "frozen"] as const) {
+    await world.etcdctl("del", "--prefix", orders);
+    const program = new Program(home, command, { ENDPOINTS: (await world.endpoints()).join() });
+    try {
+      await program.writes(10);
+      const since = performance.now();
+      await world.withoutLeader(fault, async () => program.writes(10));
+      await program.stop();
+      const there = await world.etcdctl("get", "--prefix", "--keys-only", orders);
+      const kept = new Set(there.split("\n"));
+      const lost = program.said.filter((key) => !kept.has(key));
+      assert.deepEqual(lost, [], "acknowledged and gone");
+      const seconds = program.longestGap(since);
+      const said = program.problems.slice(0, 300);
+      context.diagnostic(`${fault}: ${seconds.toFixed(1)} s without an answer. ${said}`);
+      assert.ok(seconds < patience, `${seconds} s without an answer`);
+    } finally {
+      await program.stop();
+    }
+  }
+};
+
+/** Prometheus sees every member, knows the alarms' rules, and notices who is gone. */
+const scrapes: Body = async (home, command) => {
+  const targets = (await world.endpoints()).map((url) => url.replace("https://", ""));
+  writeFileSync(join(home, "members.json"), JSON.stringify([{ targets }]));
+  copyFileSync(
+    join(repository, "docs", "prometheus-rules.yml"),
+    join(home, "prometheus-rules.yml"),
+  );
+  const program = new Program(home, command, {});
+  const ask = async (path: string): Promise<unknown> => {
+    const answer = await fetch(`http://127.93.3.1:9090/api/v1/${path}`);
+    return ((await answer.json()) as { data: unknown }).data;
+  };
+  const sees = async (query: string, wanted: number): Promise<void> => {
+    const end = performance.now() + 90_000;
+    for (let seen: unknown; ;) {
+      program.mustRun();
+      try {
+        const data = (await ask(`query?query=${encodeURIComponent(query)}`)) as {
+          result: { value: [number, string] }[];
+        };
+        seen = data.result[0]?.value[1];
+      } catch (error) {
+        seen = error;
+      }
+      if (seen === String(wanted)) return;
+      assert.ok(performance.now() < end, `${query}: ${String(seen)}. ${program.problems}`);
+      await sleep(200);
+    }
+  };
+  try {
+    await sees('sum(up{job="etcd"})', 3);
+    await sees('sum(etcd_server_is_leader{job="etcd"})', 1);
+    const { groups } = (await ask("rules")) as { groups: { rules: unknown[] }[] };
+    assert.ok(groups.flatMap(({ rules }) => rules).length > 0, "it has no rules");
+    await world.withoutLeader("killed", async () => sees('sum(up{job="etcd"})', 2));
+    await sees('sum(up{job="etcd"})', 3);
+  } finally {
+    await program.stop();
+  }
+};
+
+/** CoreDNS answers from what is in etcd, and again soon after the leader's death. */
+const resolves: Body = async (home, command, context) => {
+  await world.etcdctl("put", "/skydns/internal/shop/db", '{"host":"10.42.0.9","ttl":10}');
+  // In the balancer's place a member that goes on.
+  const [, follower] = await world.endpoints();
+  const program = new Program(home, command, { ENDPOINT: follower });
+  const resolver = new Resolver({ timeout: 1000, tries: 1 });
+  resolver.setServers(["127.0.0.1:1053"]);
+  const answers = async (): Promise<void> => {
+    const end = performance.now() + 1000 * patience;
+    for (let seen: unknown; ;) {
+      program.mustRun();
+      seen = await resolver.resolve4("db.shop.internal").catch(String);
+      if (JSON.stringify(seen) === '["10.42.0.9"]') return;
+      assert.ok(performance.now() < end, `${String(seen)}. ${program.problems}`);
+      await sleep(50);
+    }
+  };
+  try {
+    await answers();
+    const since = performance.now();
+    await world.withoutLeader("killed", answers);
+    const seconds = (performance.now() - since) / 1000;
+    context.diagnostic(`killed: an answer after ${seconds.toFixed(1)} s`);
+  } finally {
+    await program.stop();
+  }
+};
+
+const others: Readonly<Record<string, Body>> = { coredns: resolves, prometheus: scrapes };
+
+const page = recipes();
+for (const name of chosen([...page.keys()], process.env["CLIENT"] ?? "")) {
+  test(name, async (context) => {
+    const recipe = page.get(name);
+    assert.ok(recipe);
+    const home = join(world.folder, name);
+    const command = await install(name, recipe, home);
+    world.admit(home);
+    await (others[name] ?? writes)(home, command, context);
+  });
+}

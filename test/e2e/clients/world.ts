@@ -1,0 +1,92 @@
+/** Starts the cluster that the client programs use. */
+
+import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { newKey, type TestAuthority } from "../../support/agent/agentSupport.ts";
+import { newRoot } from "../../support/etcd/certificateTree.ts";
+import { ClientCluster, type Files, type Wired } from "../../support/etcd/clientCluster.ts";
+
+/** The leader's fault: its etcd is killed, or hangs as if its machine had vanished. */
+export type Fault = "killed" | "frozen";
+
+/** Three members with certificates as the component makes them, and a folder for clients. */
+export class World {
+  /** Where clients are installed. */
+  readonly folder = mkdtempSync(join(tmpdir(), "etcd-clients-"));
+  // Elections as long as in a real cluster: etcd's defaults.
+  readonly #cluster = new ClientCluster("127.93", [
+    "--heartbeat-interval",
+    "100",
+    "--election-timeout",
+    "1000",
+  ]);
+  #authority: TestAuthority | undefined;
+  #files: Files | undefined;
+
+  /** Starts the members. */
+  async start(): Promise<void> {
+    const root = await newRoot("root");
+    const clients = await root.authority("clients");
+    this.#authority = {
+      certificate: root.certificate,
+      sign: async (name, addresses) => {
+        const key = await newKey();
+        const certificate = await clients.sign(name, key, [...addresses, "localhost"]);
+        return { certificate, key: key.pem };
+      },
+    };
+    await this.#cluster.start(this.#authority);
+    this.#files = this.#cluster.files(await this.#authority.sign("shop", []), clients.selfSigned);
+  }
+
+  /** Ends everything. */
+  async stop(): Promise<void> {
+    await this.#cluster.stop();
+    rmSync(this.folder, { recursive: true, force: true });
+  }
+
+  /** Puts the files of a client's certificate where its program reads them. */
+  admit(home: string): void {
+    if (this.#files === undefined) throw new Error("not started");
+    copyFileSync(this.#files.ca, join(home, "ca.crt"));
+    copyFileSync(this.#files.certificate, join(home, "client.crt"));
+    copyFileSync(this.#files.key, join(home, "client.key"));
+  }
+
+  /** The members' endpoints, the leader's first. */
+  async endpoints(): Promise<string[]> {
+    const leader = await this.#leader();
+    return [leader, ...this.#others(leader)].map(({ address }) => `https://${address}:2379`);
+  }
+
+  /** Takes the leader down, runs something while another member leads, then brings it back. */
+  async withoutLeader(fault: Fault, meanwhile: () => Promise<void>): Promise<void> {
+    const { etcd } = this.#cluster;
+    const leader = await this.#leader();
+    if (fault === "killed") await etcd.stop(leader, "SIGKILL");
+    else etcd.signal(leader, "SIGSTOP");
+    try {
+      await etcd.leading(this.#others(leader));
+      await meanwhile();
+    } finally {
+      if (fault === "frozen") etcd.signal(leader, "SIGCONT");
+      else if (this.#authority)
+        await this.#cluster.startMember(leader, "existing", this.#authority);
+      await etcd.serving(leader);
+    }
+  }
+
+  /** etcdctl, against the leader. */
+  async etcdctl(...args: readonly string[]): Promise<string> {
+    return this.#cluster.etcd.etcdctl(await this.#leader(), ...args);
+  }
+
+  async #leader(): Promise<Wired> {
+    return (await this.#cluster.etcd.leading(this.#cluster.members)) as Wired;
+  }
+
+  #others(leader: Wired): readonly Wired[] {
+    return this.#cluster.members.filter((member) => member !== leader);
+  }
+}

@@ -1,0 +1,78 @@
+/** Upgrades and downgrades of etcd under load. */
+
+import assert from "node:assert/strict";
+
+import { defaultEtcd, type BuildableEtcd } from "../../../../lab/toolchain/artifacts.ts";
+import { on } from "../../faults/harness/machine.ts";
+import { bringTo, roll, rolls, type Roll } from "../harness/roll.ts";
+import type { Settings } from "../harness/stack.ts";
+import { membersChange } from "./flags.ts";
+
+/** The settings of a stack that runs another version. */
+export const versionSettings = (version: BuildableEtcd): Settings => ({
+  "etcd-cluster:etcdVersion": version,
+});
+
+/** Another version of etcd on every machine. */
+export function versionChange(
+  version: BuildableEtcd,
+): Pick<Roll, "change" | "preview"> & Required<Pick<Roll, "check">> {
+  return {
+    change: () => versionSettings(version),
+    preview: [
+      ...membersChange(3),
+      { op: "replace", resource: /^aws:s3\/\S+ etcd-backup-artifact-etcd$/, count: 1 },
+    ],
+    check: async ({ stack, note }) => {
+      for (const member of await stack.cluster.members()) {
+        const { stdout } = await on(member, ["/opt/etcd-cluster/etcd/current/etcd", "--version"]);
+        assert.match(stdout, new RegExp(`^etcd Version: ${version.replaceAll(".", "\\.")}$`, "m"));
+      }
+      note("etcd", version);
+    },
+  };
+}
+
+/** One step to a version; between the oldest minor and the newest lies the default's. */
+function towards(version: BuildableEtcd): (now: Settings) => Settings {
+  return (now) => {
+    const present = now["etcd-cluster:etcdVersion"] ?? defaultEtcd;
+    if (present === version) return {};
+    return versionSettings(present === defaultEtcd ? version : defaultEtcd);
+  };
+}
+
+function versionRoll(name: string, what: string, from: BuildableEtcd, to: BuildableEtcd): void {
+  roll({ ...versionChange(to), name, what, given: towards(from) });
+}
+
+/** A patch upgrade; then down to the oldest minor, up to the newest and back, each one step from where the last roll left the cluster. */
+export function versionRolls(): void {
+  roll({
+    ...versionChange("3.6.17"),
+    name: "patch",
+    what: "a newer patch of the same minor",
+    given: versionSettings("3.6.14"),
+  });
+  versionRoll("down-3.5", "back to the minor before: etcd is told first", "3.6.17", "3.5.36");
+  rolls.step("skip", async () => {
+    const stack = await rolls.lab();
+    await bringTo(stack, towards("3.5.36"));
+    const before = stack.settings;
+    stack.set(versionSettings("3.7.3"));
+    const message = await stack.refusedPreview();
+    stack.set(before);
+    assert.match(
+      message,
+      /etcd can change by one minor version at a time, and this is an upgrade from 3\.5\.36/,
+    );
+  });
+  versionRoll("up-3.6", "from 3.5 to 3.6", "3.5.36", "3.6.17");
+  versionRoll(
+    "up-3.7",
+    "from 3.6 to 3.7; after up-3.6, with entries of 3.5 in the log",
+    "3.6.17",
+    "3.7.3",
+  );
+  versionRoll("down-3.6", "back from 3.7 to 3.6: etcd is told first", "3.7.3", "3.6.17");
+}

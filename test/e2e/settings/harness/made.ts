@@ -1,0 +1,59 @@
+/** Builds archives for tests of the setting `artifacts`. */
+
+import { appendFileSync, copyFileSync, mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { gzipSync } from "node:zlib";
+import { IAM } from "@aws-sdk/client-iam";
+import { SNS } from "@aws-sdk/client-sns";
+import { labArtifacts } from "../../../../lab/cli/stackConfig.ts";
+import { adminCredentials, frontEndpoint, labState } from "../../../../lab/paths.ts";
+import { defaultEtcd } from "../../../../lab/toolchain/artifacts.ts";
+import type { Settings } from "../../rolls/harness/stack.ts";
+
+/** Makes a value when it is needed, given the settings in force. */
+export type Made = (settings: Settings) => Promise<unknown>;
+
+/** The lab's own archive, for the version of etcd that is asked for. */
+export function builtArchive(what: "node" | "etcd"): Made {
+  return async (settings) => ({ path: await archiveOf(what, settings) });
+}
+
+async function archiveOf(what: "node" | "etcd", settings: Settings): Promise<string> {
+  const asked = settings["etcd-cluster:etcdVersion"];
+  const version = typeof asked === "string" ? asked : defaultEtcd;
+  const path = (await labArtifacts(version, () => undefined))[what]?.path;
+  if (path === undefined) throw new Error(`the lab has no ${what} for etcd ${version}`);
+  return path;
+}
+
+/** The same programs in an archive with other bytes, as another build of them would be. */
+export function rebuiltArchive(what: "node" | "etcd"): Made {
+  return async (settings) => {
+    const built = await archiveOf(what, settings);
+    const folder = join(labState, "rebuilt", String(settings["etcd-cluster:etcdVersion"]));
+    const path = join(folder, `${what}.tar.gz`);
+    mkdirSync(folder, { recursive: true });
+    copyFileSync(built, path);
+    // Appends an empty gzip stream: gzip reads one after the other.
+    appendFileSync(path, gzipSync(""));
+    return { path };
+  };
+}
+
+const lab = { region: "eu-central-1", endpoint: frontEndpoint, credentials: adminCredentials };
+
+/** A boundary that allows what machines call, by service. */
+export const boundary: Made = async () => {
+  const Action = ["autoscaling:*", "cloudwatch:*", "ec2:*", "kms:*", "s3:*", "ssm:*"];
+  const statement = { Effect: "Allow", Action, Resource: "*" };
+  const PolicyDocument = JSON.stringify({ Version: "2012-10-17", Statement: [statement] });
+  const { Policy } = await new IAM(lab).createPolicy({ PolicyName: "boundary", PolicyDocument });
+  return Policy?.Arn;
+};
+
+/** A topic that exists already. */
+export const topic: Made = async () => {
+  const client = new SNS(lab);
+  const { TopicArn } = await client.createTopic({ Name: "alerts" });
+  return TopicArn;
+};

@@ -1,0 +1,173 @@
+/** Tests multipart uploads under a member's role and the bucket's policy. */
+
+import assert from "node:assert/strict";
+import { createHash, randomBytes } from "node:crypto";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { type S3 } from "@aws-sdk/client-s3";
+import { bundled } from "../../../support/agent/agentLibrary.ts";
+import { makeRole } from "../../../support/lab/frontFixtures.ts";
+import {
+  clientsOf,
+  region,
+  startTestLab,
+  type Clients,
+  type TestLab,
+} from "../../../support/lab/frontSupport.ts";
+
+interface Program {
+  readonly Bucket: new (
+    clients: Readonly<Record<"s3" | "uploads", () => Promise<S3>>>,
+    name: string,
+    bytes: { readonly put: number; readonly part: number },
+  ) => { upload(key: string, file: string, about: object): Promise<"done" | "refused"> };
+  memberRolePolicy(scope: Readonly<Record<string, string | number>>): { Statement: object[] };
+  bucketPolicy(arn: string): object;
+}
+
+const program = bundled([
+  "scripts/agent/adapters/aws/s3",
+  "components/plan/policies/iamDocuments",
+]) as Program;
+const name = "large-uploads";
+const folder = mkdtempSync(join(tmpdir(), "etcd-large-"));
+const file = join(folder, "backup.db");
+const hashOf = (bytes: Buffer): string => createHash("sha256").update(bytes).digest("hex");
+/** The least that S3 takes as a part. */
+const part = 5 * 2 ** 20;
+
+describe("uploads beyond one put", { timeout: 120_000 }, () => {
+  let lab: TestLab;
+  let admin: Clients;
+  let member: Record<"s3" | "uploads", S3>;
+  /** What S3 says to a completion that is sent again because the first answer was lost, and whether the first one was done. */
+  let again: { readonly answer: Error; readonly done: boolean } | undefined;
+
+  const upload = (key: string, sha256 = hashOf(readFileSync(file)), put = part) =>
+    new program.Bucket(
+      { s3: () => Promise.resolve(member.s3), uploads: () => Promise.resolve(member.uploads) },
+      name,
+      { put, part },
+    ).upload(key, file, { sha256, metadata: { reason: "scheduled" } });
+
+  before(async () => {
+    lab = await startTestLab();
+    admin = clientsOf(lab.lab.endpoint);
+    await admin.s3.createBucket({
+      Bucket: name,
+      CreateBucketConfiguration: { LocationConstraint: region },
+    });
+    const bucketArn = `arn:aws:s3:::${name}`;
+    await admin.s3.putBucketPolicy({
+      Bucket: name,
+      Policy: JSON.stringify(program.bucketPolicy(bucketArn)),
+    });
+    const scope = {
+      partition: "aws",
+      region,
+      accountId: "123456789012",
+      cluster: "test",
+      member: "m1",
+      zone: `${region}a`,
+      bucketArn,
+      keyArn: "arn:aws:kms:::key/1",
+      volumeSizeGiB: 20,
+    };
+    await makeRole(admin, "m1", program.memberRolePolicy(scope).Statement);
+    const minted = lab.lab.assembly.credentials.mint({
+      kind: "role",
+      roleName: "m1",
+      instanceId: "i-00000001",
+      region,
+    });
+    const [s3, uploads] = [1, 2].map(() => clientsOf(lab.lab.endpoint, minted).s3);
+    assert.ok(s3 && uploads);
+    member = { s3, uploads };
+    s3.middlewareStack.add((next, { commandName = "" }) => async (args) => {
+      assert.doesNotMatch(commandName, /Part/, "this client does not wait long enough");
+      return next(args);
+    });
+    uploads.middlewareStack.add((next, { commandName }) => async (args) => {
+      if (commandName !== "CompleteMultipartUploadCommand" || again === undefined)
+        return next(args);
+      if (again.done) await next(args);
+      throw again.answer;
+    });
+    writeFileSync(file, randomBytes(2 * part + 1000));
+  });
+
+  after(async () => {
+    await lab.stop();
+    rmSync(folder, { recursive: true });
+  });
+
+  for (const key of ["backups/m1/large.db", "control/sources/large"]) {
+    it(`${key}: whole, once, with what is said about it`, async () => {
+      assert.equal(await upload(key), "done");
+      const object = await admin.s3.getObject({ Bucket: name, Key: key });
+      assert.match(object.ETag ?? "", /-3"$/, "three parts");
+      assert.deepEqual(object.Metadata, { reason: "scheduled" });
+      const bytes = Buffer.from((await object.Body?.transformToByteArray()) ?? []);
+      assert.ok(bytes.equals(readFileSync(file)));
+      assert.equal(await upload(key), "refused", "what is there is never replaced");
+    });
+  }
+
+  for (const [status, code] of [
+    [404, "NoSuchUpload"],
+    [409, "ConditionalRequestConflict"],
+  ] as const) {
+    it(`${code}: succeeds if it was completed, and fails if not`, async () => {
+      const $metadata = { httpStatusCode: status };
+      const answer = Object.assign(new Error(code), { name: code, $metadata });
+      const key = `control/sources/${status}`;
+      again = { answer, done: false };
+      await assert.rejects(upload(key), { name: code });
+      again = { answer, done: true };
+      assert.equal(await upload(key), "refused");
+      again = undefined;
+      const bytes = await admin.s3.getObject({ Bucket: name, Key: key });
+      assert.equal(bytes.ContentLength, 2 * part + 1000);
+    });
+  }
+
+  for (const [lost, outcome, attempts] of [
+    ["request", "done", 2],
+    ["answer", "refused", 1],
+  ] as const) {
+    it(`a single put whose ${lost} is lost is sent ${attempts === 1 ? "once" : "again"}`, async (context) => {
+      let sent = 0;
+      member.s3.middlewareStack.add(
+        (next, { commandName }) =>
+          async (args) => {
+            if (commandName !== "PutObjectCommand" || ++sent > 1) return next(args);
+            if (lost === "answer") await next(args);
+            throw new Error("socket hang up");
+          },
+        { name: "lose" },
+      );
+      context.after(() => member.s3.middlewareStack.remove("lose"));
+      const result = await upload(`control/sources/${lost}`, undefined, Infinity);
+      assert.deepEqual([result, sent], [outcome, attempts]);
+    });
+  }
+
+  it("is not completed when the file changed while it was read", async () => {
+    const key = "control/sources/changed";
+    await assert.rejects(upload(key, hashOf(Buffer.from("written"))), /should have the hash/);
+    await assert.rejects(admin.s3.getObject({ Bucket: name, Key: key }), {
+      name: "NoSuchKey",
+    });
+  });
+
+  it("leaves incomplete uploads to the bucket's lifecycle: a machine deletes nothing", async () => {
+    const { Uploads = [] } = await admin.s3.listMultipartUploads({ Bucket: name });
+    assert.equal(Uploads.length, 5);
+  });
+
+  it("has no right to another member's backups, in parts or not", async () => {
+    await assert.rejects(upload("backups/m2/large.db"), { name: "AccessDenied" });
+  });
+});

@@ -1,0 +1,223 @@
+/** Tests a roll call in which every volume is blank: the next generation has to begin with a real etcd's backup and the log after it. */
+
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, afterEach, before, beforeEach, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { ensureEtcd, etcdPrograms } from "../../../lab/toolchain/artifacts.ts";
+import {
+  AgentMachine,
+  called,
+  installStubs,
+  type ClusterRecord,
+} from "../../support/agent/agentMachine.ts";
+import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
+import { FakeS3 } from "../../support/agent/fakeS3.ts";
+import {
+  agent,
+  putBackup,
+  statusOf,
+  type JournalObject,
+  type Status,
+} from "../../support/agent/archiveSupport.ts";
+
+const base = mkdtempSync(join(tmpdir(), "etcd-agent-journal-"));
+
+describe("all volumes are blank", { timeout: 180_000 }, () => {
+  let takeStubsAway: () => void;
+  let etcdFolder: string;
+  /** What the cluster has left in the bucket, and the revision after each of its last writes. */
+  let left: ReadonlyMap<string, Buffer>;
+  let pieces: readonly JournalObject[];
+  const revisions: bigint[] = [];
+  let s3: FakeS3;
+  let machines: AgentMachine[];
+
+  before(async () => {
+    etcdFolder = etcdPrograms(await ensureEtcd("3.6.17", () => undefined), "3.6.17");
+    const etcd = new EtcdProcesses(join(base, "cluster"), etcdFolder, "127.78.2.1");
+    const bucket = new FakeS3();
+    await bucket.start();
+    const ending = new AbortController();
+    const found = (): JournalObject[] =>
+      [...bucket.objects.keys()].flatMap((key) => agent.parseJournalKey(key) ?? []);
+    try {
+      const [only] = await etcd.form(["m1"]);
+      assert.ok(only !== undefined);
+      await putBackup(etcd, only, 1, bucket);
+      /** On a busy host one question may take too long. */
+      const ask = async (): Promise<Status> =>
+        statusOf(etcd, only).catch((error: unknown) => {
+          if (ending.signal.aborted) throw error;
+          return ask();
+        });
+      const keeping = agent.keepJournal({
+        member: "m1",
+        generation: 1,
+        seconds: 1,
+        say: () => undefined,
+        roster: ["m1"],
+        bucket: new agent.Bucket({ s3: () => Promise.resolve(bucket.client) }, "bucket"),
+        logFolder: join(only.data, "member", "wal"),
+        status: ask,
+        signal: ending.signal,
+      });
+      for (let n = 0; n < 3; n += 1) {
+        revisions.push(await etcd.put(only, "key", `${n}`));
+        const { raftAppliedIndex } = await ask();
+        const end = performance.now() + 30_000;
+        while (!found().some(({ rank }) => BigInt(rank.index) === raftAppliedIndex)) {
+          assert.ok(performance.now() < end, "the log does not reach the bucket");
+          await sleep(10);
+        }
+      }
+      ending.abort();
+      await keeping;
+    } finally {
+      await etcd.end();
+      await bucket.stop();
+    }
+    left = bucket.objects;
+    pieces = found().sort((a, b) => a.first - b.first);
+    const term = pieces.at(-1)?.rank.term ?? 0;
+    for (const member of ["m1", "m2"]) {
+      const key = agent.leaderKey({ member, generation: 1, term, leader: "m1" });
+      bucket.objects.set(key, Buffer.alloc(0));
+    }
+    takeStubsAway = installStubs(base);
+  });
+
+  after(() => {
+    takeStubsAway();
+    rmSync(base, { recursive: true, force: true });
+  });
+
+  beforeEach(async () => {
+    s3 = new FakeS3();
+    await s3.start();
+    for (const [key, bytes] of left) s3.objects.set(key, bytes);
+    s3.objects.set("control/cluster.json", Buffer.from(JSON.stringify(called())));
+    machines = ["m1", "m2", "m3"].map(
+      (name) => new AgentMachine(base, name, s3.client, etcdFolder),
+    );
+  });
+
+  afterEach(async () => s3.stop());
+
+  /** Every member attests that it has nothing; then the last one decides. */
+  const afterTheRoll = async (): Promise<AgentMachine> => {
+    for (const machine of machines) assert.equal((await machine.round()).kind, "attest");
+    const last = machines.at(-1);
+    assert.ok(last !== undefined);
+    assert.equal((await last.round()).kind, "propose");
+    return last;
+  };
+  const record = (): ClusterRecord => s3.json("control/cluster.json") as ClusterRecord;
+
+  /** The revision of the restored data, without the record's bump. */
+  const revisionAfterRestore = async (machine: AgentMachine): Promise<bigint> => {
+    assert.equal((await machine.round()).kind, "restore");
+    const file = machine.at("var/lib/etcd/data/member/snap/db");
+    const { revision = 0n } = await machine.agent.readDatabase(file);
+    return revision - BigInt((record()["source"] as { readonly bump: number }).bump);
+  };
+
+  it("the next generation has the last write that reached the bucket", async () => {
+    const machine = await afterTheRoll();
+    const source = record()["source"] as { readonly rank: object };
+    assert.equal(record().generation, 2);
+    assert.deepEqual(source.rank, pieces.at(-1)?.rank);
+    assert.equal(await revisionAfterRestore(machine), revisions[2]);
+  });
+
+  it("a torn piece is found out, and the next look begins with what is before it", async () => {
+    const [before, torn] = pieces.slice(-2);
+    assert.ok(before !== undefined && torn !== undefined);
+    s3.objects.set(torn.key, Buffer.from("torn"));
+    const machine = await afterTheRoll();
+    assert.equal(record().generation, 1);
+    assert.deepEqual([...machine.memory.unreadable], [torn.sha256]);
+    assert.equal((await machine.round()).kind, "propose");
+    const source = record()["source"] as { readonly rank: object };
+    assert.deepEqual(source.rank, before.rank);
+    assert.equal(await revisionAfterRestore(machine), revisions[1]);
+  });
+
+  it("an operator goes back to a moment: the log is cut there, and its revision has to be right", async () => {
+    for (const machine of machines) assert.equal((await machine.round()).kind, "attest");
+    const [machine] = machines;
+    assert.ok(machine !== undefined);
+    const { bucket } = machine;
+    const [backup] = await machine.agent.backupFacts(bucket, 1);
+    const [before, piece] = pieces.slice(-2);
+    assert.ok(before !== undefined && piece !== undefined);
+    const begin = async (revision: number) => {
+      const cut = { index: before.rank.index, revision };
+      const source = { kind: "backup", backup, cut };
+      const { record: called } = (await machine.agent.readRecord(bucket)) as {
+        record: ClusterRecord;
+      };
+      await machine.round({ action: { kind: "propose", record: called, source } });
+    };
+    const expected = Number(revisions[1]);
+    await assert.rejects(begin(expected + 1), {
+      message: `the log up to entry ${before.rank.index} leads to revision ${expected}, not ${expected + 1}: nothing was restored`,
+    });
+    assert.equal(record().generation, 1);
+    await begin(expected);
+    assert.equal(record().generation, 2);
+    assert.equal(await revisionAfterRestore(machine), BigInt(expected));
+  });
+
+  it("going back far, and then again: no revision is handed out twice", async () => {
+    const [machine] = machines;
+    assert.ok(machine !== undefined);
+    const [oldest] = (await machine.agent.backupFacts(machine.bucket, 1)) as { sha256: string }[];
+    assert.ok(oldest !== undefined);
+    /** The last generation's backup from before its first write. */
+    let unwritten: object = {};
+    /** Restores a backup, and returns the revision of a first write to a real etcd. */
+    const goBack = async (generation: number, backup: object = oldest): Promise<bigint> => {
+      const roster = [{ name: "m1", address: machine.address, volumeId: machine.volumeId }];
+      const now = { ...record(), phase: "rollCall", roster };
+      s3.objects.set("control/cluster.json", Buffer.from(JSON.stringify(now)));
+      await machine.round({
+        action: { kind: "propose", record: now, source: { kind: "backup", backup } },
+      });
+      assert.equal(record().generation, generation);
+      await machine.round({ action: { kind: "setAside", generation: generation - 1 } });
+      assert.equal((await machine.round()).kind, "restore");
+      const etcd = new EtcdProcesses(join(base, "next"), etcdFolder, "127.78.2.1");
+      const member = { ...(await etcd.member("m1")), data: machine.at("var/lib/etcd/data") };
+      try {
+        etcd.start(member, [member], "existing");
+        await etcd.serving(member);
+        unwritten = await putBackup(etcd, member, generation, s3);
+        return await etcd.put(member, "key", "after");
+      } finally {
+        await etcd.end();
+      }
+    };
+    // 12 days at 1,000 writes a second, of which nothing is left: it is lost, or was not imported.
+    const second = await goBack(2);
+    assert.ok(second > 1_036_800_000n, `${second}`);
+    const third = await goBack(3);
+    assert.ok(third > second, `${third} after ${second}`);
+    const fourth = await goBack(4, unwritten);
+    assert.ok(fourth > third, `${fourth} after ${third}`);
+    // A backup of a generation whose clock was a year ahead.
+    const revision = Number(fourth) + 3_153_600_000_000;
+    const rank = { generation: 4, term: 2, index: 99 };
+    const key = agent.backupKey({
+      member: "m1",
+      rank,
+      revision,
+      takenAt: 0,
+      sha256: oldest.sha256,
+    });
+    s3.objects.set(key, Buffer.alloc(0));
+    assert.equal(await goBack(5), BigInt(revision) + 1_000_000_001n);
+  });
+});

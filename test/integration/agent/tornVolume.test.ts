@@ -1,0 +1,123 @@
+/** Tests a volume that is force-detached from a running machine and attached again, on a real device. */
+
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import {
+  closeSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { Disks, loops } from "../../../lab/machines/disks.ts";
+import { bundled } from "../../support/agent/agentLibrary.ts";
+import { installStubs } from "../../support/agent/agentMachine.ts";
+
+interface Device {
+  inspect(
+    volumeId: string,
+    doubtful?: boolean,
+  ): Promise<{ kind: string; reason?: string } | undefined>;
+  isMounted(volumeId: string): Promise<boolean>;
+  letGo(volumeId: string): Promise<void>;
+  prepareBlank(volumeId: string): Promise<void>;
+}
+
+process.env["ETCD_LAB_NAME"] = "torn";
+const base = mkdtempSync(join(tmpdir(), "etcd-torn-"));
+const root = join(base, "machine");
+const mount = join(root, "var/lib/etcd");
+const disk = { id: "vol-0000abcd", sizeGiB: 1, encrypted: false };
+const device = "/dev/sdf";
+
+describe("a volume that was detached by force", { timeout: 60_000 }, () => {
+  const disks = new Disks(join(base, "disks"));
+  const agent = bundled(["scripts/agent/adapters/volume/device"], root) as Device;
+  let takeStubsAway: () => void;
+
+  const holds = (): string[] =>
+    loops()
+      .filter(({ file }) => file.includes(disk.id))
+      .map(({ number }) => number);
+
+  before(async () => {
+    takeStubsAway = installStubs(base);
+    mkdirSync(join(root, "dev"), { recursive: true });
+    mkdirSync(mount, { recursive: true });
+    await disks.ensure(disk);
+    assert.equal(await disks.attach(disk, device, root), true);
+    await agent.prepareBlank(disk.id);
+  });
+
+  after(async () => {
+    takeStubsAway();
+    while (execFileSync("findmnt", ["-n", "-o", "TARGET"], { encoding: "utf8" }).includes(mount)) {
+      execFileSync("umount", ["--lazy", mount]);
+    }
+    await disks.remove(disk.id);
+    rmSync(base, { recursive: true, force: true });
+  });
+
+  it("is mounted again when it comes back as another device, without a reboot", async () => {
+    const file = join(mount, "kept");
+    writeFileSync(file, "acknowledged");
+    execFileSync("sync", [file]);
+    const before = holds();
+    await disks.tearOut(disk.id);
+    disks.detach(disk.id, device, root);
+    assert.throws(() => {
+      writeFileSync(join(mount, "lost"), "x");
+      execFileSync("sync", [join(mount, "lost")], { stdio: "pipe" });
+    }, "what is mounted leads nowhere");
+    assert.equal(await disks.attach(disk, device, root), true);
+    assert.notDeepEqual(holds(), before);
+    assert.equal(await agent.isMounted(disk.id), false);
+    const found = await agent.inspect(disk.id);
+    assert.equal(found?.kind, "notAttachable", JSON.stringify(found));
+    assert.match(readFileSync(join(base, "calls.log"), "utf8"), /systemctl stop etcd\.service/);
+    // A file that no marker belongs to: it is looked at, so it was mounted.
+    assert.equal((await agent.inspect(disk.id))?.kind, "unknown");
+    assert.equal(await agent.isMounted(disk.id), true);
+    assert.equal(readFileSync(file, "utf8"), "acknowledged");
+  });
+
+  it("is remounted after a failed write, and shows what is really on it", async () => {
+    const file = join(mount, "log");
+    writeFileSync(file, "old");
+    execFileSync("sync", [file]);
+    execFileSync("chattr", ["+i", disks.file(disk.id)]);
+    try {
+      writeFileSync(file, "new");
+      assert.throws(() => execFileSync("sync", ["--file-system", file], { stdio: "pipe" }));
+    } finally {
+      execFileSync("chattr", ["-i", disks.file(disk.id)]);
+    }
+    assert.equal(readFileSync(file, "utf8"), "new", "what no disk has is shown");
+    assert.match((await agent.inspect(disk.id, true))?.reason ?? "", /is read-only; mounts vol/);
+    // A file that no marker belongs to: it is looked at, so it was mounted.
+    assert.equal((await agent.inspect(disk.id, true))?.kind, "unknown");
+    assert.equal(readFileSync(file, "utf8"), "old");
+    writeFileSync(file, "newer");
+    execFileSync("sync", [file]);
+  });
+
+  it("is unmounted before an ordinary detachment, also while a file is open", async () => {
+    const open = openSync(join(mount, "kept"), "r");
+    await agent.letGo(disk.id);
+    closeSync(open);
+    assert.equal(await agent.isMounted(disk.id), false);
+    await agent.letGo(disk.id);
+  });
+
+  it("is not confused with something that an operator has mounted there", async () => {
+    execFileSync("mount", ["-t", "tmpfs", "tmpfs", mount]);
+    const found = await agent.inspect(disk.id);
+    assert.match(found?.reason ?? "", /a device other than vol-0000abcd is mounted/);
+    execFileSync("umount", [mount]);
+  });
+});

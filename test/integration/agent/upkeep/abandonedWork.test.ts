@@ -1,0 +1,36 @@
+/** Tests that work folders which a killed command left on the data volume are removed. */
+
+import assert from "node:assert/strict";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { it } from "node:test";
+import { bundled } from "../../../support/agent/agentLibrary.ts";
+
+it("a folder goes unless its command still holds the lock", async (t) => {
+  const root = mkdtempSync(join(tmpdir(), "etcd-work-"));
+  t.after(() => {
+    rmSync(root, { recursive: true });
+  });
+  const files = ["volume/scratch", "os/lock", "os/paths"];
+  const { dropAbandonedWork, withLock, paths } = bundled(
+    files.map((name) => `scripts/agent/adapters/${name}`),
+    root,
+  ) as {
+    readonly dropAbandonedWork: () => Promise<void>;
+    readonly withLock: (
+      action: () => Promise<void>,
+      seconds: number,
+      file: string,
+    ) => Promise<void>;
+    readonly paths: Record<"upkeep" | "historyLock", string>;
+  };
+  for (const name of ["backup", "drill", "history"]) {
+    mkdirSync(join(paths.upkeep, name), { recursive: true });
+    writeFileSync(join(paths.upkeep, name, "copy.db"), "data");
+  }
+  await withLock(dropAbandonedWork, 1, paths.historyLock);
+  assert.deepEqual(readdirSync(paths.upkeep), ["history"]);
+  await dropAbandonedWork();
+  assert.deepEqual(readdirSync(paths.upkeep), []);
+});

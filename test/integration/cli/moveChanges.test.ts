@@ -1,0 +1,160 @@
+/** Tests how a move finds differences and groups them into transactions. */
+
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import fc from "fast-check";
+import {
+  differences,
+  transactions,
+  type Change,
+  type Entry,
+  type Pages,
+} from "../../../scripts/cli/migration/changes.ts";
+import { introduction, obstacle, type Facts } from "../../../scripts/cli/migration/facts.ts";
+import { accessOf } from "../../../scripts/cli/commands/move.ts";
+
+type State = Map<string, string>;
+
+const change = (key: string, value: string | undefined): Change => ({
+  key: Buffer.from(key),
+  value: value === undefined ? undefined : Buffer.from(value),
+  lease: "0",
+});
+
+function apply(state: State, changes: readonly Change[]): void {
+  for (const { key, value } of changes) {
+    if (value === undefined) state.delete(key.toString());
+    else state.set(key.toString(), value.toString());
+  }
+}
+
+const text = ({ length }: { length: number }) =>
+  fc.string({ unit: fc.constantFrom("a", "b", "c", "é", "\0"), maxLength: length });
+
+/** What an etcd answers, in pages of some keys. */
+async function* entries(state: State, size = 3): AsyncGenerator<Entry[], undefined> {
+  const sorted = [...state]
+    .map(([key, value]) => ({ key: Buffer.from(key), value: Buffer.from(value), lease: "0" }))
+    .sort((a, b) => Buffer.compare(a.key, b.key));
+  for (let at = 0; at <= sorted.length; at += size)
+    yield await Promise.resolve(sorted.slice(at, at + size));
+}
+
+async function found(wanted: Pages, there: Pages) {
+  const all: Change[] = [];
+  for await (const { changes } of differences(wanted, there)) all.push(...changes);
+  return all;
+}
+
+describe("transactions", () => {
+  const limits = { operations: 5, bytes: 500 };
+  const commits = fc.array(
+    fc.record({
+      size: fc.integer({ min: 1, max: 8 }),
+      first: fc.integer({ min: 0, max: 9 }),
+      length: fc.constantFrom(undefined, 1, 100, 400),
+    }),
+    { maxLength: 12 },
+  );
+  const described = (state: State): string =>
+    [...state]
+      .map(([key, value]) => `${key}=${value}`)
+      .sort()
+      .join(",");
+
+  it("stay within the limits, and where possible end at the state of one revision", () => {
+    fc.assert(
+      fc.property(commits, (all) => {
+        const groups = all.map(({ size, first, length }, at) =>
+          Array.from({ length: size }, (_, index) =>
+            change(`k${first + index}`, length === undefined ? undefined : `${at}`.padEnd(length)),
+          ),
+        );
+        const wanted: State = new Map();
+        const revisions = new Set(
+          groups.map((group) => {
+            apply(wanted, group);
+            return described(wanted);
+          }),
+        );
+        const fits = all.every(
+          ({ size, length = 0 }) =>
+            size <= limits.operations && size * (length + 40) <= limits.bytes,
+        );
+        const state: State = new Map();
+        for (const each of transactions(groups, limits)) {
+          assert.ok(each.length <= limits.operations);
+          assert.equal(new Set(each.map(({ key }) => key.toString())).size, each.length);
+          const size = each.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
+          assert.ok(size <= limits.bytes);
+          apply(state, each);
+          if (fits) assert.ok(revisions.has(described(state)));
+        }
+        assert.equal(described(state), described(wanted));
+      }),
+      { numRuns: 500 },
+    );
+  });
+});
+
+describe("differences", () => {
+  it("turn one state into the other, and there are none when both are equal", async () => {
+    const states = fc.dictionary(text({ length: 3 }), text({ length: 1 }), { maxKeys: 20 });
+    await fc.assert(
+      fc.asyncProperty(states, states, async (one, other) => {
+        const [wanted, there] = [new Map(Object.entries(one)), new Map(Object.entries(other))];
+        apply(there, await found(entries(wanted), entries(there, 2)));
+        assert.deepEqual([...there].sort(), [...wanted].sort());
+        assert.deepEqual(await found(entries(wanted), entries(there)), []);
+      }),
+      { numRuns: 200 },
+    );
+  });
+  it("include leases", async () => {
+    const leased = async function* (lease: string): AsyncGenerator<Entry[], undefined> {
+      yield await Promise.resolve([{ key: Buffer.from("a"), value: Buffer.from("b"), lease }]);
+    };
+    assert.equal((await found(leased("7"), leased("0")))[0]?.lease, "7");
+  });
+});
+
+describe("before it begins", () => {
+  const facts: Facts = {
+    from: { version: "3.5.36", revision: 5_000_000n, keys: 9 },
+    to: { version: "3.6.17", revision: 7n, keys: 0 },
+    isKubernetes: true,
+    hasUsers: false,
+  };
+  it("lists what is not copied", () => {
+    assert.match(introduction(facts, false), /Not copied: the history, users and roles\./);
+    assert.match(introduction(facts, false), /corrupt cluster/);
+    assert.doesNotMatch(introduction(facts, true), /corrupt cluster/);
+  });
+  it("refuses to give Kubernetes lower revisions than before", () => {
+    assert.match(obstacle(facts) ?? "", /from revision 5000000 to 7: raise/);
+    assert.equal(obstacle({ ...facts, isKubernetes: false }), undefined);
+    const raised = { ...facts.to, revision: 1_000_000_007n };
+    assert.equal(obstacle({ ...facts, to: raised }), undefined);
+  });
+});
+
+describe("the other etcd's address and certificates", () => {
+  it("are given as for etcdctl", () => {
+    const { endpoints, credentials, auth } = accessOf("https://a,https://b:1", {
+      ETCDCTL_USER: "root:a:b",
+    });
+    assert.deepEqual(endpoints, ["https://a:2379", "https://b:1"]);
+    assert.ok(credentials !== undefined);
+    assert.deepEqual(auth, { username: "root", password: "a:b" });
+    const typed = accessOf("http://a", { ETCDCTL_USER: "root", ETCDCTL_PASSWORD: "c" });
+    assert.deepEqual(typed, {
+      endpoints: ["http://a:2379"],
+      auth: { username: "root", password: "c" },
+    });
+  });
+  for (const urls of ["", "a:2379", "https://a,http://b", "https://root:secret@a", "ftp://a"]) {
+    it(`is not ${JSON.stringify(urls)}`, () => {
+      assert.throws(() => accessOf(urls, {}), /expected https/);
+    });
+  }
+});

@@ -1,0 +1,186 @@
+/** Runs move.ts with real etcds, a fake `pulumi`, and a fake `ssh` that forwards ports. */
+
+import assert from "node:assert/strict";
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { delimiter, join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { execa } from "execa";
+import { defaultEtcd } from "../../../lab/toolchain/artifacts.ts";
+import { testAuthority, type Pem } from "../../support/agent/agentSupport.ts";
+import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
+import { programsOf } from "../../support/etcd/etcdPrograms.ts";
+import { outputs } from "../../support/operatorStack.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "etcd-move-command-"));
+const script = fileURLToPath(new URL("../../../scripts/operator/move.ts", import.meta.url));
+const ownAddress = "127.92.3.1";
+const password = "a password of theirs";
+
+const ssh = `#!${process.execPath}
+const { connect, createServer } = require("node:net");
+const words = process.argv.slice(2);
+for (const [at, word] of words.entries()) {
+  if (word !== "-L") continue;
+  const [host, port, address, remote] = words[at + 1].split(":");
+  createServer((here) => {
+    const there = connect(Number(remote), address);
+    for (const [one, other] of [[here, there], [there, here]]) one.on("error", () => other.destroy()).pipe(other);
+  }).listen(Number(port), host);
+}
+`;
+
+let etcd: EtcdProcesses;
+let own: Member;
+let other: Member;
+let environment: Record<string, string>;
+
+function file(name: string, text: string, mode = 0o600): string {
+  const path = join(folder, name);
+  writeFileSync(path, text, { mode });
+  return path;
+}
+
+before(async () => {
+  const programs = (await programsOf(defaultEtcd)) ?? "";
+  etcd = new EtcdProcesses(join(folder, "data"), programs, "127.92.3.2");
+  const authority = await testAuthority("both");
+  const ca = file("ca.crt", authority.certificate);
+  const files = ({ certificate, key }: Pem, name: string) => [
+    "--trusted-ca-file",
+    ca,
+    "--client-cert-auth",
+    "--cert-file",
+    file(`${name}.crt`, certificate),
+    "--key-file",
+    file(`${name}.key`, key),
+  ];
+  [own, other] = [await etcd.member("own"), await etcd.member("other")];
+  const [forOwn, forOther, client] = [
+    await authority.sign("m1", ["localhost"]),
+    await authority.sign("other", ["127.92.3.3"]),
+    await authority.sign("client", []),
+  ];
+  // What the test itself asks has a listener without TLS.
+  const listen = (member: Member, address: string, pem: Pem): void => {
+    etcd.start(member, [member], "new", [
+      "--listen-client-urls",
+      `${member.clientUrl},https://${address}:2379`,
+      "--bcrypt-cost",
+      "4",
+      ...files(pem, member.name),
+    ]);
+  };
+  listen(own, ownAddress, forOwn);
+  listen(other, "127.92.3.3", forOther);
+  await Promise.all([etcd.serving(own), etcd.serving(other)]);
+
+  const bin = join(folder, "bin");
+  mkdirSync(bin);
+  const stack = {
+    ...outputs,
+    members: outputs.members.slice(0, 1).map((member) => ({ ...member, address: ownAddress })),
+    caCertificate: authority.certificate,
+    clientCertificate: client.certificate,
+    clientKey: client.key,
+  };
+  file("bin/pulumi", `#!/bin/sh\ncat ${file("outputs.json", JSON.stringify(stack))}\n`);
+  file("bin/ssh", ssh);
+  for (const name of ["pulumi", "ssh"]) chmodSync(join(bin, name), 0o755);
+  environment = {
+    PATH: `${bin}${delimiter}${programs}${delimiter}${process.env["PATH"] ?? ""}`,
+    NODE_NO_WARNINGS: "1",
+    ETCDCTL_CACERT: ca,
+    ETCDCTL_CERT: file("client.crt", client.certificate),
+    ETCDCTL_KEY: file("client.key", client.key),
+    ETCDCTL_USER: "root",
+    ETCDCTL_PASSWORD: password,
+  };
+  await etcd.put(other, "theirs", "1");
+  await etcd.etcdctl(other, "user", "add", `root:${password}`);
+  await etcd.etcdctl(other, "user", "grant-role", "root", "root");
+  await etcd.etcdctl(other, "auth", "enable");
+});
+
+after(async () => {
+  await etcd.end();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+const ask = async (member: Member, ...args: readonly string[]): Promise<string> =>
+  etcd.etcdctl(member, ...(member === other ? ["--user", `root:${password}`] : []), ...args);
+
+describe("move.ts", () => {
+  it("without a terminal, switches only when told so in advance", async () => {
+    const { exitCode, stderr } = await execa(
+      process.execPath,
+      [script, "--from", "https://127.92.3.3"],
+      { env: environment, reject: false, stdin: "ignore" },
+    );
+    assert.equal(exitCode, 2, stderr);
+    assert.match(stderr, /add --switch/);
+  });
+
+  it("moves in when Enter is pressed, with a user's password; Ctrl-C before that ends it", async () => {
+    const begin = () =>
+      execa(
+        "script",
+        ["-qec", `exec ${process.execPath} ${script} --from https://127.92.3.3`, "/dev/null"],
+        { env: environment, reject: false, stdin: "pipe", all: true },
+      );
+    const type = async (run: ReturnType<typeof begin>, key: string) => {
+      let said = "";
+      run.all.on("data", (chunk: Buffer) => {
+        said += chunk.toString();
+      });
+      for (let waited = 0; !said.includes("Press Enter to switch"); waited += 50) {
+        assert.ok(waited < 60_000, said);
+        await sleep(50);
+      }
+      run.stdin.write(key);
+      const { exitCode } = await run;
+      assert.ok(!said.includes(password));
+      return { exitCode, said };
+    };
+    const ended = await type(begin(), "\u0003");
+    assert.match(ended.said, /Not switched.*interrupted/s);
+    assert.equal(ended.exitCode, 1);
+    await ask(other, "put", "theirs", "2");
+
+    const { exitCode, said } = await type(begin(), "\n");
+    assert.equal(exitCode, 0, said);
+    assert.match(said, /users and roles \(access control is on there\)/);
+    assert.match(said, /Switched: 1 keys.*all keys are the same/s);
+    assert.equal(await ask(own, "get", "theirs", "--print-value-only"), "2");
+  });
+
+  it("moves out again", async () => {
+    await ask(own, "put", "theirs", "3");
+    await ask(other, "alarm", "disarm");
+    await ask(other, "del", "theirs");
+    const { exitCode, stderr } = await execa(
+      process.execPath,
+      [script, "--to", "https://127.92.3.3", "--switch"],
+      { env: environment, reject: false, stdin: "ignore" },
+    );
+    assert.equal(exitCode, 0, stderr);
+    assert.equal(await ask(other, "get", "theirs", "--print-value-only"), "3");
+    await assert.rejects(ask(own, "put", "theirs", "4"), /corrupt cluster/);
+    await ask(own, "alarm", "disarm");
+  });
+
+  it("takes a snapshot's file", async () => {
+    await ask(own, "del", "theirs");
+    const snapshot = join(folder, "snapshot.db");
+    await ask(other, "snapshot", "save", snapshot);
+    const { exitCode, stderr } = await execa(process.execPath, [script, "--from", snapshot], {
+      env: environment,
+      reject: false,
+      stdin: "ignore",
+    });
+    assert.equal(exitCode, 0, stderr);
+    assert.equal(await ask(own, "get", "theirs", "--print-value-only"), "3");
+  });
+});

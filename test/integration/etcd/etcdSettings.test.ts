@@ -1,0 +1,61 @@
+/** Tests that every minor version of etcd accepts all settings that the program generates for it. */
+
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { execa } from "execa";
+import {
+  ensureEtcd,
+  etcdModules,
+  etcdPrograms,
+  type EtcdVersion,
+} from "../../../lab/toolchain/artifacts.ts";
+import { etcdEnvironment } from "../../support/etcd/settingsLibrary.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "etcd-settings-"));
+process.on("exit", () => {
+  rmSync(folder, { recursive: true, force: true });
+});
+
+/** What etcd says until it misses the certificates, which are not there: by then it has read all of its settings. */
+async function said(version: EtcdVersion, settings: Record<string, string>): Promise<string> {
+  const programs = etcdPrograms(await ensureEtcd(version, () => undefined), version);
+  const outcome = await execa(join(programs, "etcd"), [], {
+    env: {
+      ...settings,
+      ETCD_DATA_DIR: join(folder, version),
+      ETCD_INITIAL_CLUSTER: "m1=https://127.0.0.1:2380",
+    },
+    extendEnv: false,
+    reject: false,
+    timeout: 60_000,
+    all: true,
+  });
+  return outcome.all;
+}
+
+const rendered = (version: string): Record<string, string> =>
+  etcdEnvironment({
+    version,
+    member: "m1",
+    address: "127.0.0.1",
+    backendQuotaGiB: 2,
+    grpcGateway: false,
+  });
+
+const missing = /creating peer listener failed.*no such file or directory/;
+
+for (const version of Object.keys(etcdModules) as EtcdVersion[]) {
+  test(`etcd ${version} knows all of its settings`, async () => {
+    const text = await said(version, rendered(version));
+    assert.match(text, missing);
+    assert.doesNotMatch(text, /unrecognized environment variable/);
+  });
+}
+
+test("another minor version's settings are detected", async () => {
+  const text = await said("3.7.3", rendered("3.5.36"));
+  assert.match(text, /unrecognized environment variable.*ETCD_EXPERIMENTAL/);
+});

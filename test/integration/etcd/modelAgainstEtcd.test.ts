@@ -1,0 +1,109 @@
+/**
+ * Compares the simulated etcd of test/model with the real one. Both get the same random member changes, starts with right and wrong lists,
+ * kills, lost data and alarms. Any difference in what they accept, in their errors or in the member list is a bug in the model. `make
+ * test-etcd` runs SEQUENCES for each minor, from SEED on.
+ */
+
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, describe, it } from "node:test";
+import fc from "fast-check";
+import { etcdModules, type EtcdVersion } from "../../../lab/toolchain/artifacts.ts";
+import { programsOf } from "../../support/etcd/etcdPrograms.ts";
+import { anyStep, Sequence, type Step } from "../../support/etcd/etcdSequence.ts";
+import { RealEtcds } from "../../support/etcd/realEtcds.ts";
+
+/** Without a number as many as begin within some seconds: `make test` has no more for this. */
+const wanted = process.env["SEQUENCES"];
+const sequences = Number(wanted ?? 40);
+const beginMs = wanted === undefined ? 15_000 : Infinity;
+const seed = Number(process.env["SEED"] ?? 1);
+
+/** So many run at the same time: mostly they wait for connections to become old enough for etcd. */
+const abreast = 4;
+
+/** Milliseconds after which a failure is not made smaller any more. */
+const shrinkingMs = 60_000;
+
+const base = mkdtempSync(join(tmpdir(), "etcd-model-"));
+after(() => {
+  rmSync(base, { recursive: true, force: true });
+});
+
+/** The sequences against one version. */
+class Runs {
+  readonly #version: EtcdVersion;
+  readonly #programs: string;
+  readonly #began = performance.now();
+  #failedAt = Infinity;
+  /** What was done. */
+  readonly count = { sequences: 0, steps: 0 };
+  /** What differed once, and not when it was done again: on a busy host members elect another leader at any time. */
+  readonly onlyOnce: string[] = [];
+
+  constructor(version: EtcdVersion, programs: string) {
+    this.#version = version;
+    this.#programs = programs;
+  }
+
+  /** Does some of them one after the other. */
+  async track(number: number): Promise<void> {
+    const property = fc.asyncProperty(
+      fc.integer({ min: 1, max: 3 }),
+      fc.array(anyStep, { maxLength: 12 }),
+      async (size, steps) => {
+        const now = performance.now();
+        if (now > this.#began + beginMs || now > this.#failedAt + shrinkingMs) return;
+        const difference = await this.#play(number, size, steps);
+        if (difference === undefined) return;
+        const again = await this.#play(number, size, steps);
+        if (again !== undefined) {
+          this.#failedAt = Math.min(this.#failedAt, performance.now());
+          throw new Error(again);
+        }
+        this.onlyOnce.push(difference);
+      },
+    );
+    await fc.assert(property, { seed: seed + number, numRuns: Math.ceil(sequences / abreast) });
+  }
+
+  /** Returns what was done and where the two differ, if they do. */
+  async #play(track: number, size: number, steps: readonly Step[]): Promise<string | undefined> {
+    const minor = Object.keys(etcdModules).indexOf(this.#version);
+    const folder = join(base, `${this.#version}-${track}`);
+    const real = new RealEtcds(folder, this.#programs, `127.96.${minor * abreast + track}`);
+    const sequence = new Sequence(real, this.#version);
+    try {
+      await sequence.run(size, steps);
+      this.count.sequences += 1;
+      this.count.steps += sequence.said.length;
+      return undefined;
+    } catch (error) {
+      const what = error instanceof Error ? error.message : String(error);
+      return `${sequence.said.join("\n")}\n${what}`;
+    } finally {
+      await real.end();
+    }
+  }
+}
+
+describe("the model's etcd behaves like a real one", { concurrency: true }, () => {
+  for (const version of Object.keys(etcdModules) as EtcdVersion[]) {
+    it(`etcd ${version}`, async (t) => {
+      const programs = await programsOf(version);
+      if (programs === undefined) {
+        t.skip("in make test-etcd");
+        return;
+      }
+      const runs = new Runs(version, programs);
+      const tracks = Array.from({ length: abreast }, (_, number) => runs.track(number));
+      await Promise.all(tracks);
+      const { sequences: done, steps } = runs.count;
+      t.diagnostic(
+        `${done} sequences of ${steps} steps from seed ${seed} on: no difference that repeats, ${runs.onlyOnce.length} that did not`,
+      );
+      for (const difference of runs.onlyOnce) t.diagnostic(`only once: ${difference}`);
+    });
+  }
+});

@@ -1,0 +1,124 @@
+/** Tests the disk faults of `make fault` on a real device. */
+
+import assert from "node:assert/strict";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { failWrites, fillDisks, loseUnsynced, stallVolumes } from "../../../lab/cli/fault/disks.ts";
+import type { Member } from "../../../lab/cli/fault/members.ts";
+import { Disks, nvmeNode } from "../../../lab/machines/disks.ts";
+import { waitFor } from "../../e2e/lab/support.ts";
+
+process.env["ETCD_LAB_NAME"] = "fdsk";
+const base = mkdtempSync(join(tmpdir(), "etcd-fault-disks-"));
+const root = join(base, "machine");
+const mount = join(root, "var/lib/etcd");
+const file = join(mount, "log");
+const disk = { id: "vol-0000fa17", sizeGiB: 1, encrypted: false };
+const device = "/dev/sdf";
+
+const run = (program: string, ...args: string[]): string =>
+  execFileSync(program, args, { encoding: "utf8", stdio: "pipe" });
+/** What is not synced stays in memory: the file system does not write it by itself within the time of a test. */
+const mountIt = (): string => run("mount", "-o", "commit=300", root + nvmeNode(device), mount);
+
+/** Writes, and waits until it is on the disk. */
+const written = (content: string): void => {
+  writeFileSync(file, content, { flush: true });
+};
+
+describe("a data volume", { timeout: 60_000 }, () => {
+  const disks = new Disks(join(base, "disks"));
+  const members: readonly Member[] = [
+    {
+      name: "m1",
+      zone: "a",
+      address: "10.42.0.1",
+      groupName: "m1",
+      machine: {
+        instanceId: "i-1",
+        pid: undefined,
+        root,
+        volumeId: disk.id,
+        volumeFile: disks.file(disk.id),
+      },
+    },
+  ];
+
+  before(async () => {
+    for (const folder of ["dev", "var/lib/etcd", "var/tmp"]) {
+      mkdirSync(join(root, folder), { recursive: true });
+    }
+    await disks.ensure(disk);
+    assert.equal(await disks.attach(disk, device, root), true);
+    run("mkfs.ext4", "-q", root + nvmeNode(device));
+    mountIt();
+  });
+
+  after(async () => {
+    run("umount", mount);
+    await disks.remove(disk.id);
+    rmSync(base, { recursive: true, force: true });
+  });
+
+  it("that stalls makes writers wait, and loses nothing", async () => {
+    written("old");
+    const goOn = await stallVolumes(members);
+    const writer = spawn("bash", ["-c", 'echo new > "$1"; sync "$1"', "bash", file]);
+    const ended = once(writer, "exit");
+    try {
+      await waitFor("a writer that waits for the disk", 10, () => {
+        const status = readFileSync(`/proc/${String(writer.pid)}/status`, "utf8");
+        return Promise.resolve(/^State:\tD/m.test(status) ? true : undefined);
+      });
+      assert.equal(writer.exitCode, null);
+    } finally {
+      await goOn();
+    }
+    assert.deepEqual(await ended, [0, null]);
+    assert.equal(readFileSync(file, "utf8"), "new\n");
+  });
+
+  it("that is full takes no byte, until there is space again", async () => {
+    const makeRoom = await fillDisks(members, "data");
+    try {
+      assert.throws(() => {
+        writeFileSync(join(mount, "more"), "x".repeat(4096));
+      }, /ENOSPC/);
+    } finally {
+      await makeRoom();
+    }
+    written("x".repeat(100_000_000));
+  });
+
+  it("whose power fails keeps what was synced, and nothing else", async () => {
+    written("acknowledged");
+    writeFileSync(join(mount, "later"), "not synced");
+    await loseUnsynced(members);
+    assert.throws(() => {
+      written("more");
+    }, /EIO/);
+    run("umount", mount);
+    mountIt();
+    assert.equal(readFileSync(file, "utf8"), "acknowledged");
+    assert.throws(() => readFileSync(join(mount, "later")), /ENOENT/);
+  });
+
+  it("that fails to write returns errors, and works again once it is remounted", async () => {
+    written("old");
+    const repair = await failWrites(members);
+    try {
+      assert.throws(() => {
+        written("new");
+      }, /EIO|EROFS/);
+    } finally {
+      await repair();
+    }
+    run("umount", mount);
+    mountIt();
+    written("newer");
+  });
+});

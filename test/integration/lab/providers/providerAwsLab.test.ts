@@ -1,0 +1,600 @@
+/** Tests that the lab's aws provider creates, reads, updates, imports and deletes each resource type. */
+
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, describe, test } from "node:test";
+
+import { aws } from "../../../../lab/providers/aws/provider.ts";
+import { Asset, Secret, type Value, type Values } from "../../../../lab/providers/shared/value.ts";
+import {
+  clientsOf,
+  region,
+  startTestLab,
+  type TestLab,
+} from "../../../support/lab/frontSupport.ts";
+import { halfMade, ProviderClient, type Kept } from "../../../support/lab/providerClient.ts";
+
+let lab: TestLab;
+let provider: ProviderClient;
+let folder: string;
+before(async () => {
+  lab = await startTestLab();
+  process.env["AWS_ENDPOINT_URL"] = lab.lab.endpoint;
+  provider = await ProviderClient.start(aws, { region });
+  folder = mkdtempSync(join(tmpdir(), "etcd-cluster-aws-"));
+});
+after(async () => {
+  provider.stop();
+  await lab.stop();
+  rmSync(folder, { recursive: true });
+});
+
+const type = {
+  vpc: "aws:ec2/vpc:Vpc",
+  subnet: "aws:ec2/subnet:Subnet",
+  gateway: "aws:ec2/internetGateway:InternetGateway",
+  table: "aws:ec2/routeTable:RouteTable",
+  route: "aws:ec2/route:Route",
+  association: "aws:ec2/routeTableAssociation:RouteTableAssociation",
+  eip: "aws:ec2/eip:Eip",
+  nat: "aws:ec2/natGateway:NatGateway",
+  endpoint: "aws:ec2/vpcEndpoint:VpcEndpoint",
+  securityGroup: "aws:ec2/securityGroup:SecurityGroup",
+  ingress: "aws:vpc/securityGroupIngressRule:SecurityGroupIngressRule",
+  egress: "aws:vpc/securityGroupEgressRule:SecurityGroupEgressRule",
+  eni: "aws:ec2/networkInterface:NetworkInterface",
+  template: "aws:ec2/launchTemplate:LaunchTemplate",
+  group: "aws:autoscaling/group:Group",
+  keyPair: "aws:ec2/keyPair:KeyPair",
+  volume: "aws:ebs/volume:Volume",
+  attachment: "aws:ec2/volumeAttachment:VolumeAttachment",
+  instance: "aws:ec2/instance:Instance",
+  role: "aws:iam/role:Role",
+  rolePolicy: "aws:iam/rolePolicy:RolePolicy",
+  profile: "aws:iam/instanceProfile:InstanceProfile",
+  key: "aws:kms/key:Key",
+  alias: "aws:kms/alias:Alias",
+  parameter: "aws:ssm/parameter:Parameter",
+  bucket: "aws:s3/bucket:Bucket",
+  versioning: "aws:s3/bucketVersioning:BucketVersioning",
+  publicAccess: "aws:s3/bucketPublicAccessBlock:BucketPublicAccessBlock",
+  ownership: "aws:s3/bucketOwnershipControls:BucketOwnershipControls",
+  lifecycle: "aws:s3/bucketLifecycleConfiguration:BucketLifecycleConfiguration",
+  object: "aws:s3/bucketObjectv2:BucketObjectv2",
+  zone: "aws:route53/zone:Zone",
+  record: "aws:route53/record:Record",
+  balancer: "aws:lb/loadBalancer:LoadBalancer",
+  targets: "aws:lb/targetGroup:TargetGroup",
+  target: "aws:lb/targetGroupAttachment:TargetGroupAttachment",
+  listener: "aws:lb/listener:Listener",
+} as const;
+
+/** Everything made by one test, in order. */
+class Made {
+  private readonly all: { type: string; kept: Kept }[] = [];
+
+  /** Creates, and insists that another look finds nothing changed, nor one after other tags were set. */
+  async make(token: string, args: Values): Promise<Kept> {
+    const kept = await provider.create(token, args);
+    this.all.push({ type: token, kept });
+    const read = await provider.read(token, kept);
+    assert.deepEqual(read?.inputs, kept.inputs, `${token}: read back`);
+    assert.equal((await provider.diff(token, kept, args)).changed, false, `${token}: diff`);
+    if (takesTags(token)) await retag(token, kept, args);
+    return kept;
+  }
+
+  /** Deletes everything, newest first; each is gone afterwards, and deleting it once more does no harm. */
+  async unmake(): Promise<void> {
+    for (const { type: token, kept } of this.all.toReversed()) {
+      await provider.delete(token, kept);
+      assert.equal(await provider.read(token, kept), undefined, `${token}: gone`);
+      await provider.delete(token, kept);
+    }
+  }
+}
+
+function takesTags(token: string): boolean {
+  return aws.resources.some(
+    ({ type: one, fields }) => one === token && fields["tags"]?.kind === "map",
+  );
+}
+
+/** Other tags, and then the first ones again: each time nothing is left to change. */
+async function retag(token: string, kept: Kept, args: Values): Promise<void> {
+  let now = kept;
+  for (const wanted of [{ ...args, tags: { retagged: "yes" } }, args]) {
+    now = await provider.update(token, now, wanted);
+    assert.deepEqual(now.state["tagsAll"], wanted["tags"] ?? {}, `${token}: tags`);
+    assert.equal((await provider.diff(token, now, wanted)).changed, false, `${token}: tags settle`);
+  }
+}
+
+function text(kept: Kept, key: string): string {
+  const value: Value | undefined = kept.state[key];
+  assert.ok(typeof value === "string" && value !== "", `${key} is ${JSON.stringify(value)}`);
+  return value;
+}
+
+void describe("aws: a network", () => {
+  void test("from the VPC to the NAT gateway, and back", async () => {
+    const made = new Made();
+    const vpcArgs = { cidrBlock: "10.42.0.0/16", enableDnsHostnames: true, tags: { Name: "net" } };
+    const vpc = await made.make(type.vpc, vpcArgs);
+    assert.match(text(vpc, "arn"), /^arn:aws:ec2:eu-central-1:123456789012:vpc\/vpc-/);
+    text(vpc, "mainRouteTableId");
+    const imported = await provider.read(type.vpc, { id: vpc.id });
+    assert.equal(imported?.inputs["cidrBlock"], "10.42.0.0/16");
+    assert.deepEqual(imported.inputs["tags"], { Name: "net" });
+
+    const vpcId = vpc.id;
+    const gateway = await made.make(type.gateway, { vpcId });
+    const availabilityZone = "eu-central-1a";
+    const subnetArgs = { vpcId, availabilityZone, cidrBlock: "10.42.0.0/20" };
+    const subnet = await made.make(type.subnet, subnetArgs);
+    const table = await made.make(type.table, { vpcId });
+    const destinationCidrBlock = "0.0.0.0/0";
+    const routeArgs = { routeTableId: table.id, destinationCidrBlock, gatewayId: gateway.id };
+    const route = await made.make(type.route, routeArgs);
+    assert.equal(route.id, `r-${table.id}1080289494`);
+    await made.make(type.association, { subnetId: subnet.id, routeTableId: table.id });
+    await made.make(type.endpoint, {
+      vpcId,
+      serviceName: "com.amazonaws.eu-central-1.s3",
+      routeTableIds: [table.id],
+    });
+    const address = await made.make(type.eip, { domain: "vpc" });
+    const nat = await made.make(type.nat, { subnetId: subnet.id, allocationId: address.id });
+    assert.equal(text(nat, "publicIp"), text(address, "publicIp"));
+    // The NAT gateway's interface now has the address, which is no change by the user.
+    const read = await provider.read(type.eip, address);
+    assert.deepEqual(read?.inputs, address.inputs);
+
+    const tagged = await provider.update(type.vpc, vpc, { ...vpcArgs, tags: { other: "1" } });
+    assert.deepEqual(tagged.state["tagsAll"], { other: "1" });
+    await made.unmake();
+  });
+
+  void test("a subnet with something in it is deleted as soon as that has gone", async () => {
+    const made = new Made();
+    const vpc = await made.make(type.vpc, { cidrBlock: "10.43.0.0/16" });
+    const subnet = await made.make(type.subnet, {
+      vpcId: vpc.id,
+      availabilityZone: "eu-central-1a",
+      cidrBlock: "10.43.0.0/20",
+    });
+    const eni = await provider.create(type.eni, { subnetId: subnet.id });
+    const deletion = provider.delete(type.subnet, subnet);
+    await provider.delete(type.eni, eni);
+    await deletion;
+    await made.unmake();
+  });
+});
+
+void describe("aws: refresh", () => {
+  void test("changes and deletions outside Pulumi are found, and undone by the next update", async () => {
+    const made = new Made();
+    const vpcArgs = { cidrBlock: "10.44.0.0/16", enableDnsHostnames: true };
+    const vpc = await made.make(type.vpc, vpcArgs);
+    const args = { vpcId: vpc.id };
+    const gateway = await made.make(type.gateway, args);
+    const { ec2 } = clientsOf(lab.lab.endpoint);
+    const detach = { InternetGatewayId: gateway.id, VpcId: vpc.id };
+    await ec2.detachInternetGateway(detach);
+    const found = await provider.read(type.gateway, gateway);
+    assert.ok(found !== undefined && !("vpcId" in found.inputs));
+    const diff = await provider.diff(type.gateway, found, args);
+    assert.deepEqual(diff.details, { vpcId: "ADD" });
+    const repaired = await provider.update(type.gateway, found, args);
+    assert.equal(repaired.state["vpcId"], vpc.id);
+    await made.unmake();
+  });
+
+  void test("a resource that was created but not completed is kept, with the reason", async () => {
+    const args = { vpcId: "vpc-0123456789abcdef0" };
+    const error: unknown = await provider.create(type.gateway, args).then(
+      () => undefined,
+      (reason: unknown) => reason,
+    );
+    const half = halfMade(error);
+    assert.match(half?.id ?? "", /^igw-/);
+    assert.match(half?.reasons.join() ?? "", /InvalidVpcID\.NotFound/);
+    assert.equal(half?.state["vpcId"], args.vpcId);
+    await provider.delete(type.gateway, { id: half.id, inputs: {}, state: {} });
+  });
+
+  void test("an orphan is adopted by its id and the arguments it was made with", async () => {
+    const made = new Made();
+    const args = { cidrBlock: "10.45.0.0/16", enableDnsHostnames: true, tags: { Name: "a" } };
+    const vpc = await made.make(type.vpc, args);
+    const adopted = await provider.read(type.vpc, { id: vpc.id, inputs: vpc.inputs });
+    assert.deepEqual(adopted, vpc);
+    // Created, and killed before its host names were switched on.
+    const half = await provider.create(type.vpc, { cidrBlock: "10.46.0.0/16" });
+    const wanted = await provider.check(type.vpc, {
+      cidrBlock: "10.46.0.0/16",
+      enableDnsHostnames: true,
+    });
+    const found = await provider.read(type.vpc, { id: half.id, inputs: wanted });
+    assert.ok(found !== undefined);
+    const diff = await provider.diff(type.vpc, found, wanted);
+    assert.deepEqual(diff.details, { enableDnsHostnames: "UPDATE" });
+    await provider.delete(type.vpc, half);
+    await made.unmake();
+  });
+});
+
+void test("aws: security groups and what they guard", async () => {
+  const made = new Made();
+  const vpc = await made.make(type.vpc, { cidrBlock: "10.42.0.0/16" });
+  const vpcId = vpc.id;
+  const subnet = await made.make(type.subnet, {
+    vpcId,
+    availabilityZone: "eu-central-1a",
+    cidrBlock: "10.42.0.0/20",
+  });
+  const group = await made.make(type.securityGroup, { vpcId, name: "guards", description: "d" });
+  const other = await made.make(type.securityGroup, { vpcId, name: "others" });
+  const ports = { ipProtocol: "tcp", fromPort: 2379, toPort: 2380 };
+  const securityGroupId = group.id;
+  const fromBlock = { securityGroupId, ...ports, cidrIpv4: "10.0.0.0/8", description: "block" };
+  const rule = await made.make(type.ingress, fromBlock);
+  assert.match(rule.id, /^sgr-/);
+  const fromGroup = { securityGroupId, ...ports, referencedSecurityGroupId: other.id };
+  await made.make(type.ingress, fromGroup);
+  await made.make(type.egress, { securityGroupId, ...ports, cidrIpv4: "10.0.0.0/8" });
+  const eniArgs = { subnetId: subnet.id, securityGroups: [group.id], description: "member" };
+  const eni = await made.make(type.eni, eniArgs);
+  assert.match(text(eni, "privateIp"), /^10\.42\./);
+  const moved = await provider.update(type.eni, eni, { ...eniArgs, securityGroups: [other.id] });
+  assert.deepEqual(moved.state["securityGroups"], [other.id]);
+  await made.unmake();
+});
+
+void test("aws: keys, roles, parameters, volumes", async () => {
+  const made = new Made();
+  const key = await made.make(type.key, { description: "k", enableKeyRotation: true });
+  const keyId = text(key, "arn");
+  await made.make(type.alias, { name: "alias/etcd/test", targetKeyId: key.id });
+  const assumeRolePolicy = JSON.stringify({
+    Version: "2012-10-17",
+    Statement: [
+      { Effect: "Allow", Principal: { Service: "ec2.amazonaws.com" }, Action: "sts:AssumeRole" },
+    ],
+  });
+  const role = await made.make(type.role, { name: "machine", assumeRolePolicy });
+  const policy = JSON.stringify({
+    Version: "2012-10-17",
+    Statement: [{ Effect: "Allow", Action: "ec2:DescribeVolumes", Resource: "*" }],
+  });
+  const inline = await made.make(type.rolePolicy, { name: "own", role: role.id, policy });
+  assert.equal(inline.id, "machine:own");
+  await made.make(type.profile, { name: "machine", role: role.id });
+  const name = "/etcd/m1/server-key";
+  const parameterArgs = { name, type: "SecureString", keyId, value: new Secret("hidden") };
+  const parameter = await made.make(type.parameter, parameterArgs);
+  assert.ok(parameter.state["value"] instanceof Secret);
+  const value = new Secret("other");
+  const newer = await provider.update(type.parameter, parameter, { ...parameterArgs, value });
+  assert.equal(newer.state["version"], 2);
+  await assert.rejects(provider.create(type.parameter, parameterArgs), /ParameterAlreadyExists/);
+  const volumeArgs = {
+    availabilityZone: "eu-central-1a",
+    size: 10,
+    type: "gp3",
+    encrypted: true,
+    kmsKeyId: keyId,
+  };
+  const volume = await made.make(type.volume, volumeArgs);
+  const found = async (id: string) =>
+    (
+      await provider.invoke("aws:ebs/getEbsVolumes:getEbsVolumes", {
+        filters: [{ name: "volume-id", values: [id] }],
+      })
+    )["ids"];
+  assert.deepEqual([await found(volume.id), await found("vol-00000000")], [[volume.id], []]);
+  const bigger = await provider.update(type.volume, volume, { ...volumeArgs, size: 20 });
+  assert.equal(bigger.state["size"], 20);
+  await made.unmake();
+});
+
+void test("aws: a volume in a machine, which is stopped before the volume leaves it", async () => {
+  const made = new Made();
+  const vpc = await made.make(type.vpc, { cidrBlock: "10.42.0.0/16" });
+  const availabilityZone = "eu-central-1a";
+  const subnet = await made.make(type.subnet, {
+    ...{ vpcId: vpc.id, availabilityZone, cidrBlock: "10.42.0.0/20" },
+  });
+  const card = await made.make(type.eni, { subnetId: subnet.id });
+  const instance = await provider.create(type.instance, {
+    ami: "ami-0debia13amd640000",
+    instanceType: "t3.micro",
+    primaryNetworkInterface: { networkInterfaceId: card.id },
+    metadataOptions: { httpTokens: "required" },
+  });
+  const volume = await made.make(type.volume, { availabilityZone, size: 1, type: "gp3" });
+  const [instanceId, volumeId] = [instance.id, volume.id];
+  const deviceName = "/dev/sdf";
+  const stopInstanceBeforeDetaching = true;
+  const attachment = await made.make(type.attachment, {
+    ...{ deviceName, instanceId, volumeId, stopInstanceBeforeDetaching },
+  });
+  assert.equal(attachment.id, `${volumeId}:${instanceId}`);
+  await assert.rejects(
+    provider.create(type.attachment, { deviceName: "/dev/sdg", instanceId, volumeId }),
+    /VolumeInUse|already attached/,
+  );
+  await provider.delete(type.attachment, attachment);
+  const stopped = await provider.read(type.instance, instance);
+  assert.equal(stopped?.state["instanceState"], "stopped");
+  await provider.delete(type.instance, instance);
+  await made.unmake();
+});
+
+void test("aws: a bucket and what lies in it", async () => {
+  const made = new Made();
+  const bucketArgs = { bucket: "etcd-test-backup", forceDestroy: true, tags: { a: "1" } };
+  const bucket = await made.make(type.bucket, bucketArgs);
+  assert.equal(text(bucket, "arn"), "arn:aws:s3:::etcd-test-backup");
+  const retagged = await provider.update(type.bucket, bucket, { ...bucketArgs, tags: { b: "2" } });
+  assert.deepEqual(retagged.state["tagsAll"], { b: "2" });
+  await made.make(type.publicAccess, { bucket: bucket.id, blockPublicAcls: true });
+  const rule = { objectOwnership: "BucketOwnerEnforced" };
+  await made.make(type.ownership, { bucket: bucket.id, rule });
+  const versioningConfiguration = { status: "Enabled" };
+  const versioning = await provider.create(type.versioning, {
+    bucket: bucket.id,
+    versioningConfiguration,
+  });
+  const rules = [
+    {
+      id: "superseded",
+      status: "Enabled",
+      filter: { prefix: "backups/" },
+      noncurrentVersionExpiration: { noncurrentDays: 30 },
+    },
+  ];
+  await made.make(type.lifecycle, { bucket: bucket.id, rules });
+  const key = "config/m1/approved";
+  const args = { bucket: bucket.id, key, content: "one\n", contentType: "text/plain" };
+  const object = await made.make(type.object, args);
+  const changed = await provider.update(type.object, object, { ...args, content: "two\n" });
+  assert.notEqual(changed.state["versionId"], object.state["versionId"]);
+  // Larger than any buffer on the way, so that it is streamed.
+  const path = join(folder, "artifact");
+  writeFileSync(path, Buffer.alloc(12 * 1024 * 1024, "etcd"));
+  const source = new Asset({ hash: "h", path });
+  await made.make(type.object, { bucket: bucket.id, key: "artifacts/h", source });
+  // As Pulumi's own providers do: an error page is a file like any other.
+  const publisher = createServer((_, response) => response.writeHead(404).end("<html>gone</html>"));
+  await new Promise<void>((resolve) => publisher.listen(0, "127.0.0.1", resolve));
+  const { port } = publisher.address() as AddressInfo;
+  const remote = new Asset({ hash: "h", uri: `http://127.0.0.1:${port}/etcd.tar.gz` });
+  const page = { bucket: bucket.id, key: "artifacts/r", source: remote };
+  const { state } = await made.make(type.object, page);
+  assert.equal(state["etag"], createHash("md5").update("<html>gone</html>").digest("hex"));
+  publisher.close();
+  await provider.delete(type.versioning, versioning);
+  await made.unmake();
+});
+
+void test("aws: what machines are launched with", async () => {
+  const made = new Made();
+  await made.make(type.keyPair, {
+    keyName: "members",
+    publicKey: "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHUPbjGmOvYHcAfG4ic3LSuXXsTlYP1trWH3GDDQcB5R",
+  });
+  await made.make(type.template, {
+    name: "member",
+    imageId: "ami-0debia13amd640000",
+    instanceType: "t3.small",
+    updateDefaultVersion: true,
+    tagSpecifications: [{ resourceType: "instance", tags: { a: "1" } }],
+    tags: { a: "1" },
+  });
+  await made.unmake();
+});
+
+void test("aws: an existing name is refused, with AWS's code", async () => {
+  const made = new Made();
+  const vpc = await made.make(type.vpc, { cidrBlock: "10.42.0.0/16" });
+  const vpcId = vpc.id;
+  const subnet = (zone: string, cidrBlock: string) =>
+    made.make(type.subnet, { vpcId, availabilityZone: `${region}${zone}`, cidrBlock });
+  const a = await subnet("a", "10.42.0.0/20");
+  const b = await subnet("b", "10.42.16.0/20");
+  const key = await made.make(type.key, { description: "k" });
+  const launch = { imageId: "ami-0debia13amd640000", instanceType: "t3.small" };
+  const card = await made.make(type.eni, { subnetId: a.id });
+  const template = await made.make(type.template, {
+    ...{ name: "taken-template", ...launch },
+    networkInterfaces: [{ deviceIndex: 0, networkInterfaceId: card.id }],
+  });
+  const statement = {
+    ...{ Effect: "Allow", Principal: { Service: "ec2.amazonaws.com" }, Action: "sts:AssumeRole" },
+  };
+  const assumeRolePolicy = JSON.stringify({ Version: "2012-10-17", Statement: [statement] });
+  const publicKey =
+    "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHUPbjGmOvYHcAfG4ic3LSuXXsTlYP1trWH3GDDQcB5R";
+  const taken: [string, Values, Values, RegExp][] = [
+    [type.securityGroup, { vpcId, name: "taken" }, {}, /InvalidGroup\.Duplicate/],
+    [
+      type.template,
+      { name: "taken", ...launch },
+      { instanceType: "t3.large" },
+      /InvalidLaunchTemplateName\.AlreadyExistsException/,
+    ],
+    [
+      type.group,
+      {
+        ...{ name: "taken", minSize: 0, maxSize: 0, availabilityZones: [`${region}a`] },
+        launchTemplate: { id: template.id, version: "1" },
+      },
+      {},
+      /AlreadyExists/,
+    ],
+    [type.keyPair, { keyName: "taken", publicKey }, {}, /InvalidKeyPair\.Duplicate/],
+    [type.alias, { name: "alias/taken", targetKeyId: key.id }, {}, /AlreadyExistsException/],
+    [type.role, { name: "taken", assumeRolePolicy }, {}, /EntityAlreadyExists/],
+    [type.profile, { name: "taken" }, {}, /EntityAlreadyExists/],
+    [
+      type.balancer,
+      { name: "taken", loadBalancerType: "network", internal: true, subnets: [a.id] },
+      { subnets: [b.id] },
+      /already exists/,
+    ],
+    [
+      type.targets,
+      { name: "taken", vpcId, protocol: "TCP", port: 2379, targetType: "ip" },
+      { port: 2380 },
+      /already exists/,
+    ],
+    [type.bucket, { bucket: "etcd-test-taken" }, {}, /BucketAlreadyOwnedByYou/],
+  ];
+  for (const [token, args, other, code] of taken) {
+    await made.make(token, args);
+    await assert.rejects(provider.create(token, args), code, token);
+    await assert.rejects(provider.create(token, { ...args, ...other }), code, token);
+  }
+  await made.unmake();
+});
+
+void test("aws: a group waits for its new instance profile; an interface in use is refused at once", async () => {
+  const made = new Made();
+  const vpc = await made.make(type.vpc, { cidrBlock: "10.42.0.0/16" });
+  const subnet = await made.make(type.subnet, {
+    ...{ vpcId: vpc.id, availabilityZone: `${region}a`, cidrBlock: "10.42.0.0/20" },
+  });
+  const card = await made.make(type.eni, { subnetId: subnet.id });
+  const template = await made.make(type.template, {
+    ...{ name: "new-profile", imageId: "ami-0debia13amd640000", instanceType: "t3.small" },
+    iamInstanceProfile: { name: "new-profile" },
+    networkInterfaces: [{ deviceIndex: 0, networkInterfaceId: card.id }],
+  });
+  const statement = { Effect: "Allow", Action: "sts:AssumeRole" };
+  const principal = { Principal: { Service: "ec2.amazonaws.com" } };
+  await made.make(type.role, {
+    name: "new-profile",
+    assumeRolePolicy: JSON.stringify({
+      Version: "2012-10-17",
+      Statement: [{ ...statement, ...principal }],
+    }),
+  });
+  const profile = { name: "new-profile", role: "new-profile" };
+  const kept = await provider.create(type.profile, profile);
+  const group = await made.make(type.group, {
+    ...{ name: "new-profile", minSize: 1, maxSize: 1, availabilityZones: [`${region}a`] },
+    launchTemplate: { id: template.id, version: "1" },
+  });
+  assert.equal(group.state["metricsGranularity"], "1Minute");
+  const began = performance.now();
+  await assert.rejects(provider.delete(type.eni, card), /is currently in use/);
+  assert.ok(performance.now() - began < 5000, "it was tried again");
+  await provider.delete(type.profile, kept);
+  await made.unmake();
+});
+
+void test("aws: in us-east-1 creating one's own bucket again succeeds, so two stacks own it", async () => {
+  const east = await ProviderClient.start(aws, { region: "us-east-1" });
+  try {
+    const args = { bucket: "etcd-test-east" };
+    const first = await east.create(type.bucket, args);
+    const second = await east.create(type.bucket, args);
+    assert.equal(second.id, first.id);
+    await east.delete(type.bucket, first);
+  } finally {
+    east.stop();
+  }
+});
+
+void test("aws: objects are listed and read as by the real provider", async () => {
+  const made = new Made();
+  const bucket = "etcd-test-lookups";
+  await made.make(type.bucket, { bucket, forceDestroy: true });
+  const put = (key: string, contentType: string) =>
+    made.make(type.object, { bucket, key, contentType, content: `{"of":"${key}"}` });
+  await put("control/a.json", "application/json");
+  await put("control/b", "application/octet-stream");
+  await put("other", "text/plain; charset=utf-8");
+  const list = async (args: Values) =>
+    (await provider.invoke("aws:s3/getObjects:getObjects", { bucket, ...args }))["keys"];
+  assert.deepEqual(await list({}), ["control/a.json", "control/b", "other"]);
+  assert.deepEqual(await list({ prefix: "control/" }), ["control/a.json", "control/b"]);
+  assert.deepEqual(await list({ prefix: "control/", maxKeys: 1 }), ["control/a.json"]);
+  assert.deepEqual(await list({ prefix: "nothing/" }), []);
+  const read = (key: string, from = bucket) =>
+    provider.invoke("aws:s3/getObject:getObject", { bucket: from, key });
+  const { body, contentType, id } = await read("control/a.json");
+  assert.deepEqual(
+    [body, contentType, id],
+    ['{"of":"control/a.json"}', "application/json", `${bucket}/control/a.json`],
+  );
+  assert.equal((await read("other"))["body"], '{"of":"other"}');
+  assert.equal("body" in (await read("control/b")), false, "bytes are not text");
+  const missing = /reading S3 Bucket \(.+\) Object \(control\/c\): couldn't find resource/;
+  await assert.rejects(read("control/c"), missing);
+  await assert.rejects(read("control/c", "etcd-test-no-bucket"), missing);
+  await assert.rejects(
+    provider.invoke("aws:s3/getObjects:getObjects", { bucket: "etcd-test-no-bucket" }),
+    /listing S3 Bucket \(etcd-test-no-bucket\) Objects: .*NoSuchBucket/,
+  );
+  await made.unmake();
+});
+
+void test("aws: names and a balancer", async () => {
+  const made = new Made();
+  const vpc = await made.make(type.vpc, { cidrBlock: "10.42.0.0/16", enableDnsHostnames: true });
+  const vpcId = vpc.id;
+  const subnet = await made.make(type.subnet, {
+    vpcId,
+    availabilityZone: "eu-central-1a",
+    cidrBlock: "10.42.0.0/20",
+  });
+  const zone = await made.make(type.zone, { name: "etcd.internal", vpcs: [{ vpcId }] });
+  const recordArgs = {
+    zoneId: zone.id,
+    name: "m1.etcd.internal",
+    type: "A",
+    ttl: 60,
+    records: ["10.42.0.5"],
+  };
+  const record = await made.make(type.record, recordArgs);
+  assert.equal(record.id, `${zone.id}_m1.etcd.internal_A`);
+  const moved = await provider.update(type.record, record, { ...recordArgs, ttl: 30 });
+  assert.equal(moved.state["ttl"], 30);
+  await assert.rejects(provider.create(type.record, recordArgs), /InvalidChangeBatch/);
+  const group = await made.make(type.securityGroup, { vpcId, name: "balancer" });
+  const balancer = await made.make(type.balancer, {
+    name: "etcd-test",
+    loadBalancerType: "network",
+    internal: true,
+    subnets: [subnet.id],
+    securityGroups: [group.id],
+    enableCrossZoneLoadBalancing: true,
+  });
+  const targets = await made.make(type.targets, {
+    name: "etcd-test",
+    vpcId,
+    protocol: "TCP",
+    port: 2379,
+    targetType: "ip",
+    preserveClientIp: "false",
+    healthCheck: { protocol: "HTTP", port: "2381", path: "/readyz", interval: 5, timeout: 3 },
+    targetHealthStates: [{ enableUnhealthyConnectionTermination: false }],
+  });
+  const target = { targetGroupArn: targets.id, targetId: "10.42.0.5", port: 2379 };
+  await made.make(type.target, target);
+  await made.make(type.listener, {
+    loadBalancerArn: balancer.id,
+    protocol: "TCP",
+    port: 2379,
+    tcpIdleTimeoutSeconds: 350,
+    defaultActions: [{ type: "forward", targetGroupArn: targets.id }],
+  });
+  await made.unmake();
+});

@@ -1,0 +1,32 @@
+/** Tests that the lab's providers keep their compile cache. */
+
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+
+import { repository } from "../../../../lab/toolchain/engine.ts";
+import { eventually } from "../../../support/lab/frontSupport.ts";
+
+test("a provider keeps what Node compiled for it before Pulumi kills it", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "etcd-cluster-compiled-"));
+  const main = join(repository, "lab", "providers", "tls", "main.ts");
+  const provider = spawn(process.execPath, ["--disable-warning=ExperimentalWarning", main], {
+    env: { ...process.env, NODE_COMPILE_CACHE: folder },
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  const ended = once(provider, "exit");
+  try {
+    const [port] = (await once(provider.stdout, "data")) as [Buffer];
+    assert.match(port.toString(), /^\d+\n$/);
+    const kept = () => readdirSync(folder, { recursive: true }).length;
+    await eventually(() => (kept() > 100 ? true : undefined));
+  } finally {
+    provider.kill("SIGKILL");
+    await ended;
+    rmSync(folder, { recursive: true });
+  }
+});

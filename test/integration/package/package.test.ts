@@ -1,0 +1,181 @@
+/** Tests the contents of the npm package. */
+
+import assert from "node:assert/strict";
+import { execFileSync, spawnSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { after, before, describe, test } from "node:test";
+import { fileURLToPath } from "node:url";
+import { pack, unpack } from "../../e2e/projects/harness/packed.ts";
+import { shown, template } from "../../e2e/projects/harness/project.ts";
+
+const repository = join(dirname(fileURLToPath(import.meta.url)), "../../..");
+const modules = join(repository, "node_modules");
+const golden = join(repository, "test/integration/package/golden/package.txt");
+const scratch = mkdtempSync(join(tmpdir(), "etcd-package-"));
+const own = join(scratch, "node_modules", "etcd-cluster");
+
+/** A project that uses the package, as strict as TypeScript gets; its peers are those of this checkout. */
+const consumer = `import { Egress, EtcdCluster, type EtcdClusterArgs } from "etcd-cluster";
+
+const args: EtcdClusterArgs = {
+  region: "eu-central-1",
+  adminCidrs: ["192.0.2.1/32"],
+  size: undefined,
+  egress: Egress.natPerZone,
+};
+const cluster = new EtcdCluster("consumer", args);
+export const { clientEndpoints, health } = cluster;
+export const certificate = cluster.issueClientCertificate("app").certificatePem;
+`;
+
+/** The strictest settings of a consumer; libraries are checked as well, because this package is one. */
+const settings = {
+  module: "nodenext",
+  moduleResolution: "nodenext",
+  target: "es2023",
+  types: ["node"],
+  typeRoots: [join(modules, "@types")],
+  strict: true,
+  noUncheckedIndexedAccess: true,
+  exactOptionalPropertyTypes: true,
+  skipLibCheck: false,
+  noEmit: true,
+};
+
+/** Such projects, by the name of their folder: until March 2026, and since. */
+const projects = {
+  commonjs: { ...template, module: "commonjs", moduleResolution: "node" },
+  nodenext: template,
+};
+
+/** The TypeScript that they bring. */
+const typescript5 = join(repository, "test/e2e/projects/node_modules/typescript");
+
+/**
+ * Starts a project's program as Pulumi does where the project brings no ts-node: with the one inside of @pulumi/pulumi. In the engine's
+ * place are the unit tests' mocks.
+ */
+const start = `
+  const { answers, outputs } = require(${JSON.stringify(join(repository, "test/support/awsMocks.ts"))});
+  const { runtime } = require("@pulumi/pulumi");
+  require("@pulumi/pulumi/vendor/ts-node@7.0.1").register({
+    compiler: ${JSON.stringify(typescript5)},
+    project: "tsconfig.json",
+  });
+  const newResource = ({ type, name, inputs, custom }) => {
+    const { id = name, ...made } = custom ? outputs[type](name, inputs) : {};
+    return { id, state: { ...inputs, ...made } };
+  };
+  const call = ({ token, inputs }) => answers[token](inputs);
+  runtime.setMocks({ newResource, call }).then(() => {
+    require("./index.ts").endpoints.apply((endpoints) => console.log(endpoints.join(" ")));
+  });`;
+
+/** The SDK takes a stack trace for every promise, and ts-node translates each. */
+const shortTraces = "--stack-trace-limit=1";
+
+function node(...args: readonly string[]): { status: number | null; said: string } {
+  return nodeIn(scratch, ...args);
+}
+
+function nodeIn(cwd: string, ...args: readonly string[]): { status: number | null; said: string } {
+  const env = { ...process.env, PULUMI_CONFIG: '{"aws:region":"eu-central-1"}' };
+  const outcome = spawnSync(process.execPath, args, { cwd, env, encoding: "utf8" });
+  return { status: outcome.status, said: outcome.stdout + outcome.stderr };
+}
+
+describe("the packed component", () => {
+  before(async () => {
+    await unpack(await pack(scratch), own);
+    for (const name of ["@pulumi", "zod"]) {
+      symlinkSync(join(modules, name), join(scratch, "node_modules", name));
+    }
+    mkdirSync(join(scratch, "node_modules", "@types"));
+    symlinkSync(join(modules, "@types/node"), join(scratch, "node_modules", "@types/node"));
+  });
+  after(() => {
+    rmSync(scratch, { recursive: true });
+  });
+
+  test("it has exactly these files", () => {
+    const files = execFileSync("find", [".", "-type", "f", "-printf", "%P\n"], {
+      cwd: own,
+      encoding: "utf8",
+    });
+    const list = `${files.trim().split("\n").sort().join("\n")}\n`;
+    if (process.env["UPDATE_GOLDEN"] === "1") writeFileSync(golden, list);
+    assert.equal(list, readFileSync(golden, "utf8"));
+  });
+
+  test("npm would publish it without corrections", () => {
+    const publish = ["publish", "--dry-run", "--ignore-scripts", "--json", "--loglevel=warn"];
+    const { status, stdout, stderr } = spawnSync("npm", publish, { cwd: own, encoding: "utf8" });
+    // It would also have to know who publishes.
+    const corrections = stderr.replaceAll(/^npm warn (?!publish (?!.* logged in )).*\n/gm, "");
+    assert.deepEqual([status, corrections], [0, ""]);
+    type Published = Record<"etcd-cluster", { files: { path: string }[] }>;
+    const paths = (JSON.parse(stdout) as Published)["etcd-cluster"].files.map(({ path }) => path);
+    for (const file of ["LICENSE", "README.md", "CHANGELOG.md"])
+      assert.ok(paths.includes(file), file);
+  });
+
+  test("a strict TypeScript project compiles with it", () => {
+    writeFileSync(join(scratch, "consumer.ts"), consumer);
+    writeFileSync(join(scratch, "tsconfig.json"), JSON.stringify({ compilerOptions: settings }));
+    assert.deepEqual(node(join(modules, "typescript/lib/tsc.js"), "-p", scratch), {
+      status: 0,
+      said: "",
+    });
+  });
+
+  for (const [name, compilerOptions] of Object.entries(projects)) {
+    test(`the programs of the READMEs compile and run in Pulumi's own template, ${name}`, () => {
+      const project = join(scratch, name);
+      mkdirSync(project);
+      const files = { "index.ts": "README.md", "component.ts": "components/README.md" };
+      for (const [file, page] of Object.entries(files)) {
+        writeFileSync(join(project, file), shown(page));
+      }
+      const settings = { compilerOptions, files: Object.keys(files) };
+      writeFileSync(join(project, "tsconfig.json"), JSON.stringify(settings));
+      assert.deepEqual(nodeIn(project, join(typescript5, "lib/tsc.js"), "--noEmit"), {
+        status: 0,
+        said: "",
+      });
+      assert.deepEqual(nodeIn(project, "--no-warnings", shortTraces, "-e", start), {
+        status: 0,
+        said: "https://10.42.0.11:2379 https://10.42.0.12:2379 https://10.42.0.13:2379\n",
+      });
+    });
+  }
+
+  test("it is imported by CommonJS and by ES modules, and importing it does nothing", () => {
+    const names = ["Egress", "EtcdCluster", "MemberRole", "RecoveryMode"];
+    const look = `
+      const required = require("etcd-cluster");
+      import("etcd-cluster").then((imported) => {
+        console.log(JSON.stringify([Object.keys(required), typeof imported.EtcdCluster]));
+      });`;
+    const { status, said } = node("-e", look);
+    assert.equal(status, 0, said);
+    const [found, kind] = JSON.parse(said) as [string[], string];
+    assert.deepEqual([found.sort(), kind], [names, "function"]);
+  });
+
+  test("it contains everything that machines run, and reads nothing outside itself and its peer dependencies", () => {
+    const look = `
+      const { agentArtifact, machineScript } = require(${JSON.stringify(join(own, "dist/artifacts/machineFiles.js"))});
+      require("etcd-cluster");
+      console.log(JSON.stringify([agentArtifact().path, machineScript("boot.sh"), machineScript("bastion.sh")]));`;
+    const allowed = [scratch, modules].map((folder) => `--allow-fs-read=${folder}`);
+    const { status, said } = node("--permission", "--no-warnings", ...allowed, "-e", look);
+    assert.equal(status, 0, said);
+    assert.deepEqual(JSON.parse(said), [
+      join(own, "dist/agent.tar.gz"),
+      readFileSync(join(repository, "scripts/machine/boot.sh"), "utf8"),
+      readFileSync(join(repository, "scripts/machine/bastion.sh"), "utf8"),
+    ]);
+  });
+});

@@ -1,0 +1,334 @@
+/** Previews the current program over clusters that earlier versions created. */
+
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterEach, beforeEach, describe, test } from "node:test";
+
+import { type VolumeType } from "@aws-sdk/client-ec2";
+import { parse, stringify } from "yaml";
+
+import { mergeConfig } from "../../../lab/cli/stackConfig.ts";
+import { repository } from "../../../lab/toolchain/engine.ts";
+import { clientsOf, region, startTestLab, type TestLab } from "../../support/lab/frontSupport.ts";
+import { RealEngine } from "../../support/lab/realEngine.ts";
+import {
+  bucketOf,
+  pastFolder,
+  readPast,
+  type PastCluster,
+  type PastState,
+} from "../../fixtures/stateFixture.ts";
+
+let lab: TestLab;
+let engine: RealEngine;
+beforeEach(async () => {
+  lab = await startTestLab();
+  engine = await RealEngine.create(lab.lab.endpoint);
+});
+afterEach(async () => {
+  await lab.stop();
+  engine.remove();
+});
+
+/** One step of a preview. */
+interface Step {
+  readonly op: string;
+  readonly urn: string;
+  /** By the paths of the arguments that differ. */
+  readonly detailedDiff?: Readonly<Record<string, unknown>> | null;
+  readonly oldState?: State;
+  readonly newState?: State;
+}
+
+interface State {
+  readonly inputs?: Readonly<Record<string, unknown>>;
+}
+
+/** A change that is intended. */
+interface Intended {
+  readonly op: string;
+  readonly type: string;
+  /** Logical names; without them, all of the type. A replacement or deletion needs them. */
+  readonly names?: RegExp;
+  /** The only arguments that may differ; without them, any. */
+  readonly only?: readonly string[];
+  readonly reason: string;
+}
+
+/** What this version may do to any cluster that runs. Everything else is an accident, or belongs in these lists with its reason. */
+const expected: readonly Intended[] = [
+  {
+    op: "replace",
+    type: "command:remote:Command",
+    names: /^etcd-m[123]-(wait|repair|converge|back|bootstrap|verify)$/,
+    reason: "nothing at AWS: the command runs again on its member, which applies what is new",
+  },
+  {
+    op: "replace",
+    type: "command:local:Command",
+    names: /^etcd-reach$/,
+    reason: "nothing at AWS: it asks again whether the bastion answers",
+  },
+  {
+    op: "replace",
+    type: "aws:s3/bucketObjectv2:BucketObjectv2",
+    names: /^etcd-(backup-artifact-agent|m[123]-config)$/,
+    reason: "a new agent, and documents that name it; the old objects stay in the bucket",
+  },
+  {
+    op: "update",
+    type: "aws:s3/bucketObjectv2:BucketObjectv2",
+    names: /^etcd-m[123]-wanted$/,
+    reason: "it names the new document",
+  },
+  {
+    op: "update",
+    type: "aws:iam/role:Role",
+    only: ["forceDetachPolicies"],
+    reason: "nothing at AWS: the provider reads it when it deletes the role",
+  },
+  { op: "update", type: "aws:cloudwatch/metricAlarm:MetricAlarm", reason: "texts and thresholds" },
+  { op: "update", type: "aws:cloudwatch/dashboard:Dashboard", reason: "the same figures" },
+];
+
+/** The recorded clusters that are older than 5541cc0. */
+const older: readonly string[] = ["a4414f4.json", "8a4a535.json"];
+
+/** What it may do to those as well. */
+const expectedOfOlder: readonly Intended[] = [
+  {
+    op: "update",
+    type: "command:remote:Command",
+    names: /^etcd-resize$/,
+    reason:
+      "another way to dial, and another bastion; the members are those that there are, so that it does nothing",
+  },
+  {
+    op: "create",
+    type: "command:local:Command",
+    reason: "nothing at AWS: it asks whether the bastion answers",
+  },
+  {
+    op: "replace",
+    type: "aws:ec2/instance:Instance",
+    names: /^etcd-bastion$/,
+    reason: "sshd's limits are in its boot script; its address and its host key stay",
+  },
+  {
+    op: "update",
+    type: "aws:s3/bucketObjectv2:BucketObjectv2",
+    names: /^etcd-backup-artifact-(etcd|node)$/,
+    reason: "the same files, now with the name of the key that encrypts them",
+  },
+  {
+    op: "create",
+    type: "aws:cloudwatch/metricAlarm:MetricAlarm",
+    names: /^etcd-monitoring-(m[123]-member-distrusted|journal-old)$/,
+    reason: "new alarms",
+  },
+  {
+    op: "create",
+    type: "etcd-cluster:index:Begun",
+    reason: "nothing at AWS: what a run leaves for the next one",
+  },
+  { op: "create", type: "etcd-cluster:index:Places", reason: "the same" },
+  {
+    op: "create",
+    type: "pulumi:index:Stash",
+    names: /^etcd-\S+-deletion-protection$/,
+    reason: "nothing at AWS: what keeps the cluster from being destroyed",
+  },
+  {
+    op: "create",
+    type: "aws:s3/bucketObjectv2:BucketObjectv2",
+    names: /^etcd-m[123]-wanted$/,
+    reason: "what a member follows until it has started once",
+  },
+  {
+    op: "update",
+    type: "aws:s3/bucketLifecycleConfiguration:BucketLifecycleConfiguration",
+    reason: "replaced reports and unfinished uploads go",
+  },
+  {
+    op: "update",
+    type: "aws:iam/rolePolicy:RolePolicy",
+    reason: "members upload in parts; the bastion may ask why a member has no machine",
+  },
+  {
+    op: "update",
+    type: "aws:ec2/launchTemplate:LaunchTemplate",
+    reason: "another boot script, for the members' next machines",
+  },
+  { op: "update", type: "aws:autoscaling/group:Group", reason: "the same" },
+  {
+    op: "update",
+    type: "aws:lb/targetGroup:TargetGroup",
+    reason: "members that are about to stop keep the connections that they have",
+  },
+];
+
+function isExpected(file: string, { op, urn, detailedDiff }: Step): boolean {
+  const [type, name] = kindAndName(urn);
+  return [...expected, ...(older.includes(file) ? expectedOfOlder : [])].some(
+    (one) =>
+      one.op === op &&
+      one.type === type &&
+      (one.names?.test(name) ?? true) &&
+      Object.keys(detailedDiff ?? {}).every((path) => one.only?.includes(path) ?? true),
+  );
+}
+
+/** `urn:pulumi:<stack>::<project>::<parent types>$<type>::<name>` */
+function kindAndName(urn: string): [string, string] {
+  const [, , types = "", name = ""] = urn.split("::");
+  return [types.split("$").at(-1) ?? "", name];
+}
+
+/** What a member's desired state says of its etcd and of its machine: with anything else, the one restarts, or the other is replaced. */
+function rollsFor(state: State | undefined): unknown {
+  const { etcd, artifacts, certificates, machine } = JSON.parse(
+    String(state?.inputs?.["content"]),
+  ) as {
+    readonly etcd: unknown;
+    readonly artifacts: { readonly etcd: unknown };
+    readonly certificates: Readonly<Record<"clientCa" | "peerCa", string>>;
+    readonly machine: Readonly<Record<"imageId" | "instanceType", string>>;
+  };
+  const { clientCa, peerCa } = certificates;
+  const { imageId, instanceType } = machine;
+  return { etcd, archive: artifacts.etcd, clientCa, peerCa, imageId, instanceType };
+}
+
+/** One line for the reader who decides whether a change is intended. */
+function told({ op, urn, detailedDiff }: Step): string {
+  return [op, ...kindAndName(urn), ...Object.keys(detailedDiff ?? {})].join(" ");
+}
+
+void describe("a new version changes no cluster by accident", () => {
+  for (const file of readdirSync(pastFolder)) {
+    void test(`one that ${file.replace(/\.json$/, "")} made`, async () => {
+      const steps = await previewOver(readPast(file));
+      assert.deepEqual(steps.filter((step) => !isExpected(file, step)).map(told), []);
+      const documents = steps.filter(({ urn }) => /-m\d-config$/.test(urn));
+      assert.equal(documents.length, 3);
+      for (const { oldState, newState } of documents) {
+        assert.deepEqual(rollsFor(newState), rollsFor(oldState), "it rolls its members");
+      }
+    });
+  }
+});
+
+void test("another rootVolumeSizeGiB is for new machines: the bastion keeps its disk, which could not shrink", async () => {
+  const file = "5541cc0.json";
+  const steps = await previewOver(readPast(file), { "etcd-cluster:rootVolumeSizeGiB": 10 });
+  assert.deepEqual(
+    steps
+      .filter((step) => !isExpected(file, step))
+      .map(({ op, urn }) => [op, ...kindAndName(urn)].join(" "))
+      .sort(),
+    ["aws:autoscaling/group:Group", "aws:ec2/launchTemplate:LaunchTemplate"].flatMap((type) =>
+      ["m1", "m2", "m3"].map((member) => `update ${type} etcd-${member}`),
+    ),
+  );
+});
+
+/** Everything that a preview of today's program over this cluster would change, with these settings changed. */
+async function previewOver(past: PastCluster, changed: object = {}): Promise<Step[]> {
+  const folder = join(engine.folder, "past");
+  mkdirSync(folder);
+  writeFileSync(join(folder, "Pulumi.yaml"), "name: etcd-cluster\nruntime: nodejs\n");
+  const run = async (cwd: string, args: string[], extra?: Record<string, string>) => {
+    const { failed, said, answer } = await engine.pulumi(cwd, [...args, "--stack", "dev"], extra);
+    assert.ok(!failed, said);
+    return answer;
+  };
+  await run(folder, ["stack", "init"]);
+  const salt = parse(readFileSync(join(folder, "Pulumi.dev.yaml"), "utf8")) as {
+    encryptionsalt: string;
+  };
+  const artifacts = {
+    node: { path: archive(folder, "node") },
+    etcd: { path: archive(folder, "etcd") },
+  };
+  const state = join(folder, "state.json");
+  writeFileSync(state, JSON.stringify(await settled(past, salt.encryptionsalt)));
+  await run(folder, ["stack", "import", "--file", state]);
+  const dev = parse(readFileSync(join(repository, "Pulumi.dev.yaml"), "utf8")) as {
+    config: object;
+  };
+  const tracked = stringify({ ...dev, config: { ...dev.config, ...changed } });
+  const config = join(folder, "config.yaml");
+  writeFileSync(config, mergeConfig(tracked, "etcd-cluster", salt.encryptionsalt, artifacts));
+  const answer = await run(repository, ["preview", "--json", "--config-file", config], {
+    NODE_OPTIONS: "--conditions=etcd-cluster-source",
+  });
+  const { steps, changeSummary } = JSON.parse(answer) as {
+    steps: Step[];
+    changeSummary: Readonly<Record<string, number>>;
+  };
+  const { resources } = past.state.deployment;
+  const { same = 0 } = changeSummary;
+  assert.ok(same > resources.length / 2, `only ${same} resources were found unchanged`);
+  return steps.filter(({ op }) => op !== "same");
+}
+
+/** Stands for the archive that the recorded cluster has in its bucket: Node and etcd have not changed. */
+function archive(folder: string, name: string): string {
+  const path = join(folder, `${name}.tar.gz`);
+  writeFileSync(path, name);
+  return path;
+}
+
+/** The hash by which the recorded cluster knows an archive. */
+function artifactOf({ deployment }: PastState, name: string): string {
+  const object = deployment.resources.find(({ urn }) => urn.endsWith(`-artifact-${name}`));
+  return String(object?.inputs?.["key"]).replace("artifacts/", "");
+}
+
+/**
+ * Gives the recorded cluster its place in this test's AWS, which chose other ids for what the program looks up: volumes and prefix lists.
+ * The state's secrets are encrypted for this stack.
+ */
+async function settled(past: PastCluster, salt: string): Promise<object> {
+  const { ec2, s3 } = clientsOf(lab.lab.endpoint);
+  const Bucket = bucketOf(past.state);
+  const LocationConstraint = region;
+  await s3.createBucket({ Bucket, CreateBucketConfiguration: { LocationConstraint } });
+  const ids = new Map<string, string>();
+  for (const { type, id = "", inputs = {} } of past.state.deployment.resources) {
+    if (type !== "aws:ebs/volume:Volume") continue;
+    const { availabilityZone, size, type: kind } = inputs as Record<string, string>;
+    const { VolumeId = "" } = await ec2.createVolume({
+      AvailabilityZone: availabilityZone,
+      Size: Number(size),
+      VolumeType: kind as VolumeType,
+    });
+    ids.set(id, VolumeId);
+  }
+  const { PrefixLists = [] } = await ec2.describePrefixLists({
+    Filters: [{ Name: "prefix-list-name", Values: [`com.amazonaws.${region}.s3`] }],
+  });
+  const here = (text: string): string =>
+    text
+      .replace(
+        /"hash":"[0-9a-f]+","path":"(node|etcd)\.tar\.gz"/g,
+        (_all, name: string) => `"hash":"${sha256(name)}","path":"${name}.tar.gz"`,
+      )
+      .replaceAll(artifactOf(past.state, "node"), sha256("node"))
+      .replaceAll(artifactOf(past.state, "etcd"), sha256("etcd"))
+      .replace(/\bvol-[0-9a-f]+/g, (id) => ids.get(id) ?? id)
+      .replace(/\bpl-[0-9a-f]+/g, PrefixLists[0]?.PrefixListId ?? "");
+  for (const [Key, content] of Object.entries(past.control)) {
+    const Body = here(content);
+    await s3.putObject({ Bucket, Key, Body, ContentType: "application/json" });
+  }
+  const { version, deployment } = JSON.parse(here(JSON.stringify(past.state))) as PastState;
+  const provider = { type: "passphrase", state: { salt } };
+  return { version, deployment: { ...deployment, secrets_providers: provider } };
+}
+
+function sha256(text: string): string {
+  return createHash("sha256").update(text).digest("hex");
+}

@@ -1,0 +1,80 @@
+/** Runs scripts/machine/reach.mjs as Pulumi does. */
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { createServer, type AddressInfo } from "node:net";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+
+import { command } from "../../../lab/providers/command/provider.ts";
+import { messageOf } from "../../../lab/providers/shared/errors.ts";
+import { ProviderClient } from "../../support/lab/providerClient.ts";
+import { freePort, silentPort } from "../../support/lab/providerSshd.ts";
+
+const script = readFileSync(
+  join(import.meta.dirname, "../../../scripts/machine/reach.mjs"),
+  "utf8",
+);
+
+let provider: ProviderClient;
+before(async () => {
+  provider = await ProviderClient.start(command, {});
+});
+after(() => {
+  provider.stop();
+});
+
+/** What the run says, or nothing when the bastion was reached. */
+async function reach(port: number): Promise<string> {
+  try {
+    await provider.create("command:local:Command", {
+      interpreter: [process.execPath, "--input-type=module"],
+      create: "-",
+      stdin: script,
+      addPreviousOutputInEnv: false,
+      environment: {
+        ETCD_BASTION_HOST: "127.0.0.1",
+        ETCD_BASTION_PORT: String(port),
+        ETCD_BASTION_ID: "i-0123",
+        ETCD_BASTION_REGION: "eu-central-1",
+        ETCD_ADMIN_CIDRS: "203.0.113.7/32",
+        ETCD_BASTION_SILENT_SECONDS: "1",
+        ETCD_BASTION_CLOSED_SECONDS: "4",
+      },
+    });
+    return "";
+  } catch (error) {
+    return messageOf(error);
+  }
+}
+
+void test("a bastion that refuses while it boots is waited for", async () => {
+  const port = await freePort();
+  const server = createServer((socket) => socket.end("SSH-2.0-OpenSSH_10.0\r\n"));
+  setTimeout(() => server.listen(port, "127.0.0.1"), 2000);
+  try {
+    assert.equal(await reach(port), "");
+    assert.equal((server.address() as AddressInfo).port, port);
+  } finally {
+    server.close();
+  }
+});
+
+void test("a bastion that stays closed has no host key: the message says where to read why", async () => {
+  assert.match(
+    await reach(await freePort()),
+    /exit status 1: running "-":\nThe bastion \(127.0.0.1\) refuses SSH.*get-console-output .*--instance-id i-0123 --region eu-central-1`$/,
+  );
+});
+
+void test("one that never answers: the message names adminCidrs, or a missing machine", async () => {
+  const silent = await silentPort();
+  try {
+    const said = await reach(silent.port);
+    assert.match(said, /does not answer on port \d+ from here\.\n- adminCidrs allows 203.0.113.7/);
+    assert.match(said, /describe-instance-status .*i-0123 .*\n?.*`pulumi up --refresh`/);
+    assert.match(said, /describe-vpc-block-public-access-options --region eu-central-1`.*bastion/);
+  } finally {
+    silent.stop();
+  }
+});

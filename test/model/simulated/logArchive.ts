@@ -1,0 +1,26 @@
+/** Simulates recovery from the journal. */
+
+import type { BackupFact } from "../../../scripts/agent/decisions/facts.ts";
+import type { Rank } from "../../../scripts/agent/cluster/logPosition.ts";
+import { acting, gone } from "../coroutines.ts";
+import { assembled } from "../logArchive.ts";
+import { read } from "../store.ts";
+import { WrongContent } from "./bucket.ts";
+
+/** Stands for `backup/journalSource.ts`. test/integration/agent/backup/logArchive.test.ts has the real one. */
+export async function assemble(
+  _bucket: unknown,
+  backup: BackupFact,
+  { dataDirectory }: { readonly dataDirectory: string },
+): Promise<{ readonly end: Rank; readonly problems: string[]; readonly unreadable: string[] }> {
+  const { world, machine } = acting();
+  await gone(read(world, machine.member, backup.key));
+  if (world.contents.get(backup.sha256)?.readable !== true) {
+    throw new WrongContent(`${backup.key} is not what it was`);
+  }
+  const { end, writes } = assembled(world, backup);
+  const sha256 = world.unique("sha");
+  world.contents.set(sha256, { writes, readable: true });
+  machine.files.set(dataDirectory, sha256);
+  return { end, problems: [], unreadable: [] };
+}

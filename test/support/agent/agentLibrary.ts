@@ -1,0 +1,112 @@
+/**
+ * Parts of the agent, bundled like the real agent, for tests that run them with real etcds. Every bundle is an agent of its own, with its own root folder; the functions that the tests use are declared here.
+ */
+
+import { createRequire } from "node:module";
+import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { buildSync } from "esbuild";
+
+/** What a log says. */
+export interface LogFacts {
+  readonly clusterId?: string;
+  readonly memberId?: string;
+  readonly term: bigint;
+  readonly index: bigint;
+  readonly commit: bigint;
+  readonly vote: string;
+  readonly snapshotIndex: bigint;
+  readonly votersAtCommit: readonly string[];
+  readonly learnersAtCommit: readonly string[];
+  readonly votersAtLast: readonly string[];
+  readonly learnersAtLast: readonly string[];
+  readonly tornTail: boolean;
+  readonly damage?: string;
+}
+
+/** What a database says. */
+export interface DatabaseFacts {
+  readonly term: bigint;
+  readonly consistentIndex: bigint;
+  readonly revision?: bigint;
+}
+
+/** A recovered survivor. */
+export interface Recovered {
+  readonly file: string;
+  readonly sha256: string;
+  readonly term: bigint;
+  readonly index: bigint;
+  readonly revision: bigint;
+}
+
+/** The agent's functions under test. */
+export interface AgentLibrary {
+  readLog(dataDirectory: string): Promise<LogFacts>;
+  copyLog(from: string, to: string, memberId: bigint): Promise<void>;
+  readDatabase(file: string): Promise<DatabaseFacts>;
+  checkDatabase(file: string, etcdFolder: string): Promise<string | undefined>;
+  recoverSurvivor(options: {
+    readonly dataDirectory: string;
+    readonly workFolder: string;
+    readonly etcdFolder: string;
+    readonly log: (line: string) => void;
+    readonly acceptDamage?: boolean;
+  }): Promise<Recovered>;
+}
+
+const repository = join(dirname(fileURLToPath(import.meta.url)), "../../..");
+const etcdClient = join(repository, "node_modules", "etcd3", "lib", "index.js");
+
+/** Bundles and loads them. */
+export function agentLibrary(): AgentLibrary {
+  return bundled([
+    "scripts/agent/adapters/datadir/wal/log",
+    "scripts/agent/adapters/datadir/wal/copy",
+    "scripts/agent/adapters/datadir/database",
+    "scripts/agent/recovery/snapshotFromWal",
+  ]) as AgentLibrary;
+}
+
+/** Replaces the log of a stopped etcd with the copy that recovery would make of it, in which every entry is committed. */
+export async function raiseCommit(agent: AgentLibrary, dataDirectory: string): Promise<void> {
+  const { memberId = "" } = await agent.readLog(dataDirectory);
+  const copy = join(dataDirectory, "copy");
+  const wal = join("member", "wal");
+  await agent.copyLog(dataDirectory, copy, BigInt(`0x${memberId}`));
+  rmSync(join(dataDirectory, wal), { recursive: true });
+  renameSync(join(copy, wal), join(dataDirectory, wal));
+  rmSync(copy, { recursive: true });
+}
+
+/** Everything that some of the program's files export. With a `root`, the agent's paths are under that folder instead of /. */
+export function bundled(files: readonly string[], root = ""): unknown {
+  const folder = mkdtempSync(join(tmpdir(), "etcd-agent-library-"));
+  const before = process.env["ETCD_AGENT_ROOT"];
+  process.env["ETCD_AGENT_ROOT"] = root;
+  try {
+    const { outputFiles } = buildSync({
+      stdin: {
+        contents: files.map((name) => `export * from "./${name}";`).join("\n"),
+        resolveDir: repository,
+      },
+      bundle: true,
+      // It reads files beside itself.
+      alias: { etcd3: etcdClient },
+      external: [etcdClient],
+      write: false,
+      platform: "node",
+      target: "node24",
+      format: "cjs",
+    });
+    const file = join(folder, "library.cjs");
+    writeFileSync(file, outputFiles[0]?.contents ?? "");
+    return createRequire(import.meta.url)(file);
+  } finally {
+    if (before === undefined) delete process.env["ETCD_AGENT_ROOT"];
+    else process.env["ETCD_AGENT_ROOT"] = before;
+    rmSync(folder, { recursive: true });
+  }
+}

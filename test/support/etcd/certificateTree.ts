@@ -1,0 +1,149 @@
+/** Certificates like the component's: a root signs authorities, and these sign the rest; and whether etcd accepts them. */
+
+import { connect } from "node:tls";
+// First: it makes the library usable.
+import { common, leafExtensions, newKey, type Key } from "../agent/agentSupport.ts";
+import * as x509 from "@peculiar/x509";
+
+async function asAuthority(key: Key): Promise<x509.Extension[]> {
+  return [
+    new x509.BasicConstraintsExtension(true, undefined, true),
+    await x509.SubjectKeyIdentifierExtension.create(key.pair.publicKey),
+  ];
+}
+
+/** An authority that a root has signed. */
+export interface SignedAuthority {
+  /** Its root-signed certificate, PEM: presented with every certificate, and revoked when it is dropped. */
+  readonly certificate: string;
+  /** Its self-signed certificate, PEM: what clients trust. */
+  readonly selfSigned: string;
+  /** A certificate for a key, followed by the authority's own, PEM. */
+  sign(name: string, key: Key, addresses?: readonly string[]): Promise<string>;
+}
+
+/** A root. */
+export interface Root {
+  readonly certificate: string;
+  authority(name: string): Promise<SignedAuthority>;
+  /** A certificate for a key, signed without an authority between, PEM. */
+  sign(name: string, key: Key): Promise<string>;
+}
+
+/** Makes a root. */
+export async function newRoot(name: string): Promise<Root> {
+  const key = await newKey();
+  const root = await x509.X509CertificateGenerator.createSelfSigned({
+    name: `CN=${name}`,
+    ...common(),
+    keys: key.pair,
+    extensions: await asAuthority(key),
+  });
+  return {
+    certificate: `${root.toString("pem")}\n`,
+    authority: async (subject) => newAuthority(subject, root, key),
+    sign: async (subject, own) => newLeaf(subject, own, [], `CN=${name}`, key),
+  };
+}
+
+async function newLeaf(
+  subject: string,
+  own: Key,
+  addresses: readonly string[],
+  issuer: string,
+  signer: Key,
+): Promise<string> {
+  const leaf = await x509.X509CertificateGenerator.create({
+    subject: `CN=${subject}`,
+    issuer,
+    ...common(),
+    publicKey: own.pair.publicKey,
+    signingKey: signer.pair.privateKey,
+    extensions: [
+      new x509.BasicConstraintsExtension(false, undefined, true),
+      ...leafExtensions(addresses),
+    ],
+  });
+  return `${leaf.toString("pem")}\n`;
+}
+
+async function newAuthority(
+  name: string,
+  root: x509.X509Certificate,
+  rootKey: Key,
+): Promise<SignedAuthority> {
+  const key = await newKey();
+  const signed = await x509.X509CertificateGenerator.create({
+    subject: `CN=${name}`,
+    issuer: root.subject,
+    ...common(),
+    publicKey: key.pair.publicKey,
+    signingKey: rootKey.pair.privateKey,
+    extensions: await asAuthority(key),
+  });
+  const selfSigned = await x509.X509CertificateGenerator.createSelfSigned({
+    name: `CN=${name}`,
+    keys: key.pair,
+    ...common(),
+    extensions: await asAuthority(key),
+  });
+  const certificate = `${signed.toString("pem")}\n`;
+  return {
+    certificate,
+    selfSigned: `${selfSigned.toString("pem")}\n`,
+    sign: async (subject, own, addresses = []) =>
+      `${await newLeaf(subject, own, addresses, `CN=${name}`, key)}${certificate}`,
+  };
+}
+
+/** What a caller presents and trusts, PEM. */
+export interface Caller {
+  readonly ca: string;
+  readonly cert: string;
+  readonly key: string;
+}
+
+/**
+ * Whether etcd admits a certificate on a client port (HTTP/2) or a peer port (HTTP/1.1): undefined, or why not. In TLS 1.3 the server checks the
+ * certificate after the client has finished its handshake, so only an answer proves that it was accepted.
+ */
+export async function turnedAway(
+  address: string,
+  port: 2379 | 2380,
+  caller: Caller,
+): Promise<string | undefined> {
+  const http2 = port === 2379;
+  return new Promise((resolve) => {
+    const socket = connect({
+      host: address,
+      port,
+      ...caller,
+      ...(http2 ? { ALPNProtocols: ["h2"] } : {}),
+    });
+    const end = (reason: string | undefined): void => {
+      socket.destroy();
+      resolve(reason);
+    };
+    socket.once("secureConnect", () => {
+      if (http2) {
+        // The preface, and empty settings.
+        socket.write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
+        socket.write(Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0]));
+      } else {
+        socket.write(`GET /version HTTP/1.1\r\nHost: ${address}\r\n\r\n`);
+      }
+    });
+    socket.once("data", () => {
+      end(undefined);
+    });
+    socket.once("error", (error: Error) => {
+      end(error.message);
+    });
+    socket.once("close", () => {
+      end("closed");
+    });
+    socket.setTimeout(10_000, () => {
+      end("no answer in 10 s");
+    });
+  });
+}

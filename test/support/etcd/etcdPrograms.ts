@@ -1,0 +1,51 @@
+/** Provides etcd's programs in each supported minor version. */
+
+import { describe } from "node:test";
+import {
+  defaultEtcd,
+  ensureEtcd,
+  etcdModules,
+  etcdPrograms,
+  type EtcdVersion,
+} from "../../../lab/toolchain/artifacts.ts";
+
+/** Whether tests that concern every minor of etcd run with all of them, as `make test-etcd` does, or with the default one only. */
+export const allMinors = process.env["ETCD_ALL_MINORS"] === "1";
+
+/** Where a version's programs are; undefined for one that is not tested now. Builds what is missing. */
+export async function programsOf(version: EtcdVersion): Promise<string | undefined> {
+  if (version !== defaultEtcd && !allMinors) return undefined;
+  return etcdPrograms(await ensureEtcd(version, () => undefined), version);
+}
+
+/** The next minor after a version, if there is one, and its programs if it is tested now. */
+export async function nextMinor(
+  version: EtcdVersion,
+): Promise<{ readonly minor: string; readonly programs: string } | undefined> {
+  const versions = Object.keys(etcdModules) as EtcdVersion[];
+  const next = versions[versions.indexOf(version) + 1];
+  const programs = next === undefined ? undefined : await programsOf(next);
+  return next === undefined || programs === undefined
+    ? undefined
+    : { minor: next.split(".").slice(0, 2).join("."), programs };
+}
+
+/**
+ * A suite for each minor of etcd; those that are not tested now are skipped.
+ *
+ * @param suite gets the version, the folder of its programs, and its place among the versions, for addresses of its own
+ */
+export async function forEachMinor(
+  suite: (version: EtcdVersion, programs: string, at: number) => void,
+): Promise<void> {
+  for (const [at, version] of (Object.keys(etcdModules) as EtcdVersion[]).entries()) {
+    const programs = await programsOf(version);
+    void describe(
+      `etcd ${version}`,
+      { skip: programs === undefined && "in make test-etcd" },
+      () => {
+        if (programs !== undefined) suite(version, programs, at);
+      },
+    );
+  }
+}

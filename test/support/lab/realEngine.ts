@@ -1,0 +1,75 @@
+/** Runs Pulumi in tests that need no machines. */
+
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+
+import { execa } from "execa";
+
+import { aws } from "../../../lab/providers/aws/provider.ts";
+import { command } from "../../../lab/providers/command/provider.ts";
+import { tls } from "../../../lab/providers/tls/provider.ts";
+import { ensureEngine, repository } from "../../../lab/toolchain/engine.ts";
+import { region } from "./frontSupport.ts";
+
+/** The real engine with the lab's three providers as its plugins, and an empty backend of its own. */
+export class RealEngine {
+  readonly folder: string;
+  readonly env: Readonly<Record<string, string>>;
+
+  private constructor(folder: string, env: Readonly<Record<string, string>>) {
+    this.folder = folder;
+    this.env = env;
+  }
+
+  /** Prepares everything below a temporary folder. The providers call the front at `endpoint`. */
+  static async create(endpoint: string): Promise<RealEngine> {
+    const engine = await ensureEngine(() => undefined);
+    const folder = mkdtempSync(join(tmpdir(), "etcd-cluster-engine-"));
+    installPlugins(join(folder, "home", "plugins"));
+    mkdirSync(join(folder, "state"));
+    return new RealEngine(folder, {
+      PATH: `${engine}:${process.env["PATH"] ?? ""}`,
+      HOME: folder,
+      PULUMI_HOME: join(folder, "home"),
+      PULUMI_BACKEND_URL: `file://${join(folder, "state")}`,
+      PULUMI_CONFIG_PASSPHRASE: "test",
+      PULUMI_IGNORE_AMBIENT_PLUGINS: "true",
+      PULUMI_DISABLE_AUTOMATIC_PLUGIN_ACQUISITION: "true",
+      PULUMI_SKIP_UPDATE_CHECK: "true",
+      AWS_ENDPOINT_URL: endpoint,
+      AWS_REGION: region,
+    });
+  }
+
+  /** Runs pulumi in a folder. */
+  async pulumi(cwd: string, args: readonly string[], extra: Readonly<Record<string, string>> = {}) {
+    const result = await execa("pulumi", [...args, "--non-interactive"], {
+      cwd,
+      env: { ...this.env, ...extra },
+      extendEnv: false,
+      all: true,
+      reject: false,
+    });
+    return { failed: result.exitCode !== 0, said: result.all, answer: result.stdout };
+  }
+
+  remove(): void {
+    rmSync(this.folder, { recursive: true });
+  }
+}
+
+function installPlugins(plugins: string): void {
+  const node = join(repository, "node_modules", ".bin", "node");
+  for (const { name, version } of [aws, command, tls]) {
+    const plugin = join(plugins, `resource-${name}-v${version}`);
+    mkdirSync(plugin, { recursive: true });
+    const file = join(plugin, `pulumi-resource-${name}`);
+    const main = join(repository, "lab", "providers", name, "main.ts");
+    writeFileSync(
+      file,
+      `#!/bin/sh\nexec '${node}' --disable-warning=ExperimentalWarning '${main}' "$@"\n`,
+    );
+    chmodSync(file, 0o755);
+  }
+}

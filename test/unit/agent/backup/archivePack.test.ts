@@ -1,0 +1,61 @@
+/** Tests when the journal's packs are uploaded. */
+
+import { entriesOf } from "../../../../scripts/agent/adapters/datadir/wal/entries.ts";
+import { Frames } from "../../../../scripts/agent/adapters/datadir/wal/frame.ts";
+import { recordTypes, uint64 } from "../../../../scripts/agent/adapters/datadir/wal/protobuf.ts";
+import { Pack, stamped, type Stamped } from "../../../../scripts/agent/backup/archivePack.ts";
+
+/** A piece of one entry, committed at the time of its index. */
+function piece(term: number, index: number, size = 3): Stamped {
+  const frames = new Frames(0);
+  const head = Buffer.of(0x10, term, 0x18, index, 0x22);
+  frames.add(
+    recordTypes.entry,
+    Buffer.concat([head, uint64(BigInt(size)), Buffer.alloc(size, 0xff)]),
+  );
+  const at = BigInt(index);
+  return stamped({ term: BigInt(term), first: at, last: at, bytes: frames.all.bytes }, index);
+}
+
+let pack: Pack;
+/** The entries of each object that was put. */
+let objects: string[];
+const now = jest.spyOn(performance, "now");
+
+beforeEach(() => {
+  objects = [];
+  now.mockReturnValue(0);
+  pack = new Pack((object) => {
+    expect(object).toMatchObject({
+      sha256: stamped(object, 0).sha256,
+      committedAt: Number(object.last),
+    });
+    objects.push([...entriesOf(object)].map(({ index }) => index).join());
+    return Promise.resolve();
+  });
+});
+
+afterAll(() => {
+  now.mockRestore();
+});
+
+test.each<[string, Stamped[], string[]]>([
+  ["a gap", [piece(1, 1), piece(1, 2), piece(1, 4)], ["1,2", "4"]],
+  ["another term", [piece(1, 1, 50), piece(2, 2), piece(2, 3)], ["1", "2,3"]],
+  ["a large piece", [piece(1, 1), piece(1, 2, 2 ** 20), piece(1, 3)], ["1", "2", "3"]],
+  ["its size", [1, 2, 3, 4, 5, 6].map((index) => piece(1, index, 1e6)), ["1,2,3,4,5", "6"]],
+])("a pack is ended by %s", async (_, pieces, expected) => {
+  for (const each of pieces) await pack.add(each);
+  await pack.putIfDueWithin(60_000);
+  expect(objects).toEqual(expected);
+});
+
+test("the first pack is put at once, the next after a minute, and an empty one never", async () => {
+  for (const [index, time] of [0, 1000, 59_000, 60_000].entries()) {
+    now.mockReturnValue(time);
+    await pack.add(piece(1, index + 1));
+    await pack.putIfDueWithin(0);
+  }
+  await pack.putIfDueWithin(Infinity);
+  expect(objects).toEqual(["1", "2,3,4"]);
+});

@@ -1,0 +1,80 @@
+/** Tests what the command `status` says of upkeep. */
+
+import {
+  readNoSpaceState,
+  readUpkeepState,
+  type NoSpaceState,
+  type UpkeepState,
+} from "../../../../scripts/agent/upkeep/lastRun.ts";
+import { status } from "../../../../scripts/agent/commands/status.ts";
+
+jest.mock("../../../../scripts/agent/adapters/aws/imds.ts", () => ({
+  instanceId: () => Promise.resolve("i-1"),
+}));
+jest.mock("../../../../scripts/agent/adapters/etcd/client.ts", () => ({
+  throughEndpoint: jest.fn(),
+}));
+jest.mock("../../../../scripts/agent/adapters/machine/agentState.ts", () => ({
+  announced: jest.fn(),
+}));
+jest.mock("../../../../scripts/agent/adapters/machine/desiredState.ts", () => ({
+  thisMachine: jest.fn(),
+  approvedState: () => Promise.resolve({ config: { member: "m1", volume: { id: "vol-1" } } }),
+}));
+jest.mock("../../../../scripts/agent/adapters/os/files.ts", () => ({ readIfThere: jest.fn() }));
+jest.mock("../../../../scripts/agent/adapters/os/systemd.ts", () => ({ etcdState: jest.fn() }));
+jest.mock("../../../../scripts/agent/adapters/volume/device.ts", () => ({
+  volumeInUse: jest.fn(),
+}));
+jest.mock("../../../../scripts/agent/upkeep/lastRun.ts", () => ({
+  readUpkeepState: jest.fn(),
+  readNoSpaceState: jest.fn(),
+}));
+
+const state: UpkeepState = { schema: 1, at: 9, problems: {}, newestSeen: {}, defragmentedAt: {} };
+
+async function printed(upkeep: UpkeepState, noSpace: NoSpaceState = {}): Promise<unknown> {
+  jest.mocked(readNoSpaceState).mockResolvedValue(noSpace);
+  jest.mocked(readUpkeepState).mockResolvedValue(upkeep);
+  return JSON.parse(JSON.stringify((await status())["upkeep"]));
+}
+
+test("the last defragmentation is also printed under its earlier name, budget", async () => {
+  const last = { at: 7, said: "defragmented m2" };
+  expect(await printed({ ...state, defragmentation: last })).toEqual({
+    ...state,
+    defragmentation: last,
+    budget: last,
+  });
+});
+
+test("the later of a defragmentation and a cleared NOSPACE is printed", async () => {
+  const [early, late] = [
+    { at: 7, said: "early" },
+    { at: 8, said: "late" },
+  ];
+  for (const [one, other] of [
+    [early, late],
+    [late, early],
+  ]) {
+    expect(await printed({ ...state, defragmentation: one }, { defragmentation: other })).toEqual({
+      ...state,
+      defragmentation: late,
+      budget: late,
+    });
+  }
+});
+
+test("why NOSPACE stays is a problem of defragmentation, even before the first upkeep", async () => {
+  const attempts = { curedAt: 5, failedCures: 2 };
+  expect(await printed({ ...state, at: 0 }, { ...attempts, problem: "live data" })).toEqual({
+    ...state,
+    ...attempts,
+    at: 5,
+    problems: { defragmentation: "live data" },
+  });
+});
+
+test("before the first defragmentation there is neither", async () => {
+  expect(await printed(state)).toEqual(state);
+});
