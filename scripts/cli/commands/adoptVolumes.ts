@@ -11,7 +11,7 @@ import {
 } from "../stack/deployment.ts";
 import { clusterOf } from "../aws/fencing.ts";
 import { clusterTag, memberTag } from "../aws/inventory.ts";
-import { main, options } from "../terminal/errors.ts";
+import { options } from "../terminal/errors.ts";
 import { useRegionOf } from "../stack/region.ts";
 import { answerOf, Way } from "../remote/sshSession.ts";
 import { pulumi, stackFrom, type Stack } from "../stack/outputs.ts";
@@ -178,7 +178,8 @@ function onlyVolume(member: string, volumes: readonly Volume[]): string | undefi
   return first?.State === "in-use" && others.length === 0 ? first.VolumeId : undefined;
 }
 
-async function adopt(): Promise<number> {
+/** Runs the command `adopt-volumes`; returns its exit code. */
+export async function adopt(): Promise<number> {
   const { values } = options(usage, {
     apply: { type: "boolean", default: false },
     help: { type: "boolean" },
@@ -228,5 +229,3 @@ async function adopt(): Promise<number> {
   process.stdout.write("adopted; now run `pulumi up`\n");
   return all ? 0 : 1;
 }
-
-if (import.meta.main) await main("adopt-volumes", adopt);

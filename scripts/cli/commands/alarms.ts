@@ -1,22 +1,14 @@
 /** Lists the cluster's alarms, and what to do about the raised ones. */
 
-import { CloudWatch, paginateDescribeAlarms, type MetricAlarm } from "@aws-sdk/client-cloudwatch";
+import type { MetricAlarm } from "@aws-sdk/client-cloudwatch";
+import { alarmsOf } from "../aws/alarms.ts";
 import { clusterOf } from "../aws/fencing.ts";
-import { main, options } from "../terminal/errors.ts";
+import { options } from "../terminal/errors.ts";
 import { readStack } from "../stack/outputs.ts";
 import { ago, table } from "../terminal/table.ts";
 
 const usage = `alarms.ts
 Lists the cluster's alarms in CloudWatch, and below them what to do about those that are raised.`;
-
-/** Whether an alarm watches a cluster's metrics. Its name does not show that, because one cluster's name may begin with another's. */
-export function isAbout(cluster: string, { Dimensions = [], Metrics = [] }: MetricAlarm): boolean {
-  const all = [
-    ...Dimensions,
-    ...Metrics.flatMap((each) => each.MetricStat?.Metric?.Dimensions ?? []),
-  ];
-  return all.some(({ Name, Value }) => Name === "Cluster" && Value === cluster);
-}
 
 /** The table, the raised alarms first, and what to do about them. */
 export function describe(cluster: string, alarms: readonly MetricAlarm[], now: number): string {
@@ -41,20 +33,8 @@ export function describe(cluster: string, alarms: readonly MetricAlarm[], now: n
   ].join("\n");
 }
 
-/** A cluster's alarms in CloudWatch. */
-export async function alarmsOf(cluster: string): Promise<MetricAlarm[]> {
-  const all: MetricAlarm[] = [];
-  const pages = paginateDescribeAlarms(
-    { client: new CloudWatch({}) },
-    { AlarmNamePrefix: `${cluster}-` },
-  );
-  for await (const { MetricAlarms = [] } of pages) {
-    all.push(...MetricAlarms.filter((alarm) => isAbout(cluster, alarm)));
-  }
-  return all;
-}
-
-async function alarms(): Promise<number> {
+/** Runs the command `alarms`; returns its exit code. */
+export async function alarms(): Promise<number> {
   const { values } = options(usage, { help: { type: "boolean" } } as const);
   if (values.help === true) {
     process.stdout.write(`${usage}\n`);
@@ -70,5 +50,3 @@ async function alarms(): Promise<number> {
   process.stdout.write(`${describe(cluster, all, Date.now())}\n`);
   return 0;
 }
-
-if (import.meta.main) await main("alarms", alarms);

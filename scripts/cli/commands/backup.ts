@@ -1,10 +1,10 @@
 /** Takes a backup now. */
 
 import { z } from "zod";
-import { main, options } from "../terminal/errors.ts";
+import { askAgent } from "../status/members.ts";
+import { options } from "../terminal/errors.ts";
 import { answerOf, Way, type RemoteOutcome } from "../remote/sshSession.ts";
 import { memberNamed, readStack, type Stack } from "../stack/outputs.ts";
-import { askAgent } from "./status.ts";
 
 const usage = `backup.ts [--member m1] [--reason asked] [--json]
 Takes a backup now, on the leader unless a member is named, and prints its key. The backup is verified before and after the upload.`;
@@ -51,7 +51,8 @@ async function leaderOf(way: Way, stack: Stack): Promise<string> {
   return leader;
 }
 
-async function backup(): Promise<number> {
+/** Runs the command `backup`; returns its exit code. */
+export async function backup(): Promise<number> {
   const { values } = options(usage, {
     member: { type: "string" },
     reason: { type: "string", default: "asked" },
@@ -73,5 +74,3 @@ async function backup(): Promise<number> {
   process.stdout.write(values.json ? `${JSON.stringify(taken)}\n` : `${taken.key}\n`);
   return 0;
 }
-
-if (import.meta.main) await main("backup", backup);

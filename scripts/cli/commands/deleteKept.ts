@@ -5,7 +5,7 @@ import { KMS, paginateListAliases } from "@aws-sdk/client-kms";
 import { paginateListBuckets, S3 } from "@aws-sdk/client-s3";
 import { keysOf } from "../stateRepair/find.ts";
 import { clusterTag, taggedThings } from "../aws/inventory.ts";
-import { main, options, UsageError } from "../terminal/errors.ts";
+import { options, UsageError } from "../terminal/errors.ts";
 
 const usage = `delete-kept.ts --cluster NAME [--region REGION] [--apply]
 Permanently deletes what deletionProtection kept of a destroyed cluster in this account and region: its members' volumes, its bucket with
@@ -135,7 +135,8 @@ async function deleteKept({ volumes, buckets, aliases, keys }: Kept): Promise<vo
   }
 }
 
-async function run(): Promise<number> {
+/** Runs the command `delete-kept`; returns its exit code. */
+export async function run(): Promise<number> {
   const { values } = options(usage, {
     cluster: { type: "string" },
     region: { type: "string" },
@@ -169,5 +170,3 @@ async function run(): Promise<number> {
   );
   return 0;
 }
-
-if (import.meta.main) await main("delete-kept", run);

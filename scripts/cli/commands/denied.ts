@@ -4,7 +4,7 @@ import { text } from "node:stream/consumers";
 import { STS } from "@aws-sdk/client-sts";
 import { z } from "zod";
 import { denialsIn, describeDenial } from "../../../components/contract/denial.ts";
-import { main, options } from "../terminal/errors.ts";
+import { options } from "../terminal/errors.ts";
 
 const usage = `denied.ts < OUTPUT
 Lists what the account's policies have denied in the output of \`pulumi up\`: each action once, with the statement that is missing or that
@@ -46,7 +46,8 @@ async function decoded(encoded: string): Promise<string[]> {
   }
 }
 
-async function denied(): Promise<number> {
+/** Runs the command `denied`; returns its exit code. */
+export async function denied(): Promise<number> {
   const { values: given } = options(usage, { help: { type: "boolean" } } as const);
   if (given.help === true) {
     process.stdout.write(`${usage}\n`);
@@ -60,5 +61,3 @@ async function denied(): Promise<number> {
   if (found.length === 0) process.stdout.write("no policy has denied anything in this output\n");
   return 0;
 }
-
-if (import.meta.main) await main("denied", denied);

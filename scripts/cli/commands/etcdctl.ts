@@ -2,7 +2,7 @@
 
 import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { pkiFiles } from "../remote/paths.ts";
-import { main, options, splitOwn, UsageError } from "../terminal/errors.ts";
+import { options, splitOwn, UsageError } from "../terminal/errors.ts";
 import { remoteCommand, Way } from "../remote/sshSession.ts";
 import { memberNamed, readStack } from "../stack/outputs.ts";
 
@@ -67,7 +67,8 @@ export function snapshotCommand(
   return ["flock", "--timeout", "900", lock, "sh", "-c", saving, "sh", volume, ...etcdctl];
 }
 
-async function etcdctl(): Promise<number> {
+/** Runs the command `etcdctl`; returns its exit code. */
+export async function etcdctl(): Promise<number> {
   const { own, rest } = splitOwn(process.argv.slice(2), ["--member"], ["--help"]);
   const { values } = options(
     usage,
@@ -112,5 +113,3 @@ async function etcdctl(): Promise<number> {
   process.stderr.write(code === 0 ? `snapshot of ${host} saved at ${snapshot.file}\n` : "");
   return code;
 }
-
-if (import.meta.main) await main("etcdctl", etcdctl);

@@ -2,7 +2,7 @@
 
 import { AutoScaling } from "@aws-sdk/client-auto-scaling";
 import { clusterOf, fencingProblem } from "../aws/fencing.ts";
-import { main, options, secondsOf, UsageError } from "../terminal/errors.ts";
+import { options, secondsOf, UsageError } from "../terminal/errors.ts";
 import { memberNamed, readStack, type Member, type Stack } from "../stack/outputs.ts";
 import { untilDone, type Look } from "../terminal/waiting.ts";
 
@@ -49,7 +49,8 @@ async function untilFenced(members: readonly Member[], seconds: number): Promise
   );
 }
 
-async function fence(): Promise<number> {
+/** Runs the command `fence`; returns its exit code. */
+export async function fence(): Promise<number> {
   const { values } = options(usage, {
     members: { type: "string" },
     confirm: { type: "string" },
@@ -91,5 +92,3 @@ async function fence(): Promise<number> {
   process.stdout.write(`${names}: fenced; undo with --release\n`);
   return 0;
 }
-
-if (import.meta.main) await main("fence", fence);

@@ -2,11 +2,11 @@
 
 import { z } from "zod";
 import { askBesideEtcd, durationOf } from "../remote/agentCalls.ts";
-import { main, options } from "../terminal/errors.ts";
+import { memberBesideLeader } from "../status/members.ts";
+import { options } from "../terminal/errors.ts";
 import { Way } from "../remote/sshSession.ts";
-import { readStack, type Member } from "../stack/outputs.ts";
+import { readStack } from "../stack/outputs.ts";
 import { table } from "../terminal/table.ts";
-import { askAgent } from "./status.ts";
 
 const usage = `history.ts [--prefix /app] [--since 1h] [--values]
 Lists who changed which key when, oldest first, from the log in the bucket (backup.journalSeconds). A member replays that log beside its
@@ -59,14 +59,8 @@ export function describeCoverage({ missing = [], until }: History): string[] {
   ];
 }
 
-/** A follower, if there is one, else any member that can be reached. */
-export async function memberBesideLeader(way: Way, members: readonly Member[]): Promise<string> {
-  const rows = await Promise.all(members.map((member) => askAgent(way, member)));
-  const follower = rows.find(({ role }) => role === "follower");
-  return follower?.name ?? way.reachable(members.map(({ name }) => name));
-}
-
-async function history(): Promise<number> {
+/** Runs the command `history`; returns its exit code. */
+export async function history(): Promise<number> {
   const { values } = options(usage, {
     prefix: { type: "string", default: "" },
     since: { type: "string", default: "1h" },
@@ -92,5 +86,3 @@ async function history(): Promise<number> {
   for (const line of describeCoverage(found)) process.stderr.write(`${line}\n`);
   return 0;
 }
-
-if (import.meta.main) await main("history", history);

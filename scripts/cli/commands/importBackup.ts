@@ -6,7 +6,7 @@ import { z } from "zod";
 import { clusterOf, fencingProblem } from "../aws/fencing.ts";
 import { askBesideEtcd } from "../remote/agentCalls.ts";
 import { parsed, word } from "../terminal/untrustedText.ts";
-import { main, options, UsageError } from "../terminal/errors.ts";
+import { options, UsageError } from "../terminal/errors.ts";
 import { progress } from "../terminal/progress.ts";
 import { Way } from "../remote/sshSession.ts";
 import { pulumi, readStack } from "../stack/outputs.ts";
@@ -199,7 +199,8 @@ export async function copyObjects(
 
 const answerSchema = z.object({ key: word, revision: z.int() });
 
-async function importBackup(): Promise<number> {
+/** Runs the command `import-backup`; returns its exit code. */
+export async function importBackup(): Promise<number> {
   const { values } = options(usage, {
     from: { type: "string" },
     uid: { type: "string" },
@@ -273,5 +274,3 @@ async function importBackup(): Promise<number> {
   process.stdout.write(`${backup.key}\n`);
   return 0;
 }
-
-if (import.meta.main) await main("import-backup", importBackup);

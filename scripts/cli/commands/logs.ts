@@ -1,14 +1,15 @@
 /** Shows a member's systemd journal. */
 
 import { units } from "../remote/paths.ts";
-import { main, options, UsageError } from "../terminal/errors.ts";
+import { options, UsageError } from "../terminal/errors.ts";
 import { remoteCommand, Way } from "../remote/sshSession.ts";
 import { memberNamed, readStack } from "../stack/outputs.ts";
 
 const usage = `logs.ts --member m1 [--lines N] [--since WHEN] [--follow]
 Shows a member's journal: etcd, the agent, the volume, the first boot.`;
 
-async function logs(): Promise<number> {
+/** Runs the command `logs`; returns its exit code. */
+export async function logs(): Promise<number> {
   const { values } = options(usage, {
     member: { type: "string" },
     lines: { type: "string", default: "300" },
@@ -39,5 +40,3 @@ async function logs(): Promise<number> {
   ];
   return new Way(stack).become(name, remoteCommand(command, { root: true }), "printable");
 }
-
-if (import.meta.main) await main("logs", logs);

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { z } from "zod";
 import { ChangingLine } from "../terminal/line.ts";
 import { printable } from "../terminal/untrustedText.ts";
-import { main, options, UsageError } from "../terminal/errors.ts";
+import { options, UsageError } from "../terminal/errors.ts";
 import { Etcd, type Access } from "../migration/etcd.ts";
 import { factsOf, introduction, obstacle } from "../migration/facts.ts";
 import { move, prove, type Report } from "../migration/move.ts";
@@ -114,7 +114,8 @@ function enter(): () => boolean {
   return () => isPressed;
 }
 
-async function moveAll(): Promise<number> {
+/** Runs the command `move`; returns its exit code. */
+export async function moveAll(): Promise<number> {
   const { values } = options(usage, {
     from: { type: "string" },
     to: { type: "string" },
@@ -172,5 +173,3 @@ async function moveAll(): Promise<number> {
   }
   return 0;
 }
-
-if (import.meta.main) await main("move", moveAll);

@@ -19,7 +19,7 @@ import { backendFolder, brokenSideFiles, removeSideFiles } from "../stateRepair/
 import { finders, input, keysOf, wantedTags, type Search } from "../stateRepair/find.ts";
 import { clusterTag, isMadeByCluster, taggedThings, type Tagged } from "../aws/inventory.ts";
 import { printable } from "../terminal/untrustedText.ts";
-import { main, options } from "../terminal/errors.ts";
+import { options } from "../terminal/errors.ts";
 import { endPlugins, pulumiProcesses } from "../stateRepair/processes.ts";
 import { useRegionOf } from "../stack/region.ts";
 import { removers, type Removal } from "../stateRepair/remove.ts";
@@ -175,7 +175,8 @@ async function unclaimed(
   ];
 }
 
-async function recover(): Promise<number> {
+/** Runs the command `recover-state`; returns its exit code. */
+export async function recover(): Promise<number> {
   const { values } = options(usage, {
     apply: { type: "boolean", default: false },
     "dry-run": { type: "boolean", default: false },
@@ -304,5 +305,3 @@ function conclude(result: {
   }
   return 0;
 }
-
-if (import.meta.main) await main("recover-state", recover);

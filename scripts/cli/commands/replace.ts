@@ -1,12 +1,12 @@
 /** Replaces a member's machine. */
 
 import { z } from "zod";
-import { main, options, secondsOf, UsageError } from "../terminal/errors.ts";
+import { askToVerify } from "../remote/verification.ts";
+import { askAgent } from "../status/members.ts";
+import { options, secondsOf, UsageError } from "../terminal/errors.ts";
 import { answerOf, Way } from "../remote/sshSession.ts";
 import { memberNamed, readStack, type Member } from "../stack/outputs.ts";
 import { untilDone, type Look } from "../terminal/waiting.ts";
-import { askAgent } from "./status.ts";
-import { askToVerify } from "./verify.ts";
 
 const usage = `replace.ts --member m2 [--timeout-seconds 900]
 Replaces a member's machine, if all other members are healthy and there is no alarm and no learner. The old machine hands leadership over,
@@ -43,7 +43,8 @@ async function look(way: Way, member: Member, old: string): Promise<Look<string>
   return "failure" in result ? { still: `${name}: ${result.failure}` } : { done: instanceId };
 }
 
-async function replace(): Promise<number> {
+/** Runs the command `replace`; returns its exit code. */
+export async function replace(): Promise<number> {
   const { values } = options(usage, {
     member: { type: "string" },
     "timeout-seconds": { type: "string", default: "900" },
@@ -70,5 +71,3 @@ async function replace(): Promise<number> {
   process.stdout.write(`${name}: verified on ${done} after ${elapsed}\n`);
   return 0;
 }
-
-if (import.meta.main) await main("replace", replace);

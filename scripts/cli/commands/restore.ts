@@ -1,11 +1,11 @@
 /** Restores the cluster from a copy of its data, as the next generation. */
 
 import { z } from "zod";
-import { memberBesideLeader } from "./history.ts";
 import { fencingProblem } from "../aws/fencing.ts";
 import { askBesideEtcd, timeOf } from "../remote/agentCalls.ts";
+import { memberBesideLeader } from "../status/members.ts";
 import { oneLine, word } from "../terminal/untrustedText.ts";
-import { main, options, secondsOf, UsageError } from "../terminal/errors.ts";
+import { options, secondsOf, UsageError } from "../terminal/errors.ts";
 import { answerOf, Way } from "../remote/sshSession.ts";
 import { memberNamed, readStack, type Stack } from "../stack/outputs.ts";
 import { table } from "../terminal/table.ts";
@@ -164,7 +164,8 @@ async function fencedMembers(stack: Stack, names: readonly string[]): Promise<vo
   }
 }
 
-async function restore(): Promise<number> {
+/** Runs the command `restore`; returns its exit code. */
+export async function restore(): Promise<number> {
   const { values } = options(usage, {
     copy: { type: "string" },
     "before-revision": { type: "string" },
@@ -216,5 +217,3 @@ async function restore(): Promise<number> {
   );
   return 0;
 }
-
-if (import.meta.main) await main("restore", restore);

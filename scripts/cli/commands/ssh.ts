@@ -1,6 +1,6 @@
 /** Opens a shell or runs a command on a member's machine or the bastion. */
 
-import { main, options, splitOwn } from "../terminal/errors.ts";
+import { options, splitOwn } from "../terminal/errors.ts";
 import { bastion, remoteCommand, Way } from "../remote/sshSession.ts";
 import { memberNamed, readStack } from "../stack/outputs.ts";
 
@@ -8,7 +8,8 @@ const usage = `ssh.ts --member m1 [COMMAND ARGUMENTS]
 Opens a shell on a member's machine (or on the bastion: --member bastion), or runs one command there. No remote shell interprets the
 arguments. Output reaches your terminal unchanged.`;
 
-async function ssh(): Promise<number> {
+/** Runs the command `ssh`; returns its exit code. */
+export async function ssh(): Promise<number> {
   const { own, rest } = splitOwn(process.argv.slice(2), ["--member"], ["--help"]);
   const { values } = options(
     usage,
@@ -23,5 +24,3 @@ async function ssh(): Promise<number> {
   const host = values.member === bastion ? bastion : memberNamed(stack, values.member).name;
   return new Way(stack).become(host, rest.length === 0 ? undefined : remoteCommand(rest), "raw");
 }
-
-if (import.meta.main) await main("ssh", ssh);

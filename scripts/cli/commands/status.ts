@@ -1,153 +1,13 @@
 /** Shows the status of every member. */
 
-import type { Activity, AutoScalingGroup } from "@aws-sdk/client-auto-scaling";
-import { z } from "zod";
-import { word } from "../terminal/untrustedText.ts";
-import { main, options } from "../terminal/errors.ts";
-import { answerOf, sshFailed, Way, type RemoteOutcome } from "../remote/sshSession.ts";
+import { type MemberRow, notesOn, machineOf, askAgent } from "../status/members.ts";
+import { options } from "../terminal/errors.ts";
+import { Way } from "../remote/sshSession.ts";
 import { readStack, type Member } from "../stack/outputs.ts";
-import { ago, bytes, table } from "../terminal/table.ts";
+import { bytes, table } from "../terminal/table.ts";
 
 const usage = `status.ts [--json]
 Shows one row per member: its machine, what etcd reports there, and what the agent is waiting for.`;
-
-/** The agent's last report of what it is doing. */
-const agentSchema = z.object({
-  state: word,
-  wait: z.string().optional(),
-  reason: z.string().optional(),
-});
-
-const defragmentationSchema = z.object({ at: z.number(), said: z.string() });
-
-/** Results of the last upkeep there. */
-const upkeepSchema = z.object({
-  at: z.number(),
-  problems: z.record(word, z.string()),
-  newest: z.object({ key: word, takenAt: z.number() }).optional(),
-  drill: z.object({ at: z.number(), ok: z.boolean(), by: word, said: z.string() }).optional(),
-  defragmentation: defragmentationSchema.optional(),
-  /** The same under its earlier name, which scripts may still read. */
-  budget: defragmentationSchema.optional(),
-});
-
-/** The agent's report on its machine and member, as complete as it can be. */
-const factsSchema = z.object({
-  instanceId: word.optional(),
-  memberId: word.optional(),
-  clusterId: word.optional(),
-  role: z.enum(["leader", "follower", "learner", "no leader"]).optional(),
-  version: word.optional(),
-  revision: z.number().optional(),
-  dbSizeBytes: z.number().optional(),
-  health: z.string().optional(),
-  agent: agentSchema.optional(),
-  notice: z.string().optional(),
-  upkeep: upkeepSchema.optional(),
-});
-
-/** One member's row. Unknown values are null. */
-export interface MemberRow {
-  readonly name: string;
-  readonly zone: string;
-  readonly address: string;
-  readonly instanceId: string | null;
-  readonly volumeId: string;
-  readonly memberId: string | null;
-  readonly clusterId: string | null;
-  /** `leader`, `follower`, `learner`, or null. */
-  readonly role: string | null;
-  readonly version: string | null;
-  readonly revision: number | null;
-  readonly dbSizeBytes: number | null;
-  /** `healthy`, or why not. */
-  readonly health: string;
-  /** The agent's last report of what it is doing, with the name of what it waits for. */
-  readonly agent: z.infer<typeof agentSchema> | null;
-  /** AWS's notice about its machine. */
-  readonly notice: string | null;
-  /** Results of the last upkeep: the newest backup, the last drill, and failures. */
-  readonly upkeep: z.infer<typeof upkeepSchema> | null;
-}
-
-/** Combines the stack's facts about a member with its machine's answer. */
-export function rowOf(member: Member, outcome: RemoteOutcome): MemberRow {
-  const facts = answerOf(outcome, factsSchema);
-  const known: z.infer<typeof factsSchema> = typeof facts === "string" ? {} : facts;
-  // An older agent knows only one of the two names.
-  const last = known.upkeep?.defragmentation ?? known.upkeep?.budget;
-  const bothNames = last === undefined ? {} : { defragmentation: last, budget: last };
-  const silent = outcome.code === sshFailed || outcome.timedOut ? "unreachable: " : "";
-  return {
-    name: member.name,
-    zone: member.zone,
-    address: member.address,
-    instanceId: known.instanceId ?? null,
-    volumeId: member.volumeId,
-    memberId: known.memberId ?? null,
-    clusterId: known.clusterId ?? null,
-    role: known.role ?? null,
-    version: known.version ?? null,
-    revision: known.revision ?? null,
-    dbSizeBytes: known.dbSizeBytes ?? null,
-    health: typeof facts === "string" ? `${silent}${facts}` : (facts.health ?? "unknown"),
-    agent: known.agent ?? null,
-    notice: known.notice ?? null,
-    upkeep: known.upkeep === undefined ? null : { ...known.upkeep, ...bothNames },
-  };
-}
-
-/** What an agent is doing, in words: `waiting (volume): …`. */
-export function agentInWords({ state, wait, reason }: z.infer<typeof agentSchema>): string {
-  const name = wait === undefined ? "" : ` (${wait})`;
-  return `${state}${name}${reason === undefined ? "" : `: ${reason}`}`;
-}
-
-/** The newest of the members' values, which were read at different times. */
-export function newestOf<T>(values: readonly (T | undefined)[], timeOf: (value: T) => number): T[] {
-  const known = values.filter((value) => value !== undefined);
-  return known.sort((a, b) => timeOf(b) - timeOf(a)).slice(0, 1);
-}
-
-function upkeepLines(rows: readonly MemberRow[], now: number): string[] {
-  const all = rows.map(({ upkeep }) => upkeep ?? undefined);
-  const backup = newestOf(
-    all.map((each) => each?.newest),
-    ({ takenAt }) => takenAt,
-  );
-  const drill = newestOf(
-    all.map((each) => each?.drill),
-    ({ at }) => at,
-  );
-  return [
-    ...backup.map(({ key, takenAt }) => `last backup ${ago(takenAt, now)}: ${key}`),
-    ...drill.map(
-      ({ at, ok, said }) => `last restore drill ${ago(at, now)}: ${ok ? "" : "FAILED: "}${said}`,
-    ),
-    ...rows.flatMap(({ name, upkeep }) => [
-      ...(upkeep?.defragmentation === undefined
-        ? []
-        : [`${name}, ${ago(upkeep.defragmentation.at, now)}: ${upkeep.defragmentation.said}`]),
-      ...Object.entries(upkeep?.problems ?? {}).map(
-        ([part, reason]) => `${name}: ${part} failed: ${reason}`,
-      ),
-    ]),
-  ];
-}
-
-/** For each machine whose member does not run, what it waits for; AWS's notices; the last backup and restore drill, and failures. */
-export function notesOn(rows: readonly MemberRow[], now: number): string[] {
-  const waits = rows.flatMap(({ name, agent }) => {
-    if (agent === null || agent.state === "running") return [];
-    return agent.state === "refused"
-      ? [`${name} refuses to continue: ${agent.reason ?? "no reason given"}`]
-      : [`${name} is ${agentInWords(agent)}`];
-  });
-  const notices = rows.flatMap(({ name, notice }) =>
-    notice === null ? [] : [`${name}: ${notice}`],
-  );
-  return [...waits, ...notices, ...upkeepLines(rows, now)];
-}
 
 /** The table, and the notes below it. */
 export function statusTable(rows: readonly MemberRow[], now = Date.now()): string {
@@ -166,53 +26,14 @@ export function statusTable(rows: readonly MemberRow[], now = Date.now()): strin
   return [table([...header, "HEALTH"], cells), ...notesOn(rows, now)].join("\n");
 }
 
-/** Why a group has no machine, with the remedy if AWS's own message lacks it. */
-export function whyNoMachine(
-  { AutoScalingGroupName: name = "", SuspendedProcesses = [] }: AutoScalingGroup,
-  activities: readonly Activity[],
-): string {
-  const last = activities.find(({ Description }) => Description?.startsWith("Launching"));
-  const said = last?.StatusMessage ?? "none has been launched yet";
-  return SuspendedProcesses.some(({ ProcessName }) => ProcessName === "Launch")
-    ? `no machine, and launching is suspended: ${said} When the cause is fixed: aws autoscaling resume-processes --scaling-processes Launch --auto-scaling-group-name ${name}`
-    : `no machine: ${said}`;
-}
-
-/** For a machine that does not answer: the instance that the member's group has now, or why there is none. Empty if AWS cannot be reached. */
-export async function machineOf(groupName: string): Promise<Partial<MemberRow>> {
-  try {
-    const sdk = await import("@aws-sdk/client-auto-scaling");
-    const client = new sdk.AutoScaling({ maxAttempts: 1 });
-    const limit = { abortSignal: AbortSignal.timeout(5000) };
-    const { AutoScalingGroups: [group] = [] } = await client.send(
-      new sdk.DescribeAutoScalingGroupsCommand({ AutoScalingGroupNames: [groupName] }),
-      limit,
-    );
-    if (group === undefined) return {};
-    const instanceId = group.Instances?.[0]?.InstanceId;
-    if (instanceId !== undefined) return { instanceId };
-    const { Activities = [] } = await client.send(
-      new sdk.DescribeScalingActivitiesCommand({ AutoScalingGroupName: groupName }),
-      limit,
-    );
-    return { health: whyNoMachine(group, Activities) };
-  } catch {
-    return {};
-  }
-}
-
-/** Gets one member's status from its agent. */
-export async function askAgent(way: Way, member: Member): Promise<MemberRow> {
-  return rowOf(member, await way.agent(member.name, ["status"], 30));
-}
-
 /** Gets one member's status from its machine. If that does not name its instance, EC2 does. */
 async function ask(way: Way, member: Member): Promise<MemberRow> {
   const row = await askAgent(way, member);
   return row.instanceId === null ? { ...row, ...(await machineOf(member.groupName)) } : row;
 }
 
-async function status(): Promise<number> {
+/** Runs the command `status`; returns its exit code. */
+export async function status(): Promise<number> {
   const { values } = options(usage, {
     json: { type: "boolean", default: false },
     help: { type: "boolean" },
@@ -229,5 +50,3 @@ async function status(): Promise<number> {
   );
   return 0;
 }
-
-if (import.meta.main) await main("status", status);

@@ -1,10 +1,11 @@
 /** Shows the cluster's state live. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { alarmsOf } from "./alarms.ts";
+import { alarmsOf } from "../aws/alarms.ts";
+import { machineOf, rowOf } from "../status/members.ts";
 import { clusterOf } from "../aws/fencing.ts";
 import { oneLine } from "../terminal/untrustedText.ts";
-import { main, options } from "../terminal/errors.ts";
+import { options } from "../terminal/errors.ts";
 import { Way } from "../remote/sshSession.ts";
 import { readStack, type Member } from "../stack/outputs.ts";
 import {
@@ -17,7 +18,6 @@ import {
   type Seen,
   type Sight,
 } from "../status/screen.ts";
-import { machineOf, rowOf } from "./status.ts";
 
 const usage = `watch.ts
 Shows members, alarms, backups and what changes, until Ctrl-C. Without a terminal it prints one line for each change, with its time.`;
@@ -146,7 +146,8 @@ const inLines: Parameters<typeof look>[2] = (_, news) => {
   }
 };
 
-async function watch(): Promise<number> {
+/** Runs the command `watch`; returns its exit code. */
+export async function watch(): Promise<number> {
   const { values } = options(usage, { help: { type: "boolean" } } as const);
   if (values.help === true) {
     process.stdout.write(`${usage}\n`);
@@ -175,5 +176,3 @@ async function watch(): Promise<number> {
     leave();
   }
 }
-
-if (import.meta.main) await main("watch", watch);

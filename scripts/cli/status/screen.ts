@@ -1,7 +1,7 @@
 /** The screen of `watch.ts`: the cluster as last seen, and what has changed since. Pure. */
 
 import { bytes, table } from "../terminal/table.ts";
-import { agentInWords, newestOf, notesOn, type MemberRow } from "../commands/status.ts";
+import { agentInWords, newestOf, notesOn, type MemberRow } from "./members.ts";
 
 /** A member as last seen. */
 export interface Seen {

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
+import { rowOf } from "../../../scripts/cli/status/members.ts";
 import {
   changes,
   lastKnown,
@@ -14,7 +15,6 @@ import {
   type Seen,
   type Sight,
 } from "../../../scripts/cli/status/screen.ts";
-import { rowOf } from "../../../scripts/cli/commands/status.ts";
 import { outputs } from "../../support/operatorStack.ts";
 
 const minute = 60_000;

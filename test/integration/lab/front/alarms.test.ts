@@ -3,9 +3,10 @@
 import assert from "node:assert/strict";
 import { after, before, describe as group, test } from "node:test";
 
-import { type CloudWatch, type MetricAlarm } from "@aws-sdk/client-cloudwatch";
+import type { CloudWatch, MetricAlarm } from "@aws-sdk/client-cloudwatch";
 
-import { describe, isAbout } from "../../../../scripts/cli/commands/alarms.ts";
+import { isAbout } from "../../../../scripts/cli/aws/alarms.ts";
+import { describe } from "../../../../scripts/cli/commands/alarms.ts";
 import { clientsOf, startTestLab, type TestLab } from "../../../support/lab/frontSupport.ts";
 
 let lab: TestLab;

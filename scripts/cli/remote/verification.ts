@@ -1,0 +1,45 @@
+/** Has a member verify itself. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { z } from "zod";
+import { word } from "../terminal/untrustedText.ts";
+import { answerOf, explain, sshFailed, Way, type RemoteOutcome } from "./sshSession.ts";
+
+/** Seconds beyond the agent's own time: for connections, its start, and calls that end at its deadline. */
+const graceSeconds = 20;
+
+const verifiedSchema = z.object({
+  id: word,
+  clusterId: word,
+  role: word,
+  version: word,
+  revision: z.number(),
+  dbSizeBytes: z.number(),
+});
+
+/** The result of one member's verify. */
+export type Verdict =
+  | { readonly member: string; readonly verified: z.infer<typeof verifiedSchema> }
+  | { readonly member: string; readonly failure: string };
+
+/** Reads the output of a member's verify. */
+export function verdict(member: string, outcome: RemoteOutcome): Verdict {
+  if (outcome.timedOut) return { member, failure: "verify did not answer in time" };
+  if (outcome.code === sshFailed) {
+    return { member, failure: `cannot be reached by SSH: ${explain(outcome)}` };
+  }
+  const verified = answerOf(outcome, verifiedSchema);
+  return typeof verified === "string" ? { member, failure: verified } : { member, verified };
+}
+
+/** Runs a member's verify, which waits until its member is healthy. If the machine refuses the login, this waits for that. */
+export async function askToVerify(way: Way, member: string, seconds: number): Promise<Verdict> {
+  const end = performance.now() + seconds * 1000;
+  for (;;) {
+    const left = Math.max(1, Math.ceil((end - performance.now()) / 1000));
+    const argv = ["verify", "--timeout-seconds", String(left)];
+    const outcome = await way.agent(member, argv, left + graceSeconds);
+    if (outcome.code !== sshFailed || performance.now() >= end) return verdict(member, outcome);
+    await sleep(1000);
+  }
+}
