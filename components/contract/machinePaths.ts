@@ -1,4 +1,4 @@
-/** Paths on a machine that etcd's settings and the agent have in common. */
+/** Paths on a machine that etcd's settings, the agent and the operator's commands have in common. */
 
 const pki = "/etc/etcd/pki";
 
@@ -21,3 +21,12 @@ export const volumeMount = "/var/lib/etcd";
 
 /** etcd's data directory. Not the mount point itself, which also has lost+found and data that was set aside. */
 export const dataDirectory = `${volumeMount}/data`;
+
+/** The agent's program. */
+export const agentProgram = "/usr/local/bin/etcd-agent";
+
+/** The programs of a version of etcd; `current` is the one in use. */
+export const etcdFolder = (version: string): string => `/opt/etcd-cluster/etcd/${version}`;
+
+/** Held while a snapshot is written to the data volume. */
+export const backupLock = "/run/etcd-cluster/backup.lock";

@@ -10,6 +10,7 @@ import { z } from "zod";
 import { KeyAccess, userName, type Access } from "./accessControl.ts";
 import { parseAuthorities } from "./authorities.ts";
 import { canonicalJson } from "./canonicalJson.ts";
+import { memberName } from "./memberName.ts";
 
 const accessSchema: z.ZodType<Access> = z.strictObject({
   enabled: z.boolean(),
@@ -25,7 +26,6 @@ const accessSchema: z.ZodType<Access> = z.strictObject({
     .max(100),
 });
 const sha256Hex = z.string().regex(/^[0-9a-f]{64}$/, "64 lower-case hexadecimal digits");
-const memberName = z.string().regex(/^m[1-9][0-9]?$/, "m1, m2, …");
 const ipv4 = z.ipv4();
 const volumeId = z.string().regex(/^vol-[0-9a-f]{8,17}$/, "an EBS volume id");
 const certificatePem = z

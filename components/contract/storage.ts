@@ -22,9 +22,11 @@ export const storage = {
   imported: (clusterUid: string) => `backups/imported/${clusterUid}/`,
   /** Prefix of the log that one member has put into the bucket while it led. */
   journal: (member: string) => `journal/${member}/`,
-  /** Prefix of that log's lasting objects; the member's leader reports are beside them. */
+  /** Prefix of that log's lasting objects. */
   journalObjects: (member: string) => `journal/${member}/g`,
-  /** Prefix of the same log in one-second objects. They expire by age. */
+  /** Prefix of the member's reports of which leader it follows. */
+  leaderReports: (member: string) => `journal/${member}/leaders/`,
+  /** Prefix of the log in one-second objects. They expire by age. */
   recentJournal: (member: string) => `journal/${member}/recent/`,
 } as const;
 

@@ -1,6 +1,15 @@
 /** The remote commands. They contain no secret, because Pulumi shows a failing command in full. Each limits its own time. */
 
-const agent = "sudo -n /usr/local/bin/etcd-agent";
+import { agentArguments, type AgentCommand, type AgentOptions } from "../../contract/agentApi.ts";
+import { agentProgram } from "../../contract/machinePaths.ts";
+
+/** A command of the agent, for a shell. Its options must not contain shell syntax. */
+function agent<Name extends AgentCommand>(
+  name: Name,
+  options: AgentOptions<Name, string | number>,
+): string {
+  return ["sudo", "-n", agentProgram, ...agentArguments(name, options)].join(" ");
+}
 
 /** Seconds for each step. Generous, because a machine may have to be launched again first. */
 export const timeouts = {
@@ -51,12 +60,12 @@ export function waitForSsh(wait: WaitFor): string {
  * turn, and may replace the machine. `bootstrap` waits until the next member may be changed.
  */
 export function bring(how: "repair" | "converge" | "bootstrap", configSha256: string): string {
-  return `${agent} ${how} --config ${configSha256} --timeout-seconds ${timeouts[`${how}Seconds`]}`;
+  return agent(how, { config: configSha256, "timeout-seconds": timeouts[`${how}Seconds`] });
 }
 
 /** Runs on the member: verifies that it is healthy. */
 export function verify(timeoutSeconds: number): string {
-  return `${agent} verify --timeout-seconds ${timeoutSeconds}`;
+  return agent("verify", { "timeout-seconds": timeoutSeconds });
 }
 
 /** A member that the cluster should have, as `resize` takes it. */
@@ -73,5 +82,5 @@ export function resize(members: readonly ResizedMember[], timeoutSeconds: number
   if (strange !== undefined) {
     throw new Error(`cannot resize to ${strange}: invalid characters`);
   }
-  return `${agent} resize --members ${texts.join(",")} --timeout-seconds ${timeoutSeconds}`;
+  return agent("resize", { members: texts.join(","), "timeout-seconds": timeoutSeconds });
 }

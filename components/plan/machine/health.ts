@@ -1,6 +1,6 @@
 /** Parses the output of a member's `verify`. */
 
-import { z } from "zod";
+import { verifyAnswer } from "../../contract/agentAnswers.ts";
 
 /** Whether a member is the leader. */
 export const MemberRole = {
@@ -30,29 +30,10 @@ export interface MemberHealth {
   checkedAt: string;
 }
 
-const count = z.union([z.number(), z.string().regex(/^\d+$/).transform(Number)]);
-
-const id = z.string().regex(/^[0-9a-f]{1,16}$/);
-
-/**
- * The output of `verify`: one line about one member. It is checked strictly, because a compromised machine may have written it, and it goes
- * into Pulumi's state and outputs.
- */
-const verifySchema: z.ZodType<MemberHealth> = z.object({
-  name: z.string(),
-  id,
-  clusterId: id,
-  role: z.enum(MemberRole),
-  version: z.string().regex(/^[0-9.]{1,20}$/),
-  revision: count,
-  dbSizeBytes: count,
-  checkedAt: z.iso.datetime(),
-});
-
 /** Parses the output of `verify`. Anything but one valid line about the right member is an error that shows the output. */
 export function parseHealth(member: string, stdout: string): MemberHealth {
   try {
-    const health = verifySchema.parse(JSON.parse(stdout));
+    const health = verifyAnswer.parse(JSON.parse(stdout));
     if (health.name !== member) {
       throw new Error(`the answer is about ${health.name}`);
     }

@@ -1,7 +1,7 @@
 /** Connects through the balancer, and measures for how long it sends new connections to a member that has left it. */
 
 import { z } from "zod";
-import { clusterTag } from "../../cli/aws/inventory.ts";
+import { identityTags } from "../../../components/contract/tags.ts";
 import { rolesIn, type Context } from "./context.ts";
 import { bastionOf } from "./disk.ts";
 
@@ -119,7 +119,7 @@ export async function secondsToLeave(
 async function admitBastion(context: Context): Promise<() => Promise<void>> {
   const { ec2, stack } = context;
   const { SecurityGroups = [] } = await ec2.describeSecurityGroups({
-    Filters: [{ Name: `tag:${clusterTag}`, Values: [stack.cluster] }],
+    Filters: [{ Name: `tag:${identityTags.cluster}`, Values: [stack.cluster] }],
   });
   const { address, vpcId } = await bastionOf(context);
   const { Vpcs: [vpc] = [] } = await ec2.describeVpcs({ VpcIds: [vpcId] });

@@ -1,7 +1,7 @@
 /** Attaches a new encrypted volume to the bastion, reads it, and takes it away: what does it read as, and how long does each step take? */
 
-import { type Filter } from "@aws-sdk/client-ec2";
-import { clusterTag, memberTag } from "../../cli/aws/inventory.ts";
+import type { Filter } from "@aws-sdk/client-ec2";
+import { identityTags } from "../../../components/contract/tags.ts";
 import { secondsUntil, stopwatch } from "./clock.ts";
 import { membersOf, type Context } from "./context.ts";
 import { deleteVolume, secondsUntilGone } from "./machines.ts";
@@ -29,12 +29,12 @@ interface Bastion {
 /** Finds the run's bastion. */
 export async function bastionOf({ ec2, stack }: Context): Promise<Bastion> {
   const Filters = [
-    { Name: `tag:${clusterTag}`, Values: [stack.cluster] },
+    { Name: `tag:${identityTags.cluster}`, Values: [stack.cluster] },
     { Name: "instance-state-name", Values: ["running"] },
   ];
   const { Reservations = [] } = await ec2.describeInstances({ Filters });
   const found = Reservations.flatMap(({ Instances = [] }) => Instances).find(
-    ({ Tags = [] }) => !Tags.some(({ Key }) => Key === memberTag),
+    ({ Tags = [] }) => !Tags.some(({ Key }) => Key === identityTags.member),
   );
   if (found?.InstanceId === undefined) throw new Error("the bastion does not run");
   const { InstanceId: id, VpcId: vpcId = "", PrivateIpAddress: address = "" } = found;
@@ -55,7 +55,7 @@ export async function tryVolume(context: Context): Promise<string> {
   });
   const bastion = await bastionOf(context);
   const Tags = [
-    { Key: clusterTag, Value: stack.cluster },
+    { Key: identityTags.cluster, Value: stack.cluster },
     { Key: "Name", Value: `${stack.cluster}-blank` },
   ];
   const { VolumeId = "" } = await ec2.createVolume({

@@ -1,6 +1,6 @@
 /** Terminates machines, and measures what AWS does then. */
 
-import { clusterTag } from "../../cli/aws/inventory.ts";
+import { identityTags } from "../../../components/contract/tags.ts";
 import { launchesSince } from "../launches.ts";
 import type { QuestionName } from "../questions.ts";
 import { secondsUntil, stopwatch, until } from "./clock.ts";
@@ -14,7 +14,7 @@ async function stateOf({ ec2, stack }: Context, id: string) {
   const Filters = [
     // A filter, because asking for an id that EC2 no longer knows is an error.
     { Name: "instance-id", Values: [id] },
-    { Name: `tag:${clusterTag}`, Values: [stack.cluster] },
+    { Name: `tag:${identityTags.cluster}`, Values: [stack.cluster] },
   ];
   const { Reservations = [] } = await ec2.describeInstances({ Filters });
   return Reservations[0]?.Instances?.[0];

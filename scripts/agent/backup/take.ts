@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 
+import { reasonPattern } from "../../../components/contract/agentApi.ts";
 import { renewRecord } from "../adapters/aws/recordStore.ts";
 import { readDatabase, type DatabaseFacts } from "../adapters/datadir/database.ts";
 import { proveSnapshot } from "../adapters/datadir/snapshotFile.ts";
@@ -18,9 +19,6 @@ import { mustHaveRoom, withWorkFolder } from "../adapters/volume/scratch.ts";
 import { backupKey, parseBackupKey, type Backup } from "../cluster/backupKey.ts";
 import type { KeyHash } from "../cluster/memberList.ts";
 import type { Marker } from "../cluster/volumeMarker.ts";
-
-/** Why a backup is taken; stored with it, for operators. */
-export const reasonPattern = /^[a-z][A-Za-z]{0,31}$/;
 
 /** Seconds to wait for another backup of this machine to end. */
 const waitForBackupSeconds = 900;

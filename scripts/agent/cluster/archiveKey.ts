@@ -7,6 +7,7 @@
  * minute and stays until a later backup is proven. Marking each second's object for expiry would cost as much as putting it.
  */
 
+import { memberNamePattern } from "../../../components/contract/memberName.ts";
 import { storage } from "../../../components/contract/storage.ts";
 import { padded } from "./backupKey.ts";
 import type { Rank } from "./logPosition.ts";
@@ -53,8 +54,9 @@ export function journalKey(object: Omit<JournalObject, "key">): string {
   return `${journalPosition(member, rank, isRecent)}-n${count}-${timeText(committedAt)}-${sha256}.log`;
 }
 
-const pattern =
-  /^journal\/(m[1-9][0-9]?)\/(recent\/)?g(\d{6})-t(\d{10})-i(\d{16})-n(\d{8})-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)(\d{3})Z-([0-9a-f]{64})\.log$/;
+const pattern = new RegExp(
+  String.raw`^journal/(${memberNamePattern})/(recent/)?g(\d{6})-t(\d{10})-i(\d{16})-n(\d{8})-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)(\d{3})Z-([0-9a-f]{64})\.log$`,
+);
 
 /** Parses a key; undefined for any other text. */
 export function parseJournalKey(key: string): JournalObject | undefined {

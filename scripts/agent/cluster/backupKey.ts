@@ -4,6 +4,7 @@
  * the bucket lists a member's backups oldest first.
  */
 
+import { memberNamePattern } from "../../../components/contract/memberName.ts";
 import { storage } from "../../../components/contract/storage.ts";
 import { compareRanks, type Rank } from "./logPosition.ts";
 
@@ -48,8 +49,9 @@ export function backupKey(backup: Omit<Backup, "key">): string {
   return `${storage.backups(member)}${numbers}-${timeText(takenAt)}-${sha256}.db`;
 }
 
-const pattern =
-  /^backups\/(m[1-9][0-9]?)\/g(\d{6})-t(\d{10})-i(\d{16})-r(\d{16})-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z-([0-9a-f]{64})\.db$/;
+const pattern = new RegExp(
+  String.raw`^backups/(${memberNamePattern})/g(\d{6})-t(\d{10})-i(\d{16})-r(\d{16})-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z-([0-9a-f]{64})\.db$`,
+);
 
 /** Parses a key; undefined for anything that is not exactly the key of a backup. */
 export function parseBackupKey(key: string): Backup | undefined {

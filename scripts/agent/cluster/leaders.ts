@@ -5,6 +5,7 @@
  * generation 1.
  */
 
+import { memberNamePattern } from "../../../components/contract/memberName.ts";
 import { storage } from "../../../components/contract/storage.ts";
 import { padded } from "./backupKey.ts";
 import { quorumOf } from "./record.ts";
@@ -23,7 +24,7 @@ export type Leaders = ReadonlyMap<number, string>;
 
 /** Prefix of a member's reports about a generation. */
 export function leadersPrefix(member: string, generation: number): string {
-  return `${storage.journal(member)}leaders/g${padded(generation, 6)}-`;
+  return `${storage.leaderReports(member)}g${padded(generation, 6)}-`;
 }
 
 /** The key of a report. */
@@ -31,7 +32,9 @@ export function leaderKey({ member, generation, term, leader }: LeaderWord): str
   return `${leadersPrefix(member, generation)}t${padded(term, 10)}-${leader}`;
 }
 
-const pattern = /^journal\/(m[1-9][0-9]?)\/leaders\/g(\d{6})-t(\d{10})-(m[1-9][0-9]?)$/;
+const pattern = new RegExp(
+  String.raw`^journal/(${memberNamePattern})/leaders/g(\d{6})-t(\d{10})-(${memberNamePattern})$`,
+);
 
 /** Parses a key; undefined for any other text. */
 export function parseLeaderKey(key: string): LeaderWord | undefined {

@@ -5,9 +5,9 @@
 
 import { z } from "zod";
 
+import { memberName as name } from "../../../components/contract/memberName.ts";
 import { rankSchema } from "./logPosition.ts";
 
-const name = z.string().regex(/^m[1-9][0-9]?$/);
 const volumeId = z.string().regex(/^vol-[0-9a-f]{8,17}$/);
 const memberId = z.string().regex(/^[0-9a-f]{1,16}$/);
 const epoch = z.int().min(1);

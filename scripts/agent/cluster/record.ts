@@ -6,9 +6,8 @@
 import { z } from "zod";
 
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { memberName as name } from "../../../components/contract/memberName.ts";
 import { rankSchema } from "./logPosition.ts";
-
-const name = z.string().regex(/^m[1-9][0-9]?$/);
 
 const rosterEntry = z.strictObject({
   name,

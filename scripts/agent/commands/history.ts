@@ -1,5 +1,6 @@
 /** The commands `history` and `moment`. They read the log in the bucket on this machine, but put no load on its etcd. */
 
+import type { AgentOptions } from "../../../components/contract/agentApi.ts";
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
 import { mustReadRecord } from "../adapters/aws/recordStore.ts";
 import { approvedState, thisMachine } from "../adapters/machine/desiredState.ts";
@@ -28,10 +29,7 @@ export interface MomentAnswer extends Moment {
 }
 
 /** Reads the options of `moment`; exactly one is needed. */
-export function momentWish(given: {
-  readonly "before-revision"?: string;
-  readonly at?: string;
-}): MomentWish {
+export function momentWish(given: AgentOptions<"moment">): MomentWish {
   const { "before-revision": revision, at } = given;
   if (revision !== undefined && at === undefined) return { beforeRevision: Number(revision) };
   if (at !== undefined && revision === undefined) return { at: Number(at) };

@@ -1,5 +1,7 @@
 /** The command `status`. */
 
+import type { AgentAnswer } from "../../../components/contract/agentApi.ts";
+import { type AgentState, announced } from "../adapters/machine/agentState.ts";
 import { volumeInUse } from "../adapters/volume/device.ts";
 import { throughEndpoint, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { readIfThere } from "../adapters/os/files.ts";
@@ -8,14 +10,32 @@ import { instanceId } from "../adapters/aws/imds.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { reasonOf } from "../adapters/os/log.ts";
 import { etcdState } from "../adapters/os/systemd.ts";
-import { announced } from "../adapters/machine/agentState.ts";
-import { readNoSpaceState, readUpkeepState } from "../upkeep/lastRun.ts";
+import { readNoSpaceState, readUpkeepState, type UpkeepState } from "../upkeep/lastRun.ts";
+
+type Declared = AgentAnswer<"status">;
+
+/** What etcd says of itself. */
+type EtcdFacts = Pick<
+  Declared,
+  "memberId" | "clusterId" | "role" | "version" | "revision" | "dbSizeBytes" | "health"
+>;
+
+/** The declared answer, and more for a person who runs the command on the machine. */
+interface MachineStatus extends Declared {
+  readonly name: string;
+  readonly zone: string;
+  readonly address: string;
+  readonly service: Awaited<ReturnType<typeof etcdState>>;
+  readonly configSha256: string | undefined;
+  readonly agent: AgentState | undefined;
+  readonly upkeep?: UpkeepState & { readonly budget: UpkeepState["defragmentation"] };
+}
 
 /**
  * Collects what `status` prints about this machine and its member, whatever state they are in. A value that is unknown is left out, or
  * replaced by the reason.
  */
-export async function status(): Promise<Record<string, unknown>> {
+export async function status(): Promise<MachineStatus> {
   const machine = await thisMachine();
   const { config } = await approvedState(machine);
   const [instance, agent, notice, service, applied, volume, upkeep, etcd] = await Promise.all([
@@ -63,7 +83,7 @@ async function upkeepFacts(): Promise<Record<string, unknown> | undefined> {
     : { ...upkeep, ...noSpace, at, problems, defragmentation, budget: defragmentation };
 }
 
-async function etcdFacts(address: string): Promise<Record<string, unknown>> {
+async function etcdFacts(address: string): Promise<EtcdFacts> {
   try {
     return await throughEndpoint(address, 2000, factsFrom);
   } catch (error) {
@@ -71,7 +91,7 @@ async function etcdFacts(address: string): Promise<Record<string, unknown>> {
   }
 }
 
-async function factsFrom(endpoint: EtcdEndpoint): Promise<Record<string, unknown>> {
+async function factsFrom(endpoint: EtcdEndpoint): Promise<EtcdFacts> {
   const facts = await endpoint.status();
   const role = facts.isLearner ? "learner" : facts.leader === facts.id ? "leader" : "follower";
   // This read needs a quorum, and no permission if access control is on.

@@ -2,6 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 
+import type { AgentAnswer } from "../../../components/contract/agentApi.ts";
 import { readRecord } from "../adapters/aws/recordStore.ts";
 import {
   accessStatus,
@@ -26,17 +27,8 @@ export interface VerifyTarget {
   readonly access?: boolean;
 }
 
-/** What a verified member prints; `components/plan/machine/health.ts` reads it. */
-export interface Verified {
-  readonly name: string;
-  readonly id: string;
-  readonly clusterId: string;
-  readonly role: "leader" | "follower";
-  readonly version: string;
-  readonly revision: number;
-  readonly dbSizeBytes: number;
-  readonly checkedAt: string;
-}
+/** What a verified member prints. */
+type Verified = AgentAnswer<"verify">;
 
 /** Milliseconds for one call; long enough for an election in between. */
 const callMs = 4000;

@@ -5,7 +5,7 @@
 
 import { AutoScaling, type AutoScalingGroup } from "@aws-sdk/client-auto-scaling";
 import { EC2 } from "@aws-sdk/client-ec2";
-import { clusterTag, memberTag } from "./inventory.ts";
+import { identityTags } from "../../../components/contract/tags.ts";
 import type { Member } from "../stack/outputs.ts";
 
 /** The state of a member's resources in AWS. */
@@ -39,8 +39,10 @@ export async function groupOf({
   });
   const group = groups.AutoScalingGroups?.[0];
   if (group === undefined) return `there is no group ${groupName}`;
-  const cluster = group.Tags?.find(({ Key }) => Key === clusterTag)?.Value;
-  return cluster === undefined ? `its group has no tag ${clusterTag}` : { group, cluster };
+  const cluster = group.Tags?.find(({ Key }) => Key === identityTags.cluster)?.Value;
+  return cluster === undefined
+    ? `its group has no tag ${identityTags.cluster}`
+    : { group, cluster };
 }
 
 /** The cluster that the members' groups belong to, by their tags; throws if they name several. */
@@ -65,8 +67,8 @@ export async function fencingProblem(member: Member): Promise<string | undefined
   if (typeof found === "string") return found;
   const { group, cluster } = found;
   const Filters = [
-    { Name: `tag:${clusterTag}`, Values: [cluster] },
-    { Name: `tag:${memberTag}`, Values: [member.name] },
+    { Name: `tag:${identityTags.cluster}`, Values: [cluster] },
+    { Name: `tag:${identityTags.member}`, Values: [member.name] },
   ];
   const ec2 = new EC2({});
   const { Reservations = [] } = await ec2.describeInstances({ Filters });

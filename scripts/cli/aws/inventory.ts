@@ -2,12 +2,7 @@
 
 import type { EC2 } from "@aws-sdk/client-ec2";
 import * as ec2 from "@aws-sdk/client-ec2";
-
-/** Tag on every resource of a cluster. */
-export const clusterTag = "etcd-cluster:cluster";
-
-/** Tag on a member's own resources. */
-export const memberTag = "etcd-cluster:member";
+import { identityTags } from "../../../components/contract/tags.ts";
 
 /** An EC2 resource with the cluster's tag. */
 export interface Tagged {
@@ -28,7 +23,7 @@ async function tags(
 
 /** Every existing EC2 resource with the cluster's tag, with all its tags. */
 export async function taggedThings(client: EC2, cluster: string): Promise<Tagged[]> {
-  const marked = await tags(client, { Name: "key", Values: [clusterTag] });
+  const marked = await tags(client, { Name: "key", Values: [identityTags.cluster] });
   const ids = marked.flatMap(({ ResourceId, Value }) =>
     ResourceId !== undefined && Value === cluster ? [ResourceId] : [],
   );
@@ -147,7 +142,7 @@ async function liveIds(client: EC2, ids: readonly string[]): Promise<Set<string>
 /** Whether the cluster itself made the resource, and not Pulumi: a group's machine, and a machine's root disk. */
 export function isMadeByCluster({ id, tags }: Tagged): boolean {
   return (
-    (id.startsWith("i-") && tags[memberTag] !== undefined) ||
-    (id.startsWith("vol-") && tags[memberTag] === undefined)
+    (id.startsWith("i-") && tags[identityTags.member] !== undefined) ||
+    (id.startsWith("vol-") && tags[identityTags.member] === undefined)
   );
 }

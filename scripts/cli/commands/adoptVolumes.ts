@@ -2,6 +2,8 @@
 
 import { EC2, type Volume } from "@aws-sdk/client-ec2";
 import { z } from "zod";
+import { statusAnswer } from "../../../components/contract/agentAnswers.ts";
+import { identityTags } from "../../../components/contract/tags.ts";
 import {
   exportState,
   importState,
@@ -10,7 +12,6 @@ import {
   type StateResource,
 } from "../stack/deployment.ts";
 import { clusterOf } from "../aws/fencing.ts";
-import { clusterTag, memberTag } from "../aws/inventory.ts";
 import { options } from "../terminal/errors.ts";
 import { useRegionOf } from "../stack/region.ts";
 import { answerOf, Way } from "../remote/sshSession.ts";
@@ -23,7 +24,9 @@ that volume into the state in place of the lost one, and refreshes it, so that t
 For a member that does not answer it asks EC2: the member must have only one volume, and a machine must have it attached.
 Without --apply it only prints what it would do.`;
 
-const statusSchema = z.object({ volumeId: z.string().regex(/^vol-[0-9a-f]{8,17}$/) });
+const statusSchema = z.object({
+  volumeId: statusAnswer.shape.volumeId.unwrap().regex(/^vol-[0-9a-f]{8,17}$/),
+});
 
 /** The members as the component's outputs and the stack's state have them. */
 const membersSchema = z.array(z.looseObject({ name: z.string(), volumeId: z.string() }));
@@ -137,7 +140,7 @@ async function usedVolumes(stack: Stack): Promise<Map<string, string>> {
   const way = new Way(stack);
   const answers = await Promise.all(
     stack.members.map(async ({ name, groupName }) => {
-      const answer = answerOf(await way.agent(name, ["status"], 30), statusSchema);
+      const answer = answerOf(await way.agent(name, "status", {}, 30), statusSchema);
       if (typeof answer !== "string") return [[name, answer.volumeId] as const];
       process.stderr.write(`${groupName} does not report which volume it uses: ${answer}\n`);
       return [];
@@ -148,7 +151,7 @@ async function usedVolumes(stack: Stack): Promise<Map<string, string>> {
 
 /** The cluster's volumes, by their tags. */
 async function volumesOf({ members }: Stack): Promise<Volume[]> {
-  const Filters = [{ Name: `tag:${clusterTag}`, Values: [await clusterOf(members)] }];
+  const Filters = [{ Name: `tag:${identityTags.cluster}`, Values: [await clusterOf(members)] }];
   const { Volumes = [] } = await new EC2().describeVolumes({ Filters });
   return Volumes;
 }
@@ -163,7 +166,7 @@ function isOwn({ member, used }: Adoption, volumes: readonly Volume[]): boolean 
 
 function taggedFor(member: string, volumes: readonly Volume[]): Volume[] {
   return volumes.filter(({ Tags = [] }) =>
-    Tags.some(({ Key, Value }) => Key === memberTag && Value === member),
+    Tags.some(({ Key, Value }) => Key === identityTags.member && Value === member),
   );
 }
 

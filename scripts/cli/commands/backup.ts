@@ -1,6 +1,8 @@
 /** Takes a backup now. */
 
-import { z } from "zod";
+import { backupAnswer } from "../../../components/contract/agentAnswers.ts";
+import type { AgentAnswer } from "../../../components/contract/agentApi.ts";
+import { storage } from "../../../components/contract/storage.ts";
 import { askAgent } from "../status/members.ts";
 import { options } from "../terminal/errors.ts";
 import { answerOf, Way, type RemoteOutcome } from "../remote/sshSession.ts";
@@ -12,26 +14,11 @@ Takes a backup now, on the leader unless a member is named, and prints its key. 
 /** Seconds for the largest database; the agent's own limit is lower. */
 const timeoutSeconds = 1900;
 
-const rank = z.object({ generation: z.int(), term: z.int(), index: z.int() });
-
-/** The agent's output. */
-const backupSchema = z.object({
-  key: z.string().regex(/^backups\/m[1-9][0-9]?\/[0-9a-zA-Z.-]+$/),
-  member: z.string(),
-  rank,
-  revision: z.int(),
-  takenAt: z.int(),
-  sha256: z.string().regex(/^[0-9a-f]{64}$/),
-});
-
-/** A backup that was taken. */
-export type TakenBackup = z.infer<typeof backupSchema>;
-
 /** Reads a member's answer, which must be about a backup of its own. */
-export function readBackup(member: string, outcome: RemoteOutcome): TakenBackup {
-  const taken = answerOf(outcome, backupSchema);
+export function readBackup(member: string, outcome: RemoteOutcome): AgentAnswer<"backup"> {
+  const taken = answerOf(outcome, backupAnswer);
   if (typeof taken === "string") throw new Error(`${member}: ${taken}`);
-  if (taken.member === member && taken.key.startsWith(`backups/${member}/`)) return taken;
+  if (taken.member === member && taken.key.startsWith(storage.backups(member))) return taken;
   throw new Error(`${member} reports a backup that is not its own: ${taken.key}`);
 }
 
@@ -69,7 +56,7 @@ export async function backup(): Promise<number> {
     values.member === undefined
       ? await leaderOf(way, stack)
       : memberNamed(stack, values.member).name;
-  const outcome = await way.agent(member, ["backup", "--reason", values.reason], timeoutSeconds);
+  const outcome = await way.agent(member, "backup", { reason: values.reason }, timeoutSeconds);
   const taken = readBackup(member, outcome);
   process.stdout.write(values.json ? `${JSON.stringify(taken)}\n` : `${taken.key}\n`);
   return 0;

@@ -3,8 +3,9 @@
 import { EC2, paginateDescribeVolumes } from "@aws-sdk/client-ec2";
 import { KMS, paginateListAliases } from "@aws-sdk/client-kms";
 import { paginateListBuckets, S3 } from "@aws-sdk/client-s3";
+import { identityTags } from "../../../components/contract/tags.ts";
 import { keysOf } from "../stateRepair/find.ts";
-import { clusterTag, taggedThings } from "../aws/inventory.ts";
+import { taggedThings } from "../aws/inventory.ts";
 import { options, UsageError } from "../terminal/errors.ts";
 
 const usage = `delete-kept.ts --cluster NAME [--region REGION] [--apply]
@@ -41,7 +42,7 @@ export function bucketsOf(cluster: string, region: string, names: readonly strin
 
 async function attachedOf(client: EC2, cluster: string): Promise<string[]> {
   const Filters = [
-    { Name: `tag:${clusterTag}`, Values: [cluster] },
+    { Name: `tag:${identityTags.cluster}`, Values: [cluster] },
     { Name: "status", Values: ["in-use"] },
   ];
   const { Volumes = [] } = await client.describeVolumes({ Filters });
@@ -77,7 +78,7 @@ async function keptOf(cluster: string, region: string): Promise<Kept> {
   const others = await otherUses(ec2, { keys, volumes: tagged });
   if (others.length > 0) {
     throw new Error(
-      `the key of ${cluster} (${keys.join(", ")}) is in use elsewhere: without it, ${others.slice(0, 5).join(", ")} could not be read. To keep the key, remove its tag ${clusterTag} and run this again`,
+      `the key of ${cluster} (${keys.join(", ")}) is in use elsewhere: without it, ${others.slice(0, 5).join(", ")} could not be read. To keep the key, remove its tag ${identityTags.cluster} and run this again`,
     );
   }
   const s3 = new S3();

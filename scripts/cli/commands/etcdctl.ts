@@ -1,7 +1,13 @@
 /** Runs etcdctl on a member's machine. */
 
 import { renameSync, rmSync, writeFileSync } from "node:fs";
-import { pkiFiles } from "../remote/paths.ts";
+import {
+  pkiFiles,
+  backupLock,
+  etcdFolder,
+  volumeMount,
+} from "../../../components/contract/machinePaths.ts";
+import { ports } from "../../../components/contract/ports.ts";
 import { options, splitOwn, UsageError } from "../terminal/errors.ts";
 import { remoteCommand, Way } from "../remote/sshSession.ts";
 import { memberNamed, readStack } from "../stack/outputs.ts";
@@ -22,7 +28,7 @@ function beforeDashes(args: readonly string[]): readonly string[] {
  */
 export function completed(args: readonly string[], addresses: readonly string[]): string[] {
   const defaults = {
-    "--endpoints": addresses.map((address) => `https://${address}:2379`).join(","),
+    "--endpoints": addresses.map((address) => `https://${address}:${ports.client}`).join(","),
     "--cacert": pkiFiles.clientCa,
     "--cert": pkiFiles.agentCertificate,
     "--key": pkiFiles.agentKey,
@@ -62,7 +68,7 @@ nice -n 19 "$@" "$PWD/upkeep/backup/snapshot.db" >/dev/null && cat upkeep/backup
 /** The command that writes a snapshot to stdout, given an etcdctl command that lacks only the file. */
 export function snapshotCommand(
   etcdctl: readonly string[],
-  { volume = "/var/lib/etcd", lock = "/run/etcd-cluster/backup.lock" } = {},
+  { volume = volumeMount, lock = backupLock } = {},
 ): string[] {
   return ["flock", "--timeout", "900", lock, "sh", "-c", saving, "sh", volume, ...etcdctl];
 }
@@ -93,7 +99,7 @@ export async function etcdctl(): Promise<number> {
       ? stack.members.map(({ name }) => name)
       : [memberNamed(stack, values.member).name];
   const host = await way.reachable(candidates);
-  const program = `/opt/etcd-cluster/etcd/${stack.etcdVersion}/etcdctl`;
+  const program = `${etcdFolder(stack.etcdVersion)}/etcdctl`;
   const snapshot = snapshotOf(rest);
   if (snapshot === undefined) {
     const args = completed(

@@ -1,6 +1,6 @@
 /** Lists changes of keys from the log in the bucket. */
 
-import { z } from "zod";
+import type { AgentAnswer } from "../../../components/contract/agentApi.ts";
 import { askBesideEtcd, durationOf } from "../remote/agentCalls.ts";
 import { memberBesideLeader } from "../status/members.ts";
 import { options } from "../terminal/errors.ts";
@@ -12,25 +12,7 @@ const usage = `history.ts [--prefix /app] [--since 1h] [--values]
 Lists who changed which key when, oldest first, from the log in the bucket (backup.journalSeconds). A member replays that log beside its
 etcd, which gets no load from it. Times are by the leader's clock, accurate to backup.journalSeconds. Users are known if access control is on.`;
 
-const historySchema = z.object({
-  changes: z.array(
-    z.object({
-      revision: z.int(),
-      at: z.int(),
-      user: z.string().optional(),
-      kind: z.enum(["put", "delete"]),
-      key: z.string(),
-      value: z.string().optional(),
-    }),
-  ),
-  omitted: z.int(),
-  // The agents of earlier releases say nothing of these two.
-  missing: z.array(z.object({ from: z.int(), to: z.int().optional() })).optional(),
-  until: z.int().optional(),
-});
-
-/** The agent's answer. */
-export type History = z.infer<typeof historySchema>;
+type History = AgentAnswer<"history">;
 
 /** The changes as a table, one per line. */
 export function describe({ changes, omitted }: History, values: boolean): string {
@@ -75,13 +57,11 @@ export async function history(): Promise<number> {
   const stack = await readStack();
   const way = new Way(stack);
   const member = await memberBesideLeader(way, stack.members);
-  const wish = ["--since-seconds", String(seconds), "--prefix", values.prefix];
-  const found = await askBesideEtcd(
-    way,
-    member,
-    ["history", ...wish, ...(values.values ? ["--values", "yes"] : [])],
-    historySchema,
-  );
+  const found = await askBesideEtcd(way, member, "history", {
+    "since-seconds": seconds,
+    prefix: values.prefix,
+    values: values.values ? "yes" : undefined,
+  });
   process.stdout.write(`${describe(found, values.values)}\n`);
   for (const line of describeCoverage(found)) process.stderr.write(`${line}\n`);
   return 0;

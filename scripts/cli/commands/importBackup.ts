@@ -3,9 +3,11 @@
 import { paginateListObjectsV2, S3, S3ServiceException } from "@aws-sdk/client-s3";
 import { Upload } from "@aws-sdk/lib-storage";
 import { z } from "zod";
+import { memberNamePattern } from "../../../components/contract/memberName.ts";
+import { memberNames, storage, thinnedTag } from "../../../components/contract/storage.ts";
 import { clusterOf, fencingProblem } from "../aws/fencing.ts";
 import { askBesideEtcd } from "../remote/agentCalls.ts";
-import { parsed, word } from "../terminal/untrustedText.ts";
+import { parsed } from "../terminal/untrustedText.ts";
 import { options, UsageError } from "../terminal/errors.ts";
 import { progress } from "../terminal/progress.ts";
 import { Way } from "../remote/sshSession.ts";
@@ -17,16 +19,8 @@ the log after it, or from one backup (--key). restore.ts then restores it. This 
 has no quorum. Without --uid (the other cluster's clusterUid) and --confirm (this cluster's name) it changes nothing, and prints what it would
 do and the options for it. The other cluster's bucket is only read.`;
 
-const recordKey = "control/cluster.json";
-
-/** All members that a cluster may ever have had. */
-const memberNames = ["m1", "m2", "m3", "m4", "m5", "m6", "m7"];
-
-/** Where the agents of this cluster find another one's objects. */
-const imported = (uid: string): string => `backups/imported/${uid}/`;
-
 /** The tag that lets the bucket's lifecycle delete an object within days. */
-const expires = "etcd-cluster:expire=thinned";
+const expires = `${thinnedTag.key}=${thinnedTag.value}`;
 
 /** Number of parallel copies. */
 const atOnce = 16;
@@ -71,8 +65,9 @@ export interface Import {
 }
 
 /** A backup's key: its member, its generation, and how new it is. */
-const keyPattern =
-  /^backups\/m[1-9][0-9]?\/((g\d{6})-t\d{10}-i\d{16})-r\d{16}-\d{8}T\d{6}Z-[0-9a-f]{64}\.db$/;
+const keyPattern = new RegExp(
+  String.raw`^backups/${memberNamePattern}/((g\d{6})-t\d{10}-i\d{16})-r\d{16}-\d{8}T\d{6}Z-[0-9a-f]{64}\.db$`,
+);
 
 /** Decides what to copy; throws when nothing may be imported. */
 export function decide({ uid, other, own, keys, key, members }: ImportFacts): Import {
@@ -124,13 +119,13 @@ export function decide({ uid, other, own, keys, key, members }: ImportFacts): Im
 async function recordOf(client: S3, bucket: string): Promise<RecordFacts> {
   const { Body, ContentLength = 0 } = await client.getObject({
     Bucket: bucket,
-    Key: recordKey,
+    Key: storage.record,
   });
   const text = ContentLength > mostRecordBytes ? "" : await Body?.transformToString();
   try {
     return parsed(recordSchema, text ?? "");
   } catch {
-    throw new Error(`${recordKey} in ${bucket} is not a cluster's record`);
+    throw new Error(`${storage.record} in ${bucket} is not a cluster's record`);
   }
 }
 
@@ -151,10 +146,10 @@ async function keysIn(
 async function logKeys(client: S3, bucket: string, from: string): Promise<string[]> {
   const [generation = ""] = from.split("-");
   const lists = memberNames.flatMap((member) => [
-    ...[`journal/${member}/`, `journal/${member}/recent/`].map(async (folder) =>
+    ...[storage.journal(member), storage.recentJournal(member)].map(async (folder) =>
       keysIn(client, bucket, `${folder}${generation}-`, folder + from),
     ),
-    keysIn(client, bucket, `journal/${member}/leaders/${generation}-`),
+    keysIn(client, bucket, `${storage.leaderReports(member)}${generation}-`),
   ]);
   return (await Promise.all(lists)).flat();
 }
@@ -176,7 +171,7 @@ export async function copyObjects(
   const copy = async (key: string, condition: { IfNoneMatch?: string }): Promise<void> => {
     const { Body } = await client.getObject({ Bucket: from, Key: key });
     if (Body === undefined) throw new Error(`${key} has no content`);
-    const place = { Bucket: bucket, Key: imported(uid) + key, Tagging: expires };
+    const place = { Bucket: bucket, Key: storage.imported(uid) + key, Tagging: expires };
     try {
       // The bucket's lifecycle removes uploads that were not completed.
       await new Upload({
@@ -194,10 +189,8 @@ export async function copyObjects(
       keys.slice(at, at + atOnce).map(async (key) => copy(key, { IfNoneMatch: "*" })),
     );
   }
-  await copy(recordKey, {});
+  await copy(storage.record, {});
 }
-
-const answerSchema = z.object({ key: word, revision: z.int() });
 
 /** Runs the command `import-backup`; returns its exit code. */
 export async function importBackup(): Promise<number> {
@@ -256,16 +249,18 @@ export async function importBackup(): Promise<number> {
     return 0;
   }
   const keys = [wanted.key, ...log];
-  const { SSEKMSKeyId: keyArn } = await client.headObject({ Bucket: backupBucket, Key: recordKey });
+  const { SSEKMSKeyId: keyArn } = await client.headObject({
+    Bucket: backupBucket,
+    Key: storage.record,
+  });
   await progress.during("copying", async () =>
     copyObjects(client, from, { bucket: backupBucket, keyArn, uid: other.clusterUid, keys }),
   );
   const way = new Way(stack);
   const running = states.flatMap(({ name, alive }) => (alive === undefined ? [] : [name]));
   const member = await way.reachable(running);
-  const words = ["import", "--uid", other.clusterUid, ...(key === undefined ? [] : ["--key", key])];
   const backup = await progress.during(`${member} makes a backup of it`, async () =>
-    askBesideEtcd(way, member, words, answerSchema),
+    askBesideEtcd(way, member, "import", { uid: other.clusterUid, key }),
   );
   process.stderr.write(
     `revision ${backup.revision}; continue with restore.ts --copy, or delete this backup: while ${cluster} is at generation 1, a roll call may choose it\n`,

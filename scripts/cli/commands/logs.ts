@@ -1,12 +1,20 @@
 /** Shows a member's systemd journal. */
 
-import { units } from "../remote/paths.ts";
 import { options, UsageError } from "../terminal/errors.ts";
 import { remoteCommand, Way } from "../remote/sshSession.ts";
 import { memberNamed, readStack } from "../stack/outputs.ts";
 
 const usage = `logs.ts --member m1 [--lines N] [--since WHEN] [--follow]
 Shows a member's journal: etcd, the agent, the volume, the first boot.`;
+
+/** The systemd units in a member's journal. */
+const units = [
+  "etcd.service",
+  "agent-boot.service",
+  "etcd-upkeep.service",
+  "var-lib-etcd.mount",
+  "cloud-final.service",
+] as const;
 
 /** Runs the command `logs`; returns its exit code. */
 export async function logs(): Promise<number> {

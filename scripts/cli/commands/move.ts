@@ -2,6 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { z } from "zod";
+import { ports } from "../../../components/contract/ports.ts";
 import { ChangingLine } from "../terminal/line.ts";
 import { printable } from "../terminal/untrustedText.ts";
 import { options, UsageError } from "../terminal/errors.ts";
@@ -71,9 +72,9 @@ async function ownCluster(): Promise<Access> {
       "the stack's outputs have no client certificate: export caCertificate, clientCertificate and clientKey of the EtcdCluster from your program, and run `pulumi up`",
     );
   }
-  const ports = await new Way(await readStack()).forward(2379);
+  const local = await new Way(await readStack()).forward(ports.client);
   return {
-    endpoints: ports.map((port) => `https://localhost:${port}`),
+    endpoints: local.map((port) => `https://localhost:${port}`),
     credentials: {
       rootCertificate: Buffer.from(data.caCertificate),
       certChain: Buffer.from(data.clientCertificate),

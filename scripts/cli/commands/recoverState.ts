@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { realpathSync } from "node:fs";
 import { EC2 } from "@aws-sdk/client-ec2";
+import { identityTags } from "../../../components/contract/tags.ts";
 import {
   exportState,
   halfReplaced,
@@ -17,7 +18,7 @@ import {
 } from "../stack/deployment.ts";
 import { backendFolder, brokenSideFiles, removeSideFiles } from "../stateRepair/fileBackend.ts";
 import { finders, input, keysOf, wantedTags, type Search } from "../stateRepair/find.ts";
-import { clusterTag, isMadeByCluster, taggedThings, type Tagged } from "../aws/inventory.ts";
+import { isMadeByCluster, taggedThings, type Tagged } from "../aws/inventory.ts";
 import { printable } from "../terminal/untrustedText.ts";
 import { options } from "../terminal/errors.ts";
 import { endPlugins, pulumiProcesses } from "../stateRepair/processes.ts";
@@ -126,7 +127,7 @@ async function clustersOf(checkpoint: Checkpoint): Promise<string[]> {
     ...resourcesOf(checkpoint),
     ...pendingOperations(checkpoint).map(({ resource }) => resource),
   ];
-  const names = all.flatMap((resource) => wantedTags(resource)[clusterTag] ?? []);
+  const names = all.flatMap((resource) => wantedTags(resource)[identityTags.cluster] ?? []);
   const setting = await pulumi("config", "get", "etcd-cluster:clusterName").catch(() => "");
   return [...new Set([...names, setting.trim()])].filter((name) => name !== "");
 }

@@ -1,6 +1,6 @@
 /** Replaces a member's machine. */
 
-import { z } from "zod";
+import { replaceAnswer } from "../../../components/contract/agentAnswers.ts";
 import { askToVerify } from "../remote/verification.ts";
 import { askAgent } from "../status/members.ts";
 import { options, secondsOf, UsageError } from "../terminal/errors.ts";
@@ -19,15 +19,15 @@ const turnSeconds = 90;
 /** Seconds for one verification, which is repeated. */
 const verifySeconds = 20;
 
-/** The agent's answer on the machine that leaves. */
-const leavesSchema = z.object({
-  leaves: z.object({ instanceId: z.string().regex(/^i-[0-9a-f]+$/) }),
-});
-
 /** Asks the member's machine to replace itself; returns its id. */
 async function askToGo(way: Way, { name }: Member): Promise<string> {
-  const argv = ["replace", "--timeout-seconds", String(turnSeconds)];
-  const answer = answerOf(await way.agent(name, argv, turnSeconds + 60), leavesSchema);
+  const outcome = await way.agent(
+    name,
+    "replace",
+    { "timeout-seconds": turnSeconds },
+    turnSeconds + 60,
+  );
+  const answer = answerOf(outcome, replaceAnswer);
   if (typeof answer === "string") throw new Error(`${name}: ${answer}`);
   return answer.leaves.instanceId;
 }

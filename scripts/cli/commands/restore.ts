@@ -1,10 +1,11 @@
 /** Restores the cluster from a copy of its data, as the next generation. */
 
-import { z } from "zod";
+import { restoreAnswer } from "../../../components/contract/agentAnswers.ts";
+import type { AgentAnswer, AgentOptions } from "../../../components/contract/agentApi.ts";
 import { fencingProblem } from "../aws/fencing.ts";
 import { askBesideEtcd, timeOf } from "../remote/agentCalls.ts";
 import { memberBesideLeader } from "../status/members.ts";
-import { oneLine, word } from "../terminal/untrustedText.ts";
+import { oneLine } from "../terminal/untrustedText.ts";
 import { options, secondsOf, UsageError } from "../terminal/errors.ts";
 import { answerOf, Way } from "../remote/sshSession.ts";
 import { memberNamed, readStack, type Stack } from "../stack/outputs.ts";
@@ -17,37 +18,8 @@ and the cluster's name it changes nothing: it prints the copies and what each me
 Every member in the roster must have stopped etcd and reported its data, or be fenced. --fenced names members that cannot
 answer; each must have its group at zero, its machine terminated and its volume detached.`;
 
-const rankSchema = z.object({ generation: z.number(), term: z.number(), index: z.number() });
-
-const holdingSchema = rankSchema.extend({ damage: z.string().optional() });
-
-const answerSchema = z.object({
-  cluster: word,
-  generation: z.number(),
-  phase: word,
-  epoch: z.number(),
-  attested: z.array(
-    z.object({
-      member: word,
-      data: holdingSchema.optional(),
-      setAside: z.array(holdingSchema),
-    }),
-  ),
-  unaccounted: z.array(word),
-  candidates: z.array(
-    z.object({
-      name: word,
-      rank: rankSchema,
-      holder: word.optional(),
-      damage: z.string().optional(),
-    }),
-  ),
-  chosen: z.object({ name: word, holder: word.optional() }).optional(),
-  begun: z.number().optional(),
-});
-
 /** The agent's answer. */
-export type Answer = z.infer<typeof answerSchema>;
+export type Answer = AgentAnswer<"restore">;
 
 /** The answer as text. */
 export function describe(answer: Answer): string {
@@ -84,25 +56,7 @@ export function describe(answer: Answer): string {
   return lines.join("\n");
 }
 
-/** A moment that the agent has found, and what a restore to it loses. */
-const momentSchema = z.object({
-  cluster: word,
-  copy: word,
-  upTo: z.int(),
-  revision: z.int(),
-  generation: z.int(),
-  lost: z.object({
-    revisions: z.int(),
-    keys: z.int(),
-    since: z.int().optional(),
-    generations: z.int(),
-    isMore: z.boolean(),
-    entries: z.int().optional(),
-  }),
-});
-
-/** A moment to go back to. */
-export type Moment = z.infer<typeof momentSchema>;
+type Moment = AgentAnswer<"moment">;
 
 /** The moment as text. */
 export function describeMoment({ copy, upTo, revision, generation, lost }: Moment): string {
@@ -127,7 +81,7 @@ export function momentOptions(given: {
   readonly copy?: string | undefined;
   readonly "before-revision"?: string | undefined;
   readonly at?: string | undefined;
-}): string[] | undefined {
+}): AgentOptions<"moment"> | undefined {
   const { copy, "before-revision": revision, at } = given;
   if ([copy, revision, at].filter((each) => each !== undefined).length > 1) {
     throw new UsageError("only one of --copy, --before-revision and --at can be the source");
@@ -136,20 +90,20 @@ export function momentOptions(given: {
     if (!/^[1-9]\d{0,14}$/.test(revision)) {
       throw new UsageError(`--before-revision ${revision}: expected a revision, such as 4711`);
     }
-    return ["--before-revision", revision];
+    return { "before-revision": revision };
   }
-  return at === undefined ? undefined : ["--at", String(timeOf(at))];
+  return at === undefined ? undefined : { at: String(timeOf(at)) };
 }
 
 /** Calls the agent on a member; its progress goes to this terminal. */
 async function ask(
   way: Way,
   host: string,
-  args: readonly string[],
+  request: AgentOptions<"restore", string | number>,
   timeoutSeconds: number,
 ): Promise<Answer> {
-  const outcome = await way.agent(host, ["restore", ...args], timeoutSeconds);
-  const answer = answerOf(outcome, answerSchema);
+  const outcome = await way.agent(host, "restore", request, timeoutSeconds);
+  const answer = answerOf(outcome, restoreAnswer);
   if (typeof answer === "string") throw new Error(`${host}: ${answer}`);
   for (const line of outcome.stderr.split("\n").filter((each) => each !== "")) {
     process.stderr.write(`${host}: ${oneLine(line)}\n`);
@@ -182,7 +136,7 @@ export async function restore(): Promise<number> {
   const { fenced, confirm } = values;
   const seconds = secondsOf(values["timeout-seconds"]);
   const wanted = momentOptions(values);
-  let source = values.copy === undefined ? [] : ["--copy", values.copy];
+  let source: AgentOptions<"restore", string | number> = { copy: values.copy };
   const stack = await readStack();
   const off = fenced?.split(",") ?? [];
   await fencedMembers(stack, off);
@@ -190,7 +144,7 @@ export async function restore(): Promise<number> {
   const members = stack.members.filter(({ name }) => !off.includes(name));
   if (wanted !== undefined) {
     const asked = await memberBesideLeader(way, members);
-    const moment = await askBesideEtcd(way, asked, ["moment", ...wanted], momentSchema);
+    const moment = await askBesideEtcd(way, asked, "moment", wanted);
     process.stdout.write(`${describeMoment(moment)}\n`);
     if (confirm === undefined) {
       const how = `stop the clients, fence all members but one, and add --confirm ${moment.cluster}`;
@@ -198,10 +152,10 @@ export async function restore(): Promise<number> {
       return 0;
     }
     const { copy, upTo, revision } = moment;
-    source = ["--copy", copy, "--up-to", String(upTo), "--revision", String(revision)];
+    source = { copy, "up-to": upTo, revision };
   }
   const host = await way.reachable(members.map(({ name }) => name));
-  const common = [...source, ...(fenced === undefined ? [] : ["--fenced", fenced])];
+  const common = { ...source, fenced };
   const before = await ask(way, host, common, 60);
   process.stdout.write(`${describe(before)}\n`);
   if (confirm === undefined) {
@@ -210,7 +164,7 @@ export async function restore(): Promise<number> {
   }
   // Only the member that has a copy on its volume can upload it.
   const holder = before.chosen?.holder ?? host;
-  const wish = [...common, "--confirm", confirm, "--timeout-seconds", String(seconds)];
+  const wish = { ...common, confirm, "timeout-seconds": seconds };
   const after = await ask(way, holder, wish, seconds + 1800);
   process.stdout.write(
     `\n${describe(after)}\n\ngeneration ${String(after.begun)} is starting; \`make status\` shows its progress\n`,

@@ -1,6 +1,7 @@
 /** Shows the cluster's state live. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { agentArguments } from "../../../components/contract/agentApi.ts";
 import { alarmsOf } from "../aws/alarms.ts";
 import { machineOf, rowOf } from "../status/members.ts";
 import { clusterOf } from "../aws/fencing.ts";
@@ -46,7 +47,7 @@ class Follower {
   async follow(way: Way): Promise<never> {
     const { name, groupName } = this.#member;
     for (;;) {
-      const reason = await way.repeat(name, ["status"], (line) => {
+      const reason = await way.repeat(name, agentArguments("status", {}), (line) => {
         this.#line = line;
         this.#heardAt = Date.now();
         this.#why = undefined;

@@ -1,7 +1,12 @@
 /** Runs commands of a member's agent that read the log in the bucket. */
 
-import type { z } from "zod";
-import { agentProgram } from "./paths.ts";
+import {
+  agentArguments,
+  agentCommands,
+  type AgentAnswer,
+  type AgentOptions,
+} from "../../../components/contract/agentApi.ts";
+import { agentProgram, volumeMount } from "../../../components/contract/machinePaths.ts";
 import { oneLine } from "../terminal/untrustedText.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { answerOf, remoteCommand, type Way } from "./sshSession.ts";
@@ -17,17 +22,17 @@ const behindEtcd = [
   "Nice=15",
   "CPUWeight=10",
   "OOMScoreAdjust=500",
-  "IOWriteBandwidthMax=/var/lib/etcd 60M",
+  `IOWriteBandwidthMax=${volumeMount} 60M`,
   `RuntimeMaxSec=${timeoutSeconds}`,
 ].flatMap((property) => ["--property", property]);
 
 /** Runs a command of a member's agent beside etcd, without disturbing etcd. */
-export async function askBesideEtcd<T extends object>(
+export async function askBesideEtcd<Name extends "history" | "moment" | "import">(
   way: Way,
   member: string,
-  args: readonly string[],
-  schema: z.ZodType<T>,
-): Promise<T> {
+  name: Name,
+  options: AgentOptions<Name, string | number>,
+): Promise<AgentAnswer<Name>> {
   const command = [
     "systemd-run",
     "--quiet",
@@ -36,16 +41,18 @@ export async function askBesideEtcd<T extends object>(
     "--collect",
     ...behindEtcd,
     // systemd would expand variables.
-    ...[agentProgram, ...args].map((word) => word.replaceAll("$", () => "$$")),
+    ...[agentProgram, ...agentArguments(name, options)].map((word) =>
+      word.replaceAll("$", () => "$$"),
+    ),
   ];
   const outcome = await way.run(member, remoteCommand(command, { root: true }), timeoutSeconds);
-  const answer = answerOf(outcome, schema);
+  const answer = answerOf<object>(outcome, agentCommands[name].answer);
   if (typeof answer === "string") throw new Error(`${member}: ${answer}`);
   // The messages name damaged and missing parts of the log.
   for (const line of outcome.stderr.split("\n").filter((each) => each !== "")) {
     process.stderr.write(`${member}: ${oneLine(line)}\n`);
   }
-  return answer;
+  return answer as AgentAnswer<Name>;
 }
 
 /** Reads a time such as 2026-12-17T15:03:10Z, in milliseconds since 1970. */

@@ -7,13 +7,17 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
+import { tmpdir, constants } from "node:os";
 import { join } from "node:path";
-import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa, type Options } from "execa";
 import type { z } from "zod";
-import { agentProgram } from "./paths.ts";
+import {
+  agentArguments,
+  type AgentCommand,
+  type AgentOptions,
+} from "../../../components/contract/agentApi.ts";
+import { agentProgram } from "../../../components/contract/machinePaths.ts";
 import { oneLine, parsed, printable } from "../terminal/untrustedText.ts";
 import { progress } from "../terminal/progress.ts";
 import { memberNamed, type Stack } from "../stack/outputs.ts";
@@ -130,11 +134,14 @@ export class Way {
   }
 
   /** Runs the agent on a member's machine. */
-  async agent(member: string, args: readonly string[], timeoutSeconds: number) {
-    const command = remoteCommand([agentProgram, ...args], { root: true });
-    return progress.during(`${member}: ${args[0] ?? ""}`, () =>
-      this.run(member, command, timeoutSeconds),
-    );
+  async agent<Name extends AgentCommand>(
+    member: string,
+    name: Name,
+    options: AgentOptions<Name, string | number>,
+    timeoutSeconds: number,
+  ): Promise<RemoteOutcome> {
+    const command = remoteCommand([agentProgram, ...agentArguments(name, options)], { root: true });
+    return progress.during(`${member}: ${name}`, () => this.run(member, command, timeoutSeconds));
   }
 
   /**

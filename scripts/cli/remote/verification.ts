@@ -1,21 +1,14 @@
 /** Has a member verify itself. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { z } from "zod";
-import { word } from "../terminal/untrustedText.ts";
+import type { z } from "zod";
+import { verifyAnswer } from "../../../components/contract/agentAnswers.ts";
 import { answerOf, explain, sshFailed, Way, type RemoteOutcome } from "./sshSession.ts";
 
 /** Seconds beyond the agent's own time: for connections, its start, and calls that end at its deadline. */
 const graceSeconds = 20;
 
-const verifiedSchema = z.object({
-  id: word,
-  clusterId: word,
-  role: word,
-  version: word,
-  revision: z.number(),
-  dbSizeBytes: z.number(),
-});
+const verifiedSchema = verifyAnswer.omit({ name: true, checkedAt: true });
 
 /** The result of one member's verify. */
 export type Verdict =
@@ -37,8 +30,12 @@ export async function askToVerify(way: Way, member: string, seconds: number): Pr
   const end = performance.now() + seconds * 1000;
   for (;;) {
     const left = Math.max(1, Math.ceil((end - performance.now()) / 1000));
-    const argv = ["verify", "--timeout-seconds", String(left)];
-    const outcome = await way.agent(member, argv, left + graceSeconds);
+    const outcome = await way.agent(
+      member,
+      "verify",
+      { "timeout-seconds": left },
+      left + graceSeconds,
+    );
     if (outcome.code !== sshFailed || performance.now() >= end) return verdict(member, outcome);
     await sleep(1000);
   }

@@ -2,6 +2,7 @@
 
 import { execa } from "execa";
 import { z } from "zod";
+import { memberName } from "../../../components/contract/memberName.ts";
 import { useRegionOf } from "./region.ts";
 import { outputsFromState } from "./stateOutputs.ts";
 
@@ -11,7 +12,7 @@ const sshKey = z
   .pipe(z.string().regex(/^(ssh-ed25519|ecdsa-sha2-nistp256|ssh-rsa) [A-Za-z0-9+/=]+( \S+)?$/));
 
 const memberSchema = z.object({
-  name: z.string().regex(/^m[1-9][0-9]?$/),
+  name: memberName,
   zone: z.string().regex(/^[a-z0-9-]+$/),
   address: z.ipv4(),
   volumeId: z.string().regex(/^vol-[0-9a-f]+$/),

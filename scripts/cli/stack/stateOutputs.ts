@@ -4,6 +4,7 @@
  */
 
 import { z } from "zod";
+import { memberNamePattern } from "../../../components/contract/memberName.ts";
 
 const resourceSchema = z.object({
   urn: z.string(),
@@ -44,7 +45,7 @@ export function outputsFromState(exported: unknown): Record<string, unknown> {
     (each) => each.type === "aws:ec2/networkInterface:NetworkInterface",
   );
   const members = cards.flatMap((card) => {
-    const name = /-(m[1-9][0-9]?)$/.exec(nameOf(card.urn))?.[1];
+    const name = new RegExp(`-(${memberNamePattern})$`).exec(nameOf(card.urn))?.[1];
     if (name === undefined) return [];
     const ending = new RegExp(`-${name}$`);
     const volume = named("aws:ebs/volume:Volume", ending);
@@ -65,7 +66,7 @@ export function outputsFromState(exported: unknown): Record<string, unknown> {
       "publicKeyOpenssh",
     ),
   ]);
-  const wait = /-m[1-9][0-9]?-wait$/;
+  const wait = new RegExp(`-${memberNamePattern}-wait$`);
   const address = named("aws:ec2/eip:Eip", /-bastion$/);
   const bastion =
     address !== undefined

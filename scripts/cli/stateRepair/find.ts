@@ -8,10 +8,10 @@ import * as kms from "@aws-sdk/client-kms";
 import * as route53 from "@aws-sdk/client-route-53";
 import * as s3 from "@aws-sdk/client-s3";
 import * as ssm from "@aws-sdk/client-ssm";
+import { identityTags } from "../../../components/contract/tags.ts";
 import type { StateResource } from "../stack/deployment.ts";
 import type { Tagged } from "../aws/inventory.ts";
 import { monitoringFinders } from "./findMonitoring.ts";
-import { clusterTag } from "../aws/inventory.ts";
 
 /** What a finder works with. */
 export interface Search {
@@ -51,7 +51,7 @@ export function wantedTags({ inputs }: StateResource): Record<string, string> {
 /** Candidates in EC2: of the right kind, not in the state, and with all the tags that the program gave. */
 export function byTags(prefix: string, { wanted, tagged, known }: Search): string[] {
   const tags = Object.entries(wantedTags(wanted));
-  if (!tags.some(([key]) => key === clusterTag)) return [];
+  if (!tags.some(([key]) => key === identityTags.cluster)) return [];
   return tagged
     .filter(({ id }) => id.startsWith(prefix) && !known.has(id))
     .filter((thing) => tags.every(([key, value]) => thing.tags[key] === value))
@@ -116,7 +116,7 @@ export const finders: Readonly<Record<string, Finder>> = {
     return present(found?.InstanceProfile?.InstanceProfileName);
   },
   "aws:kms/key:Key": async ({ wanted, known }) =>
-    keysOf(wantedTags(wanted)[clusterTag], known, placeOf(wanted)),
+    keysOf(wantedTags(wanted)[identityTags.cluster], known, placeOf(wanted)),
   "aws:kms/alias:Alias": async ({ wanted }) => {
     const name = input(wanted, "name");
     const client = new kms.KMS(placeOf(wanted));
@@ -204,7 +204,11 @@ export async function keysOf(
         if (KeyMetadata?.KeyManager !== "CUSTOMER" || KeyMetadata.KeyState !== "Enabled") return [];
         return (await client.listResourceTags({ KeyId })).Tags;
       });
-      if (Tags?.some(({ TagKey, TagValue }) => TagKey === clusterTag && TagValue === cluster)) {
+      if (
+        Tags?.some(
+          ({ TagKey, TagValue }) => TagKey === identityTags.cluster && TagValue === cluster,
+        )
+      ) {
         found.push(KeyId);
       }
     }

@@ -1,46 +1,13 @@
 /** Asks the members for their status, and puts it into words. */
 
 import type { Activity, AutoScalingGroup } from "@aws-sdk/client-auto-scaling";
-import { z } from "zod";
-import { word } from "../terminal/untrustedText.ts";
+import { statusAnswer } from "../../../components/contract/agentAnswers.ts";
+import type { AgentAnswer } from "../../../components/contract/agentApi.ts";
 import { answerOf, sshFailed, Way, type RemoteOutcome } from "../remote/sshSession.ts";
 import type { Member } from "../stack/outputs.ts";
 import { ago } from "../terminal/table.ts";
 
-/** The agent's last report of what it is doing. */
-const agentSchema = z.object({
-  state: word,
-  wait: z.string().optional(),
-  reason: z.string().optional(),
-});
-
-const defragmentationSchema = z.object({ at: z.number(), said: z.string() });
-
-/** Results of the last upkeep there. */
-const upkeepSchema = z.object({
-  at: z.number(),
-  problems: z.record(word, z.string()),
-  newest: z.object({ key: word, takenAt: z.number() }).optional(),
-  drill: z.object({ at: z.number(), ok: z.boolean(), by: word, said: z.string() }).optional(),
-  defragmentation: defragmentationSchema.optional(),
-  /** The same under its earlier name, which scripts may still read. */
-  budget: defragmentationSchema.optional(),
-});
-
-/** The agent's report on its machine and member, as complete as it can be. */
-const factsSchema = z.object({
-  instanceId: word.optional(),
-  memberId: word.optional(),
-  clusterId: word.optional(),
-  role: z.enum(["leader", "follower", "learner", "no leader"]).optional(),
-  version: word.optional(),
-  revision: z.number().optional(),
-  dbSizeBytes: z.number().optional(),
-  health: z.string().optional(),
-  agent: agentSchema.optional(),
-  notice: z.string().optional(),
-  upkeep: upkeepSchema.optional(),
-});
+type Status = AgentAnswer<"status">;
 
 /** One member's row. Unknown values are null. */
 export interface MemberRow {
@@ -59,17 +26,17 @@ export interface MemberRow {
   /** `healthy`, or why not. */
   readonly health: string;
   /** The agent's last report of what it is doing, with the name of what it waits for. */
-  readonly agent: z.infer<typeof agentSchema> | null;
+  readonly agent: NonNullable<Status["agent"]> | null;
   /** AWS's notice about its machine. */
   readonly notice: string | null;
   /** Results of the last upkeep: the newest backup, the last drill, and failures. */
-  readonly upkeep: z.infer<typeof upkeepSchema> | null;
+  readonly upkeep: NonNullable<Status["upkeep"]> | null;
 }
 
 /** Combines the stack's facts about a member with its machine's answer. */
 export function rowOf(member: Member, outcome: RemoteOutcome): MemberRow {
-  const facts = answerOf(outcome, factsSchema);
-  const known: z.infer<typeof factsSchema> = typeof facts === "string" ? {} : facts;
+  const facts = answerOf(outcome, statusAnswer);
+  const known: Status = typeof facts === "string" ? {} : facts;
   // An older agent knows only one of the two names.
   const last = known.upkeep?.defragmentation ?? known.upkeep?.budget;
   const bothNames = last === undefined ? {} : { defragmentation: last, budget: last };
@@ -94,7 +61,7 @@ export function rowOf(member: Member, outcome: RemoteOutcome): MemberRow {
 }
 
 /** What an agent is doing, in words: `waiting (volume): …`. */
-export function agentInWords({ state, wait, reason }: z.infer<typeof agentSchema>): string {
+export function agentInWords({ state, wait, reason }: NonNullable<Status["agent"]>): string {
   const name = wait === undefined ? "" : ` (${wait})`;
   return `${state}${name}${reason === undefined ? "" : `: ${reason}`}`;
 }
@@ -182,7 +149,7 @@ export async function machineOf(groupName: string): Promise<Partial<MemberRow>> 
 
 /** Gets one member's status from its agent. */
 export async function askAgent(way: Way, member: Member): Promise<MemberRow> {
-  return rowOf(member, await way.agent(member.name, ["status"], 30));
+  return rowOf(member, await way.agent(member.name, "status", {}, 30));
 }
 
 /** A follower, if there is one, else any member that can be reached. */

@@ -1,6 +1,6 @@
 /** Makes a machine's output safe to show and to parse. An attacker may be root there, so output is read only through these functions. */
 
-import { z } from "zod";
+import type { z } from "zod";
 
 /** Characters that control a terminal, and those that change the direction of the text around them. */
 const obeyed = /(?![\n\t])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
@@ -28,6 +28,3 @@ export function parsed<T>(schema: z.ZodType<T>, json: string): T {
   const clean = (_: string, value: unknown) => (typeof value === "string" ? oneLine(value) : value);
   return schema.parse(JSON.parse(json, clean));
 }
-
-/** A name, an id or a version from a machine. It is neither an option nor a special character to a shell into which it is pasted. */
-export const word = z.string().regex(/^\w[\w./-]{0,199}$/);

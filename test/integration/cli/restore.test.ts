@@ -214,9 +214,9 @@ test("a volume that Pulumi created after the last complete run is not replaced b
 
 test("a moment to go back to: one source, and what it loses in numbers", () => {
   assert.equal(momentOptions({ copy: "m1" }), undefined);
-  assert.deepEqual(momentOptions({ "before-revision": "4711" }), ["--before-revision", "4711"]);
+  assert.deepEqual(momentOptions({ "before-revision": "4711" }), { "before-revision": "4711" });
   const at = "2026-12-17T15:03:10Z";
-  assert.deepEqual(momentOptions({ at }), ["--at", "1797519790000"]);
+  assert.deepEqual(momentOptions({ at }), { at: "1797519790000" });
   assert.throws(() => momentOptions({ at, copy: "m1" }), /only one of/);
   assert.throws(() => momentOptions({ "before-revision": "0" }), /expected a revision/);
   for (const wrong of ["2026-12-17", "2026-13-17T15:03:10Z", "15:03"]) {

@@ -4,6 +4,8 @@ import {
   dataDirectory,
   pkiFiles,
   volumeMount,
+  backupLock,
+  etcdFolder,
 } from "../../../../components/contract/machinePaths.ts";
 
 /** Tests set another root than /, to run the real bundle in a folder. */
@@ -22,7 +24,7 @@ export const paths = {
   base: `${root}/opt/etcd-cluster`,
   store: `${root}/opt/etcd-cluster/store`,
   /** Programs of the etcd that is in use. */
-  etcdFolder: `${root}/opt/etcd-cluster/etcd/current`,
+  etcdFolder: `${root}${etcdFolder("current")}`,
   /** Keys and certificates: a link into the store, which has a folder for each set of them. */
   pki: `${root}/etc/etcd/pki`,
   pkiStore: `${root}/etc/etcd/pki.d`,
@@ -79,7 +81,7 @@ export const paths = {
   /** Upkeep's work on the volume: a snapshot that is being uploaded, and a backup that is being test-restored. */
   upkeep: `${root}${volumeMount}/upkeep`,
   /** Held while a backup is taken. */
-  backupLock: `${root}/run/etcd-cluster/backup.lock`,
+  backupLock: `${root}${backupLock}`,
   /** Held while the log in the bucket is replayed for an operator. */
   historyLock: `${root}/run/etcd-cluster/history.lock`,
   /** Held while upkeep runs. */

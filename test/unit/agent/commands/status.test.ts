@@ -36,7 +36,7 @@ const state: UpkeepState = { schema: 1, at: 9, problems: {}, newestSeen: {}, def
 async function printed(upkeep: UpkeepState, noSpace: NoSpaceState = {}): Promise<unknown> {
   jest.mocked(readNoSpaceState).mockResolvedValue(noSpace);
   jest.mocked(readUpkeepState).mockResolvedValue(upkeep);
-  return JSON.parse(JSON.stringify((await status())["upkeep"]));
+  return JSON.parse(JSON.stringify((await status()).upkeep));
 }
 
 test("the last defragmentation is also printed under its earlier name, budget", async () => {

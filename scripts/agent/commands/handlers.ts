@@ -1,0 +1,144 @@
+/** What each of the agent's commands runs, and for how long at most. Their code is loaded only when needed. */
+
+import type {
+  AgentAnswer,
+  AgentCommand,
+  AgentOptions,
+  Mismatches,
+} from "../../../components/contract/agentApi.ts";
+import { leavingSeconds } from "../../../components/contract/balancerCheck.ts";
+import { bounded, until } from "../adapters/os/retry.ts";
+import { optionsOf, UsageError } from "./options.ts";
+
+/** Seconds for replaying the log of several hours, more than once. */
+const replaySeconds = 3500;
+
+/** Seconds beyond a command's own deadlines, for a call that hangs. */
+const graceSeconds = 15;
+
+/** Seconds for the largest database, and for a restore drill with it. */
+const backupSeconds = 1800;
+const upkeepSeconds = 3500;
+/** Seconds for what the agent does every minute. */
+const lookSeconds = 60;
+
+/** Seconds beyond the roll call: a copy has to be made, uploaded, fetched and test-restored. */
+const restoreGraceSeconds = 1800;
+
+/** An error whose cause another process has already printed. */
+export class ExitCode {
+  readonly code: number;
+
+  constructor(code: number) {
+    this.code = code;
+  }
+}
+
+/** Retry: the machine may still be being set up, or the bucket may not answer at once. */
+async function byNamedAgent(config: string, limit: number): Promise<number | undefined> {
+  const { thisMachine } = await import("../adapters/machine/desiredState.ts");
+  const { withNamedAgent } = await import("../adapters/machine/selfUpdate.ts");
+  return until(limit, async () => withNamedAgent(await thisMachine(), config));
+}
+
+/** Runs a command with the arguments after its name. */
+type Handler = (args: readonly string[]) => Promise<unknown>;
+
+/** A handler, unless the answer lacks a field that the contract declares; then the compiler's message names the field. */
+type Checked<Name extends AgentCommand, Answer> =
+  unknown extends AgentAnswer<Name>
+    ? Handler
+    : [Mismatches<Answer, AgentAnswer<Name>>] extends [never]
+      ? Handler
+      : { readonly mismatches: Mismatches<Answer, AgentAnswer<Name>> };
+
+/** Joins a command's options and its code. */
+function handler<Name extends AgentCommand, Answer>(
+  name: Name,
+  run: (options: AgentOptions<Name>) => Promise<Answer>,
+): Checked<Name, Answer> {
+  const checked: Handler = async (args) => run(optionsOf(name, args));
+  return checked as Checked<Name, Answer>;
+}
+
+function rollout(name: "repair" | "converge" | "bootstrap"): Handler {
+  return handler(name, async ({ config, "timeout-seconds": seconds }) => {
+    const limit = Number(seconds);
+    const code = await bounded(limit + 2 * graceSeconds, name, byNamedAgent(config, limit));
+    if (code !== undefined) return new ExitCode(code);
+    const { bootstrap } = await import("../rollout/updateMember.ts");
+    return bounded(limit + graceSeconds, name, bootstrap(name, config, limit));
+  });
+}
+
+/** The commands by their names. */
+export const handlers: Readonly<Record<AgentCommand, Handler>> = {
+  repair: rollout("repair"),
+  converge: rollout("converge"),
+  bootstrap: rollout("bootstrap"),
+  verify: handler("verify", async (options) => {
+    const limit = Number(options["timeout-seconds"]);
+    const { verifyMember } = await import("../rollout/verify.ts");
+    return bounded(limit + graceSeconds, "verify", verifyMember(limit));
+  }),
+  replace: handler("replace", async (options) => {
+    const limit = Number(options["timeout-seconds"]);
+    const { replace } = await import("../rollout/updateMember.ts");
+    // A turn that is granted at the last moment still has to leave the balancer.
+    return bounded(limit + leavingSeconds + graceSeconds, "replace", replace(limit));
+  }),
+  resize: handler("resize", async (options) => {
+    const limit = Number(options["timeout-seconds"]);
+    const { desiredMembers, resize } = await import("../rollout/resize.ts");
+    return bounded(limit + graceSeconds, "resize", resize(desiredMembers(options.members), limit));
+  }),
+  restore: handler("restore", async (options) => {
+    const limit = Number(options["timeout-seconds"] ?? 120);
+    const { copy, "up-to": upTo, revision } = options;
+    const isCut = upTo !== undefined && revision !== undefined;
+    if ((upTo === undefined) !== (revision === undefined) || (isCut && copy === undefined)) {
+      throw new UsageError("--up-to and --revision belong together, with --copy");
+    }
+    const { operatorRestore } = await import("./restore.ts");
+    const restored = operatorRestore({
+      copy,
+      ...(isCut ? { cut: { index: Number(upTo), revision: Number(revision) } } : {}),
+      confirm: options.confirm,
+      fenced: options.fenced?.split(",") ?? [],
+      timeoutSeconds: limit,
+    });
+    return bounded(limit + restoreGraceSeconds, "restore", restored);
+  }),
+  moment: handler("moment", async (options) => {
+    const { momentWish, moment } = await import("./history.ts");
+    return bounded(replaySeconds, "moment", moment(momentWish(options)));
+  }),
+  history: handler("history", async (options) => {
+    const { history } = await import("./history.ts");
+    const since = Date.now() - 1000 * Number(options["since-seconds"] ?? 3600);
+    const keys = { since, prefix: options.prefix ?? "", values: options.values === "yes" };
+    return bounded(replaySeconds, "history", history(keys));
+  }),
+  import: handler("import", async ({ uid, key }) => {
+    const { importCopy } = await import("./import.ts");
+    return bounded(replaySeconds, "import", importCopy(uid, key));
+  }),
+  status: handler("status", async () => {
+    const { status } = await import("./status.ts");
+    return bounded(graceSeconds, "status", status());
+  }),
+  backup: handler("backup", async ({ reason }) => {
+    const { takeBackup } = await import("../backup/take.ts");
+    const { thisMachine } = await import("../adapters/machine/desiredState.ts");
+    return bounded(backupSeconds, "backup", takeBackup(await thisMachine(), reason));
+  }),
+  look: handler("look", async () => {
+    const { look } = await import("../upkeep/tasks.ts");
+    const { thisMachine } = await import("../adapters/machine/desiredState.ts");
+    return { due: await bounded(lookSeconds, "look", thisMachine().then(look)) };
+  }),
+  upkeep: handler("upkeep", async () => {
+    const { upkeep } = await import("../upkeep/tasks.ts");
+    return bounded(upkeepSeconds, "upkeep", upkeep());
+  }),
+};

@@ -1,0 +1,31 @@
+/** Parses the options of the agent's commands. */
+
+import {
+  agentCommands,
+  type AgentCommand,
+  type AgentOptions,
+} from "../../../components/contract/agentApi.ts";
+
+/** The command line is wrong. */
+export class UsageError extends Error {}
+
+/** A command's options: each at most once, each with a value that matches its rule. */
+export function optionsOf<Name extends AgentCommand>(
+  command: Name,
+  args: readonly string[],
+): AgentOptions<Name> {
+  const { required, optional } = agentCommands[command];
+  const rules = new Map<string, RegExp>(Object.entries({ ...required, ...optional }));
+  const values: Record<string, string> = {};
+  for (let at = 0; at < args.length; at += 2) {
+    const name = args[at]?.replace(/^--/, "") ?? "";
+    const value = args[at + 1];
+    if (value === undefined || rules.get(name)?.test(value) !== true || name in values) {
+      throw new UsageError(`${args[at] ?? ""} ${value ?? ""} is not an option of this command`);
+    }
+    values[name] = value;
+  }
+  const missing = Object.keys(required).find((name) => !(name in values));
+  if (missing !== undefined) throw new UsageError(`--${missing} is missing`);
+  return values as AgentOptions<Name>;
+}
