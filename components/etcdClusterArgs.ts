@@ -2,7 +2,6 @@
 
 import type * as pulumi from "@pulumi/pulumi";
 
-import type { ExistingNetworkArgs } from "./resources/network.ts";
 import type { AccessControlOptions } from "./contract/accessControl.ts";
 import type { ArtifactSource } from "./plan/machine/artifacts.ts";
 import type { Egress, RecoveryMode } from "./plan/settings/options.ts";
@@ -256,4 +255,22 @@ export interface MonitoringArgs {
   drillAgeHours?: number | undefined;
   /** Days before a certificate's expiry from which on there is an alarm, 1 to `certificateRenewalDays`. Defaults to 30, or to half of that. */
   certificateDaysLeft?: number | undefined;
+}
+
+/** An existing VPC to build in. */
+export interface ExistingNetworkArgs {
+  /** Id of the VPC. It needs DNS support and DNS host names, for the private zone. */
+  vpcId: pulumi.Input<string>;
+  /** Subnets, one entry for each zone; their zones are the cluster's zones unless `zones` lists some of them. */
+  subnets: ExistingSubnetsArgs[];
+}
+
+/** Existing subnets of one zone. */
+export interface ExistingSubnetsArgs {
+  /** Availability zone, for instance `eu-central-1a`. */
+  zone: string;
+  /** Subnet for members and the load balancer. Its route to the AWS API is up to the VPC's owner. */
+  privateSubnetId: pulumi.Input<string>;
+  /** Subnet for the bastion, with a route to an internet gateway. Defaults to none, which is right if the cluster creates no bastion. */
+  publicSubnetId?: pulumi.Input<string> | undefined;
 }

@@ -7,10 +7,11 @@ export type {
   BackupArgs,
   BastionOptions,
   EtcdClusterArgs,
+  ExistingNetworkArgs,
+  ExistingSubnetsArgs,
   MonitoringArgs,
   RecoveryArgs,
 } from "./etcdClusterArgs.ts";
-export type { ExistingNetworkArgs, ExistingSubnetsArgs } from "./resources/network.ts";
 export type { ArtifactSource } from "./plan/machine/artifacts.ts";
 export { MemberRole, type MemberHealth } from "./plan/machine/health.ts";
 export type { MemberSummary } from "./plan/network/layout.ts";

@@ -3,29 +3,12 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "../engine/aws.ts";
+import type { ExistingNetworkArgs } from "../etcdClusterArgs.ts";
 import { zoneSubnets, type Places } from "../plan/network/layout.ts";
 import { endpointService } from "../plan/network/regions.ts";
 import { Egress } from "../plan/settings/options.ts";
 import { ports } from "../contract/ports.ts";
 import { foundation } from "../guards/replacements.ts";
-
-/** An existing VPC to build in. */
-export interface ExistingNetworkArgs {
-  /** Id of the VPC. It needs DNS support and DNS host names, for the private zone. */
-  vpcId: pulumi.Input<string>;
-  /** Subnets, one entry for each zone; their zones are the cluster's zones unless `zones` lists some of them. */
-  subnets: ExistingSubnetsArgs[];
-}
-
-/** Existing subnets of one zone. */
-export interface ExistingSubnetsArgs {
-  /** Availability zone, for instance `eu-central-1a`. */
-  zone: string;
-  /** Subnet for members and the load balancer. Its route to the AWS API is up to the VPC's owner. */
-  privateSubnetId: pulumi.Input<string>;
-  /** Subnet for the bastion, with a route to an internet gateway. Defaults to none, which is right if the cluster creates no bastion. */
-  publicSubnetId?: pulumi.Input<string> | undefined;
-}
 
 /** What a Network needs. */
 export interface NetworkArgs {

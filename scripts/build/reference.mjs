@@ -18,7 +18,6 @@ for (const path of [
   "etcdClusterArgs.ts",
   "etcdCluster.ts",
   "resources/connection.ts",
-  "resources/network.ts",
   "resources/tlsAuthority.ts",
   "contract/accessControl.ts",
   "plan/machine/artifacts.ts",

@@ -1,0 +1,126 @@
+/** Creates a cluster's machines: the bastion and the members. */
+
+import * as pulumi from "@pulumi/pulumi";
+import * as tls from "@pulumi/tls";
+
+import * as aws from "../engine/aws.ts";
+import { Bastion } from "../resources/bastion.ts";
+import { ports } from "../contract/ports.ts";
+import type { BastionOptions } from "../etcdClusterArgs.ts";
+import { EtcdNodeGroup } from "../resources/etcdNodeGroup.ts";
+import { machineUser, type Gate } from "../resources/jumpHost.ts";
+import { machineScript } from "../artifacts/machineFiles.ts";
+import { architectureOf } from "../plan/machine/artifacts.ts";
+import { furtherTags } from "../resources/tags.ts";
+import type { ClusterContext } from "./context.ts";
+import type { Foundation } from "./foundation.ts";
+
+/** The machines, and how operators log in to them. */
+export interface Machines {
+  /** The operators' SSH key. */
+  readonly operator: tls.PrivateKey;
+  readonly keyPair: aws.ec2.KeyPair;
+  /** Undefined if the cluster creates none. */
+  readonly bastion: Bastion | undefined;
+  /** The bastion or the user's own; undefined if members are reached directly. */
+  readonly gate: Gate | undefined;
+  readonly nodes: EtcdNodeGroup;
+}
+
+/** Creates the operators' key, the bastion and the members. */
+export function createMachines(context: ClusterContext, foundation: Foundation): Machines {
+  const { name, args, options, names, tags, inside, transition, partition, accountId, artifacts } =
+    context;
+  const { network, firewall, authority, balancer } = foundation;
+  const { key, bucket, furtherTags: further } = foundation.storage;
+  const { places } = transition.allowed;
+  const operator = new tls.PrivateKey(`${name}-operator`, { algorithm: "ED25519" }, inside);
+  const keyPair = new aws.ec2.KeyPair(
+    `${name}-operator`,
+    {
+      keyName: names.keyPair,
+      publicKey: operator.publicKeyOpenssh.apply((pem) => pem.trim()),
+      tags,
+    },
+    inside,
+  );
+  const machines = {
+    options,
+    allowed: transition.allowed,
+    partition,
+    accountId,
+    kmsKeyArn: key.arn,
+    imageIsPinned: args.amiId !== undefined,
+    keyName: keyPair.keyName,
+    bootNeeds: [...firewall.rules, ...network.waysOut],
+    tags,
+    furtherTags: further,
+  };
+  const imageFor = imagesOf(context);
+  const bastion = options.bastion.create
+    ? new Bastion(
+        `${name}-bastion`,
+        {
+          ...machines,
+          imageId: imageFor(options.bastionInstanceType),
+          subnetId: network.subnetOf(places.first, "publicSubnetId"),
+          // A client like any other, so that operators can reach etcd through a tunnel.
+          securityGroupIds: [firewall.groupIds.bastion, firewall.groupIds.clients],
+        },
+        inside,
+      )
+    : undefined;
+  const gate = bastion?.login(operator.privateKeyOpenssh) ?? ownGate(args.bastion);
+  const nodes = new EtcdNodeGroup(
+    name,
+    {
+      foundation: {
+        ...machines,
+        bucketArn: bucket.bucketArn,
+        securityGroupId: firewall.groupIds.members,
+        authority,
+        balancerName: balancer.dnsName,
+      },
+      machines: {
+        ...machines,
+        imageId: imageFor(options.instanceType),
+        bucketName: bucket.bucketName,
+        artifacts,
+        bootScript: machineScript("boot.sh"),
+        bootNeeds: [...machines.bootNeeds, ...bucket.artifacts, bucket.versioning],
+      },
+      network,
+      ssh: { gate, bastionId: bastion?.instanceId, privateKey: operator.privateKeyOpenssh },
+    },
+    inside,
+  );
+  bucket.versionAfter(nodes.documents);
+  return { operator, keyPair, bastion, gate, nodes };
+}
+
+/** The image for each instance type in use. */
+function imagesOf({
+  args,
+  options,
+  transition,
+}: ClusterContext): (type: string) => pulumi.Output<string> {
+  const named =
+    args.amiId === undefined ? undefined : transition.image(args.amiId, options.instanceType);
+  const hasBastion = options.bastion.create;
+  const types = [options.instanceType, ...(hasBastion ? [options.bastionInstanceType] : [])];
+  const images = new Map(
+    [...new Set(types.map(architectureOf))].map((each) => [
+      each,
+      named ?? transition.newestImage(each),
+    ]),
+  );
+  return (type) => pulumi.output(images.get(architectureOf(type)) ?? "");
+}
+
+/** The login on an existing bastion; undefined if there is none. */
+function ownGate({ host, ...login }: BastionOptions = {}): Gate | undefined {
+  const { port = ports.ssh, user = machineUser, hostKey = "", privateKey = "" } = login;
+  return host === undefined
+    ? undefined
+    : { host, port, user, hostKey, privateKey: pulumi.secret(privateKey) };
+}

@@ -1,0 +1,36 @@
+/** Ends a run: leaves the cluster's shape for the next one, and protects what must not be replaced or deleted. */
+
+import * as pulumi from "@pulumi/pulumi";
+
+import { EtcdNodeGroup } from "../resources/etcdNodeGroup.ts";
+import { DeletionProtection, Replacements } from "../guards/replacements.ts";
+import type { ClusterContext } from "./context.ts";
+import type { Foundation } from "./foundation.ts";
+
+/** To be called after every part was created. */
+export function protect(
+  { options, transition }: ClusterContext,
+  { network, storage }: Foundation,
+  nodes: EtcdNodeGroup,
+  replacements: Replacements,
+): void {
+  const { deletionProtection } = options;
+  const { living } = transition.allowed;
+  const { key, bucket } = storage;
+  transition.settle(nodes.homes);
+  transition.finish(nodes.members, nodes.health);
+  // Done separately: resources to be replaced have no ids in a preview, and Pulumi skips `apply` for unknown values.
+  const refuseFor = replacements.complete();
+  const intact = living.apply(refuseFor);
+  new DeletionProtection(
+    transition.innermost,
+    {
+      enabled: deletionProtection,
+      foundation: pulumi
+        .all([network.vpcId, key.arn, bucket.bucketArn, intact])
+        .apply(([vpcId, keyArn, bucketArn]) => ({ vpcId, keyArn, bucketArn })),
+      everything: replacements.everythingAfter(network.subnets),
+    },
+    transition.places,
+  );
+}

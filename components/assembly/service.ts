@@ -1,0 +1,60 @@
+/** Shows a cluster to its clients and its operators, once the members serve. */
+
+import { Discovery } from "../resources/discovery.ts";
+import { EtcdNodeGroup } from "../resources/etcdNodeGroup.ts";
+import { Monitoring } from "../resources/monitoring.ts";
+import type { ClusterContext } from "./context.ts";
+import type { Foundation, Storage } from "./foundation.ts";
+
+/** Adds the members to the balancer, and gives them DNS names. */
+export function publishMembers(
+  context: ClusterContext,
+  { network, balancer }: Foundation,
+  nodes: EtcdNodeGroup,
+): void {
+  const { name, options, tags, inside } = context;
+  for (const { member, address } of nodes.identities) {
+    balancer.attach(member, address, nodes.inService);
+  }
+  new Discovery(
+    `${name}-names`,
+    {
+      vpcId: network.vpcId,
+      domain: options.domain,
+      members: nodes.identities,
+      tags,
+      hostedZone: options.hostedZone,
+      defaultTags: context.defaultTags,
+      inService: nodes.inService,
+    },
+    inside,
+  );
+}
+
+/** Creates the alarms, their topic and the dashboard; undefined if monitoring is off. */
+export function createMonitoring(
+  context: ClusterContext,
+  { key }: Storage,
+  nodes: EtcdNodeGroup,
+): Monitoring | undefined {
+  const { name, args, options, tags, inside, partition, accountId } = context;
+  const { region } = options;
+  const { topicArn } = args.monitoring ?? {};
+  return options.monitoring.enabled
+    ? new Monitoring(
+        `${name}-monitoring`,
+        {
+          basis: options,
+          region,
+          partition,
+          accountId,
+          keyArn: key.arn,
+          topicArn,
+          tags,
+          email: options.monitoring.email,
+          verified: nodes.verified,
+        },
+        inside,
+      )
+    : undefined;
+}
