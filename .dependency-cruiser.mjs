@@ -79,6 +79,7 @@ export default {
         pathNot: [
           "^components/(plan|contract)/",
           "(^|/)node_modules/zod/",
+          "(^|/)node_modules/ipaddr\\.js/",
           "^(node:)?(crypto|fs|path)$",
         ],
       },
@@ -100,10 +101,14 @@ export default {
     },
     {
       name: "lab-knows-no-agent",
-      comment: "The lab is AWS: it knows what machines do only from what they ask for.",
+      comment:
+        "The lab is AWS: it knows what machines do only from what they ask for. It shares only the arithmetic of addresses.",
       severity: "error",
       from: { path: "^lab/" },
-      to: { path: ["^scripts/agent/", "^components/"] },
+      to: {
+        path: ["^scripts/agent/", "^components/"],
+        pathNot: "^components/plan/network/ipv4\\.ts$",
+      },
     },
   ],
   options: {

@@ -2,9 +2,10 @@
 
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
 import { execa } from "execa";
+import { formatAddress } from "../../components/plan/network/ipv4.ts";
 import { labMarks } from "../host/marks.ts";
 import { addresses } from "../paths.ts";
-import { bounds, overlap, toAddress } from "./ranges.ts";
+import { bounds, overlap } from "./ranges.ts";
 
 /** Range of the links between the host and the routers, four addresses each (RFC 2544: used by no network). */
 const linkRange = "198.18.0.0/16";
@@ -90,8 +91,8 @@ function linkAt(index: number, vpcId: string): HostLink {
   return {
     name: `${labMarks().prefix}up${index}`,
     vpcId,
-    host: toAddress(base + 1),
-    router: toAddress(base + 2),
+    host: formatAddress(base + 1),
+    router: formatAddress(base + 2),
   };
 }
 

@@ -1,4 +1,8 @@
-/** IPv4 addresses and CIDR blocks as numbers. Functions return `undefined` for text that they cannot parse. */
+/** IPv4 addresses and CIDR blocks as numbers, for the component and the lab. Functions return `undefined` for text that they cannot parse. */
+
+import ipaddr from "ipaddr.js";
+
+const { IPv4 } = ipaddr;
 
 /** A block of addresses. */
 export interface Cidr {
@@ -10,17 +14,15 @@ export interface Cidr {
 
 /** Parses a dotted quad; leading zeros are refused, because some programs read them as octal. */
 export function parseAddress(text: string): number | undefined {
-  const match = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})$/.exec(text);
-  const octets = match?.slice(1) ?? [];
-  if (octets.length !== 4 || octets.some((octet) => Number(octet) > 255 || /^0\d/.test(octet))) {
-    return undefined;
-  }
-  return octets.reduce((sum, octet) => sum * 256 + Number(octet), 0);
+  if (!IPv4.isValidFourPartDecimal(text)) return undefined;
+  return Buffer.from(IPv4.parse(text).toByteArray()).readUInt32BE();
 }
 
 /** Writes an address as a dotted quad. */
 export function formatAddress(address: number): string {
-  return [24, 16, 8, 0].map((shift) => (address >>> shift) & 255).join(".");
+  const bytes = Buffer.alloc(4);
+  bytes.writeUInt32BE(address);
+  return new IPv4([...bytes]).toString();
 }
 
 /** Number of addresses in a block with this prefix length. */
@@ -28,15 +30,22 @@ export function blockSize(prefix: number): number {
   return 2 ** (32 - prefix);
 }
 
+/** The block around an address with a prefix length, such as an interface's `10.0.0.5/30`. */
+export function enclosingCidr(text: string): Cidr | undefined {
+  if (!IPv4.isValidCIDRFourPartDecimal(text)) return undefined;
+  const first = parseAddress(IPv4.networkAddressFromCIDR(text).toString());
+  return first === undefined ? undefined : { first, prefix: IPv4.parseCIDR(text)[1] };
+}
+
 /** Parses a block; its host bits must be zero, as AWS requires. */
 export function parseCidr(text: string): Cidr | undefined {
-  const match = /^([\d.]+)\/(0|[1-9]\d?)$/.exec(text);
-  const first = parseAddress(match?.[1] ?? "");
-  const prefix = Number(match?.[2]);
-  if (first === undefined || !(prefix <= 32) || first % blockSize(prefix) !== 0) {
-    return undefined;
-  }
-  return { first, prefix };
+  const cidr = enclosingCidr(text);
+  return cidr !== undefined && formatCidr(cidr) === text ? cidr : undefined;
+}
+
+/** The last address of a block. */
+export function lastAddress({ first, prefix }: Cidr): number {
+  return first + blockSize(prefix) - 1;
 }
 
 /** Writes a block. */
@@ -46,12 +55,17 @@ export function formatCidr(cidr: Cidr): string {
 
 /** Whether a block contains an address. */
 export function contains(cidr: Cidr, address: number): boolean {
-  return address >= cidr.first && address < cidr.first + blockSize(cidr.prefix);
+  return address >= cidr.first && address <= lastAddress(cidr);
 }
 
 /** Whether two blocks share an address. */
 export function overlaps(a: Cidr, b: Cidr): boolean {
   return contains(a, b.first) || contains(b, a.first);
+}
+
+/** Whether one block lies within another. */
+export function encloses(outer: Cidr, inner: Cidr): boolean {
+  return outer.prefix <= inner.prefix && contains(outer, inner.first);
 }
 
 /** The `index`-th block whose prefix is `bits` longer than its parent's. */

@@ -1,9 +1,10 @@
 /** AWS's rules for private and elastic addresses. */
 
+import { formatAddress } from "../../../components/plan/network/ipv4.ts";
 import { labMarks } from "../../host/marks.ts";
 import { addresses } from "../../paths.ts";
 import { AwsError } from "../errors.ts";
-import { addressText, parseCidr } from "../cidr.ts";
+import { parseCidr } from "../cidr.ts";
 import type { Records } from "../records.ts";
 import type { Rules } from "../rule.ts";
 
@@ -65,7 +66,7 @@ export async function chooseAddress(
     return wanted;
   }
   for (let number = first; number <= last; number += 1) {
-    const text = addressText(number);
+    const text = formatAddress(number);
     if (!taken.has(text)) return text;
   }
   throw new AwsError(
@@ -91,7 +92,7 @@ export const addressRules: Rules = {
       // Labs on one host share the range and cannot see each other's addresses, so each starts at its own offset.
       const begin = 10 + 5 * (labMarks().routeProtocol - labMarks("").routeProtocol);
       for (let number = range.first + begin; number < range.last; number += 1) {
-        const text = addressText(number);
+        const text = formatAddress(number);
         if (!taken.has(text)) return call.params.with({ Address: text, Domain: "vpc" });
       }
       throw new AwsError("InsufficientAddressCapacity", "The lab has no more public addresses.");

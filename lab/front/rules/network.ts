@@ -1,7 +1,8 @@
 /** AWS's rules for VPCs, subnets, routes and security groups. */
 
+import { encloses, overlaps } from "../../../components/plan/network/ipv4.ts";
 import type { Call } from "../call.ts";
-import { contains, overlap, parseCidr } from "../cidr.ts";
+import { parseCidr } from "../cidr.ts";
 import { AwsError } from "../errors.ts";
 import type { Records } from "../records.ts";
 import { refusing, type Rules } from "../rule.ts";
@@ -47,14 +48,14 @@ async function checkSubnet(call: Call, records: Records): Promise<void> {
     );
   }
   const { Vpcs = [] } = await ec2.describeVpcs({ VpcIds: [vpcId] });
-  if (!contains(parseCidr(Vpcs[0]?.CidrBlock ?? ""), range)) {
+  if (!encloses(parseCidr(Vpcs[0]?.CidrBlock ?? ""), range)) {
     throw new AwsError(
       "InvalidSubnet.Range",
       `The CIDR '${cidr}' is invalid: it is not within the VPC's ${Vpcs[0]?.CidrBlock ?? ""}.`,
     );
   }
   const { Subnets = [] } = await ec2.describeSubnets(byVpc(vpcId));
-  const other = Subnets.find(({ CidrBlock = "" }) => overlap(parseCidr(CidrBlock), range));
+  const other = Subnets.find(({ CidrBlock = "" }) => overlaps(parseCidr(CidrBlock), range));
   if (other !== undefined) {
     throw new AwsError(
       "InvalidSubnet.Conflict",

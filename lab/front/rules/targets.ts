@@ -1,7 +1,8 @@
 /** Rules for the targets of load balancers. */
 
+import { encloses } from "../../../components/plan/network/ipv4.ts";
 import type { Answer, Call } from "../call.ts";
-import { contains, parseCidr } from "../cidr.ts";
+import { parseCidr } from "../cidr.ts";
 import { AwsError } from "../errors.ts";
 import type { Params } from "../params.ts";
 import type { Records } from "../records.ts";
@@ -117,7 +118,7 @@ async function checkTargets(call: Call, records: Records): Promise<void> {
   const range = parseCidr(Vpcs[0]?.CidrBlock ?? "");
   for (const target of params.items("Targets")) {
     const address = target.text("Id") ?? "";
-    if (!contains(range, parseCidr(`${address}/32`))) {
+    if (!encloses(range, parseCidr(`${address}/32`))) {
       throw new AwsError(
         "InvalidTarget",
         `The IP address '${address}' is not within the VPC of the target group (${Vpcs[0]?.CidrBlock ?? ""}).`,

@@ -4,11 +4,12 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import fc from "fast-check";
+import { formatAddress, parseAddress } from "../../../components/plan/network/ipv4.ts";
 import { servedNames } from "../../../lab/network/authority.ts";
 import { parseLinks, planLinks, type LinkState, type Plugged } from "../../../lab/network/links.ts";
 import { renderNames } from "../../../lab/network/names.ts";
 import { readTargets, renderProxy } from "../../../lab/network/proxy.ts";
-import { bounds, gateway, overlap, toAddress, toNumber } from "../../../lab/network/ranges.ts";
+import { bounds, gateway, overlap } from "../../../lab/network/ranges.ts";
 import { renderRules, vethName } from "../../../lab/network/rules.ts";
 import { renderServerStates } from "../../../lab/network/serverStates.ts";
 import type { Vpc } from "../../../lab/world.ts";
@@ -359,17 +360,17 @@ test("a new configuration of the proxy: new targets begin as unhealthy, known on
 test("ranges: arithmetic on addresses", () => {
   assert.equal(gateway("10.42.3.0/24"), "10.42.3.1");
   assert.deepEqual(bounds("10.0.0.5/30"), {
-    first: toNumber("10.0.0.4"),
-    last: toNumber("10.0.0.7"),
+    first: parseAddress("10.0.0.4"),
     prefix: 30,
   });
   assert.equal(overlap("10.0.0.0/8", "10.42.0.0/16"), true);
   assert.equal(overlap("10.0.0.0/24", "10.0.1.0/24"), false);
-  for (const wrong of ["10.0.0", "10.0.0.256", "a.b.c.d"]) assert.throws(() => toNumber(wrong));
+  for (const wrong of ["10.0.0", "10.0.0.256", "a.b.c.d", "10.0.0.01"])
+    assert.throws(() => bounds(wrong));
   assert.throws(() => bounds("10.0.0.0/33"));
   fc.assert(
     fc.property(fc.integer({ min: 0, max: 2 ** 32 - 1 }), (value) => {
-      assert.equal(toNumber(toAddress(value)), value);
+      assert.equal(parseAddress(formatAddress(value)), value);
     }),
   );
 });

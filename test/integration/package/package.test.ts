@@ -89,7 +89,7 @@ function nodeIn(cwd: string, ...args: readonly string[]): { status: number | nul
 describe("the packed component", () => {
   before(async () => {
     await unpack(await pack(scratch), own);
-    for (const name of ["@pulumi", "zod"]) {
+    for (const name of ["@pulumi", "ipaddr.js", "zod"]) {
       symlinkSync(join(modules, name), join(scratch, "node_modules", name));
     }
     mkdirSync(join(scratch, "node_modules", "@types"));

@@ -5,8 +5,9 @@ import { execFile } from "node:child_process";
 import { Readable } from "node:stream";
 import { after, before, describe, test } from "node:test";
 import { promisify } from "node:util";
-import { type ChangeAction } from "@aws-sdk/client-route-53";
-import { contains, parseCidr } from "../../../../lab/front/cidr.ts";
+import type { ChangeAction } from "@aws-sdk/client-route-53";
+import { encloses } from "../../../../components/plan/network/ipv4.ts";
+import { parseCidr } from "../../../../lab/front/cidr.ts";
 import { addresses, adminCredentials } from "../../../../lab/paths.ts";
 import {
   image,
@@ -166,7 +167,7 @@ describe("what AWS does and moto does not", () => {
 
   test("elastic addresses come from the lab's range and cannot be released while in use", async () => {
     const { PublicIp, AllocationId } = await aws.ec2.allocateAddress({ Domain: "vpc" });
-    assert.ok(contains(parseCidr(addresses.elasticIpRange), parseCidr(`${PublicIp ?? ""}/32`)));
+    assert.ok(encloses(parseCidr(addresses.elasticIpRange), parseCidr(`${PublicIp ?? ""}/32`)));
     const { id } = await makeInterface(aws, site.subnetA, site.groupId);
     await aws.ec2.associateAddress({ AllocationId, NetworkInterfaceId: id });
     await assert.rejects(aws.ec2.releaseAddress({ AllocationId }), named("InvalidIPAddress.InUse"));

@@ -3,10 +3,11 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import fc from "fast-check";
+import { formatAddress, overlaps } from "../../../../components/plan/network/ipv4.ts";
 import { backoffMs, decide, type InstanceState } from "../../../../lab/front/autoscaling/decide.ts";
 import type { Group, GroupInstance } from "../../../../lab/front/autoscaling/model.ts";
 import { dechunk } from "../../../../lab/front/chunked.ts";
-import { addressText, overlap, parseCidr } from "../../../../lab/front/cidr.ts";
+import { parseCidr } from "../../../../lab/front/cidr.ts";
 import {
   matches,
   parsePolicy,
@@ -280,14 +281,14 @@ describe("reading requests", () => {
       .tuple(fc.nat(2 ** 32 - 1), fc.integer({ min: 8, max: 30 }))
       .map(([at, prefix]) => {
         const size = 2 ** (32 - prefix);
-        return `${addressText(at - (at % size))}/${prefix}`;
+        return `${formatAddress(at - (at % size))}/${prefix}`;
       });
     fc.assert(
       fc.property(block, block, (a, b) => {
         const [x, y] = [parseCidr(a), parseCidr(b)];
-        assert.equal(`${addressText(x.first)}/${x.prefix}`, a);
-        assert.equal(overlap(x, y), overlap(y, x));
-        assert.equal(overlap(x, x), true);
+        assert.equal(`${formatAddress(x.first)}/${x.prefix}`, a);
+        assert.equal(overlaps(x, y), overlaps(y, x));
+        assert.equal(overlaps(x, x), true);
       }),
     );
     assert.throws(() => parseCidr("10.0.0.1/24"));
