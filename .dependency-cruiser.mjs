@@ -1,9 +1,60 @@
+// Which folder may import which, for `npm run structure`.
+
+/** The rules that let each folder import only those after it. */
+function inOrder(base, folders) {
+  return folders.slice(1).map((folder, above) => ({
+    name: `order-of-${base.replace("/", "-")}`,
+    comment: `In ${base}, imports go one way: ${folders.join(" -> ")}.`,
+    severity: "error",
+    from: { path: `^${base}/${folder}` },
+    to: { path: folders.slice(0, above + 1).map((each) => `^${base}/${each}`) },
+  }));
+}
+
 /**
  * Which folder may import which, for `depcruise` (`npm run lint`, `make test`). Types count as much as code: who reads a file has to know
  * them. A rule's comment is shown when it is broken; scripts/agent/README.md says what the agent's folders are for.
  */
 export default {
   forbidden: [
+    ...inOrder("components", [
+      "index.ts",
+      "etcdCluster.ts",
+      "assembly/",
+      "resources/",
+      "guards/",
+      "artifacts/",
+      "engine/",
+      "etcdClusterArgs.ts",
+      "plan/",
+      "contract/",
+    ]),
+    ...inOrder("scripts/cli", [
+      "commands/",
+      "migration/",
+      "stateRepair/",
+      "status/",
+      "remote/",
+      "aws/",
+      "stack/",
+      "terminal/",
+    ]),
+    {
+      name: "commands-stand-alone",
+      comment:
+        "Only its entry point imports a command. Move what two commands need into one of the other folders of scripts/cli.",
+      severity: "error",
+      from: { pathNot: "^scripts/operator/" },
+      to: { path: "^scripts/cli/commands/" },
+    },
+    {
+      name: "commands-know-the-contract-only",
+      comment:
+        "The operator's commands work on clusters of other releases, so they rely only on components/contract.",
+      severity: "error",
+      from: { path: "^scripts/(cli|operator)/" },
+      to: { path: ["^components/(?!contract/)", "^scripts/agent/"] },
+    },
     {
       name: "no-circle-between-folders",
       comment:

@@ -53,4 +53,23 @@ export default tseslint.config(
       ],
     },
   },
+  {
+    files: ["**/*.ts"],
+    ignores: [
+      "lab/providers/**",
+      "test/integration/lab/providers/**",
+      "test/support/lab/provider*",
+    ],
+    rules: {
+      "no-restricted-syntax": [
+        "error",
+        {
+          selector:
+            "SpreadElement > :matches(ObjectExpression, ArrayExpression), SpreadElement > TSAsExpression > :matches(ObjectExpression, ArrayExpression)",
+          message:
+            "Write the items out: in a spread literal, TypeScript does not notice a misspelt optional property.",
+        },
+      ],
+    },
+  },
 );
