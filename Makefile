@@ -1,4 +1,4 @@
-# A menu. The code behind it is in lab/cli and scripts/operator. With PROGRAM, the folder of a Pulumi program, the operators' targets work on
+# A menu. The code behind it is in lab/cli and scripts/cli. With PROGRAM, the folder of a Pulumi program, the operators' targets work on
 # that program's cluster instead of the lab's.
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
@@ -8,6 +8,7 @@ export STACK ACCEPT_RUNS ACCEPT_KILLS ARGS CLIENT FROM TO JSON WATCH MEMBER KIND
 $(foreach name,$(.VARIABLES),$(if $(filter command,$(origin $(name))),$(eval override $(name) := $$(value $(name)))$(eval export $(name))))
 NODE := node_modules/.bin/node --disable-warning=ExperimentalWarning
 LAB := $(NODE) lab/cli/main.ts
+SUITES := $(shell awk '/^[a-z]/ {print "test-" $$1}' test/suites.tsv)
 
 # npm's own record of what it installed: older than the lockfile means that there is something to install.
 node_modules/.package-lock.json: package-lock.json
@@ -15,10 +16,11 @@ node_modules/.package-lock.json: package-lock.json
 	@npm ci --no-audit --no-fund --loglevel=error >&2
 	@touch $@
 
-.PHONY: help up lab down env status verify etcdctl ssh logs alarms backup import export replace fault recover adopt delete-kept fence restore history accept test test-quick test-crash test-faults test-campaign test-rolls test-settings test-runbooks test-security test-cost test-journal test-elections test-accept test-examples test-projects test-clients test-model test-etcd clean preflight
+.PHONY: help up lab down env status verify etcdctl ssh logs alarms backup import export replace fault recover adopt delete-kept fence restore history accept test $(SUITES) clean preflight
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {gsub(/\$$\$$/, "$$", $$2); printf "  make %-12s %s\n", $$1, $$2}' Makefile
+	@awk -F '\t' '/^[a-z]/ {printf "  make test-%-10s %s\n", $$1, $$4}' test/suites.tsv
 
 preflight: ## check this host for the lab, and install missing Debian and npm packages
 	@bash lab/cli/preflight.sh
@@ -92,56 +94,8 @@ accept: node_modules/.package-lock.json ## test this project on the AWS account 
 test: ## what CI runs; ends with "N passed, N failed"
 	@bash scripts/build/test.sh
 
-test-quick: ## the part of it that needs no lab
-	@bash scripts/build/test.sh quick
-
-test-crash: ## `pulumi up` killed at fifteen points, and what is left afterwards
-	@bash scripts/build/test.sh crash
-
-test-faults: ## every fault under a writer that checks etcd's guarantees; FAULT=<name> runs one, LABS=4 four at a time
-	@bash scripts/build/test.sh faults
-
-test-campaign: ## random faults and changes on one cluster, under the same writer and etcd's own judge, for MINUTES=90; SEED=<number> repeats or resumes one
-	@bash scripts/build/test.sh campaign
-
-test-rolls: ## every change of a running cluster under load; ROLL=<name>[,<name>] runs some, LABS=2 two at a time
-	@bash scripts/build/test.sh rolls
-
-test-settings: ## every setting given another value in a running cluster, against what the reference says; SETTING=<name>[,<name>] runs some
-	@bash scripts/build/test.sh settings
-
-test-runbooks: ## docs/operations.md's commands, every block, in the page's order, on one cluster; RUNBOOK=<anchor>[,<anchor>] runs some
-	@bash scripts/build/test.sh runbooks
-
-test-security: ## machines, network and every recorded AWS call against the controls; UPDATE_GOLDEN=1 notes new kinds of calls
-	@bash scripts/build/test.sh security
-
-test-cost: ## the agent's cost in memory, CPU and etcd's throughput; COST=<name>[,<name>] runs some
-	@bash scripts/build/test.sh cost
-
-test-journal: ## how much is lost with all disks, how long recovery takes, and what uploading the log costs; JOURNAL=<name>[,<name>] runs some
-	@bash scripts/build/test.sh journal
-
-test-elections: ## the write gap after 200 kills of the leader, and needless elections with shorter timeouts
-	@bash scripts/build/test.sh elections
-
-test-accept: ## `make accept` in the lab, in bad weather, whole and killed; ACCEPT_RUNS and ACCEPT_KILLS say how often
-	@bash scripts/build/test.sh accept
-
-test-examples: ## every example, from outside the checkout with the packed component; EXAMPLE=<name>[,<name>] runs some
-	@bash scripts/build/test.sh examples
-
-test-projects: ## the packed component in every kind of project, by every package manager; PROJECT=<name>[,<name>] runs some
-	@bash scripts/build/test.sh projects
-
-test-clients: ## the programs of docs/clients.md, installed as a user would, while etcd's leader dies; CLIENT=<name>[,<name>] runs some
-	@bash scripts/build/test.sh clients
-
-test-model: ## the agent in its simulated world, for tens of millions of steps; MODEL_RUNS=<number> MODEL_SEED=<first>
-	@bash scripts/build/test.sh model
-
-test-etcd: ## what depends on etcd's behaviour, with every minor; SEQUENCES=<number> SEED=<first> for the simulated one
-	@bash scripts/build/test.sh etcd
+$(SUITES): test-%:
+	@bash scripts/build/test.sh $*
 
 clean: node_modules/.package-lock.json ## remove the cache (toolchain, image)
 	@$(LAB) clean

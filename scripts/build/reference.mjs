@@ -207,6 +207,7 @@ async function pages() {
   const seen = new Set();
   const outputs = interfaces("EtcdCluster", seen);
   const targets = [...read("Makefile").matchAll(/^([a-z-]+):.*?## (.*)$/gm)];
+  const { suitesOf } = await loaded("scripts/build/suites.ts");
   return new Map([
     [
       "docs/reference/etcdCluster.md",
@@ -247,6 +248,15 @@ async function pages() {
         table(
           ["target", "what it does"],
           targets.map(([, name, text]) => [code(`make ${name}`), cell(text.replaceAll("$$", "$"))]),
+        ),
+        "## Test suites",
+        table(
+          ["target", "what it tests", "needs"],
+          suitesOf(repository).map(({ name, about, needs }) => [
+            code(`make test-${name}`),
+            cell(about),
+            needs,
+          ]),
         ),
       ].join("\n\n"),
     ],

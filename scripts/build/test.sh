@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# What CI runs, from nothing: installs what is missing, then all tests. Usage: test.sh [quick | crash | faults | campaign | rolls | settings | runbooks | security | cost | journal | elections | accept | examples | projects | clients | model | etcd]
+# What CI runs, from nothing: installs what is missing, then all tests. Usage: test.sh [a suite of test/suites.tsv]
 set -o errexit -o nounset -o pipefail
 
 cd "$(dirname "$0")/../.."

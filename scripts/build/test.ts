@@ -9,6 +9,7 @@ import { compileCache } from "../../lab/paths.ts";
 import { chosen } from "../../test/e2e/lab/chosen.ts";
 import { countOf, inAnotherLab, jestCount, tapCount, type Count } from "./counts.ts";
 import { prepareSideLabs, sideLabs } from "./labs.ts";
+import { suitesOf } from "./suites.ts";
 
 const repository = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
 
@@ -28,17 +29,17 @@ interface Step {
 
 /** Tests that depend on etcd's behaviour: `make test` runs them with the default version, `make test-etcd` with all minors. */
 const everyMinor = [
-  "agentSurvivor",
-  "balancerCheck",
-  "certificates",
-  "journal",
-  "modelAgainstEtcd",
-  "moment",
-  "move",
-].map((name) => `test/native/${name}.test.ts`);
+  "agent/survivor",
+  "agent/backup/logArchive",
+  "agent/backup/moment",
+  "cli/move",
+  "etcd/balancerCheck",
+  "etcd/certificates",
+  "etcd/modelAgainstEtcd",
+].map((name) => `test/integration/${name}.test.ts`);
 
 /** Tests that only compile. */
-const compiling = ["package", "schema"].map((name) => `test/native/${name}.test.ts`);
+const compiling = ["package", "schema"].map((name) => `test/integration/package/${name}.test.ts`);
 
 const scratch = mkdtempSync(join(tmpdir(), "etcd-cluster-test-"));
 
@@ -73,6 +74,7 @@ function nodeTest(name: string, files: readonly string[], options: readonly stri
 }
 
 function testFiles(folder: string): string[] {
+  if (folder.endsWith(".test.ts")) return [folder];
   return readdirSync(join(repository, folder), { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".test.ts"))
     .sort()
@@ -88,7 +90,7 @@ async function quickSteps(): Promise<Step[]> {
     prettier: ["prettier", "--check", "--log-level=warn", "."],
     shellcheck: ["shellcheck", ...(await shellScripts())],
   };
-  const native = ["test/native", "test/e2e/clients"].flatMap(testFiles);
+  const integration = ["test/integration", "test/e2e/clients"].flatMap(testFiles);
   return [
     ...Object.entries(checks).map(([name, command]): Step => ({
       name,
@@ -111,8 +113,8 @@ async function quickSteps(): Promise<Step[]> {
     // Most of their time they wait for etcds, deadlines and connections.
     {
       ...nodeTest(
-        "native tests",
-        native.filter((file) => !compiling.includes(file)),
+        "integration tests",
+        integration.filter((file) => !compiling.includes(file)),
         ["--test-concurrency=5"],
       ),
       // The one client that has nothing to install.
@@ -184,57 +186,35 @@ const longModel: Step = {
   count: jestCount,
 };
 
+/** The suites that are more than their files. */
+const special: Readonly<Record<string, () => Step[] | Promise<Step[]>>> = {
+  quick: quickSteps,
+  journal: journalSteps,
+  examples: exampleSteps,
+  model: () => [longModel],
+  etcd: () => [
+    {
+      ...nodeTest("every minor of etcd", everyMinor),
+      env: { SEQUENCES: process.env["SEQUENCES"] ?? "200", ETCD_ALL_MINORS: "1" },
+    },
+  ],
+};
+
 async function stepsOf(selection: string | undefined): Promise<Step[]> {
-  switch (selection) {
-    case undefined:
-      return [
-        ...(await quickSteps()),
-        ...labSteps("test/e2e/lab").map((step): Step => ({ ...step, takes: "lab" })),
-      ];
-    case "quick":
-      return quickSteps();
-    case "crash":
-      return labSteps("test/e2e/crash");
-    case "faults":
-      return inLabs("test/e2e/faults/faults.test.ts");
-    case "campaign":
-      return inLabs("test/e2e/campaign/campaign.test.ts");
-    case "rolls":
-      return inLabs("test/e2e/rolls/rolls.test.ts");
-    case "settings":
-      return labSteps("test/e2e/settings");
-    case "runbooks":
-      return labSteps("test/e2e/runbooks");
-    case "security":
-      return labSteps("test/e2e/security");
-    case "cost":
-      return labSteps("test/bench/cost");
-    case "journal":
-      return journalSteps();
-    case "elections":
-      return labSteps("test/bench/elections");
-    case "accept":
-      return labSteps("test/e2e/accept");
-    case "examples":
-      return exampleSteps();
-    case "projects":
-      return [nodeTest("projects", ["test/e2e/projects/projects.test.ts"])];
-    case "clients":
-      return [nodeTest("clients", testFiles("test/e2e/clients"))];
-    case "model":
-      return [longModel];
-    case "etcd":
-      return [
-        {
-          ...nodeTest("every minor of etcd", everyMinor),
-          env: { SEQUENCES: process.env["SEQUENCES"] ?? "200", ETCD_ALL_MINORS: "1" },
-        },
-      ];
-    default:
-      throw new Error(
-        `there are no "${selection}" tests; there are quick, crash, faults, campaign, rolls, settings, runbooks, security, cost, journal, elections, accept, examples, projects, clients, model and etcd`,
-      );
+  if (selection === undefined) {
+    const onMachines = labSteps("test/e2e/lab").map((step): Step => ({ ...step, takes: "lab" }));
+    return [...(await quickSteps()), ...onMachines];
   }
+  const suites = suitesOf(repository);
+  const { runner, path = "" } = suites.find(({ name }) => name === selection) ?? {};
+  if (runner === "files") return labSteps(path);
+  if (runner === "labs") return inLabs(path);
+  const steps = runner === "special" ? special[selection] : undefined;
+  if (steps === undefined) {
+    const names = suites.map(({ name }) => name).join(", ");
+    throw new Error(`there are no "${selection}" tests; there are ${names}`);
+  }
+  return steps();
 }
 
 const common = {

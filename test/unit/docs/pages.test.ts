@@ -3,6 +3,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
 
+import { suitesOf } from "../../../scripts/build/suites.ts";
 import { readPage } from "../../support/markdown.ts";
 import { filesMatching, root } from "./files.ts";
 
@@ -11,7 +12,10 @@ const pages = paths.map((path) => readPage(root, path));
 const anchorsOf = new Map(pages.map(({ path, anchors }) => [path, anchors]));
 
 const makefile = readFileSync(join(root, "Makefile"), "utf8");
-const targets = [...makefile.matchAll(/^([a-z-]+):/gm)].map(([, name]) => name);
+const targets = [
+  ...[...makefile.matchAll(/^([a-z-]+):/gm)].map(([, name]) => name),
+  ...suitesOf(root).map(({ name }) => `test-${name}`),
+];
 
 /** What is wrong with a link of a page, if anything. */
 function broken(from: string, link: string): string | undefined {
@@ -73,8 +77,8 @@ test("README leads to every page of docs/, and to CONTRIBUTING", () => {
   expect(wanted.filter((path) => !linked.includes(path))).toEqual([]);
 });
 
-test("docs/commands.md tells of every target that tests", () => {
-  const named = commands(readPage(root, "docs/commands.md")).flatMap(madeBy);
+test("docs/reference/make.md tells of every target that tests", () => {
+  const named = commands(readPage(root, "docs/reference/make.md")).flatMap(madeBy);
   const wanted = targets.filter((target) => /^test(-|$)/.test(target ?? ""));
   expect(wanted.filter((target) => !named.includes(target ?? ""))).toEqual([]);
 });
