@@ -20,6 +20,8 @@ type EtcdFacts = Pick<
   "memberId" | "clusterId" | "role" | "version" | "revision" | "dbSizeBytes" | "health"
 >;
 
+type UpkeepFacts = UpkeepState & { readonly budget: UpkeepState["defragmentation"] };
+
 /** The declared answer, and more for a person who runs the command on the machine. */
 interface MachineStatus extends Declared {
   readonly name: string;
@@ -28,7 +30,7 @@ interface MachineStatus extends Declared {
   readonly service: Awaited<ReturnType<typeof etcdState>>;
   readonly configSha256: string | undefined;
   readonly agent: AgentState | undefined;
-  readonly upkeep?: UpkeepState & { readonly budget: UpkeepState["defragmentation"] };
+  readonly upkeep?: UpkeepFacts;
 }
 
 /**
@@ -64,7 +66,7 @@ export async function status(): Promise<MachineStatus> {
 }
 
 /** The results of upkeep and of clearing NOSPACE, as one. */
-async function upkeepFacts(): Promise<Record<string, unknown> | undefined> {
+async function upkeepFacts(): Promise<UpkeepFacts | undefined> {
   const [upkeep, { problem, ...noSpace }] = await Promise.all([
     readUpkeepState(),
     readNoSpaceState(),

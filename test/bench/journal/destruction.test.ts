@@ -32,6 +32,8 @@ const allMs = 2000;
 
 interface Record {
   readonly generation: number;
+  readonly source: object;
+  readonly earlierSources: readonly object[];
 }
 
 type Bucket = InstanceType<typeof agent.Bucket>;
