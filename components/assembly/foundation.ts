@@ -1,5 +1,6 @@
 /** Creates what a cluster's machines stand on: network, key, bucket, authorities and balancer. */
 
+import { askedOf } from "../guards/asked.ts";
 import { BackupBucket } from "../resources/backupBucket.ts";
 import { BackupCopy } from "../resources/backupCopy.ts";
 import { ClusterKey } from "../resources/clusterKey.ts";
@@ -9,7 +10,6 @@ import { Network } from "../resources/network.ts";
 import type { ResolvedOptions } from "../plan/settings/options.ts";
 import { furtherTags } from "../resources/tags.ts";
 import { TlsAuthority } from "../resources/tlsAuthority.ts";
-import { askedOf } from "../guards/transition.ts";
 import { hostProblems } from "./checks.ts";
 import type { ClusterContext } from "./context.ts";
 

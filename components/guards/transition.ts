@@ -3,7 +3,7 @@
 import * as pulumi from "@pulumi/pulumi";
 import { z } from "zod";
 
-import type { EtcdClusterArgs } from "../etcdClusterArgs.ts";
+import type { Asked } from "./asked.ts";
 import { Inventory } from "./inventory.ts";
 import { lastOutputs, Memory } from "../engine/lastRun.ts";
 import type { Architecture } from "../plan/machine/artifacts.ts";
@@ -20,7 +20,6 @@ import {
   zoneProblems,
   type Launch,
 } from "../plan/settings/offerings.ts";
-import type { ResolvedOptions } from "../plan/settings/options.ts";
 import {
   askedValues,
   placeProblems,
@@ -43,14 +42,6 @@ import { zoneTagProblems } from "../plan/settings/zoneTags.ts";
 import { regionProblems } from "./providerRegion.ts";
 import { refuse } from "../engine/refusal.ts";
 
-/** The configured values that are compared with the existing cluster. */
-export interface Asked {
-  /** What the next run needs to know, beside the version of etcd. */
-  shape: Omit<Shape, "etcdVersion">;
-  /** The settings that decide where members are. */
-  settings: PlaceSettings;
-}
-
 /** What the run may build. */
 export interface Allowed {
   shape: Shape;
@@ -70,44 +61,6 @@ export interface Allowed {
   run: number;
   /** Number of the run that started what this one continues; it stays the same while every run finishes. */
   attempt: number;
-}
-
-/** The properties that are compared with the last run. */
-export function askedOf(
-  options: ResolvedOptions,
-  { kmsKeyArn, existingNetwork }: EtcdClusterArgs,
-): pulumi.Output<Asked> {
-  const { clusterName, region, size, zones, memberAddresses, iamPath } = options;
-  const { volumeSizeGiB, certificateAuthorities, instanceType } = options;
-  const bastionInstanceType = options.bastion.create ? options.bastionInstanceType : "";
-  const vpcCidr = existingNetwork === undefined ? options.vpcCidr : "";
-  const subnetIds = existingNetwork?.subnets.map(
-    ({ zone, privateSubnetId }) => [zone, privateSubnetId] as const,
-  );
-  return pulumi.output({
-    shape: {
-      size,
-      volumeSizeGiB,
-      certificateAuthorities,
-      vpcCidr,
-      kmsKey: kmsKeyArn ?? "",
-      instanceType,
-      bastionInstanceType,
-      ...(iamPath === "/" ? {} : { iamPath }),
-    },
-    settings: {
-      clusterName,
-      region,
-      size,
-      zones,
-      memberAddresses,
-      vpcCidr,
-      vpcId: existingNetwork?.vpcId ?? "",
-      subnetIds: Object.fromEntries(subnetIds ?? []),
-      kmsKeyArn: kmsKeyArn ?? "",
-      iamPath,
-    },
-  });
 }
 
 /** Number of the run that left this; versions up to 0.1 left none. */

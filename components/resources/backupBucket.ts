@@ -5,9 +5,9 @@ import * as pulumi from "@pulumi/pulumi";
 import * as aws from "../engine/aws.ts";
 import type { Artifact } from "../plan/machine/artifacts.ts";
 import { storage } from "../contract/storage.ts";
+import { bucketPolicy } from "../plan/policies/resourcePolicies.ts";
 import { lockedBucket } from "./lockedBucket.ts";
 import { after } from "../engine/order.ts";
-import { bucketPolicy } from "../plan/policies/iamDocuments.ts";
 import { lifecycleRules } from "../plan/lifecycle.ts";
 import type { FurtherTags, GivenTags } from "./tags.ts";
 

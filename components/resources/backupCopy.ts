@@ -3,6 +3,7 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "../engine/aws.ts";
+import { accountDecides, copyBucketPolicy } from "../plan/policies/resourcePolicies.ts";
 import type { BackupBucket } from "./backupBucket.ts";
 import { keyWithAlias } from "./clusterKey.ts";
 import { recoveryPrefixes } from "../contract/storage.ts";
@@ -10,7 +11,6 @@ import { identityTags } from "../contract/tags.ts";
 import { lockedBucket } from "./lockedBucket.ts";
 import { roleWithPolicy } from "./machineRole.ts";
 import { copyRolePolicy, copyTrustPolicy } from "../plan/policies/copyPolicies.ts";
-import { accountDecides, copyBucketPolicy } from "../plan/policies/iamDocuments.ts";
 import { copyLifecycleRules } from "../plan/lifecycle.ts";
 import { physicalNames } from "../plan/names.ts";
 import type { ResolvedOptions } from "../plan/settings/options.ts";

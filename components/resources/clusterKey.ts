@@ -4,7 +4,7 @@ import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "../engine/aws.ts";
 import { canonicalJson } from "../contract/canonicalJson.ts";
-import { keyPolicy } from "../plan/policies/iamDocuments.ts";
+import { keyPolicy } from "../plan/policies/resourcePolicies.ts";
 import { kmsKeyProblem } from "../plan/settings/kmsKey.ts";
 import type { PolicyDocument, Scope } from "../plan/policies/policyDocument.ts";
 import { refuse } from "../engine/refusal.ts";

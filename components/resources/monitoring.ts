@@ -3,8 +3,9 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "../engine/aws.ts";
+import type { AlarmBasis } from "../plan/monitoring/alarm.ts";
 import { alarmTopicPolicy } from "../plan/policies/alarmPolicies.ts";
-import { alarms, type AlarmBasis } from "../plan/monitoring/alarms.ts";
+import { alarms } from "../plan/monitoring/alarms.ts";
 import { canonicalJson } from "../contract/canonicalJson.ts";
 import { cloudWatchAlarms } from "../plan/monitoring/cloudWatchAlarms.ts";
 import { dashboard } from "../plan/monitoring/dashboard.ts";

@@ -2,9 +2,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Log } from "../toolchain/progress.ts";
-import { kinds, type Kind } from "./fault/kinds.ts";
+import { type Kind, wayOf } from "./fault/faultKind.ts";
+import { kinds } from "./fault/kinds.ts";
 import { leaderOf, locate, select, stackMembers } from "./fault/members.ts";
-import { wayOf } from "./fault/faultKind.ts";
 
 /** The variables of `make fault`. */
 export interface FaultWish {

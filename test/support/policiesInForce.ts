@@ -2,12 +2,11 @@
 
 import {
   bastionRolePolicy,
-  bucketPolicy,
-  keyPolicy,
   memberRolePolicy,
 } from "../../components/plan/policies/iamDocuments.ts";
 import { physicalNames } from "../../components/plan/names.ts";
 import type { PolicyDocument } from "../../components/plan/policies/policyDocument.ts";
+import { bucketPolicy, keyPolicy } from "../../components/plan/policies/resourcePolicies.ts";
 import { Asker } from "../e2e/security/questions/question.ts";
 import type { CallScope, Names } from "../e2e/security/recording.ts";
 import type { PoliciesInForce } from "../e2e/security/simulator.ts";

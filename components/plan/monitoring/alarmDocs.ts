@@ -1,6 +1,7 @@
 /** Makes the runbooks' list of alarms from the table; scripts/build/alarms.mjs puts it into docs/operations.md. */
 
-import { alarms, type Alarm, type AlarmBasis } from "./alarms.ts";
+import type { Alarm, AlarmBasis } from "./alarm.ts";
+import { alarms } from "./alarms.ts";
 import { resolveOptions } from "../settings/options.ts";
 import { prometheusRules } from "./prometheusRules.ts";
 

@@ -1,9 +1,9 @@
 /** The table of alarms in CloudWatch's terms. */
 
 import { metricNamespace } from "../../contract/tags.ts";
-import type { Alarm, AlarmBasis } from "./alarms.ts";
 import { memberNames } from "../network/layout.ts";
 import { physicalNames } from "../names.ts";
+import type { Alarm, AlarmBasis } from "./alarm.ts";
 
 /** One metric of an alarm. */
 export interface AlarmMetric {

@@ -1,9 +1,9 @@
 /** The dashboard: one row of widgets for each question of an operator, the most urgent first. */
 
 import { metricNamespace } from "../../contract/tags.ts";
-import { alarms, type AlarmBasis } from "./alarms.ts";
-import { memberNames } from "../network/layout.ts";
-import { quorum } from "../network/layout.ts";
+import type { AlarmBasis } from "./alarm.ts";
+import { alarms } from "./alarms.ts";
+import { memberNames, quorum } from "../network/layout.ts";
 
 /** What the dashboard needs, beside the inputs of the alarms. */
 export interface DashboardBasis extends AlarmBasis {

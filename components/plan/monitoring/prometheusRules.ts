@@ -1,6 +1,7 @@
 /** Generates the alerting rules for Prometheus. */
 
-import { alarms, type AlarmBasis } from "./alarms.ts";
+import type { AlarmBasis } from "./alarm.ts";
+import { alarms } from "./alarms.ts";
 
 /**
  * The table of alarms as a rules file of Prometheus. etcd's own metrics are scraped as the job `etcd` (docs/clients.md); the agents'

@@ -1,6 +1,6 @@
 /** The limits of the network's settings. */
 
-import { formatCidr, overlaps, parseAddress, parseCidr, type Cidr } from "../network/ipv4.ts";
+import { overlaps, parseAddress, parseCidr, type Cidr } from "../network/ipv4.ts";
 import {
   blockOfAddress,
   maxZones,
@@ -14,12 +14,10 @@ import { domainProblem, isCertificateName } from "../names.ts";
 import { Egress, type ResolvedOptions } from "./options.ts";
 import type { Problem } from "../../contract/problems.ts";
 import { isKnownRegion, isRegionName, isZoneOf } from "../network/regions.ts";
+import { adminCidrs, bastion, clientCidrs, malformed } from "./validateAccess.ts";
 
 /** Smallest and largest subnets and VPCs of AWS. */
 const awsPrefixes = { largestVpc: 16, smallestSubnet: 28 };
-
-/** Most entries in a list of blocks; a security group can have 60 rules in each direction. */
-const maxBlocks = 40;
 
 /** Blocks that a VPC cannot use. */
 const unusableBlocks: Readonly<Record<string, string>> = {
@@ -203,114 +201,6 @@ function egress({ egress: value }: ResolvedOptions): Problem[] {
       ];
 }
 
-function adminCidrs(options: ResolvedOptions): Problem[] {
-  const path = "adminCidrs";
-  const found = blocks(path, options.adminCidrs);
-  if (options.adminCidrs.length === 0) {
-    found.push({
-      path,
-      value: options.adminCidrs,
-      rule: "Pulumi itself reaches the members by SSH, so at least one block must be allowed",
-      remedy:
-        "add the block of the machine that runs `pulumi up`, for instance its address with /32",
-    });
-  }
-  options.adminCidrs.forEach((value, index) => {
-    const cidr = parseCidr(value);
-    if (cidr === undefined) {
-      return;
-    }
-    if (cidr.prefix < 8 && !options.allowAdminFromAnywhere) {
-      found.push({
-        path: `${path}[${index}]`,
-        value,
-        rule: "this opens an SSH port to the whole internet",
-        remedy: "list your own blocks, or set allowAdminFromAnywhere to true if you mean it",
-      });
-    } else if (
-      options.existingNetwork === undefined &&
-      options.bastion.create &&
-      overlapsText(cidr, options.vpcCidr)
-    ) {
-      if (cidr.prefix >= 8) {
-        found.push({
-          path: `${path}[${index}]`,
-          value,
-          rule: `it overlaps the VPC (${options.vpcCidr}), but administrators connect from outside`,
-          remedy: "list the blocks from which they connect, or give the VPC another vpcCidr",
-        });
-      }
-    }
-  });
-  return found;
-}
-
-function bastion({ bastion: given }: ResolvedOptions): Problem[] {
-  const { create, host, port = 22, user = "admin", hostKey, privateKey } = given;
-  const problem = (
-    part: string,
-    shown: { readonly value?: unknown },
-    rule: string,
-    remedy: string,
-  ): Problem => ({ path: `bastion.${part}`, ...shown, rule, remedy });
-  if (host === undefined) {
-    const about = (["port", "user", "hostKey", "privateKey"] as const).filter(
-      (part) => given[part] !== undefined,
-    );
-    return about.map((part) =>
-      problem(part, {}, "it is only for a bastion of your own", "set bastion.host"),
-    );
-  }
-  const checks: readonly (readonly [boolean, Problem])[] = [
-    [
-      create,
-      problem(
-        "create",
-        { value: create },
-        `there can be only one bastion, and bastion.host is ${host}`,
-        "leave one of the two out",
-      ),
-    ],
-    [
-      host.startsWith("*") || (!isCertificateName(host) && parseAddress(host) === undefined),
-      problem(
-        "host",
-        { value: host },
-        "this is neither a host name nor an IPv4 address",
-        "write it like bastion.corp.example",
-      ),
-    ],
-    [
-      !Number.isSafeInteger(port) || port < 1 || port > 65_535,
-      problem("port", { value: port }, "a port is a number from 1 to 65535", "leave it out for 22"),
-    ],
-    [
-      !/^[a-z_][a-z0-9_.-]{0,31}$/.test(user),
-      problem("user", { value: user }, "this is not a user name", "leave it out for admin"),
-    ],
-    [
-      !/^(ssh-ed25519|ecdsa-sha2-nistp256|ssh-rsa) [A-Za-z0-9+/=]+$/.test(hostKey ?? ""),
-      problem(
-        "hostKey",
-        {},
-        "without its host key, another machine could pretend to be the bastion",
-        "copy type and key from its /etc/ssh/ssh_host_ed25519_key.pub",
-      ),
-    ],
-    [
-      privateKey === undefined ||
-        (typeof privateKey === "string" && !privateKey.startsWith("-----BEGIN ")),
-      problem(
-        "privateKey",
-        {},
-        "a login on the bastion needs the user's private key in OpenSSH's form",
-        "use the whole file, as a secret",
-      ),
-    ],
-  ];
-  return checks.flatMap(([isWrong, found]) => (isWrong ? [found] : []));
-}
-
 function hostedZone({ hostedZone: value }: ResolvedOptions): Problem[] {
   return value === undefined || /^(none|Z[A-Z0-9]{1,31})$/.test(value)
     ? []
@@ -322,65 +212,6 @@ function hostedZone({ hostedZone: value }: ResolvedOptions): Problem[] {
           remedy: "write it like Z0123456789ABCDEFGHIJ, or none for no names",
         },
       ];
-}
-
-function clientCidrs(options: ResolvedOptions): Problem[] {
-  const path = "clientCidrs";
-  const world = options.clientCidrs.flatMap((value, index): Problem[] => {
-    const cidr = parseCidr(value);
-    return cidr !== undefined && cidr.prefix < 8
-      ? [
-          {
-            path: `${path}[${index}]`,
-            value,
-            rule: "etcd's client port is never opened to the whole internet",
-            remedy: "list the blocks of your clients, or give them the clientSecurityGroup",
-          },
-        ]
-      : [];
-  });
-  return [...blocks(path, options.clientCidrs), ...world];
-}
-
-/** Rules for every list of blocks. */
-function blocks(path: string, values: readonly string[]): Problem[] {
-  const found: Problem[] = [];
-  const seen: Cidr[] = [];
-  values.forEach((value, index) => {
-    const cidr = parseCidr(value);
-    if (cidr === undefined) {
-      found.push(malformed(`${path}[${index}]`, value));
-      return;
-    }
-    const other = seen.find((each) => overlaps(each, cidr));
-    if (other !== undefined) {
-      found.push({
-        path: `${path}[${index}]`,
-        value,
-        rule: `it overlaps ${formatCidr(other)} of the same list`,
-        remedy: "keep the larger of the two",
-      });
-    }
-    seen.push(cidr);
-  });
-  if (values.length > maxBlocks) {
-    found.push({
-      path,
-      value: `${values.length} blocks`,
-      rule: `a security group has room for ${maxBlocks} blocks`,
-      remedy: "join neighbouring blocks",
-    });
-  }
-  return found;
-}
-
-function malformed(path: string, value: string): Problem {
-  return {
-    path,
-    value,
-    rule: "a CIDR is four numbers up to 255, a slash and a prefix length, with all bits after the prefix zero",
-    remedy: "write it like 10.42.0.0/16, or 203.0.113.7/32 for one address",
-  };
 }
 
 function overlapsText(cidr: Cidr, text: string): boolean {

@@ -1,4 +1,6 @@
-/** What each fault does to the cluster. */
+/** What a kind of fault consists of, and what it does to the cluster. */
+
+import type { Member } from "./members.ts";
 
 /** What happens to the members that a fault hits: nothing; or they are away and keep their data; or their data is set aside. */
 export type Harm = "none" | "away" | "lost";
@@ -36,3 +38,36 @@ export function chosen<T extends string>(words: readonly T[], how = ""): T {
 export function wayOf(ways: Ways, how = ""): Way {
   return ways[how] ?? ways[""] ?? wayOf(ways, chosen(Object.keys(ways), how));
 }
+
+/** The inputs of a fault. */
+export interface FaultCall {
+  readonly members: readonly Member[];
+  readonly all: readonly Member[];
+  readonly region: string;
+  /** For `pulumi`, on the cluster's stack. */
+  readonly environment: Record<string, string>;
+  readonly how: string | undefined;
+  /** SECONDS=, if it was given. */
+  readonly seconds: number | undefined;
+  readonly log: (line: string) => void;
+}
+
+/** One kind of fault, for `make fault`, the tests' scenarios and the campaign. */
+export interface Kind {
+  readonly summary: string;
+  /** By the word after HOW=; `""` means none, or one that only the kind itself understands. */
+  readonly ways: Ways;
+  /** Starts the fault. A lasting one returns how to end it. */
+  readonly act: (call: FaultCall) => Promise<(() => Promise<void>) | undefined>;
+}
+
+/** The members, for a message. */
+export const names = (members: readonly Member[]): string =>
+  members.map(({ name }) => name).join(", ");
+
+/** What a fault returns that needs no ending. */
+export const done = undefined;
+
+/** The keys of a table, as values of HOW=. */
+export const wordsOf = <T extends string>(table: Readonly<Record<T, unknown>>): T[] =>
+  Object.keys(table) as T[];

@@ -9,6 +9,7 @@ import {
   throughEndpoint,
   type ClientTls,
   type EtcdEndpoint,
+  agentTls,
 } from "../adapters/etcd/client.ts";
 import { readCounters, type EtcdCounters } from "../adapters/etcd/metrics.ts";
 import { announced, type AgentState } from "../adapters/machine/agentState.ts";
@@ -210,4 +211,9 @@ export function defragMembers({ members }: UpkeepView): DefragMember[] {
           },
         ],
   );
+}
+
+/** Before its first start a machine has no keys, but it still reports that it is waiting. */
+export async function tlsIfThere(): Promise<ClientTls | undefined> {
+  return agentTls().catch(() => undefined);
 }

@@ -3,14 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { canonicalJson } from "../../../components/contract/canonicalJson.ts";
-import {
-  accessStatus,
-  agentTls,
-  throughEndpoint,
-  type AccessStatus,
-  type ClientTls,
-  type EtcdEndpoint,
-} from "../adapters/etcd/client.ts";
+import { throughEndpoint, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { approvedState, thisMachine, type Machine } from "../adapters/machine/desiredState.ts";
 import { withLock } from "../adapters/os/lock.ts";
 import { reasonOf, say } from "../adapters/os/log.ts";
@@ -24,19 +17,22 @@ import { mayBeCorrupt } from "../decisions/alarms.ts";
 import { backupDue, grownLog } from "../decisions/backupSchedule.ts";
 import { defragAction, type DefragAction } from "../decisions/defragment.ts";
 import { drillDue, drillInWords, leaderDrillHours, type DrillResult } from "../decisions/drill.ts";
-import { keepAccess } from "./accessControl.ts";
+import { alignAccess, isAccessDue } from "./accessTask.ts";
 import { runDefrag } from "./defragment.ts";
 import { readUpkeepState, writeUpkeepState, type UpkeepState } from "./lastRun.ts";
 import { metricFacts, publish } from "./metrics.ts";
-import { defragMembers, confirmedGeneration, lookAround, type UpkeepView } from "./observe.ts";
+import {
+  defragMembers,
+  confirmedGeneration,
+  lookAround,
+  type UpkeepView,
+  tlsIfThere,
+} from "./observe.ts";
 
 const minuteMs = 60_000;
 
 /** Milliseconds for etcd's answers in a drill. */
 const drillAskMs = 120_000;
-
-/** Milliseconds for a call about users and roles, which goes through a quorum. */
-const accessAskMs = 5000;
 
 /** What a run did. */
 export interface Upkeep {
@@ -93,7 +89,7 @@ class Run {
     if (view.bucketProblem !== undefined) {
       this.#problems["backup"] = view.bucketProblem;
     }
-    const accessIsDue = await this.#part("access", () => this.#accessIsDue(view));
+    const accessIsDue = await this.#part("access", () => isAccessDue(view, this.#state.access));
     const due =
       accessIsDue === true ||
       this.#backupReason(view) !== undefined ||
@@ -251,45 +247,11 @@ class Run {
     }
   }
 
-  /** Whether etcd's users and roles, or the desired ones, have changed since they were last brought in line; one cheap call. */
-  async #accessIsDue(view: UpkeepView): Promise<boolean> {
-    const status = await this.#asLeader(view, ({ access }) => accessStatus(access));
-    return status !== undefined && this.#accessDiffers(view, status);
-  }
-
-  #accessDiffers({ config }: UpkeepView, { enabled, revision }: AccessStatus): boolean {
-    const last = this.#state.access;
-    const right = last?.desired === canonicalJson(config.access) && last.revision === revision;
-    return enabled !== config.access.enabled || !right;
-  }
-
   async #access(view: UpkeepView): Promise<void> {
-    await this.#asLeader(view, async ({ access }) => {
-      const status = await accessStatus(access);
-      if (!this.#accessDiffers(view, status)) {
-        return;
-      }
-      const wish = view.config.access;
-      const done = await keepAccess(access, wish, status.enabled);
-      if (done.length > 0) {
-        this.#did(done.join("; "));
-      }
-      const { revision } = await accessStatus(access);
-      this.#state = { ...this.#state, access: { desired: canonicalJson(wish), revision } };
+    const access = await alignAccess(view, this.#state.access, (what) => {
+      this.#did(what);
     });
-  }
-
-  /** Only the leader's agent does what concerns the whole cluster. */
-  async #asLeader<T>(
-    { config, own }: UpkeepView,
-    ask: (endpoint: EtcdEndpoint) => Promise<T>,
-  ): Promise<T | undefined> {
-    const { status } = own;
-    if (status === undefined || status.leader !== status.id) {
-      return undefined;
-    }
-    const tls = await tlsIfThere();
-    return tls === undefined ? undefined : throughEndpoint(config.address, accessAskMs, ask, tls);
+    if (access !== undefined) this.#state = { ...this.#state, access };
   }
 
   #defragAction(view: UpkeepView): DefragAction {
@@ -394,9 +356,4 @@ class Run {
     this.#done.push(what);
     say(what);
   }
-}
-
-/** Before its first start a machine has no keys, but it still reports that it is waiting. */
-async function tlsIfThere(): Promise<ClientTls | undefined> {
-  return agentTls().catch(() => undefined);
 }

@@ -5,8 +5,9 @@ import { join } from "node:path";
 import { parser } from "@prometheus-io/lezer-promql";
 import { parse } from "yaml";
 
+import type { AlarmBasis } from "../../../components/plan/monitoring/alarm.ts";
 import { withAlarmDocs } from "../../../components/plan/monitoring/alarmDocs.ts";
-import { alarms, type AlarmBasis } from "../../../components/plan/monitoring/alarms.ts";
+import { alarms } from "../../../components/plan/monitoring/alarms.ts";
 import { cloudWatchAlarms } from "../../../components/plan/monitoring/cloudWatchAlarms.ts";
 import { memberNames } from "../../../components/plan/network/layout.ts";
 import { dashboard } from "../../../components/plan/monitoring/dashboard.ts";

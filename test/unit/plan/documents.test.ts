@@ -18,12 +18,14 @@ import { firewall } from "../../../components/plan/network/firewall.ts";
 import { parseHealth } from "../../../components/plan/machine/health.ts";
 import {
   bastionRolePolicy,
-  bucketPolicy,
-  copyBucketPolicy,
-  keyPolicy,
   machineTrustPolicy,
   memberRolePolicy,
 } from "../../../components/plan/policies/iamDocuments.ts";
+import {
+  bucketPolicy,
+  copyBucketPolicy,
+  keyPolicy,
+} from "../../../components/plan/policies/resourcePolicies.ts";
 import { kmsKeyProblem } from "../../../components/plan/settings/kmsKey.ts";
 import { resolveOptions, type ClusterOptions } from "../../../components/plan/settings/options.ts";
 import type {

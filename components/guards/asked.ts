@@ -1,0 +1,54 @@
+/** Collects the settings that are compared with the last run. */
+
+import * as pulumi from "@pulumi/pulumi";
+
+import type { EtcdClusterArgs } from "../etcdClusterArgs.ts";
+import type { ResolvedOptions } from "../plan/settings/options.ts";
+import type { PlaceSettings } from "../plan/settings/places.ts";
+import type { Shape } from "../plan/settings/transition.ts";
+
+/** The configured values that are compared with the existing cluster. */
+export interface Asked {
+  /** What the next run needs to know, beside the version of etcd. */
+  shape: Omit<Shape, "etcdVersion">;
+  /** The settings that decide where members are. */
+  settings: PlaceSettings;
+}
+
+/** The properties that are compared with the last run. */
+export function askedOf(
+  options: ResolvedOptions,
+  { kmsKeyArn, existingNetwork }: EtcdClusterArgs,
+): pulumi.Output<Asked> {
+  const { clusterName, region, size, zones, memberAddresses, iamPath } = options;
+  const { volumeSizeGiB, certificateAuthorities, instanceType } = options;
+  const bastionInstanceType = options.bastion.create ? options.bastionInstanceType : "";
+  const vpcCidr = existingNetwork === undefined ? options.vpcCidr : "";
+  const subnetIds = existingNetwork?.subnets.map(
+    ({ zone, privateSubnetId }) => [zone, privateSubnetId] as const,
+  );
+  return pulumi.output({
+    shape: {
+      size,
+      volumeSizeGiB,
+      certificateAuthorities,
+      vpcCidr,
+      kmsKey: kmsKeyArn ?? "",
+      instanceType,
+      bastionInstanceType,
+      ...(iamPath === "/" ? {} : { iamPath }),
+    },
+    settings: {
+      clusterName,
+      region,
+      size,
+      zones,
+      memberAddresses,
+      vpcCidr,
+      vpcId: existingNetwork?.vpcId ?? "",
+      subnetIds: Object.fromEntries(subnetIds ?? []),
+      kmsKeyArn: kmsKeyArn ?? "",
+      iamPath,
+    },
+  });
+}

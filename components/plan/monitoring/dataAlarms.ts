@@ -1,0 +1,188 @@
+/** The alarms about disks and about copies of the data. */
+
+import { type AlarmBasis, Severity, type Alarm, minute, mixin } from "./alarm.ts";
+import * as prometheus from "./prometheusExpressions.ts";
+
+/** The alarms about space and latency. */
+export function diskAlarms({ clusterName, backendQuotaGiB }: AlarmBasis): Alarm[] {
+  const told = prometheus.told(clusterName);
+  return [
+    {
+      key: "db-near-quota",
+      severity: Severity.warning,
+      meaning: `A member's database has reached 80 % of its quota (${backendQuotaGiB} GiB). At 100 % etcd accepts no writes.`,
+      action:
+        "The leader's agent defragments members to give back free space. If the space in use grows, find the client that writes too much, or raise `backendQuotaGiB` (8 at most) and `volumeSizeGiB` with it.",
+      metric: "dbSize",
+      scope: "cluster",
+      statistic: "Maximum",
+      comparison: ">",
+      threshold: 0.8 * backendQuotaGiB * 2 ** 30,
+      unit: "bytes",
+      periodSeconds: 5 * minute,
+      periods: 2,
+      source: `own choice, before ${mixin("etcdDatabaseQuotaLowSpace")}: 95 %`,
+      prometheus:
+        'max(etcd_mvcc_db_total_size_in_bytes{job="etcd"} / etcd_server_quota_backend_bytes{job="etcd"}) > 0.8',
+    },
+    {
+      key: "no-space",
+      severity: Severity.critical,
+      meaning:
+        "etcd has raised its NOSPACE alarm and accepts no writes. Compacting and defragmenting did not help.",
+      action:
+        'The leader\'s agent checks every five seconds: it compacts, defragments, and disarms the alarm as soon as every member that answers has room; `make status` says why the alarm stays. If live data fills the quota, delete keys (`make etcdctl ARGS="del --prefix <prefix>"`), or raise `backendQuotaGiB` (8 at most, and a third of `volumeSizeGiB` at most) and run `pulumi up`.',
+      metric: "noSpace",
+      scope: "cluster",
+      statistic: "Maximum",
+      comparison: ">",
+      threshold: 0,
+      unit: "no or yes",
+      periodSeconds: minute,
+      periods: 10,
+      source: "two cures (scripts/agent/decisions/defragment.ts)",
+      prometheus: told("max", "noSpace", "maximum", ") > 0"),
+    },
+    {
+      key: "fsync-slow",
+      severity: Severity.warning,
+      meaning:
+        "The slowest member's disk takes too long to sync the write-ahead log. Every write waits for it, and the leader may lose leadership.",
+      action:
+        'Compare the members on the dashboard. If one is slow, replace its volume (docs/membership.md, "Another volume"). If all are, raise `volumeIops`, or use an instance type that is not burstable.',
+      metric: "fsyncP99",
+      scope: "cluster",
+      statistic: "Maximum",
+      comparison: ">",
+      threshold: 10,
+      unit: "ms, 99th percentile of a minute",
+      periodSeconds: minute,
+      periods: 10,
+      source: `etcd's FAQ: p99 below 10 ms; ${mixin("etcdHighFsyncDurations")}: for 10 minutes`,
+      prometheus:
+        'max(histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd"}[5m]))) > 0.01',
+    },
+    {
+      key: "commit-slow",
+      severity: Severity.warning,
+      meaning: "The slowest member's disk takes too long to commit the database.",
+      action: "As for `fsync-slow`. Large values and large transactions also cause this.",
+      metric: "commitP99",
+      scope: "cluster",
+      statistic: "Maximum",
+      comparison: ">",
+      threshold: 25,
+      unit: "ms, 99th percentile of a minute",
+      periodSeconds: minute,
+      periods: 10,
+      source: `etcd's FAQ: p99 below 25 ms; ${mixin("etcdHighCommitDurations")}: for 10 minutes`,
+      prometheus:
+        'max(histogram_quantile(0.99, rate(etcd_disk_backend_commit_duration_seconds_bucket{job="etcd"}[5m]))) > 0.025',
+    },
+  ];
+}
+
+/** The alarms about backups, drills and the log archive. */
+export function copyAlarms({ clusterName, monitoring, backup }: AlarmBasis): Alarm[] {
+  const told = prometheus.told(clusterName);
+  const { backupAgeMinutes, drillAgeHours, certificateDaysLeft } = monitoring;
+  const backupAge = backupAgeMinutes * minute;
+  const drillAge = drillAgeHours * 60 * minute;
+  const journalAge = minute + backup.journalSeconds;
+  return [
+    ...(backup.journalSeconds === 0
+      ? []
+      : [
+          {
+            key: "journal-old",
+            severity: Severity.critical,
+            meaning:
+              "Writes no longer reach the bucket. If all volumes were lost now, every write since the newest backup could be lost.",
+            action:
+              "`make status` names the leader, and `make logs MEMBER=<leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. After a gap in the log the leader takes a backup, and the alarm stands until that exists. If it cannot keep up, look at its network and for a client that writes too much.",
+            metric: "journalAge",
+            scope: "cluster",
+            statistic: "Maximum",
+            comparison: ">",
+            threshold: journalAge,
+            unit: "s",
+            periodSeconds: minute,
+            periods: 5,
+            source: "`backup.journalSeconds` and a minute; five looks, because S3 may be away",
+            prometheus: told("max", "journalAge", "maximum", `) > ${journalAge}`),
+          } satisfies Alarm,
+        ]),
+    {
+      key: "backup-old",
+      severity: Severity.critical,
+      meaning:
+        "The newest backup is too old. If all volumes were lost now, later writes could be recovered only from the journal, if it is on and complete.",
+      action:
+        '`make status` names the leader, and `make logs MEMBER=<leader>` shows what failed: usually access to the bucket, the role or the key. Until it is fixed, save a snapshot yourself: `make etcdctl ARGS="snapshot save <file>"`.',
+      metric: "backupAge",
+      scope: "cluster",
+      statistic: "Maximum",
+      comparison: ">",
+      threshold: backupAge,
+      unit: "s",
+      periodSeconds: minute,
+      periods: 5,
+      source: "`monitoring.backupAgeMinutes`; by default two turns and 15 minutes",
+      prometheus: told("max", "backupAge", "maximum", `) > ${backupAge}`),
+    },
+    {
+      key: "drill-failed",
+      severity: Severity.critical,
+      meaning: "The newest backup, or the log after it, failed its restore drill.",
+      action:
+        "`make status` shows the backup that failed, and the newest good one. Run `make backup`: the drill is repeated after an hour if there is a newer backup. If that fails too, save a snapshot by hand and compare the members (`make verify`).",
+      metric: "drillOk",
+      scope: "cluster",
+      statistic: "Minimum",
+      comparison: "<",
+      threshold: 1,
+      unit: "no or yes",
+      periodSeconds: minute,
+      periods: 2,
+      source: "every backup is right",
+      prometheus: told("min", "drillOk", "minimum", ") < 1"),
+    },
+    {
+      key: "drill-old",
+      severity: Severity.warning,
+      meaning:
+        "No backup has passed a restore drill for too long, so it is not known whether a usable one exists.",
+      action:
+        "`make logs MEMBER=<follower>`: every follower runs drills, and logs why one did not run (no room on the volume, no access to the bucket, no backup).",
+      metric: "drillAge",
+      scope: "cluster",
+      statistic: "Maximum",
+      comparison: ">",
+      threshold: drillAge,
+      unit: "s",
+      periodSeconds: 5 * minute,
+      periods: 3,
+      source: "`monitoring.drillAgeHours`; by default two turns and an hour",
+      prometheus: told("max", "drillAge", "maximum", `) > ${drillAge}`),
+    },
+    {
+      key: "certificate-ending",
+      severity: Severity.warning,
+      meaning:
+        "A certificate expires soon. Once it has expired, members and clients cannot connect.",
+      action:
+        "`pulumi up` renews every certificate that expires within `certificateRenewalDays`, without restarting etcd. If it is a certificate authority's, follow docs/operations.md#rotate-a-certificate-authority.",
+      metric: "certificateDaysLeft",
+      scope: "cluster",
+      statistic: "Minimum",
+      comparison: "<",
+      threshold: certificateDaysLeft,
+      unit: "days",
+      periodSeconds: 5 * minute,
+      periods: 3,
+      source:
+        "`monitoring.certificateDaysLeft`; by default 30, or half of `certificateRenewalDays`",
+      prometheus: told("min", "certificateDaysLeft", "minimum", `) < ${certificateDaysLeft}`),
+    },
+  ];
+}
