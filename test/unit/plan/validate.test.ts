@@ -1,9 +1,7 @@
-/** Tests resource names, and the limits of settings. */
+/** Tests the limits of settings. */
 
 import fc from "fast-check";
 
-import { clusterNameProblem, physicalNames } from "../../../components/plan/names.ts";
-import { knownRegions } from "../../../components/plan/network/regions.ts";
 import { resolveOptions, type ClusterOptions } from "../../../components/plan/settings/options.ts";
 import { describeProblem } from "../../../components/contract/problems.ts";
 import { validate } from "../../../components/plan/settings/validate.ts";
@@ -15,73 +13,6 @@ const least: ClusterOptions = {
 
 const problems = (options: Partial<ClusterOptions>) =>
   validate(resolveOptions("etcd", { ...least, ...options }));
-
-describe("names", () => {
-  // Half of them begin as some service's reserved names do; chance alone would rarely find those.
-  const beginnings = ["internal", "aws", "ssm", "amzn", "sthree", "sg", "xn", "arn", "ami", "vpc"];
-  const accepted = fc
-    .tuple(
-      fc.constantFrom("", "", "", "", ...beginnings, ...beginnings.map((each) => `${each}-`)),
-      fc.stringMatching(/^[a-z0-9-]{0,18}$/),
-    )
-    .map((parts) => parts.join(""))
-    .filter((name) => clusterNameProblem(name) === undefined);
-
-  test("every name made from an accepted one fits AWS's limits", () => {
-    fc.assert(
-      fc.property(accepted, (cluster) => {
-        const names = physicalNames(cluster, "ap-southeast-1");
-        expect(names.balancer).toMatch(/^(?!internal-)[a-zA-Z0-9](-?[a-zA-Z0-9])*$/);
-        expect(names.balancer.length).toBeLessThanOrEqual(32);
-        expect(names.targetGroup.length).toBeLessThanOrEqual(32);
-        expect(names.bucket("123456789012")).toMatch(
-          /^(?!xn--|sthree-|amzn-s3-demo-)[a-z0-9][a-z0-9-]{1,61}[a-z0-9]$/,
-        );
-        for (const region of knownRegions) {
-          expect(names.bucketCopy("123456789012", region).length).toBeLessThanOrEqual(63);
-        }
-        expect(names.role("backup-copy").length).toBeLessThanOrEqual(64);
-        expect(names.securityGroup("members")).not.toMatch(/^sg-/);
-        expect(`/${cluster}/m1/server-key`).not.toMatch(/^\/(aws|ssm)/i);
-        expect(names.domain.length).toBeLessThanOrEqual(200);
-      }),
-    );
-  });
-
-  test("clusters of one name in two regions share no copy, and not its key's alias", () => {
-    const all = ["eu-central-1", "eu-north-1"].map((region) => physicalNames("etcd", region));
-    expect(new Set(all.map((names) => names.bucketCopy("1", "eu-west-1"))).size).toBe(2);
-    expect(new Set(all.flatMap((names) => [names.copyKeyAlias, names.keyAlias])).size).toBe(3);
-  });
-
-  test("anything that is more than a name is refused", () => {
-    fc.assert(
-      fc.property(
-        fc.string({ minLength: 1 }).filter((text) => /[^a-z0-9-]/.test(text)),
-        (text) => clusterNameProblem(text) !== undefined,
-      ),
-    );
-  });
-
-  test.each([
-    "",
-    "-etcd",
-    "etcd-",
-    "1etcd",
-    "etcd--x",
-    "Etcd",
-    "sg/x",
-    "__proto__",
-    "internal-x",
-    "sg",
-    "sg-x",
-    "amzn-s3-demo-x",
-    "ssm",
-    "a".repeat(25),
-  ])("%j is refused", (name) => {
-    expect(clusterNameProblem(name)).toBeDefined();
-  });
-});
 
 describe("validation", () => {
   test("never throws, for any arguments, and always names a remedy", () => {

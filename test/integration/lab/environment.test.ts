@@ -1,30 +1,18 @@
-/** Tests the lab's cache of tools, and the shell of `make env`. */
+/** Tests the shell of `make env`. */
 
 import assert from "node:assert/strict";
-import { execFile, execFileSync } from "node:child_process";
-import {
-  chmodSync,
-  copyFileSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { parse } from "yaml";
 
 // Before the modules read them.
 const scratch = mkdtempSync(join(tmpdir(), "etcd-toolchain-"));
 process.env["XDG_CACHE_HOME"] = join(scratch, "cache");
 process.env["ETCD_LAB_STATE"] = join(scratch, "state");
-const { cacheEntry, contentKey } = await import("../../../lab/toolchain/cacheEntry.ts");
 const { hostPath } = await import("../../../lab/toolchain/hostPath.ts");
 const { exportsOf, installWrapper } = await import("../../../lab/cli/environment.ts");
 const { refreshMergedConfig, saltFile, stateFile } =
@@ -32,68 +20,8 @@ const { refreshMergedConfig, saltFile, stateFile } =
 
 const repository = join(dirname(fileURLToPath(import.meta.url)), "../../..");
 const cache = join(scratch, "cache", "etcd-cluster");
-const silent = (): void => undefined;
 after(() => {
   rmSync(scratch, { recursive: true });
-});
-
-describe("a cache entry", () => {
-  test("is built once and then found", async () => {
-    let builds = 0;
-    const build = (folder: string): Promise<void> => {
-      builds += 1;
-      writeFileSync(join(folder, "content"), "x");
-      return Promise.resolve();
-    };
-    const first = await cacheEntry("thing", "k1", silent, build);
-    assert.equal(await cacheEntry("thing", "k1", silent, build), first);
-    assert.equal(builds, 1);
-    assert.equal(readFileSync(join(first, "content"), "utf8"), "x");
-  });
-
-  test("does not appear when its build fails, and the error shows the end of the log", async () => {
-    const failing = cacheEntry("broken", "k1", silent, (folder, logFile) => {
-      writeFileSync(join(folder, "half"), "");
-      writeFileSync(logFile, "compiling\nno such package\n");
-      return Promise.reject(new Error("no space"));
-    });
-    await assert.rejects(
-      failing,
-      /building broken failed; its log is .*logs\/broken-k1\.log.*no such package/s,
-    );
-    assert.deepEqual(
-      readdirSync(cache).filter((name) => name.includes("broken")),
-      [],
-    );
-  });
-
-  test("built by two at once is one", async () => {
-    const build = async (folder: string): Promise<void> => {
-      await new Promise((resolve) => setTimeout(resolve, 20));
-      writeFileSync(join(folder, "content"), "same");
-    };
-    const [one, other] = await Promise.all([
-      cacheEntry("twice", "k1", silent, build),
-      cacheEntry("twice", "k1", silent, build),
-    ]);
-    assert.equal(one, other);
-    assert.deepEqual(
-      readdirSync(cache).filter((name) => name.includes("twice")),
-      ["twice-k1"],
-    );
-  });
-
-  test("has a key made of everything that decides its content, and nothing else", () => {
-    const file = join(scratch, "go.sum");
-    writeFileSync(file, "a");
-    const key = contentKey([{ file }, "flags"]);
-    assert.equal(contentKey([{ file }, "flags"]), key);
-    assert.notEqual(contentKey([{ file }, "other flags"]), key);
-    writeFileSync(file, "b");
-    assert.notEqual(contentKey([{ file }, "flags"]), key);
-    // Parts must not run into each other.
-    assert.notEqual(contentKey(["ab", "c"]), contentKey(["a", "bc"]));
-  });
 });
 
 test("the host's PATH excludes the lab's own folders", () => {
@@ -231,67 +159,5 @@ describe("the config that pulumi sees", () => {
     writeFileSync(join(project, "Pulumi.dev.yaml"), "config:\n  etcd-cluster:size: 5\n");
     const now = (await seen(["up"], project, "dev")) as typeof expected;
     assert.equal(now.config["etcd-cluster:size"], 5);
-  });
-});
-
-describe("preflight", () => {
-  const tools = join(scratch, "tools");
-  mkdirSync(tools);
-  for (const [name, says] of Object.entries({
-    node: "v18.19.0",
-    python3: "Python 3.9.2",
-    go: "go version go1.19.8 linux/amd64",
-  })) {
-    writeFileSync(join(tools, name), `#!/bin/sh\necho '${says}'\n`);
-    chmodSync(join(tools, name), 0o755);
-  }
-
-  test("names everything that is missing in one message, and what to do about it", () => {
-    try {
-      execFileSync("bash", [join(repository, "lab", "cli", "preflight.sh"), "--check"], {
-        env: { ...process.env, PATH: `${tools}:${process.env["PATH"] ?? ""}` },
-        encoding: "utf8",
-        stdio: "pipe",
-      });
-      assert.fail("it was content");
-    } catch (error) {
-      const { status, stderr } = error as { status: number; stderr: string };
-      assert.equal(status, 1);
-      assert.match(stderr, /^This host cannot run the lab yet:$/m);
-      assert.match(stderr, /node is 18\.19\.0; needed: 20\.0 or newer\. Install/);
-      assert.match(stderr, /python3 is 3\.9\.2; needed: 3\.11 or newer\./);
-      assert.match(stderr, /go is 1\.19\.8; needed: 1\.26 or newer\. Install/);
-    }
-  });
-
-  test("two at once: the second waits for the first, and finds nothing left to do", async () => {
-    const checkout = join(scratch, "fresh");
-    const bin = join(scratch, "slow");
-    const installed = join(scratch, "installed");
-    mkdirSync(join(checkout, "lab", "cli"), { recursive: true });
-    mkdirSync(bin);
-    copyFileSync(
-      join(repository, "lab", "cli", "preflight.sh"),
-      join(checkout, "lab", "cli", "preflight.sh"),
-    );
-    writeFileSync(join(checkout, "package-lock.json"), "{}");
-    writeFileSync(
-      join(bin, "npm"),
-      `#!/bin/sh\n[ "$1" = ci ] || { echo 11.0.0; exit; }\necho once >>'${installed}'\nsleep 2\nmkdir node_modules\n`,
-    );
-    chmodSync(join(bin, "npm"), 0o755);
-    const preflight = () =>
-      promisify(execFile)("bash", ["lab/cli/preflight.sh"], {
-        cwd: checkout,
-        env: {
-          ...process.env,
-          PATH: `${bin}:${process.env["PATH"] ?? ""}`,
-          XDG_CACHE_HOME: join(scratch, "fresh-cache"),
-        },
-      });
-    const both = await Promise.all([preflight(), preflight()]);
-    assert.equal(readFileSync(installed, "utf8"), "once\n");
-    const waited = both.filter(({ stdout }) => /^== waits for process \d+, which/m.test(stdout));
-    assert.equal(waited.length, 1, both.map(({ stdout }) => stdout).join("\n--\n"));
   });
 });

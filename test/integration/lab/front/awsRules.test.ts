@@ -1,14 +1,12 @@
-/** Tests the lab's AWS API: authentication, and the rules that moto lacks. */
+/** Tests the rules and limits of AWS that the lab adds to moto. */
 
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { Readable } from "node:stream";
-import { after, before, describe, test } from "node:test";
-import { promisify } from "node:util";
+import { describe, test } from "node:test";
 import type { ChangeAction } from "@aws-sdk/client-route-53";
 import { encloses } from "../../../../components/plan/network/ipv4.ts";
 import { parseCidr } from "../../../../lab/front/cidr.ts";
-import { addresses, adminCredentials } from "../../../../lab/paths.ts";
+import { addresses } from "../../../../lab/paths.ts";
 import {
   image,
   makeInterface,
@@ -16,36 +14,9 @@ import {
   makeSite,
   makeVolume,
   templateData,
-  type Site,
 } from "../../../support/lab/frontFixtures.ts";
-import {
-  clientsOf,
-  eventually,
-  region,
-  startTestLab,
-  type Clients,
-  type TestLab,
-} from "../../../support/lab/frontSupport.ts";
-
-const run = promisify(execFile);
-let lab: TestLab;
-let aws: Clients;
-let site: Site;
-const bucket = "front-123456789012-eu-central-1";
-
-before(async () => {
-  lab = await startTestLab();
-  aws = clientsOf(lab.lab.endpoint);
-  site = await makeSite(aws);
-  await aws.s3.createBucket({
-    Bucket: bucket,
-    CreateBucketConfiguration: { LocationConstraint: region },
-  });
-});
-after(() => lab.stop());
-
-/** The SDK's error has this name. */
-const named = (name: string, words = /./) => ({ name, message: words });
+import { eventually, region, type Clients } from "../../../support/lab/frontSupport.ts";
+import { aws, bucket, lab, named, site } from "./runningFront.ts";
 
 /** Launches a machine with an interface. */
 const launchWith = (interfaceId: string, more: object = {}) =>
@@ -57,69 +28,6 @@ const launchWith = (interfaceId: string, more: object = {}) =>
     NetworkInterfaces: [{ DeviceIndex: 0, NetworkInterfaceId: interfaceId }],
     ...more,
   });
-
-describe("authentication", () => {
-  test("the administrator is known", async () => {
-    const { Arn, Account } = await aws.sts.getCallerIdentity({});
-    assert.equal(Arn, "arn:aws:iam::123456789012:user/lab-admin");
-    assert.equal(Account, "123456789012");
-  });
-
-  test("a wrong secret, an unknown key and a wrong token are refused with each service's own error", async () => {
-    const wrong = clientsOf(lab.lab.endpoint, { ...adminCredentials, secretAccessKey: "no" });
-    await assert.rejects(wrong.sts.getCallerIdentity({}), named("SignatureDoesNotMatch"));
-    await assert.rejects(wrong.ec2.describeAvailabilityZones({}), named("AuthFailure"));
-    const stranger = clientsOf(lab.lab.endpoint, {
-      accessKeyId: "AKIANOBODY",
-      secretAccessKey: "x",
-    });
-    await assert.rejects(stranger.sts.getCallerIdentity({}), named("InvalidClientTokenId"));
-    await assert.rejects(
-      stranger.s3.getObject({ Bucket: bucket, Key: "x" }),
-      named("InvalidAccessKeyId"),
-    );
-    await assert.rejects(
-      stranger.ssm.putParameter({ Name: "/a", Value: "b" }),
-      named("UnrecognizedClientException"),
-    );
-  });
-
-  test("expired credentials are reported as expired, not as unknown", async () => {
-    const minted = lab.lab.assembly.credentials.mint(
-      { kind: "role", roleName: "r", instanceId: "i-1", region },
-      new Date(Date.now() - 7 * 3600 * 1000),
-    );
-    const late = clientsOf(lab.lab.endpoint, minted);
-    await assert.rejects(late.sts.getCallerIdentity({}), named("ExpiredToken"));
-    await assert.rejects(late.ec2.describeAvailabilityZones({}), named("RequestExpired"));
-    const tampered = clientsOf(lab.lab.endpoint, { ...minted, sessionToken: "other" });
-    await assert.rejects(tampered.sts.getCallerIdentity({}), named("InvalidClientTokenId"));
-  });
-
-  test("curl's signatures are accepted", async () => {
-    await aws.s3.putObject({ Bucket: bucket, Key: "dir/by curl+", Body: "hello" });
-    const { stdout } = await run("curl", [
-      "--silent",
-      "--fail",
-      "--aws-sigv4",
-      `aws:amz:${region}:s3`,
-      "--user",
-      `${adminCredentials.accessKeyId}:${adminCredentials.secretAccessKey}`,
-      `${lab.lab.endpoint}/${bucket}/dir/by%20curl%2B`,
-    ]);
-    assert.equal(stdout, "hello");
-  });
-
-  test("an operation that the lab does not know is refused by name, and recorded", async () => {
-    await assert.rejects(
-      aws.ec2.describeFleets({}),
-      named("LabUnknownOperation", /ec2:DescribeFleets/),
-    );
-    const entry = lab.lab.assembly.calls.all().at(-1);
-    assert.equal(entry?.operation, "DescribeFleets");
-    assert.equal(entry.allowed, false);
-  });
-});
 
 describe("what AWS does and moto does not", () => {
   test("images can be found as the program looks for them", async () => {

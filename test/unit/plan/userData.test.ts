@@ -1,11 +1,10 @@
-/** Tests user data and remote commands. */
+/** Tests the machines' user data. */
 
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
 
-import { bring, verify, waitForSsh } from "../../../components/plan/machine/commands.ts";
 import {
   fillTemplate,
   maxUserDataBytes,
@@ -14,7 +13,6 @@ import {
 import { expectGolden } from "../../support/golden.ts";
 
 const scripts = join(import.meta.dirname, "..", "..", "..", "scripts/machine");
-const hostKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIExample";
 
 function shellcheck(text: string): void {
   execFileSync("shellcheck", ["--shell=sh", "-"], {
@@ -68,52 +66,5 @@ describe("user data", () => {
       renderUserData(`#!/bin/sh\n# @A@ ${"x".repeat(maxUserDataBytes)}\n`, { A: "x" }),
     ).toThrow(/EC2 accepts 16384/);
     expect(() => renderUserData("#!/bin/sh\n# @A@ ä\n", { A: "x" })).toThrow(/plain ASCII/);
-  });
-});
-
-describe("commands", () => {
-  const wait = {
-    member: "m1",
-    address: "10.42.0.11",
-    hostKey,
-    timeoutSeconds: 600,
-    group: "etcd-dev-m1",
-    region: "eu-central-1",
-  };
-
-  test("the wait, on the bastion", () => {
-    expect(waitForSsh(wait)).toBe(
-      `python3 - m1 10.42.0.11 '${hostKey}' etcd-dev-m1 eu-central-1 600`,
-    );
-  });
-
-  test.each([
-    { ...wait, address: "10.42.0.11; reboot" },
-    { ...wait, member: "m1'" },
-    { ...wait, hostKey: "ssh-ed25519 $(reboot)" },
-    { ...wait, hostKey: "ssh-rsa AAAA" },
-    { ...wait, group: "etcd;reboot" },
-    { ...wait, timeoutSeconds: 1.5 },
-  ])("%j is refused", (hostile) => {
-    expect(() => waitForSsh(hostile)).toThrow(/invalid characters/);
-  });
-
-  test("a comment after the key does not matter", () => {
-    expect(waitForSsh({ ...wait, hostKey: `${hostKey} comment\n` })).toBe(waitForSsh(wait));
-  });
-
-  test("on the members", () => {
-    const sha256 = "ab".repeat(32);
-    const agent = "sudo -n /usr/local/bin/etcd-agent";
-    expect([
-      bring("repair", sha256),
-      bring("converge", sha256),
-      bring("bootstrap", sha256),
-    ]).toEqual([
-      `${agent} repair --config ${sha256} --timeout-seconds 120`,
-      `${agent} converge --config ${sha256} --timeout-seconds 900`,
-      `${agent} bootstrap --config ${sha256} --timeout-seconds 600`,
-    ]);
-    expect(verify(90)).toBe("sudo -n /usr/local/bin/etcd-agent verify --timeout-seconds 90");
   });
 });

@@ -1,0 +1,166 @@
+/** Tests the connections to the machines. */
+
+import assert from "node:assert/strict";
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, test } from "node:test";
+import { fileURLToPath } from "node:url";
+import { execa } from "execa";
+import { remoteCommand, sshConfig, Way } from "../../../scripts/cli/remote/sshSession.ts";
+import { stackSchema } from "../../../scripts/cli/stack/outputs.ts";
+import { outputs } from "../../support/operatorStack.ts";
+import { member, stack } from "./outcomes.ts";
+
+describe("remoteCommand", () => {
+  const nasty = [
+    ["plain"],
+    ["two words", ""],
+    ["$(reboot)", "`id`", "; rm -rf /", "a'b\"c\\d", "*", "~", "ü\n\t", "--flag=x y"],
+  ];
+  for (const words of nasty) {
+    test(`every argument arrives unchanged: ${JSON.stringify(words)}`, async () => {
+      const echo = ["python3", "-c", "import json,sys;print(json.dumps(sys.argv[1:]))", ...words];
+      // What sshd does with the string it is sent.
+      const { stdout } = await execa("sh", ["-c", remoteCommand(echo)]);
+      assert.deepEqual(JSON.parse(stdout), words);
+    });
+  }
+  test("data appears in the string only in base64", () => {
+    const command = remoteCommand(["etcdctl", "put", "k", "'; reboot; '"], { root: true });
+    assert.match(command, /^sudo -n python3 -c '[^']*' [A-Za-z0-9+/=]+$/);
+  });
+  test("the exit code is the program's", async () => {
+    const result = await execa("sh", ["-c", remoteCommand(["sh", "-c", "exit 7"])], {
+      reject: false,
+    });
+    assert.equal(result.exitCode, 7);
+  });
+});
+
+describe("SSH to the machines", () => {
+  test("ssh itself reads the configuration as it is meant", async () => {
+    const way = new Way(stack);
+    const config = join(way.folder, "config");
+    const asked = async (host: string): Promise<Map<string, string>> => {
+      const { stdout } = await execa("ssh", ["-G", "-F", config, host]);
+      return new Map(
+        stdout
+          .split("\n")
+          .map((line) => [line.slice(0, line.indexOf(" ")), line.slice(line.indexOf(" ") + 1)]),
+      );
+    };
+    const member = await asked("m2");
+    assert.equal(member.get("hostname"), "10.42.1.10");
+    assert.equal(member.get("proxyjump"), "bastion");
+    assert.equal(member.get("hostkeyalias"), "m2");
+    assert.equal(member.get("user"), "admin");
+    assert.equal(member.get("stricthostkeychecking"), "true");
+    assert.equal(member.get("userknownhostsfile"), join(way.folder, "known_hosts"));
+    assert.equal(member.get("identitiesonly"), "yes");
+    assert.equal(member.get("forwardagent"), "no");
+    const gate = await asked("bastion");
+    assert.equal(gate.get("hostname"), "203.0.113.7");
+    assert.equal(gate.get("proxyjump"), undefined);
+    assert.match(readFileSync(join(way.folder, "known_hosts"), "utf8"), /^m2 ssh-ed25519 \S+m2$/m);
+    assert.equal(statSync(join(way.folder, "key")).mode & 0o777, 0o600);
+    assert.equal(statSync(way.folder).mode & 0o777, 0o700);
+  });
+  test("refused before the login: tried again; any other failure is not", async () => {
+    const folder = mkdtempSync(join(tmpdir(), "etcd-operator-test-"));
+    const { PATH } = process.env;
+    const said = "kex_exchange_identification: Connection closed by remote host";
+    const ssh = (failures: number, message: string): void => {
+      writeFileSync(join(folder, "count"), "");
+      writeFileSync(
+        join(folder, "ssh"),
+        `#!/bin/sh
+cd ${folder} && echo >> count
+[ "$(wc -l < count)" -gt ${failures} ] && exec echo done
+echo '${message}' >&2; exit 255`,
+        { mode: 0o755 },
+      );
+    };
+    try {
+      process.env["PATH"] = `${folder}:${PATH}`;
+      ssh(2, said);
+      assert.equal((await new Way(stack).run("m1", "true", 10)).stdout, "done");
+      ssh(1, "Connection to 10.42.0.10 closed by remote host.");
+      assert.equal((await new Way(stack).run("m1", "true", 10)).code, 255);
+    } finally {
+      process.env["PATH"] = PATH;
+      rmSync(folder, { recursive: true });
+    }
+  });
+  for (const ending of ["return", "throw", "SIGTERM"] as const) {
+    test(`the key is gone when the script ends by ${ending}`, async () => {
+      const lib = fileURLToPath(
+        new URL("../../../scripts/cli/remote/sshSession.ts", import.meta.url),
+      );
+      const script = `
+        import { Way } from ${JSON.stringify(lib)};
+        console.log(new Way(${JSON.stringify(stack)}).folder);
+        if (${JSON.stringify(ending)} === "throw") throw new Error("on purpose");
+        if (${JSON.stringify(ending)} === "SIGTERM") { process.kill(process.pid, "SIGTERM"); setTimeout(() => {}, 5000); }`;
+      const result = await execa(process.execPath, ["--input-type=module", "-e", script], {
+        reject: false,
+      });
+      const folder = result.stdout.trim();
+      assert.match(folder, /etcd-operator-/);
+      assert.equal(existsSync(folder), false);
+    });
+  }
+  test("a host name or key that could carry syntax is refused when the stack is read", () => {
+    for (const change of [
+      { bastionHost: "203.0.113.7 -o ProxyCommand=reboot" },
+      { bastionHost: "-oProxyCommand=reboot" },
+      { bastionHostKey: "ssh-ed25519 AAAA\nm1 ssh-ed25519 BBBB" },
+      { memberHostKeys: { m1: "ssh-ed25519 $(reboot)" } },
+      { members: [{ ...outputs.members[0], name: "m1\n  ProxyCommand reboot" }] },
+      { members: [{ ...outputs.members[0], address: "10.42.0.10\nProxyCommand reboot" }] },
+      { etcdVersion: "3.6.17/../../bin" },
+    ]) {
+      assert.equal(
+        stackSchema.safeParse({ ...outputs, ...change }).success,
+        false,
+        JSON.stringify(change),
+      );
+    }
+  });
+  test("ssh is started for the stack's own machines only", async () => {
+    for (const host of ["-oProxyCommand=reboot", "m3", "root@m1", ""]) {
+      await assert.rejects(new Way(stack).run(host, "true", 1), /there is no member/);
+    }
+  });
+  for (const [how, change, login] of [
+    ["directly", { bastionHost: "", bastionHostKey: "", bastionLogin: null }, undefined],
+    [
+      "through a bastion of one's own",
+      {
+        bastionHost: "bastion.corp.example",
+        bastionLogin: { port: 2222, user: "jump", privateKey: "-----BEGIN KEY-----" },
+      },
+      ["user jump", "port 2222", "hostname bastion.corp.example"],
+    ],
+  ] as const) {
+    test(`members are reached ${how}`, async () => {
+      const way = new Way(stackSchema.parse({ ...outputs, ...change }));
+      // What ssh itself makes of the configuration.
+      const asked = async (host: string): Promise<string[]> => {
+        const { stdout } = await execa("ssh", ["-G", "-F", join(way.folder, "config"), host]);
+        return stdout.split("\n");
+      };
+      const member = await asked("m1");
+      assert.ok(member.includes("hostname 10.42.0.10"));
+      assert.equal(member.includes("proxyjump bastion"), login !== undefined);
+      const gate = await asked("bastion");
+      for (const line of login ?? []) assert.ok(gate.includes(line), line);
+      if (login === undefined) {
+        await assert.rejects(way.run("bastion", "true", 1), /there is no bastion/);
+      }
+    });
+  }
+  test("the configuration holds no key", () => {
+    assert.doesNotMatch(sshConfig(stack, "/tmp/x"), /PRIVATE KEY/);
+  });
+});

@@ -1,0 +1,60 @@
+/** Tests etcd's generated settings. */
+
+import fc from "fast-check";
+
+import { etcdMinor, etcdVersionProblem } from "../../../components/contract/etcdVersions.ts";
+import { etcdEnvironment } from "../../../components/plan/machine/etcdEnvironment.ts";
+import { resolveOptions, type ClusterOptions } from "../../../components/plan/settings/options.ts";
+import { expectGolden } from "../../support/golden.ts";
+
+describe("etcd's settings", () => {
+  const settings = {
+    member: "m1",
+    address: "10.42.0.11",
+    backendQuotaGiB: 2,
+    grpcGateway: false,
+  };
+
+  test.each(["3.5.33", "3.6.14", "3.7.1"])("%s", (version) => {
+    const lines = Object.entries(etcdEnvironment({ ...settings, version }))
+      .map(([name, value]) => `${name}=${value}\n`)
+      .sort();
+    expectGolden(import.meta.dirname, `etcd-${etcdMinor(version)}.env`, lines.join(""));
+  });
+
+  test("3.7 would not start with an experimental flag, 3.5 does not know feature gates", () => {
+    const names = (version: string) =>
+      Object.keys(etcdEnvironment({ ...settings, version })).join(" ");
+    expect(names("3.7.1")).not.toContain("EXPERIMENTAL");
+    expect(names("3.6.14")).not.toContain("EXPERIMENTAL");
+    expect(names("3.5.33")).not.toContain("FEATURE_GATES");
+  });
+
+  test("the gateway is on only where it is asked for", () => {
+    const on = etcdEnvironment({ ...settings, version: "3.6.14", grpcGateway: true });
+    expect(on["ETCD_ENABLE_GRPC_GATEWAY"]).toBe("true");
+  });
+
+  test("limits of requests are named where they are not etcd's own", () => {
+    const names = ["ETCD_MAX_REQUEST_BYTES", "ETCD_MAX_TXN_OPS"] as const;
+    const said = (limits: Pick<ClusterOptions, "maxRequestMiB" | "maxTxnOps">) => {
+      const resolved = resolveOptions("etcd", {
+        region: "eu-central-1",
+        adminCidrs: [],
+        ...limits,
+      });
+      const environment = etcdEnvironment({ ...resolved, ...settings, version: "3.6.17" });
+      return names.map((name) => environment[name]);
+    };
+    expect(said({})).toEqual([undefined, undefined]);
+    expect(said({ maxRequestMiB: 2.5 })).toEqual(["2621440", undefined]);
+    expect(said({ maxTxnOps: 200 })).toEqual([undefined, "200"]);
+  });
+
+  test("refused versions have no settings", () => {
+    for (const version of ["3.4.45", "3.8.0", "constructor", "3.6"]) {
+      expect(etcdVersionProblem(version)).toBeDefined();
+    }
+    expect(() => etcdMinor("3.8.0")).toThrow(/not validated/);
+  });
+});
