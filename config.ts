@@ -7,13 +7,13 @@ import * as pulumi from "@pulumi/pulumi";
 import type { EtcdClusterArgs } from "./components/index.ts";
 import { sha256 } from "./components/plan/machine/artifacts.ts";
 import {
-  forms,
-  readForms,
+  schemas,
+  parseSettings,
   rootOf,
   withoutBroken,
-  type FormName,
-  type FormValues,
-  type FormWords,
+  type SettingName,
+  type SettingValues,
+  type SettingWords,
 } from "./components/plan/settings/schema.ts";
 import { resolveOptions } from "./components/plan/settings/options.ts";
 import { describeProblems, type Problem } from "./components/contract/problems.ts";
@@ -36,10 +36,10 @@ const namespace = "etcd-cluster";
 const logicalName = "etcd";
 
 /** Names of all settings, without the namespace: every argument but the region, which is Pulumi's own setting. */
-const settingNames = (Object.keys(forms) as FormName[]).filter((name) => name !== "region");
+const settingNames = (Object.keys(schemas) as SettingName[]).filter((name) => name !== "region");
 
 /** How problems speak of settings. */
-const words: FormWords = {
+const words: SettingWords = {
   thing: "setting",
   names: settingNames,
   remedy: "correct it in the stack's file; docs/reference/configuration.md has every setting",
@@ -122,12 +122,12 @@ function configPath(path: string): string {
   return path === "region" ? "aws:region" : `${namespace}:${path}`;
 }
 
-function readSettings(raw: RawConfig): { values: FormValues; problems: Problem[] } {
+function readSettings(raw: RawConfig): { values: SettingValues; problems: Problem[] } {
   const own = Object.entries(raw).flatMap(([path, value]): [string, unknown][] => {
     const [space, key = ""] = path.split(/:(.*)/s);
     return space === namespace ? [[key, decode(value)]] : [];
   });
-  const { values, problems } = readForms(Object.fromEntries(own), words);
+  const { values, problems } = parseSettings(Object.fromEntries(own), words);
   return { values, problems: problems.map((each) => ({ ...each, path: configPath(each.path) })) };
 }
 
@@ -140,7 +140,7 @@ function decode(value: string): unknown {
   }
 }
 
-type Artifacts = NonNullable<FormValues["artifacts"]>;
+type Artifacts = NonNullable<SettingValues["artifacts"]>;
 
 function hashArtifacts(
   artifacts: Artifacts | undefined,

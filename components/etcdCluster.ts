@@ -169,7 +169,7 @@ type Outputs = Omit<EtcdCluster, keyof pulumi.ComponentResource | "issueClientCe
 function outputsOf(
   { options, etcdVersion }: ClusterContext,
   { network, storage: { bucket, copy }, firewall, authority, balancer }: Foundation,
-  { operator, keyPair, bastion, gate, nodes }: Machines,
+  { operator, keyPair, bastion, jumpHost, nodes }: Machines,
   monitoring: Monitoring | undefined,
 ): Outputs {
   const client = authority.issueClient("operator", { commonName: operatorName });
@@ -188,12 +188,16 @@ function outputsOf(
     members: nodes.members,
     backupBucket: bucket.bucketName,
     backupCopy: copy?.bucketName ?? pulumi.output(""),
-    bastionHost: pulumi.output(gate?.host ?? ""),
-    bastionHostKey: pulumi.output(gate?.hostKey ?? ""),
+    bastionHost: pulumi.output(jumpHost?.host ?? ""),
+    bastionHostKey: pulumi.output(jumpHost?.hostKey ?? ""),
     bastionLogin:
-      bastion !== undefined || gate === undefined
+      bastion !== undefined || jumpHost === undefined
         ? undefined
-        : pulumi.secret({ port: gate.port, user: gate.user, privateKey: gate.privateKey }),
+        : pulumi.secret({
+            port: jumpHost.port,
+            user: jumpHost.user,
+            privateKey: jumpHost.privateKey,
+          }),
     memberHostKeys: pulumi.all(
       Object.fromEntries(nodes.identities.map(({ member, hostKey }) => [member, hostKey])),
     ),

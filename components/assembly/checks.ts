@@ -7,7 +7,12 @@ import { artifactProblems } from "../artifacts/downloads.ts";
 import type { EtcdClusterArgs } from "../etcdClusterArgs.ts";
 import { resolveArtifact } from "../artifacts/machineFiles.ts";
 import { sourcesOf } from "../plan/machine/artifacts.ts";
-import { forms, readForms, withoutBroken, type FormWords } from "../plan/settings/schema.ts";
+import {
+  schemas,
+  parseSettings,
+  withoutBroken,
+  type SettingWords,
+} from "../plan/settings/schema.ts";
 import { resolveOptions, type ResolvedOptions } from "../plan/settings/options.ts";
 import { validate } from "../plan/settings/validate.ts";
 import { validateArtifacts } from "../plan/settings/validateArtifacts.ts";
@@ -15,12 +20,12 @@ import { regionProblems } from "../guards/providerRegion.ts";
 import { sshAgentProblems } from "../guards/sshAgent.ts";
 
 /** The form of every argument; a new argument without one does not compile. */
-const argumentForms: Readonly<Record<keyof EtcdClusterArgs, unknown>> = forms;
+const argumentSchemas: Readonly<Record<keyof EtcdClusterArgs, unknown>> = schemas;
 
 /** The words for arguments in messages. */
-const words: FormWords = {
+const words: SettingWords = {
   thing: "argument",
-  names: Object.keys(argumentForms) as (keyof EtcdClusterArgs)[],
+  names: Object.keys(argumentSchemas) as (keyof EtcdClusterArgs)[],
   remedy: "correct it; docs/reference/etcdCluster.md has every argument",
 };
 
@@ -33,7 +38,7 @@ export function validated(
   args: EtcdClusterArgs,
   providerRegion: string | undefined,
 ): ResolvedOptions {
-  const form = readForms(Object(args) as Record<string, unknown>, words);
+  const form = parseSettings(Object(args) as Record<string, unknown>, words);
   const options = resolveOptions(name, { region: "", adminCidrs: [], ...form.values });
   const found = [...validate(options), ...regionProblems(options.region, providerRegion)];
   const problems = [...form.problems, ...withoutBroken(found, form.problems)];

@@ -8,7 +8,7 @@ import { Bastion } from "../resources/bastion.ts";
 import { ports } from "../contract/ports.ts";
 import type { BastionOptions } from "../etcdClusterArgs.ts";
 import { EtcdNodeGroup } from "../resources/etcdNodeGroup.ts";
-import { machineUser, type Gate } from "../resources/jumpHost.ts";
+import { machineUser, type JumpHost } from "../resources/jumpHost.ts";
 import { machineScript } from "../artifacts/machineFiles.ts";
 import { architectureOf } from "../plan/machine/artifacts.ts";
 import { furtherTags } from "../resources/tags.ts";
@@ -23,7 +23,7 @@ export interface Machines {
   /** Undefined if the cluster creates none. */
   readonly bastion: Bastion | undefined;
   /** The bastion or the user's own; undefined if members are reached directly. */
-  readonly gate: Gate | undefined;
+  readonly jumpHost: JumpHost | undefined;
   readonly nodes: EtcdNodeGroup;
 }
 
@@ -70,7 +70,7 @@ export function createMachines(context: ClusterContext, foundation: Foundation):
         inside,
       )
     : undefined;
-  const gate = bastion?.login(operator.privateKeyOpenssh) ?? ownGate(args.bastion);
+  const jumpHost = bastion?.login(operator.privateKeyOpenssh) ?? ownJumpHost(args.bastion);
   const nodes = new EtcdNodeGroup(
     name,
     {
@@ -90,12 +90,12 @@ export function createMachines(context: ClusterContext, foundation: Foundation):
         bootNeeds: [...machines.bootNeeds, ...bucket.artifacts, bucket.versioning],
       },
       network,
-      ssh: { gate, bastionId: bastion?.instanceId, privateKey: operator.privateKeyOpenssh },
+      ssh: { jumpHost, bastionId: bastion?.instanceId, privateKey: operator.privateKeyOpenssh },
     },
     inside,
   );
   bucket.versionAfter(nodes.documents);
-  return { operator, keyPair, bastion, gate, nodes };
+  return { operator, keyPair, bastion, jumpHost, nodes };
 }
 
 /** The image for each instance type in use. */
@@ -118,7 +118,7 @@ function imagesOf({
 }
 
 /** The login on an existing bastion; undefined if there is none. */
-function ownGate({ host, ...login }: BastionOptions = {}): Gate | undefined {
+function ownJumpHost({ host, ...login }: BastionOptions = {}): JumpHost | undefined {
   const { port = ports.ssh, user = machineUser, hostKey = "", privateKey = "" } = login;
   return host === undefined
     ? undefined

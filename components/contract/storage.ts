@@ -23,11 +23,11 @@ export const storage = {
   /** Prefix of the log that one member has put into the bucket while it led. */
   journal: (member: string) => `journal/${member}/`,
   /** Prefix of that log's lasting objects. */
-  journalObjects: (member: string) => `journal/${member}/g`,
+  lastingArchive: (member: string) => `journal/${member}/g`,
   /** Prefix of the member's reports of which leader it follows. */
   leaderReports: (member: string) => `journal/${member}/leaders/`,
   /** Prefix of the log in one-second objects. They expire by age. */
-  recentJournal: (member: string) => `journal/${member}/recent/`,
+  recentArchive: (member: string) => `journal/${member}/recent/`,
 } as const;
 
 /** Prefixes of everything that a recovery needs; these are copied to the second region. */

@@ -7,7 +7,7 @@ import * as pulumi from "@pulumi/pulumi";
  * registered in the last run, by its URN and aliases, until this run registers something new. (A `Stash` keeps its first value, not the
  * last, and the lab's language host has no resource hooks.)
  */
-export class Memory extends pulumi.ComponentResource {
+export class LastRun extends pulumi.ComponentResource {
   constructor(
     type: "Begun" | "Places" | "Transition",
     name: string,

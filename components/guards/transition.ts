@@ -5,7 +5,7 @@ import { z } from "zod";
 
 import type { Asked } from "./asked.ts";
 import { Inventory } from "./inventory.ts";
-import { lastOutputs, Memory } from "../engine/lastRun.ts";
+import { lastOutputs, LastRun } from "../engine/lastRun.ts";
 import type { Architecture } from "../plan/machine/artifacts.ts";
 import { fixedProblems } from "../plan/settings/changes.ts";
 import { defaultTagProblems } from "../plan/settings/defaultTags.ts";
@@ -113,24 +113,24 @@ export class Transition {
   private readonly decide: (answer: pulumi.Output<Allowed>) => void;
   private readonly aws: Inventory;
   /** Records that a run has started, and the members at that time. Until it finishes, they may still be members. */
-  private readonly begun: Memory;
+  private readonly begun: LastRun;
   /**
    * The members' places, from the moment at which they have a volume and an address. It is the innermost component, so that its children
    * keep all of these from being deleted first.
    */
-  readonly places: Memory;
+  readonly places: LastRun;
   /** Name of `places`; the names of its children have to start with it. */
   readonly innermost: string;
   /** The result of a complete run. A change after an interrupted run is still compared with this. */
-  private readonly complete: Memory;
+  private readonly complete: LastRun;
 
   constructor(name: string, parent: pulumi.Resource) {
     this.aws = new Inventory(parent);
-    this.complete = new Memory("Transition", `${name}-transition`, { parent });
+    this.complete = new LastRun("Transition", `${name}-transition`, { parent });
     // Children's names start with their parent's name: only then do their aliases follow when the cluster's component is renamed.
-    this.begun = new Memory("Begun", `${name}-transition-begun`, { parent: this.complete });
+    this.begun = new LastRun("Begun", `${name}-transition-begun`, { parent: this.complete });
     this.innermost = `${name}-transition-begun-places`;
-    this.places = new Memory("Places", this.innermost, { parent: this.begun });
+    this.places = new LastRun("Places", this.innermost, { parent: this.begun });
     [this.allowed, this.decide] = pulumi.deferredOutput<Allowed>();
     // Registered at once, with a value that comes later: the SDK registers nothing for a component that has no outputs when it is
     // constructed.

@@ -75,7 +75,7 @@ export function lifecycleRules(keepDays: number) {
     ...memberNames.map((member) => ({
       id: `recent-journal-${member}`,
       status: "Enabled",
-      filter: { prefix: storage.recentJournal(member) },
+      filter: { prefix: storage.recentArchive(member) },
       expiration: { days: keepDays },
       noncurrentVersionExpiration: { noncurrentDays: thinnedDays },
     })),

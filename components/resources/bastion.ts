@@ -5,7 +5,7 @@ import * as tls from "@pulumi/tls";
 
 import * as aws from "../engine/aws.ts";
 import { ports } from "../contract/ports.ts";
-import { machineUser, type Gate } from "./jumpHost.ts";
+import { machineUser, type JumpHost } from "./jumpHost.ts";
 import { machineScript } from "../artifacts/machineFiles.ts";
 import { MachineRole } from "./machineRole.ts";
 import { suffixOf } from "../plan/machine/artifacts.ts";
@@ -122,7 +122,7 @@ export class Bastion extends pulumi.ComponentResource {
   }
 
   /** The login for the owner of the operators' key. */
-  login(privateKey: pulumi.Output<string>): Gate {
+  login(privateKey: pulumi.Output<string>): JumpHost {
     const { publicIp: host, hostKey } = this;
     return { host, port: ports.ssh, user: machineUser, hostKey, privateKey };
   }

@@ -19,7 +19,7 @@ export interface EtcdConnection {
 }
 
 /** The endpoints of a cluster, and the certificate authority of its members. */
-export interface ClientWay {
+export interface ClientEndpoints {
   clientEndpoints: pulumi.Output<string[]>;
   loadBalancerEndpoint: pulumi.Output<string>;
   caCertificate: pulumi.Output<string>;
@@ -27,13 +27,13 @@ export interface ClientWay {
 
 /** The connection for a client certificate. All of it is secret, because it contains the key. */
 export function connectionOf(
-  way: ClientWay,
+  cluster: ClientEndpoints,
   issued: IssuedCertificate,
 ): pulumi.Output<EtcdConnection> {
   const parts = pulumi.all([
-    way.clientEndpoints,
-    way.loadBalancerEndpoint,
-    way.caCertificate,
+    cluster.clientEndpoints,
+    cluster.loadBalancerEndpoint,
+    cluster.caCertificate,
     issued.certificatePem,
     issued.privateKeyPem,
   ]);

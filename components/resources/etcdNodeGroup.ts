@@ -8,7 +8,7 @@ import { firstMembersFor, type FirstMember } from "../plan/machine/firstMembers.
 import { parseHealth, type MemberHealth } from "../plan/machine/health.ts";
 import { memberNames, type MemberSummary } from "../plan/network/layout.ts";
 import { ports } from "../contract/ports.ts";
-import { machineUser, type Gate } from "./jumpHost.ts";
+import { machineUser, type JumpHost } from "./jumpHost.ts";
 import { machineScript } from "../artifacts/machineFiles.ts";
 import { MemberIdentity, type MemberFoundation } from "./memberIdentity.ts";
 import { MemberMachine, type MachineFoundation } from "./memberMachine.ts";
@@ -18,9 +18,9 @@ import { physicalNames } from "../plan/names.ts";
 import { keepVolumes } from "../guards/replacements.ts";
 
 /** How Pulumi's remote commands reach the members. */
-export interface SshWay {
+export interface SshAccess {
   /** The bastion; undefined if the machine that runs Pulumi reaches the members directly. */
-  gate: Gate | undefined;
+  jumpHost: JumpHost | undefined;
   /** Id of the bastion's machine, if the cluster created it. */
   bastionId: pulumi.Output<string> | undefined;
   /** The operator's private key, OpenSSH format; a secret. */
@@ -36,7 +36,7 @@ export interface EtcdNodeGroupArgs {
   /** Zones and addresses of the members. */
   network: Network;
   /** How the commands reach them. */
-  ssh: SshWay;
+  ssh: SshAccess;
 }
 
 /**
@@ -171,12 +171,12 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
    * cluster's size, a resize would change every document for nothing.
    */
   private firstMembers(present: pulumi.Output<FirstMember[]>): pulumi.Output<FirstMember[]> {
-    const memory = new pulumi.Stash(
+    const lastRun = new pulumi.Stash(
       `${this.base}-first-members`,
       { input: present },
       { parent: this, ignoreChanges: ["input"] },
     );
-    return memory.output as pulumi.Output<FirstMember[]>;
+    return lastRun.output as pulumi.Output<FirstMember[]>;
   }
 
   /** Runs before any other remote command, so that a refused address or a missing bastion is reported once and at once. */
@@ -184,8 +184,8 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
     { ssh, foundation, machines }: EtcdNodeGroupArgs,
     triggers: pulumi.Input<string | number>[],
   ): command.local.Command[] {
-    const { gate, bastionId } = ssh;
-    if (gate === undefined) {
+    const { jumpHost, bastionId } = ssh;
+    if (jumpHost === undefined) {
       return [];
     }
     return [
@@ -196,9 +196,9 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
           create: "-",
           stdin: machineScript("reach.mjs"),
           environment: {
-            ETCD_BASTION_HOST: gate.host,
+            ETCD_BASTION_HOST: jumpHost.host,
             ...(bastionId === undefined
-              ? { ETCD_BASTION_PORT: String(gate.port) }
+              ? { ETCD_BASTION_PORT: String(jumpHost.port) }
               : { ETCD_BASTION_ID: bastionId }),
             ETCD_BASTION_REGION: this.region,
             ETCD_ADMIN_CIDRS: foundation.options.adminCidrs.join(", "),
@@ -215,7 +215,7 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
     what: "wait" | "back",
     identity: MemberIdentity,
     machine: MemberMachine,
-    ssh: SshWay,
+    ssh: SshAccess,
     earlier: pulumi.Resource[],
     attempt: pulumi.Output<string | number>,
   ): pulumi.Resource {
@@ -238,16 +238,20 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
       addPreviousOutputInEnv: false,
       triggers: [machine.groupName, machine.configSha256, attempt],
     };
-    return ssh.gate === undefined
+    return ssh.jumpHost === undefined
       ? new command.local.Command(name, run, options)
-      : new command.remote.Command(name, { connection: gateConnection(ssh.gate), ...run }, options);
+      : new command.remote.Command(
+          name,
+          { connection: gateConnection(ssh.jumpHost), ...run },
+          options,
+        );
   }
 
   private bring(
     how: "repair" | "converge" | "bootstrap",
     identity: MemberIdentity,
     machine: MemberMachine,
-    ssh: SshWay,
+    ssh: SshAccess,
     earlier: pulumi.Resource[],
     attempt?: command.remote.Command,
   ): command.remote.Command {
@@ -266,7 +270,7 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
   private resize(
     runner: MemberIdentity,
     members: pulumi.Output<FirstMember[]>,
-    ssh: SshWay,
+    ssh: SshAccess,
     earlier: pulumi.Resource[],
   ): command.remote.Command {
     return new command.remote.Command(
@@ -284,7 +288,7 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
   private verify(
     identity: MemberIdentity,
     attempts: pulumi.Output<string[]>,
-    ssh: SshWay,
+    ssh: SshAccess,
     earlier: readonly pulumi.Resource[],
   ): command.remote.Command {
     return new command.remote.Command(
@@ -327,11 +331,11 @@ function summary(
     }));
 }
 
-function gateConnection(gate: Gate) {
-  return { ...gate, ...dialling };
+function gateConnection(jumpHost: JumpHost) {
+  return { ...jumpHost, ...dialling };
 }
 
-function memberConnection(identity: MemberIdentity, ssh: SshWay) {
+function memberConnection(identity: MemberIdentity, ssh: SshAccess) {
   return {
     host: identity.address,
     port: ports.ssh,
@@ -339,6 +343,6 @@ function memberConnection(identity: MemberIdentity, ssh: SshWay) {
     privateKey: ssh.privateKey,
     hostKey: identity.hostKey,
     ...dialling,
-    ...(ssh.gate === undefined ? {} : { proxy: gateConnection(ssh.gate) }),
+    ...(ssh.jumpHost === undefined ? {} : { proxy: gateConnection(ssh.jumpHost) }),
   };
 }

@@ -6,7 +6,7 @@ import type * as pulumi from "@pulumi/pulumi";
 export const machineUser = "admin";
 
 /** The host through which SSH reaches the members. */
-export interface Gate {
+export interface JumpHost {
   readonly host: pulumi.Input<string>;
   readonly port: number;
   readonly user: string;

@@ -38,8 +38,8 @@ function quoted(text: string): string {
 async function installProviders(home: string, engine: string, log: Log): Promise<void> {
   for (const [name, version] of Object.entries(providerVersions())) {
     const launcher = fetchedProvider(home, name, version);
-    const wish = process.env["PROVIDER"] ?? "";
-    const aws = name === "aws" && (await officialAws(wish, launcher, engine, version, log));
+    const request = process.env["PROVIDER"] ?? "";
+    const aws = name === "aws" && (await officialAws(request, launcher, engine, version, log));
     const official = fetchedProvider(engine, name, version);
     const main = join(repository, "lab", "providers", name, "main.ts");
     const program = aws

@@ -2,12 +2,12 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Log } from "../toolchain/progress.ts";
-import { type Kind, wayOf } from "./fault/faultKind.ts";
+import { type Kind, effectOf } from "./fault/faultKind.ts";
 import { kinds } from "./fault/kinds.ts";
 import { leaderOf, locate, select, stackMembers } from "./fault/members.ts";
 
 /** The variables of `make fault`. */
-export interface FaultWish {
+export interface FaultRequest {
   readonly kind: string | undefined;
   readonly member: string | undefined;
   readonly seconds: string | undefined;
@@ -15,7 +15,7 @@ export interface FaultWish {
 }
 
 /** Reads the variables that the Makefile exports; an empty one counts as not given. */
-export function wishOf(variables: NodeJS.ProcessEnv): FaultWish {
+export function requestOf(variables: NodeJS.ProcessEnv): FaultRequest {
   const given = (name: string): string | undefined =>
     variables[name] === "" ? undefined : variables[name];
   return {
@@ -38,8 +38,8 @@ export function secondsOf(text: string | undefined): number {
 /** The output of `make fault` without KIND. */
 export function usage(): string {
   const width = Math.max(...Object.keys(kinds).map((kind) => kind.length));
-  const choice = ({ ways }: Kind): string =>
-    "" in ways ? "" : `: HOW=${Object.keys(ways).join(" | ")}`;
+  const choice = ({ variants }: Kind): string =>
+    "" in variants ? "" : `: HOW=${Object.keys(variants).join(" | ")}`;
   return [
     "make fault KIND=<kind> [MEMBER=m2 | m1,m2 | leader | follower | followers | all] [SECONDS=60] [HOW=…]",
     "",
@@ -55,28 +55,28 @@ export function usage(): string {
 /** `make fault`: breaks something on purpose, and prints what it broke, what should happen now and how to watch it. */
 export async function fault(
   environment: Record<string, string>,
-  wish: FaultWish,
+  request: FaultRequest,
   log: Log,
 ): Promise<void> {
-  const kind = wish.kind === undefined ? undefined : kinds[wish.kind];
+  const kind = request.kind === undefined ? undefined : kinds[request.kind];
   if (kind === undefined) {
     log(usage());
-    if (wish.kind !== undefined) throw new Error(`KIND=${wish.kind}: there is no such fault`);
+    if (request.kind !== undefined) throw new Error(`KIND=${request.kind}: there is no such fault`);
     return;
   }
-  const seconds = secondsOf(wish.seconds);
-  const { expect } = wayOf(kind.ways, wish.how);
+  const seconds = secondsOf(request.seconds);
+  const { expect } = effectOf(kind.variants, request.how);
   const all = await locate(await stackMembers(environment));
-  const whom = wish.member ?? (wish.kind === "heal" ? "all" : "follower");
+  const whom = request.member ?? (request.kind === "heal" ? "all" : "follower");
   const members = select(whom, all, await leaderOf(all));
   const region = environment["AWS_REGION"] ?? "";
-  const given = wish.seconds === undefined ? undefined : seconds;
+  const given = request.seconds === undefined ? undefined : seconds;
   const end = await kind.act({
     members,
     all,
     region,
     environment,
-    how: wish.how,
+    how: request.how,
     seconds: given,
     log,
   });

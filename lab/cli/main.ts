@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { labFile } from "../paths.ts";
 import { exportsOf, ensureEnvironment } from "./environment.ts";
 import { standardError as log } from "../toolchain/progress.ts";
-import { AlreadySaid, statusJson, statusTable } from "./status.ts";
+import { AlreadyReported, statusJson, statusTable } from "./status.ts";
 
 const [command = "", ...rest] = process.argv.slice(2);
 /** Empty unless the user names one. */
@@ -69,10 +69,10 @@ const commands: Record<string, () => Promise<void>> = {
     execAccept();
   },
   fault: async () => {
-    const { fault, wishOf } = await import("./fault.ts");
-    const wish = wishOf(process.env);
+    const { fault, requestOf } = await import("./fault.ts");
+    const request = requestOf(process.env);
     // The list of kinds needs no lab.
-    await fault(wish.kind === undefined ? {} : await labEnvironment(), wish, log);
+    await fault(request.kind === undefined ? {} : await labEnvironment(), request, log);
   },
   clean: async () => {
     const { clean } = await import("./clean.ts");
@@ -94,7 +94,7 @@ if (chosen === undefined) {
   try {
     await chosen();
   } catch (error) {
-    if (!(error instanceof AlreadySaid)) say(error);
+    if (!(error instanceof AlreadyReported)) say(error);
     process.exitCode = 1;
   }
 }

@@ -19,22 +19,22 @@ export const officialSurroundings = `AWS_ACCESS_KEY_ID=${officialCredentials.acc
  * The official aws provider's program, fetched if missing; undefined if the lab's own is wanted. Without PROVIDER the launcher's choice stays, so
  * that `make down` uses the provider that created the stack.
  *
- * @param wish the value of PROVIDER
+ * @param request the value of PROVIDER
  * @throws if it is wanted and cannot be fetched
  */
 export async function officialAws(
-  wish: string,
+  request: string,
   launcher: string,
   engine: string,
   version: string,
   log: Log,
 ): Promise<string | undefined> {
-  if (!["", "lab", "official"].includes(wish)) {
-    throw new Error(`PROVIDER=${wish}: choose official, or lab for the lab's own aws provider`);
+  if (!["", "lab", "official"].includes(request)) {
+    throw new Error(`PROVIDER=${request}: choose official, or lab for the lab's own aws provider`);
   }
   const isInUse =
     existsSync(launcher) && readFileSync(launcher, "utf8").includes(officialSurroundings);
-  if (wish === "lab" || (wish === "" && !isInUse)) return undefined;
+  if (request === "lab" || (request === "" && !isInUse)) return undefined;
   const home = await cacheEntry("official-aws", contentKey([version]), log, async (folder) => {
     if (await fetchProvider(engine, "aws", version, log, folder)) return;
     throw new Error("PROVIDER=official needs the internet; without it the lab uses its own");

@@ -6,7 +6,7 @@ import { frontEndpoint } from "../paths.ts";
 import { repository } from "../toolchain/engine.ts";
 
 /** A failure whose reason is on the terminal already. */
-export class AlreadySaid extends Error {}
+export class AlreadyReported extends Error {}
 
 /**
  * Runs one of the operator's scripts in the lab's environment and returns what it printed.
@@ -29,7 +29,7 @@ export async function operator(
       reject: false,
     },
   );
-  if (exitCode !== 0) throw new AlreadySaid(`${name}.ts failed`);
+  if (exitCode !== 0) throw new AlreadyReported(`${name}.ts failed`);
   return stdout;
 }
 

@@ -22,13 +22,13 @@ export const pulumiRelease: Release = {
 };
 
 /** Milliseconds for the publisher's server to start answering; after that it counts as unreachable. */
-const patience = 8000;
+const timeoutMs = 8000;
 
 async function download(url: string): Promise<Buffer> {
   const limit = new AbortController();
   const timer = setTimeout(() => {
-    limit.abort(new Error(`no answer within ${patience / 1000} s`));
-  }, patience);
+    limit.abort(new Error(`no answer within ${timeoutMs / 1000} s`));
+  }, timeoutMs);
   const response = await fetch(url, { signal: limit.signal }).finally(() => {
     clearTimeout(timer);
   });

@@ -18,7 +18,7 @@ import { thisProcess } from "./steps/process.ts";
 import { Run } from "./steps/run.ts";
 import { project } from "./steps/stack.ts";
 import { estimatedUsd } from "./estimate.ts";
-import { lacksPassphrase, obstacles, unknowns, zonesFor, type Facts } from "./preflight.ts";
+import { lacksPassphrase, preflightProblems, unknowns, zonesFor, type Facts } from "./preflight.ts";
 import { hasPassed, jsonOf, markdownOf } from "./report.ts";
 import { firstSettings, nameOf, sizes, types } from "./settings.ts";
 import { minutesOfAll, stepNames, steps } from "./stepList.ts";
@@ -81,7 +81,7 @@ It takes about ${minutesOfAll} minutes and costs about ${estimatedUsd().toFixed(
 async function factsHere(anyway: boolean): Promise<Facts> {
   const facts = await look(new EC2({}));
   for (const unknown of unknowns(facts)) say(`cannot be checked in advance: ${unknown}`);
-  const found = obstacles(facts);
+  const found = preflightProblems(facts);
   if (found.length === 0) return facts;
   const text = found.join("\n  ");
   if (!anyway) throw new Error(`nothing was created, because of these problems:\n  ${text}`);

@@ -43,13 +43,9 @@ export function zonesFor({ region, offered }: Pick<Facts, "region" | "offered">)
     .slice(0, sizes.first);
 }
 
-type Obstacle = readonly [isInTheWay: boolean, text: string];
+type Check = readonly [hasFailed: boolean, text: string];
 
-function lack(
-  what: string,
-  need: number,
-  { most, used }: Quota = { most: need, used: 0 },
-): Obstacle {
+function lack(what: string, need: number, { most, used }: Quota = { most: need, used: 0 }): Check {
   return [
     used + need > most,
     `${what}: ${need} are needed, but ${used} of this account's ${most} here are in use. Ask for more at Service Quotas, or choose another region`,
@@ -57,11 +53,11 @@ function lack(
 }
 
 /** All problems, each with its remedy; none if the run may start. */
-export function obstacles(facts: Facts): string[] {
+export function preflightProblems(facts: Facts): string[] {
   const { region, vcpus, addresses, networks, hasImage, denied = [] } = facts;
   const { credentialMinutes = Infinity, clockAhead = 0 } = facts;
   const zones = zonesFor(facts).length;
-  const all: readonly Obstacle[] = [
+  const all: readonly Check[] = [
     [
       zones < sizes.first,
       `instance types: only ${zones} zones of ${region} have both ${types.member} and ${types.bastion}, but ${sizes.first} are needed. Choose another region`,
@@ -86,7 +82,7 @@ export function obstacles(facts: Facts): string[] {
       `clock: this machine's differs from AWS's by ${Math.round(Math.abs(clockAhead))} s. Synchronise it with NTP`,
     ],
   ];
-  return all.flatMap(([isInTheWay, text]) => (isInTheWay ? [text] : []));
+  return all.flatMap(([hasFailed, text]) => (hasFailed ? [text] : []));
 }
 
 /** The facts that AWS did not give, which the run will find out. */

@@ -10,7 +10,7 @@ export interface Process {
 }
 
 /** What a run decides about its cluster. */
-export interface Wish {
+export interface RunOptions {
   readonly cluster: string;
   readonly region: string;
   readonly account: string;
@@ -59,8 +59,8 @@ export function fileOf(cluster: string): string {
 }
 
 /** The first settings: small, with every part that costs little, and nothing that outlives the run. */
-export function firstSettings(wish: Wish): Settings {
-  const { cluster, region, account, owner, zones, adminCidrs } = wish;
+export function firstSettings(request: RunOptions): Settings {
+  const { cluster, region, account, owner, zones, adminCidrs } = request;
   return {
     "aws:region": region,
     // With another account's credentials everything would seem to be gone, so Pulumi refuses them.

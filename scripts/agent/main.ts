@@ -26,7 +26,7 @@ etcd-agent look
 etcd-agent upkeep`;
 
 /** These commands are not retried, so they wait for a busy S3. */
-const insisting = [
+const retryingS3 = [
   "repair",
   "converge",
   "bootstrap",
@@ -40,8 +40,8 @@ const insisting = [
 ];
 
 async function command(name: string | undefined, args: readonly string[]): Promise<unknown> {
-  if (insisting.includes(name ?? "")) {
-    (await import("./adapters/aws/clients.ts")).insistOnS3();
+  if (retryingS3.includes(name ?? "")) {
+    (await import("./adapters/aws/clients.ts")).retryThrottledS3();
   }
   if (name === "boot") {
     const [option, value = ""] = args;
@@ -49,7 +49,7 @@ async function command(name: string | undefined, args: readonly string[]): Promi
       throw new UsageError(`${option} ${value} is not an option of this command`);
     // Loaded only when something is due: as compiled code it would take 6 MiB.
     setFlagsFromString("--optimize-for-size");
-    // Otherwise V8 may take the journal's records for long-lived, and then collects all garbage every second.
+    // Otherwise V8 may take the log archive's records for long-lived, and then collects all garbage every second.
     setFlagsFromString("--no-allocation-site-pretenuring");
     return (await import("./member/loop.ts")).bootLoop();
   }

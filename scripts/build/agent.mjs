@@ -82,7 +82,7 @@ function pinnedNode() {
 }
 
 /** Why the bundle cannot be built here; the program reports later that it is missing. */
-function obstacle() {
+function blocker() {
   if (!existsSync(entry)) return `there is no ${entry}`;
   try {
     require.resolve("esbuild");
@@ -93,7 +93,7 @@ function obstacle() {
 }
 
 async function main() {
-  const reason = obstacle();
+  const reason = blocker();
   if (reason !== undefined) {
     console.error(`agent: not built, because ${reason}`);
     return;

@@ -245,8 +245,8 @@ async function runStep(step: Step, shown: "at once" | "at its end"): Promise<Cou
     all: true,
     ...(shown === "at once" ? ({ stdout: "inherit", stderr: "inherit" } as const) : {}),
   });
-  const said = result.all ?? "";
-  if (shown === "at its end") process.stdout.write(`${title}${said}${said === "" ? "" : "\n"}`);
+  const output = result.all ?? "";
+  if (shown === "at its end") process.stdout.write(`${title}${output}${output === "" ? "" : "\n"}`);
   const written = existsSync(report) ? readFileSync(report, "utf8") : undefined;
   const count = countOf(result.exitCode === 0, step.count, written);
   say(step, count, started);

@@ -28,7 +28,7 @@ function mayGiveUp({ world, machine: { member, etcd } }: Agent, because: string)
 /** Does what was decided: the agent's own functions, on a simulated machine. They may be preempted, or die, before every effect. */
 export function* act(agent: Agent, decision: Decision): Steps<void> {
   const { facts, action } = decision;
-  const { machine, memory } = agent;
+  const { machine, processState } = agent;
   if (action.kind === "correctRecord" && agent.world.hostile === undefined) {
     throw new Violation(9, `${machine.member.name} takes back a change: ${action.because}`);
   }
@@ -39,7 +39,7 @@ export function* act(agent: Agent, decision: Decision): Steps<void> {
   const { name: member, address } = machine.member;
   const context = {
     facts,
-    memory,
+    processState,
     machine: { bucket: { upload, head, hashOf } },
     desired: { config: { member, address, etcd: { environment: {} } } },
     status: etcd && {

@@ -8,14 +8,14 @@ import { journal } from "./logArchive.ts";
 import { Violation } from "./ledger.ts";
 import { positionAt, writesOf } from "./log.ts";
 import { mayUpload, put, read } from "./store.ts";
-import type { Machine, Memory, Process, Program, World } from "./world.ts";
+import type { Machine, ProcessState, Process, Program, World } from "./world.ts";
 
 /** Rounds after which a bootstrap gives up. */
 const bootstrapRounds = 12;
 
 /** Starts a process on a machine. */
 export function startProcess(world: World, machine: Machine, kind: Process["kind"]): Process {
-  const memory: Memory = {
+  const processState: ProcessState = {
     quorumSeen: world.now,
     wasRunning: false,
     report: undefined,
@@ -30,7 +30,7 @@ export function startProcess(world: World, machine: Machine, kind: Process["kind
       ? backup(world, machine, self)
       : kind === "journal"
         ? journal(world, machine, self)
-        : loop({ world, machine, memory }, self, kind);
+        : loop({ world, machine, processState }, self, kind);
   const process: Process = { kind, program };
   self.process = process;
   machine.processes.push(process);

@@ -14,13 +14,13 @@ import { withLog } from "./logArchive.ts";
 import { configurationAt, nameOf, positionAt, type Configuration } from "./log.ts";
 import { isLearner, readMembers } from "./requests.ts";
 import { read, readRecord, type Steps } from "./store.ts";
-import type { Machine, Memory, World } from "./world.ts";
+import type { Machine, ProcessState, World } from "./world.ts";
 
 /** An agent process, and what it remembers. */
 export interface Agent {
   readonly world: World;
   readonly machine: Machine;
-  readonly memory: Memory;
+  readonly processState: ProcessState;
 }
 
 /** One round's decision, and what it was made from. */
@@ -94,15 +94,15 @@ function lastGood(
   return {};
 }
 
-function look({ world, machine, memory }: Agent): Disk {
+function look({ world, machine, processState }: Agent): Disk {
   const volume = world.volumeOf(machine.member);
   if (!volume.exists) {
-    memory.volumeMissing ??= world.now;
-    return world.now - memory.volumeMissing >= volumeLossSeconds
+    processState.volumeMissing ??= world.now;
+    return world.now - processState.volumeMissing >= volumeLossSeconds
       ? { kind: "gone" }
       : { kind: "notAttachable", reason: "EC2 does not know it" };
   }
-  memory.volumeMissing = undefined;
+  processState.volumeMissing = undefined;
   return machine.member.attachable
     ? inspect(volume)
     : { kind: "notAttachable", reason: "it is still attached elsewhere" };
@@ -183,7 +183,7 @@ function shownByMost(world: World, machine: Machine, lists: readonly List[]): Li
 }
 
 function ask(agent: Agent, view: RecordView, disk: Disk): Live {
-  const { world, machine, memory } = agent;
+  const { world, machine, processState } = agent;
   const { etcd } = machine;
   const running =
     machine.service !== "stopped" &&
@@ -192,10 +192,10 @@ function ask(agent: Agent, view: RecordView, disk: Disk): Live {
   const heard = wantsOthers(agent, view, disk, running) ? listsOfOthers(world, machine) : [];
   const others = shownByMost(world, machine, heard);
   const quorum = own !== undefined || heard.length > 0;
-  if (quorum || (running && !memory.wasRunning)) {
-    memory.quorumSeen = world.now;
+  if (quorum || (running && !processState.wasRunning)) {
+    processState.quorumSeen = world.now;
   }
-  memory.wasRunning = running;
+  processState.wasRunning = running;
   const { wal } = world.volumeOf(machine.member).data ?? {};
   const removed =
     wal !== undefined &&
@@ -218,7 +218,7 @@ function ask(agent: Agent, view: RecordView, disk: Disk): Live {
     ),
     running,
     quorum,
-    withoutQuorumSeconds: world.now - memory.quorumSeen,
+    withoutQuorumSeconds: world.now - processState.quorumSeen,
     someoneAnswers: view.kind === "absent" && reachable(world, machine).length > 0,
     learner: etcd !== undefined && isLearner(etcd),
     removed,
@@ -241,7 +241,7 @@ function sameGroup(world: World, machine: Machine, clusterId: string): boolean {
 }
 
 function wantsOthers(
-  { machine: { member, etcd }, memory }: Agent,
+  { machine: { member, etcd }, processState }: Agent,
   view: RecordView,
   disk: Disk,
   running: boolean,
@@ -254,7 +254,7 @@ function wantsOthers(
     : disk.kind === "blank"
       ? view.record.phase === "rollCall" ||
         !isFirstStart({ member: member.name, volumeId: member.volumeId }, disk, view.record, [
-          ...memory.unreadable,
+          ...processState.unreadable,
         ])
       : isOlder(view, disk) || (disk.kind === "data" && disk.damage !== undefined);
 }
@@ -280,19 +280,19 @@ const nothing: Pick<Roll, "reports" | "attestations" | "previous" | "backups"> =
 };
 
 function* readRoll(agent: Agent, view: RecordView, live: Live): Steps<Roll> {
-  const { memory, world } = agent;
+  const { processState, world } = agent;
   const found = view.kind === "present" ? yield* readBulletin(agent, view.record, live) : nothing;
   const epoch = view.kind === "present" ? view.record.epoch : 0;
   const seen = [epoch, ...found.attestations.map(({ member }) => member)].join(" ");
-  if (memory.progress?.seen !== seen) {
-    memory.progress = { seen, since: world.now };
+  if (processState.progress?.seen !== seen) {
+    processState.progress = { seen, since: world.now };
   }
-  const notRecoverable = memory.notRecoverable.get(epoch);
+  const notRecoverable = processState.notRecoverable.get(epoch);
   return {
     ...found,
-    unreadable: [...memory.unreadable],
+    unreadable: [...processState.unreadable],
     ...(notRecoverable === undefined ? {} : { notRecoverable }),
-    stalledSeconds: world.now - memory.progress.since,
+    stalledSeconds: world.now - processState.progress.since,
   };
 }
 
@@ -304,7 +304,7 @@ function* readBulletin(
   const { world, machine } = agent;
   const { backupsLast } = world.rules.order;
   if (record.phase === "rollCall") {
-    const unreadable = [...agent.memory.unreadable];
+    const unreadable = [...agent.processState.unreadable];
     const early = backupsLast ? [] : withLog(world, unreadable);
     const attestations = (yield* all(agent, record, (name) =>
       storage.attestation(

@@ -1,4 +1,4 @@
-/** Tests recovery from the journal in the simulated cluster. */
+/** Tests recovery from the log archive in the simulated cluster. */
 
 import type { BackupFact } from "../../scripts/agent/decisions/facts.ts";
 import { believing } from "./broken.ts";

@@ -2,7 +2,7 @@
 
 import { storage } from "../../components/contract/storage.ts";
 import { unbrokenLog } from "../../scripts/agent/cluster/logArchive.ts";
-import { journalKey, type JournalObject } from "../../scripts/agent/cluster/archiveKey.ts";
+import { archiveKey, type ArchiveObject } from "../../scripts/agent/cluster/archiveKey.ts";
 import { compareRanks, type Rank } from "../../scripts/agent/cluster/logPosition.ts";
 import type { BackupFact } from "../../scripts/agent/decisions/facts.ts";
 import { Abandoned, type Etcd } from "./etcd.ts";
@@ -59,7 +59,7 @@ function pieceAt(
   { wal, generation }: Etcd,
   first: number,
   most: number,
-): { readonly object: JournalObject; readonly piece: Piece } {
+): { readonly object: ArchiveObject; readonly piece: Piece } {
   const term = wal.entries[first - 2]?.term ?? 0;
   const piece = new Map<number, readonly number[]>();
   let index = first;
@@ -73,7 +73,7 @@ function pieceAt(
   const rank = { generation, term, index: index - 1 };
   const sha256 = world.number().toString(16).padStart(64, "0");
   const object = { member, rank, first, committedAt: 0, sha256 };
-  return { object: { key: journalKey(object), ...object }, piece };
+  return { object: { key: archiveKey(object), ...object }, piece };
 }
 
 /** The backups as the agent sees them: the newest readable one with the log after it. */

@@ -30,7 +30,7 @@ export interface Outcome {
 }
 
 /** Fair rounds after which there must be service again. */
-const patience = 700;
+const timeoutMs = 700;
 
 /** Runs a scenario. */
 export function run(
@@ -153,11 +153,11 @@ function rightVolume(world: World, name: string): void {
 
 function recover(world: World): string {
   becomeWell(world);
-  for (let round = 0; round < patience; round += 1) {
-    if (round === patience / 10) {
+  for (let round = 0; round < timeoutMs; round += 1) {
+    if (round === timeoutMs / 10) {
       release(world);
     }
-    if (round === patience / 2) {
+    if (round === timeoutMs / 2) {
       world.waits.clear();
       restoreOthers(world);
     }

@@ -2,7 +2,7 @@
 
 import type { Attestation } from "../../scripts/agent/cluster/memberReports.ts";
 import type { Action, BackupFact } from "../../scripts/agent/decisions/facts.ts";
-import type { JournalObject } from "../../scripts/agent/cluster/archiveKey.ts";
+import type { ArchiveObject } from "../../scripts/agent/cluster/archiveKey.ts";
 import type { ClusterRecord } from "../../scripts/agent/cluster/record.ts";
 import { storage } from "../../components/contract/storage.ts";
 import { Bucket } from "./bucket.ts";
@@ -36,7 +36,7 @@ export interface Settings {
 }
 
 /** What an agent process of a machine remembers. */
-export interface Memory {
+export interface ProcessState {
   quorumSeen: number;
   wasRunning: boolean;
   readonly unreadable: Set<string>;
@@ -111,7 +111,7 @@ export class World implements Network {
   readonly contents = new Map<string, Content>();
   readonly backups: BackupFact[] = [];
   /** The log in the bucket, and what its objects hold, by their hashes. */
-  readonly journal: JournalObject[] = [];
+  readonly journal: ArchiveObject[] = [];
   readonly pieces = new Map<string, Piece>();
   /** Those that arrived after their sender was gone: no agent can wait for them. */
   readonly lateBackups = new Set<string>();
@@ -155,9 +155,9 @@ export class World implements Network {
           this.lateBackups.add(backup.sha256);
         }
       } else if (key.startsWith("journal/")) {
-        this.journal.push(value as JournalObject);
+        this.journal.push(value as ArchiveObject);
         if (late) {
-          this.lateBackups.add((value as JournalObject).sha256);
+          this.lateBackups.add((value as ArchiveObject).sha256);
         }
       }
     };

@@ -151,7 +151,7 @@ function bucketStatements(scope: MemberScope): Statement[] {
       Action: "s3:PutObjectTagging",
       Resource: [
         at(`${storage.backups(member)}*`),
-        ...(scope.journal === true ? [at(`${storage.journalObjects(member)}*`)] : []),
+        ...(scope.journal === true ? [at(`${storage.lastingArchive(member)}*`)] : []),
       ],
       Condition: {
         StringEquals: {

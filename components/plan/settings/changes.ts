@@ -3,7 +3,7 @@
 import type { z } from "zod";
 
 import type { Problem } from "../../contract/problems.ts";
-import type { forms } from "./schema.ts";
+import type { schemas } from "./schema.ts";
 
 /** What happens when a setting of a running cluster is changed. */
 export type Change =
@@ -19,11 +19,13 @@ export type Change =
   | { readonly kind: "fixed"; readonly note: string };
 
 /** The fields of an argument that is an object of settings, or the argument itself. */
-type PartsOf<Name extends keyof typeof forms> =
-  (typeof forms)[Name] extends z.ZodObject<infer Shape> ? `${Name}.${keyof Shape & string}` : Name;
+type PartsOf<Name extends keyof typeof schemas> =
+  (typeof schemas)[Name] extends z.ZodObject<infer Shape>
+    ? `${Name}.${keyof Shape & string}`
+    : Name;
 
 /** Name of a setting, or of a part of one: `size`, `backup.keepDays`. */
-export type Setting = { [Name in keyof typeof forms]: PartsOf<Name> }[keyof typeof forms];
+export type Setting = { [Name in keyof typeof schemas]: PartsOf<Name> }[keyof typeof schemas];
 
 const inPlace: Change = { kind: "inPlace" };
 const rolls: Change = { kind: "rolls" };

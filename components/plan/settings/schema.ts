@@ -61,7 +61,7 @@ const artifact = z.strictObject({
 });
 
 /** Every argument, and the form of its value. */
-export const forms = {
+export const schemas = {
   region: text,
   clusterName: text,
   size: number,
@@ -150,26 +150,26 @@ export const forms = {
 } as const;
 
 /** Name of an argument. */
-export type FormName = keyof typeof forms;
+export type SettingName = keyof typeof schemas;
 
 /** Values of the right form, by argument. */
-export type FormValues = { [K in FormName]?: z.output<(typeof forms)[K]> };
+export type SettingValues = { [K in SettingName]?: z.output<(typeof schemas)[K]> };
 
 /** The caller's words for arguments in messages. */
-export interface FormWords {
+export interface SettingWords {
   /** `setting`, or `argument`. */
   readonly thing: string;
   /** Valid names. */
-  readonly names: readonly FormName[];
+  readonly names: readonly SettingName[];
   /** The remedy for a value of the wrong form. */
   readonly remedy: string;
 }
 
 /** Sorts values into valid ones, those of the wrong form, and unknown names. Undefined values count as not given. */
-export function readForms(
+export function parseSettings(
   given: Readonly<Record<string, unknown>>,
-  words: FormWords,
-): { values: FormValues; problems: Problem[] } {
+  words: SettingWords,
+): { values: SettingValues; problems: Problem[] } {
   const problems: Problem[] = [];
   const values: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(given)) {
@@ -181,7 +181,7 @@ export function readForms(
       problems.push(unknownProblem(name, words.names, words));
       continue;
     }
-    const parsed = forms[known].safeParse(value);
+    const parsed = schemas[known].safeParse(value);
     if (parsed.success) {
       values[name] = parsed.data;
     } else {
@@ -205,7 +205,7 @@ export function rootOf(path: string): string {
 }
 
 /** The value is left out, because that of an unknown setting may be a secret. */
-function unknownProblem(path: string, names: readonly string[], { thing }: FormWords): Problem {
+function unknownProblem(path: string, names: readonly string[], { thing }: SettingWords): Problem {
   return {
     path,
     rule: `there is no such ${thing}`,
@@ -217,7 +217,7 @@ function formProblems(
   name: string,
   value: unknown,
   issue: z.core.$ZodIssue,
-  words: FormWords,
+  words: SettingWords,
 ): Problem[] {
   const path = issue.path.reduce<string>(
     (before, part) => before + (typeof part === "number" ? `[${part}]` : `.${String(part)}`),
@@ -225,7 +225,7 @@ function formProblems(
   );
   const wrong = at(value, issue.path);
   if (issue.code === "unrecognized_keys") {
-    const names = keysAt(forms[name as FormName], issue.path);
+    const names = keysAt(schemas[name as SettingName], issue.path);
     return issue.keys.map((key) => unknownProblem(`${path}.${key}`, names, words));
   }
   return [

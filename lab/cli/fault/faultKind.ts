@@ -6,7 +6,7 @@ import type { Member } from "./members.ts";
 export type Harm = "none" | "away" | "lost";
 
 /** The effect of a fault on the cluster, if all goes well. */
-export interface Way {
+export interface Effect {
   readonly expect: string;
   readonly harm: Harm;
   /** It may block all writes, although it hits one member only. */
@@ -16,16 +16,16 @@ export interface Way {
 }
 
 /** What a kind of fault does, by the word after HOW=; `""` is none, or one that only the kind itself understands. */
-export type Ways = Readonly<Record<string, Way>>;
+export type Variants = Readonly<Record<string, Effect>>;
 
 /** For a kind without variants. */
-export const one = (harm: Harm, expect: string, more: Partial<Way> = {}): Ways => ({
+export const one = (harm: Harm, expect: string, more: Partial<Effect> = {}): Variants => ({
   "": { harm, expect, ...more },
 });
 
 /** The same effect for several values of HOW=. */
-export const each = (words: readonly string[], way: Way): Ways =>
-  Object.fromEntries(words.map((word) => [word, way]));
+export const each = (words: readonly string[], effect: Effect): Variants =>
+  Object.fromEntries(words.map((word) => [word, effect]));
 
 /** The value of HOW=, which has to be one of some words. */
 export function chosen<T extends string>(words: readonly T[], how = ""): T {
@@ -35,8 +35,8 @@ export function chosen<T extends string>(words: readonly T[], how = ""): T {
 }
 
 /** The effect of a fault with a HOW=. */
-export function wayOf(ways: Ways, how = ""): Way {
-  return ways[how] ?? ways[""] ?? wayOf(ways, chosen(Object.keys(ways), how));
+export function effectOf(variants: Variants, how = ""): Effect {
+  return variants[how] ?? variants[""] ?? effectOf(variants, chosen(Object.keys(variants), how));
 }
 
 /** The inputs of a fault. */
@@ -56,7 +56,7 @@ export interface FaultCall {
 export interface Kind {
   readonly summary: string;
   /** By the word after HOW=; `""` means none, or one that only the kind itself understands. */
-  readonly ways: Ways;
+  readonly variants: Variants;
   /** Starts the fault. A lasting one returns how to end it. */
   readonly act: (call: FaultCall) => Promise<(() => Promise<void>) | undefined>;
 }

@@ -29,8 +29,8 @@ const credentialsSchema = z.looseObject({
 
 /** What the metadata service returns to every program on a member's machine. */
 async function roleOf(member: Member) {
-  const said = await inside(member, ["bash", "-c", credentialsScript]);
-  const made = credentialsSchema.parse(JSON.parse(said));
+  const output = await inside(member, ["bash", "-c", credentialsScript]);
+  const made = credentialsSchema.parse(JSON.parse(output));
   return {
     accessKeyId: made.AccessKeyId,
     secretAccessKey: made.SecretAccessKey,

@@ -59,7 +59,7 @@ const wrongRecords: readonly ((record: ClusterRecord, member: string) => object 
   () => junk,
 ];
 
-const ways: readonly ((seen: Seen, record: ClusterRecord, round: number) => Lie[])[] = [
+const variants: readonly ((seen: Seen, record: ClusterRecord, round: number) => Lie[])[] = [
   // Copies of the newest backup that claim to be newer than everything, or a little newer.
   ({ member, backups }, { generation }, round) => {
     const rest = /-\d{8}T\d{6}Z-[0-9a-f]{64}\.db$/.exec(backups.at(-1) ?? "")?.[0];
@@ -104,7 +104,7 @@ export function lies(seen: Seen, round: number): Lie[] {
   }
   const body = wrong(record, seen.member);
   return [
-    ...(ways[round % ways.length]?.(seen, record, round) ?? []),
+    ...(variants[round % variants.length]?.(seen, record, round) ?? []),
     {
       key: recordKey,
       body: typeof body === "string" ? body : JSON.stringify(body),

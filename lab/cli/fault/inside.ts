@@ -42,10 +42,10 @@ export async function inside(
 export async function lasting(file: string, args: readonly string[]): Promise<() => Promise<void>> {
   // In a process group of its own, because Ctrl-C is meant for this process only.
   const child = spawn(file, args, { stdio: ["pipe", "pipe", "pipe"], detached: true });
-  const said = text(child.stderr);
+  const output = text(child.stderr);
   const ended = once(child, "exit");
   const begun = await Promise.race([once(child.stdout, "data"), ended.then(() => undefined)]);
-  if (begun === undefined) throw new Error(`cannot cause the fault: ${await said}`);
+  if (begun === undefined) throw new Error(`cannot cause the fault: ${await output}`);
   return async () => {
     child.stdin.end();
     await ended;

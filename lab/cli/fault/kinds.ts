@@ -22,7 +22,7 @@ import { ByHand, changeByHand } from "./byHand.ts";
 import { expireCertificates } from "./certificates.ts";
 import { advanceClocks } from "./clock.ts";
 import { cutPower } from "./disks.ts";
-import { done, type Kind, names, wordsOf, chosen, each, one, type Way } from "./faultKind.ts";
+import { done, type Kind, names, wordsOf, chosen, each, one, type Effect } from "./faultKind.ts";
 import { delay } from "./late.ts";
 import { leaderOf } from "./members.ts";
 import { takeOver } from "./hostile.ts";
@@ -33,7 +33,7 @@ import { volumeKinds } from "./volumeKinds.ts";
 export const kinds: Readonly<Record<string, Kind>> = {
   process: {
     summary: "kill -9 of etcd",
-    ways: one(
+    variants: one(
       "away",
       "systemd starts it again; if it was the leader, another member leads within about two seconds",
     ),
@@ -45,7 +45,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
   },
   stop: {
     summary: "etcd hangs (SIGSTOP) for SECONDS, then continues",
-    ways: one(
+    variants: one(
       "away",
       "it is not restarted; if it was the leader, the others elect another one; it follows when it continues",
     ),
@@ -60,7 +60,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
   },
   agent: {
     summary: "kill -9 of the member's agent, every few seconds for SECONDS",
-    ways: one("none", "etcd is not affected; systemd starts the agent again, and it continues"),
+    variants: one("none", "etcd is not affected; systemd starts the agent again, and it continues"),
     act: ({ members, log }) => {
       log(`the agent of ${names(members)} is killed again and again`);
       return Promise.resolve(killAgents(members));
@@ -68,7 +68,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
   },
   memory: {
     summary: "memory runs out, and the kernel kills etcd",
-    ways: one("away", "as `process`"),
+    variants: one("away", "as `process`"),
     act: async ({ members, log }) => {
       const pids = await starveEtcd(members);
       log(`the kernel has killed etcd of ${names(members)} (process ${pids.join(", ")})`);
@@ -77,7 +77,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
   },
   machine: {
     summary: "the machine dies as if its host had failed",
-    ways: one(
+    variants: one(
       "away",
       "its group launches another one, which takes over address and volume and is the same member, with the same id",
     ),
@@ -89,7 +89,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
   },
   power: {
     summary: "the machine's power fails: it dies, and data that was not synced is lost",
-    ways: one(
+    variants: one(
       "away",
       "as `machine`; no acknowledged write is missing, even if it happens to all members",
     ),
@@ -102,7 +102,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
   boot: {
     summary:
       "the machine dies, and for SECONDS the next one cannot reach a service, or all of them are slow",
-    ways: {
+    variants: {
       ...each(wordsOf(services), {
         harm: "away",
         expect: "as `machine`, as soon as the service can be reached",
@@ -128,7 +128,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
   },
   terminate: {
     summary: "an operator terminates the machine in EC2: it shuts down cleanly",
-    ways: one(
+    variants: one(
       "away",
       "etcd hands leadership over before it stops, and the group launches another machine",
     ),
@@ -140,25 +140,25 @@ export const kinds: Readonly<Record<string, Kind>> = {
   },
   announce: {
     summary: "AWS announces the machine's end in SECONDS, and then ends it",
-    ways: {
+    variants: {
       spot: {
         harm: "away",
         expect: "leadership moves at once, and etcd stops cleanly shortly before the end",
       },
       rebalance: { harm: "none", expect: "leadership moves, and nothing else happens" },
       maintenance: { harm: "away", expect: "the machine is replaced in its turn, long before" },
-    } satisfies Record<Announcement, Way>,
+    } satisfies Record<Announcement, Effect>,
     act: async ({ members, how, seconds = 120, log }) => {
-      const way = chosen(Object.values(Announcement), how);
-      await announce(members, way, seconds);
-      log(`announced to ${names(members)}: ${way}, in ${seconds} s`);
+      const effect = chosen(Object.values(Announcement), how);
+      await announce(members, effect, seconds);
+      log(`announced to ${names(members)}: ${effect}, in ${seconds} s`);
       return done;
     },
   },
   ...volumeKinds,
   zone: {
     summary: "the member's availability zone is cut off for SECONDS",
-    ways: one(
+    variants: one(
       "away",
       "the majority serves; the cut member has no quorum and changes nothing; it follows again when the zone is back",
       // Clients may be in that zone.
@@ -176,7 +176,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
   peers: {
     summary:
       "the member is cut off from the other members and from S3 for SECONDS, but keeps running",
-    ways: one(
+    variants: one(
       "away",
       "the majority serves; without a majority nothing happens automatically, and the wait names the silent members",
     ),
@@ -189,7 +189,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
   link: {
     summary:
       "the member cannot reach the leader for SECONDS, or as the leader one follower; it reaches everything else",
-    ways: one("away", "the majority serves; the follower catches up when the link is back"),
+    variants: one("away", "the majority serves; the follower catches up when the link is back"),
     act: async ({ members, all, log }) => {
       const leader = await leaderOf(all);
       const others = all.filter(({ name }) => !members.some((each) => each.name === name));
@@ -203,7 +203,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
   slow: {
     summary:
       "packets between the member and the others are delayed for SECONDS, and some are lost: HOW=<milliseconds>,<percent lost>",
-    ways: one(
+    variants: one(
       "away",
       "writes take longer; a leader whose heartbeats come too late is replaced; nothing else happens",
     ),
@@ -226,7 +226,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
   s3: {
     summary:
       "the member cannot reach S3 for SECONDS: packets are lost, or with HOW=refuse it answers 503",
-    ways: each(["", "refuse"], {
+    variants: each(["", "refuse"], {
       harm: "none",
       expect: "etcd is not affected; the next backup is late; a machine that boots now waits",
     }),
@@ -245,7 +245,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
   clock: {
     summary: "the clock of the member's agent is a day ahead for SECONDS, and then jumps back",
     // It needs the member's machine, so no other fault may hit that member.
-    ways: one("away", "etcd is not affected; backups and metrics continue"),
+    variants: one("away", "etcd is not affected; backups and metrics continue"),
     act: async ({ members, log }) => {
       const end = await advanceClocks(members);
       log(`the clock of ${names(members)} is a day ahead`);
@@ -254,7 +254,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
   },
   certificate: {
     summary: "the member has expired certificates for SECONDS, and its etcd restarts",
-    ways: one(
+    variants: one(
       "away",
       "the majority serves; the member says why it waits, and continues with valid certificates",
     ),
@@ -267,7 +267,10 @@ export const kinds: Readonly<Record<string, Kind>> = {
   weather: {
     summary:
       "AWS's API refuses calls in bursts, lags and runs out of machines, for SECONDS; HOW=<number> repeats one",
-    ways: one("none", "etcd is not affected; everything that needs AWS takes longer, but succeeds"),
+    variants: one(
+      "none",
+      "etcd is not affected; everything that needs AWS takes longer, but succeeds",
+    ),
     act: async ({ how, log }) => {
       const seed = how === undefined ? randomInt(1e9) : Number(how);
       if (!Number.isInteger(seed) || seed < 0 || seed >= 1e9) {
@@ -280,7 +283,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
   },
   nospace: {
     summary: "the database is filled up to its quota",
-    ways: one(
+    variants: one(
       "none",
       "etcd raises NOSPACE and refuses writes; the agents compact, defragment and disarm, and writes resume",
       { blocksWrites: true, alone: true },
@@ -294,7 +297,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
   hand: {
     summary:
       "an operator changes something with etcdctl, and undoes it after SECONDS unless the agent has undone it",
-    ways: {
+    variants: {
       remove: { harm: "lost", expect: "the member's data is set aside, and it re-joins" },
       add: {
         harm: "none",
@@ -309,14 +312,14 @@ export const kinds: Readonly<Record<string, Kind>> = {
         expect:
           "clients without a user are refused until the leader's agent turns it off again, within about a minute",
       },
-    } satisfies Record<ByHand, Way>,
+    } satisfies Record<ByHand, Effect>,
     act: async ({ members, all, how, log }) => {
-      const way = chosen(Object.values(ByHand), how);
+      const effect = chosen(Object.values(ByHand), how);
       const [member] = members;
       const by = all.find(({ name, machine }) => name !== member?.name && machine !== undefined);
       if (member === undefined || by === undefined)
         throw new Error("this fault needs another member");
-      const { said, undo } = await changeByHand(way, member, by);
+      const { said, undo } = await changeByHand(effect, member, by);
       log(said);
       return undo;
     },
@@ -324,7 +327,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
   hostile: {
     summary:
       "an attacker controls the member for SECONDS: its agent is stopped, and its role and keys are used for everything that they allow; then it is evicted",
-    ways: one(
+    variants: one(
       "lost",
       "writes and the others' backups continue; a wrong cluster record is corrected within seconds; the member comes back with a new volume and id",
       { alone: true },
@@ -339,7 +342,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
   },
   heal: {
     summary: "ends every fault that lasts: cuts, refusals",
-    ways: one("none", "members that were cut off come back by themselves"),
+    variants: one("none", "members that were cut off come back by themselves"),
     act: async ({ all, log }) => {
       await healAll(all.map(({ zone }) => zone));
       log("all cuts are healed, and S3 answers all machines");

@@ -145,24 +145,24 @@ export async function leads(member: Member): Promise<boolean> {
  *
  * @throws when it names no member; the message lists the valid names
  */
-export function select(wish: string, members: readonly Member[], leader?: string): Member[] {
+export function select(request: string, members: readonly Member[], leader?: string): Member[] {
   const names = members.map(({ name }) => name);
-  const needsLeader = ["leader", "follower", "followers"].includes(wish);
+  const needsLeader = ["leader", "follower", "followers"].includes(request);
   if (needsLeader && leader === undefined) {
     throw new Error(
-      `MEMBER=${wish}: there is no leader at the moment; choose one of ${names.join(", ")}`,
+      `MEMBER=${request}: there is no leader at the moment; choose one of ${names.join(", ")}`,
     );
   }
-  if (wish === "all") return [...members];
-  if (wish === "leader") return members.filter(({ name }) => name === leader);
+  if (request === "all") return [...members];
+  if (request === "leader") return members.filter(({ name }) => name === leader);
   const followers = members.filter(({ name }) => name !== leader);
-  if (wish === "followers") return followers;
-  if (wish === "follower") return followers.slice(0, 1);
-  return wish.split(",").map((name) => {
+  if (request === "followers") return followers;
+  if (request === "follower") return followers.slice(0, 1);
+  return request.split(",").map((name) => {
     const found = members.find((member) => member.name === name.trim());
     if (found === undefined) {
       throw new Error(
-        `MEMBER=${wish}: there is no member ${name}; choose from ${names.join(", ")}, leader, follower, followers, all`,
+        `MEMBER=${request}: there is no member ${name}; choose from ${names.join(", ")}, leader, follower, followers, all`,
       );
     }
     return found;

@@ -3,13 +3,13 @@
 import { destroyVolumes, failVolumes, tearVolumes } from "./actions.ts";
 import { Damage, damage, plantValue } from "./damage.ts";
 import { failWrites, fillDisks, Full, stallVolumes } from "./disks.ts";
-import { done, type Kind, names, wordsOf, chosen, each, one, type Way } from "./faultKind.ts";
+import { done, type Kind, names, wordsOf, chosen, each, one, type Effect } from "./faultKind.ts";
 
 /** By the word after KIND=. */
 export const volumeKinds: Readonly<Record<string, Kind>> = {
   volume: {
     summary: "the machine dies, and its data volume is deleted",
-    ways: one(
+    variants: one(
       "lost",
       "the replacement finds no volume, creates one once it is certain that there is none, and re-joins as a learner with a new id; " +
         "of a majority: the roll call, and the next generation from the best copy",
@@ -23,7 +23,7 @@ export const volumeKinds: Readonly<Record<string, Kind>> = {
   },
   detach: {
     summary: "EC2 detaches the data volume from the running machine by force",
-    ways: one(
+    variants: one(
       "away",
       "etcd ends; the agent attaches and mounts the volume again, and the member continues",
     ),
@@ -34,7 +34,7 @@ export const volumeKinds: Readonly<Record<string, Kind>> = {
   },
   hardware: {
     summary: "the hardware of the data volume fails, but the machine keeps running",
-    ways: one("lost", "as `volume`, on the same machine"),
+    variants: one("lost", "as `volume`, on the same machine"),
     act: async ({ members, region, log }) => {
       log(`the hardware of ${(await failVolumes(members, region)).join(", ")} has failed`);
       return done;
@@ -42,7 +42,7 @@ export const volumeKinds: Readonly<Record<string, Kind>> = {
   },
   stall: {
     summary: "writes to the data volume hang for SECONDS, and then continue",
-    ways: one(
+    variants: one(
       "away",
       "if it was the leader, the others elect another one; it follows when its disk works again, and expires no client's lease",
     ),
@@ -54,7 +54,7 @@ export const volumeKinds: Readonly<Record<string, Kind>> = {
   },
   errors: {
     summary: "every write to the data volume fails for SECONDS; it can be read",
-    ways: one(
+    variants: one(
       "away",
       "etcd ends; the agent mounts the file system again, and the member continues when writes work",
     ),
@@ -66,14 +66,14 @@ export const volumeKinds: Readonly<Record<string, Kind>> = {
   },
   full: {
     summary: "a disk of the machine is full for SECONDS",
-    ways: {
+    variants: {
       data: {
         harm: "away",
         expect:
           "etcd ends when it needs space, and continues when there is some; no data is set aside",
       },
       root: { harm: "away", expect: "the member is not affected" },
-    } satisfies Record<keyof typeof Full, Way>,
+    } satisfies Record<keyof typeof Full, Effect>,
     act: async ({ members, how, log }) => {
       const disk = chosen(wordsOf(Full), how);
       const end = await fillDisks(members, disk);
@@ -83,7 +83,7 @@ export const volumeKinds: Readonly<Record<string, Kind>> = {
   },
   data: {
     summary: "the disk damages etcd's files",
-    ways: each(Object.values(Damage), {
+    variants: each(Object.values(Damage), {
       harm: "lost",
       // A second fault could hit the only other member that has the lost entries.
       alone: true,
@@ -91,10 +91,10 @@ export const volumeKinds: Readonly<Record<string, Kind>> = {
         "with a healthy quorum elsewhere the data is set aside and the member re-joins; otherwise it is held, and `make status` shows it",
     }),
     act: async ({ members, how, log }) => {
-      const way = chosen(Object.values(Damage), how);
+      const effect = chosen(Object.values(Damage), how);
       for (const member of members) {
-        const value = way === Damage.DbFlipped ? await plantValue(member) : undefined;
-        log(`${member.name}: ${damage(member, way, value)}`);
+        const value = effect === Damage.DbFlipped ? await plantValue(member) : undefined;
+        log(`${member.name}: ${damage(member, effect, value)}`);
       }
       return done;
     },

@@ -147,8 +147,8 @@ function ec2Refusal({ path, value, rule }: Violation): AwsError {
 /** All others list everything that is wrong, and differ in the code. */
 function refusal({ service, request }: Call, found: readonly Violation[]): AwsError {
   const texts = found.map(({ path, value, rule }) => {
-    const said = value === undefined ? "null" : `'${value}'`;
-    return `Value ${said} at '${path}' failed to satisfy constraint: Member must ${rule}`;
+    const output = value === undefined ? "null" : `'${value}'`;
+    return `Value ${output} at '${path}' failed to satisfy constraint: Member must ${rule}`;
   });
   const message = `${found.length} validation error${found.length > 1 ? "s" : ""} detected: ${texts.join("; ")}`;
   switch (service) {

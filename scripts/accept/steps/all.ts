@@ -5,7 +5,7 @@ import type { StepName } from "../stepList.ts";
 import { tryBalancer } from "./balancer.ts";
 import { membersOf, verify, type Context } from "./context.ts";
 import { restoreBackup, stopLeader } from "./data.ts";
-import { tryDoubts } from "./probes.ts";
+import { runProbes } from "./probes.ts";
 import { loseMachine, loseVolume } from "./machines.ts";
 import type { Applied } from "./stack.ts";
 
@@ -59,7 +59,7 @@ export const acts: Readonly<Record<Exclude<StepName, "destroy" | "left">, Act>> 
     const hitch = await settle(context);
     return changed ? `differs from the program: ${changed}` : (hitch ?? retried(refreshed));
   },
-  doubts: plain(tryDoubts),
+  probes: plain(runProbes),
   balancer: plain(tryBalancer),
   machine: plain(loseMachine),
   volume: plain(loseVolume),

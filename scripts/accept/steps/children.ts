@@ -23,7 +23,7 @@ export interface Manner {
 }
 
 /** Seconds between the first interrupt and the second, and between that and the kill. */
-const patience = { asked: 60, again: 90 } as const;
+const timeouts = { asked: 60, again: 90 } as const;
 
 /** Runs a program to its end. It has its own process group, so that a terminal's Ctrl-C does not reach it. */
 export async function run(argv: readonly string[], manner: Manner): Promise<Ending> {
@@ -49,8 +49,8 @@ export async function run(argv: readonly string[], manner: Manner): Promise<Endi
     const later = (seconds: number, name: NodeJS.Signals): void => {
       timers.push(setTimeout(() => child.kill(name), seconds * 1000));
     };
-    later(patience.asked, "SIGINT");
-    later(patience.again, "SIGKILL");
+    later(timeouts.asked, "SIGINT");
+    later(timeouts.again, "SIGKILL");
   };
   const limit = setTimeout(end, timeoutSeconds * 1000);
   signal.addEventListener("abort", end, { once: true });

@@ -13,7 +13,7 @@ import { leftOf, namedIn, removeStrays } from "./search.ts";
 import { project } from "./stack.ts";
 
 /** Seconds for AWS to end machines, release their volumes, and forget deleted resources. */
-const patience = 600;
+const timeoutSeconds = 600;
 
 /** The result of a clean-up. */
 export interface Cleaned {
@@ -54,7 +54,7 @@ export async function cleanUp(context: Context, killed: boolean): Promise<Cleane
   for (const waited = stopwatch(); ;) {
     if (destroyed instanceof Error) destroyed = await destroy();
     signal.throwIfAborted();
-    const isLast = waited() > patience;
+    const isLast = waited() > timeoutSeconds;
     const left = await leftOf(context, named).catch((error: unknown) => {
       if (isLast) throw error;
       return undefined;

@@ -9,7 +9,7 @@ import type { Context } from "./context.ts";
 import { schedulerOf, tryVolume } from "./disk.ts";
 
 /** The questions that no other step answers. */
-const doubts: readonly (readonly [QuestionName, (context: Context) => Promise<string>])[] = [
+const probes: readonly (readonly [QuestionName, (context: Context) => Promise<string>])[] = [
   ["defaultVpc", defaultVpc],
   ["groupOfOne", groupOfOne],
   ["imageEnds", imageEnds],
@@ -21,8 +21,8 @@ const doubts: readonly (readonly [QuestionName, (context: Context) => Promise<st
 ];
 
 /** Tests what AWS's documentation leaves open. A test that cannot run is noted with the reason, and the run continues. */
-export async function tryDoubts(context: Context): Promise<void> {
-  for (const [name, ask] of doubts) {
+export async function runProbes(context: Context): Promise<void> {
+  for (const [name, ask] of probes) {
     try {
       context.answer(name, await ask(context));
     } catch (error) {
@@ -91,7 +91,7 @@ async function alarmSpeaks({ region, stack, signal }: Context): Promise<string> 
       AlarmName,
       HistoryItemType: "Action",
     });
-    const said = AlarmHistoryItems[0]?.HistorySummary;
-    return said === undefined ? undefined : said.startsWith("Successfully") ? "yes" : "no";
+    const output = AlarmHistoryItems[0]?.HistorySummary;
+    return output === undefined ? undefined : output.startsWith("Successfully") ? "yes" : "no";
   });
 }

@@ -1,4 +1,4 @@
-/** Packs the journal's pieces into fewer objects for its lasting copy, where each costs two requests: it is put, and later marked for expiry. */
+/** Packs the log archive's pieces into fewer objects for its lasting copy, where each costs two requests: it is put, and later marked for expiry. */
 
 import { createHash } from "node:crypto";
 

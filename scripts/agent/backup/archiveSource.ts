@@ -1,9 +1,9 @@
-/** Downloads a backup and the journal after it. */
+/** Downloads a backup and the log archive after it. */
 
 import { mkdir, readFile, rename, rm, stat, truncate } from "node:fs/promises";
 import { join } from "node:path";
 
-import { insist } from "../adapters/aws/throttling.ts";
+import { retryWhileThrottled } from "../adapters/aws/throttling.ts";
 import { WrongContent } from "../adapters/aws/objectStore.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { sealBytes } from "../adapters/datadir/snapshotFile.ts";
@@ -15,10 +15,10 @@ import type { Backup } from "../cluster/backupKey.ts";
 import type { BackupFact, Birth } from "../decisions/facts.ts";
 import { inventions, unbrokenLog } from "../cluster/logArchive.ts";
 import { peerUrlOf } from "../cluster/memberList.ts";
-import type { JournalObject } from "../cluster/archiveKey.ts";
+import type { ArchiveObject } from "../cluster/archiveKey.ts";
 import type { Rank } from "../cluster/logPosition.ts";
 import { AppliedLog, type Apply } from "./appliedLog.ts";
-import { journalBehind } from "./archiveStore.ts";
+import { archiveAfter } from "./archiveStore.ts";
 import { fetchBackup, fetchVerified } from "./store.ts";
 
 /** The result of joining a backup and the log after it. */
@@ -40,7 +40,7 @@ export interface LogPart {
   /** How much of it is applied at once. */
   readonly portionBytes?: number;
   /** Gets every entry before it is added, and returns what is added in its place. */
-  readonly each?: (entry: PlacedEntry, object: JournalObject) => PlacedEntry;
+  readonly each?: (entry: PlacedEntry, object: ArchiveObject) => PlacedEntry;
 }
 
 /** Number of parallel downloads. */
@@ -70,7 +70,7 @@ export async function assemble(
   }
   const log = await AppliedLog.behind(dataDirectory, apply, part.portionBytes);
   try {
-    const objects = backup.journal ?? (await journalBehind(bucket, backup.rank));
+    const objects = backup.journal ?? (await archiveAfter(bucket, backup.rank));
     const known = { start: backup.rank, objects };
     return await addAll(bucket, known, log, join(dataDirectory, "piece"), part);
   } finally {
@@ -111,7 +111,7 @@ async function bornDatabase(
 /** Adds all entries. If an object is damaged, others may have the same entries. */
 async function addAll(
   bucket: Bucket,
-  { start, ...known }: { readonly start: Rank; readonly objects: readonly JournalObject[] },
+  { start, ...known }: { readonly start: Rank; readonly objects: readonly ArchiveObject[] },
   log: AppliedLog,
   file: string,
   part: LogPart,
@@ -144,11 +144,11 @@ async function addAll(
 
 async function addUntilBroken(
   bucket: Bucket,
-  objects: readonly JournalObject[],
+  objects: readonly ArchiveObject[],
   log: AppliedLog,
   file: string,
   { upTo = Infinity, each = (entry) => entry }: LogPart,
-): Promise<{ readonly object: JournalObject; readonly reason: string } | undefined> {
+): Promise<{ readonly object: ArchiveObject; readonly reason: string } | undefined> {
   for (let at = 0; at < objects.length; at += atOnce) {
     const some = objects.slice(at, at + atOnce);
     const pieces = await Promise.all(
@@ -171,11 +171,11 @@ async function addUntilBroken(
 /** All entries of an object, or why it is damaged. Throws if the bucket cannot be reached. */
 async function fetchPiece(
   bucket: Bucket,
-  { key, sha256, rank, first }: JournalObject,
+  { key, sha256, rank, first }: ArchiveObject,
   file: string,
 ): Promise<PlacedEntry[] | string> {
   try {
-    await insist(() => bucket.download(key, sha256, file, largestPiece));
+    await retryWhileThrottled(() => bucket.download(key, sha256, file, largestPiece));
     const bytes = await readFile(file);
     const { term, index } = rank;
     const piece = { term: BigInt(term), first: BigInt(first), last: BigInt(index), bytes };

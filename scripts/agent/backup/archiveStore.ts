@@ -1,14 +1,14 @@
-/** Lists the journal's keys in the bucket. A compromised member may write anything under its own prefix. */
+/** Lists the log archive's keys in the bucket. A compromised member may write anything under its own prefix. */
 
 import { createHash } from "node:crypto";
 
 import { memberNames, storage, thinnedTag } from "../../../components/contract/storage.ts";
-import { insist } from "../adapters/aws/throttling.ts";
+import { retryWhileThrottled } from "../adapters/aws/throttling.ts";
 import { WrongContent } from "../adapters/aws/objectStore.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { say } from "../adapters/os/log.ts";
 import { inventions, lastTerms, unbrokenLog, writtenByLeaders } from "../cluster/logArchive.ts";
-import { journalPosition, parseJournalKey, type JournalObject } from "../cluster/archiveKey.ts";
+import { archivePosition, parseArchiveKey, type ArchiveObject } from "../cluster/archiveKey.ts";
 import {
   leadersByMost,
   leadersPrefix,
@@ -32,45 +32,45 @@ export const emptyHash = createHash("sha256").digest("hex");
 export type Copy = "recent" | "lasting";
 
 /** Objects of the log. */
-export interface JournalListing {
-  readonly objects: readonly JournalObject[];
+export interface ArchiveListing {
+  readonly objects: readonly ArchiveObject[];
   /** Whether a member has too many keys to list. Its first ones are here, which continue from the position. */
   readonly isTruncated: boolean;
 }
 
 /** Which part of the log to list. */
-interface JournalRange {
+interface ArchiveRange {
   readonly members: readonly string[];
   readonly copy: Copy;
   /** Whether an object lies beyond what is needed. */
-  readonly isPast?: (object: JournalObject) => boolean;
+  readonly isPast?: (object: ArchiveObject) => boolean;
 }
 
 /** Lists one copy of the log after a position, within its generation. Other keys are ignored. */
-export async function listJournal(
+export async function listArchive(
   bucket: Keys,
   after: Rank,
-  { members, copy, isPast }: JournalRange,
-): Promise<JournalListing> {
+  { members, copy, isPast }: ArchiveRange,
+): Promise<ArchiveListing> {
   const isRecent = copy === "recent";
   const endsListing = (key: string): boolean => {
-    const object = parseJournalKey(key);
+    const object = parseArchiveKey(key);
     if (object === undefined) return false;
     return object.rank.generation > after.generation || isPast?.(object) === true;
   };
   const listings = await Promise.all(
     members.map(async (member) => {
       const prefix = isRecent
-        ? `${storage.recentJournal(member)}g`
-        : storage.journalObjects(member);
-      const range = { after: journalPosition(member, after, isRecent), isPast: endsListing };
-      return insist(() => bucket.list(prefix, range), listMs);
+        ? `${storage.recentArchive(member)}g`
+        : storage.lastingArchive(member);
+      const range = { after: archivePosition(member, after, isRecent), isPast: endsListing };
+      return retryWhileThrottled(() => bucket.list(prefix, range), listMs);
     }),
   );
   const objects = listings
     .flatMap((listing) => listing.objects)
     .flatMap(({ key, bytes }) => {
-      const object = parseJournalKey(key);
+      const object = parseArchiveKey(key);
       return object?.rank.generation === after.generation ? [{ ...object, bytes }] : [];
     });
   return { objects, isTruncated: listings.some(({ isTruncated }) => isTruncated) };
@@ -80,16 +80,16 @@ export async function listJournal(
  * Lists both copies of the log after a position, from all members. After two days without a backup there are too many one-second objects
  * to list. The lasting copy reaches further then, and a second listing finds the seconds that follow it.
  */
-export async function journalBehind(bucket: Keys, after: Rank): Promise<JournalObject[]> {
+export async function archiveAfter(bucket: Keys, after: Rank): Promise<ArchiveObject[]> {
   const members = memberNames;
   const [recent, lasting] = await Promise.all([
-    listJournal(bucket, after, { members, copy: "recent" }),
-    listJournal(bucket, after, { members, copy: "lasting" }),
+    listArchive(bucket, after, { members, copy: "recent" }),
+    listArchive(bucket, after, { members, copy: "lasting" }),
   ]);
   const objects = [...recent.objects, ...lasting.objects];
   if (!recent.isTruncated && !lasting.isTruncated) return objects;
   const { end } = unbrokenLog(after, objects);
-  const rest = await listJournal(bucket, end, { members, copy: "recent" });
+  const rest = await listArchive(bucket, end, { members, copy: "recent" });
   if (rest.isTruncated) {
     say(`the log after entry ${end.index} has too many objects to list: its end may be missing`);
   }
@@ -106,7 +106,10 @@ export async function leadersOf(
   const words = await Promise.all(
     roster.map(async (member): Promise<LeaderWord[]> => {
       try {
-        const keys = await insist(() => bucket.keys(leadersPrefix(member, generation)), listMs);
+        const keys = await retryWhileThrottled(
+          () => bucket.keys(leadersPrefix(member, generation)),
+          listMs,
+        );
         return keys.flatMap((key) => parseLeaderKey(key) ?? []);
       } catch (error) {
         if (error instanceof WrongContent) return [];
@@ -126,14 +129,14 @@ export async function leadersCopy<B extends Pick<BackupFact, "key" | "rank">>(
   leaders: Leaders,
   backups: readonly B[],
   otherwise: Rank,
-): Promise<{ readonly byLeader: B | undefined; readonly journal: JournalObject[] }> {
+): Promise<{ readonly byLeader: B | undefined; readonly journal: ArchiveObject[] }> {
   const last = lastTerms(leaders);
   const taken = backups.filter(({ key, rank }) => {
     const leader = leaders.get(rank.term);
     return leader !== undefined && key.startsWith(storage.backups(leader));
   });
-  const logAfter = async (backup: B | undefined): Promise<JournalObject[]> =>
-    writtenByLeaders(await journalBehind(bucket, backup?.rank ?? otherwise), leaders);
+  const logAfter = async (backup: B | undefined): Promise<ArchiveObject[]> =>
+    writtenByLeaders(await archiveAfter(bucket, backup?.rank ?? otherwise), leaders);
   const log = await logAfter(taken[0]);
   const isInvented = inventions(log);
   const byLeader = taken.find(
@@ -147,7 +150,7 @@ export async function leadersCopy<B extends Pick<BackupFact, "key" | "rank">>(
  * member's backup must not displace the leader's. If a generation has no backup yet, the log is attached to its source, which is added to the list.
  * `backups` is sorted newest first.
  */
-export async function withJournal(
+export async function withArchivedLog(
   bucket: Keys,
   backups: readonly BackupFact[],
   unreadable: ReadonlySet<string>,
@@ -180,7 +183,7 @@ const marksAtOnce = 8;
  * Marks this member's lasting log for expiry up to a backup that was restored and is good: only what a proven backup covers may expire. Progress is
  * kept in the bucket, as the name of an empty object, because each mark costs as much as an upload. Returns whether all of it is marked.
  */
-export async function markJournal(
+export async function markArchive(
   bucket: Keys & Pick<Bucket, "create" | "tag">,
   member: string,
   proven: Rank,
@@ -189,11 +192,11 @@ export async function markJournal(
   const last = (await bucket.list(marked)).objects.at(-1)?.key;
   const after = last === undefined ? "" : storage.journal(member) + last.slice(marked.length);
   const order = (key: string): number | undefined => {
-    const object = parseJournalKey(key);
+    const object = parseArchiveKey(key);
     return object && compareRanks(object.rank, proven);
   };
   const isPast = (key: string): boolean => (order(key) ?? 0) > 0;
-  const covered = (await bucket.list(storage.journalObjects(member), { after, isPast })).objects
+  const covered = (await bucket.list(storage.lastingArchive(member), { after, isPast })).objects
     .map(({ key }) => key)
     .filter((key) => (order(key) ?? 1) <= 0)
     .slice(0, mostMarks);

@@ -1,23 +1,23 @@
 /**
- * The journal: while a member leads, it uploads the committed entries of its log within a second of their commit. It only asks etcd for its
+ * The log archive: while a member leads, it uploads the committed entries of its log within a second of their commit. It only asks etcd for its
  * status and reads its files, so a failure here does not affect etcd.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { insist } from "../adapters/aws/throttling.ts";
+import { retryWhileThrottled } from "../adapters/aws/throttling.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { LeaderLog } from "../adapters/datadir/wal/entries.ts";
 import { unbrokenLog, type UnbrokenLog } from "../cluster/logArchive.ts";
-import { journalKey } from "../cluster/archiveKey.ts";
+import { archiveKey } from "../cluster/archiveKey.ts";
 import type { Rank } from "../cluster/logPosition.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
 import { Pack, stamped, type Stamped } from "./archivePack.ts";
 import { leadersCopy, leadersOf, type Copy } from "./archiveStore.ts";
 import { listBackups, newestBackup } from "./store.ts";
 
-/** What the journal needs. */
-export interface JournalTask {
+/** What the log archive needs. */
+export interface ArchiveTask {
   readonly member: string;
   /** The generation of the data. */
   readonly generation: number;
@@ -63,7 +63,7 @@ const blindMs = 10_000;
  * Uploads both copies of the log while this member leads. Returns when this member no longer leads. After an error, call it again: the keys in
  * the bucket say where to continue.
  */
-export async function keepJournal(task: JournalTask): Promise<void> {
+export async function archiveLog(task: ArchiveTask): Promise<void> {
   const first = await task.status();
   if (first === undefined || first.leader !== first.id) return;
   const term = first.raftTerm;
@@ -71,7 +71,7 @@ export async function keepJournal(task: JournalTask): Promise<void> {
     const now = await task.status();
     return now?.leader === first.id && now.raftTerm === term ? now.raftAppliedIndex : undefined;
   };
-  const ends = await endsOfJournal(task, { term, index: first.raftAppliedIndex });
+  const ends = await endsOfArchive(task, { term, index: first.raftAppliedIndex });
   const ending = new AbortController();
   const signal = AbortSignal.any([ending.signal, ...(task.signal ? [task.signal] : [])]);
   const leading = { ...task, signal, term, applied, ends };
@@ -87,17 +87,17 @@ export async function keepJournal(task: JournalTask): Promise<void> {
 }
 
 /** The task of a member that leads. */
-interface Leading extends JournalTask {
+interface Leading extends ArchiveTask {
   readonly signal: AbortSignal;
   readonly term: bigint;
   /** The last applied entry; undefined once this member no longer leads in the term. */
   readonly applied: () => Promise<bigint | undefined>;
   /** Where the copies ended when the upload began, and the backup that they follow. */
-  readonly ends: JournalEnds;
+  readonly ends: ArchiveEnds;
 }
 
 /** The last entry of each copy's unbroken log after the newest backup, and where that log starts. */
-interface JournalEnds extends Record<"start" | Copy, Rank> {
+interface ArchiveEnds extends Record<"start" | Copy, Rank> {
   /** When the recent copy's last entry was known to be committed, or else when the backup was taken; 0 without either. */
   readonly at: number;
 }
@@ -222,7 +222,7 @@ async function both(one: Promise<void>, other: Promise<void>): Promise<void> {
 
 /** Whether more than half of the members say in the bucket that this one leads in a term. */
 async function isNamed(
-  { bucket, generation, member, roster }: JournalTask,
+  { bucket, generation, member, roster }: ArchiveTask,
   term: bigint,
 ): Promise<boolean> {
   return (await leadersOf(bucket, generation, roster)).get(Number(term)) === member;
@@ -230,7 +230,7 @@ async function isNamed(
 
 /** Whether this member has taken a backup that contains an entry. */
 async function hasBackupOf(
-  { bucket, generation, member }: JournalTask,
+  { bucket, generation, member }: ArchiveTask,
   index: bigint,
 ): Promise<boolean> {
   const rank = (await newestBackup(bucket, [member], {}, generation))?.rank;
@@ -241,15 +241,15 @@ async function hasBackupOf(
  * Where the log in the bucket ends. Objects that claim to be newer than this leader's
  * log are ignored, and so are those that a restore would ignore: the next ones have their entries.
  */
-async function endsOfJournal(
-  { bucket, generation, member, roster }: JournalTask,
+async function endsOfArchive(
+  { bucket, generation, member, roster }: ArchiveTask,
   leader: { readonly term: bigint; readonly index: bigint },
-): Promise<JournalEnds> {
+): Promise<ArchiveEnds> {
   const isOurs = ({ rank }: { readonly rank: Rank }): boolean =>
     rank.generation === generation && rank.term <= leader.term && rank.index <= leader.index;
   // This member knows that it leads, even before the others report it.
-  const said = await leadersOf(bucket, generation, roster);
-  const leaders = new Map([...said, [Number(leader.term), member]]);
+  const reported = await leadersOf(bucket, generation, roster);
+  const leaders = new Map([...reported, [Number(leader.term), member]]);
   const backups = (await listBackups(bucket, generation)).filter(isOurs);
   const newest = backups[0]?.rank ?? { generation, term: 0, index: 0 };
   const { byLeader, journal } = await leadersCopy(bucket, leaders, backups, newest);
@@ -265,10 +265,10 @@ async function endsOfJournal(
 
 async function put(
   copy: Copy,
-  task: JournalTask,
+  task: ArchiveTask,
   { term, first, last, bytes, sha256, committedAt }: Stamped,
 ): Promise<void> {
-  const key = journalKey({
+  const key = archiveKey({
     member: task.member,
     rank: { generation: task.generation, term: Number(term), index: Number(last) },
     first: Number(first),
@@ -277,5 +277,5 @@ async function put(
     isRecent: copy === "recent",
   });
   // `refused` means that an earlier attempt was stored. The key contains the hash, so it holds the same bytes.
-  await insist(() => task.bucket.create(key, bytes, sha256));
+  await retryWhileThrottled(() => task.bucket.create(key, bytes, sha256));
 }

@@ -140,7 +140,7 @@ async function upload(
     },
     waitForBackupSeconds,
     paths.uploadLock,
-    // The journal is uploaded at the same time.
+    // The log archive is uploaded at the same time.
     "shared",
   );
   const stored = await step("backup:compare", () => machine.bucket.hashOf(key));

@@ -1,5 +1,5 @@
 /**
- * Keys of the journal, which is etcd's log in immutable objects. The key says what an object holds:
+ * Keys of the log archive, which is etcd's log in immutable objects. The key says what an object holds:
  * `journal/m1/g000001-t0000000002-i0000000000000057-n00000016-20260102T030405678Z-<sha256>.log` holds the 16 entries up to 57, all of
  * term 2, of generation 1. The last entry comes first, so that a listing from any position on begins with what reaches beyond it.
  *
@@ -12,8 +12,8 @@ import { storage } from "../../../components/contract/storage.ts";
 import { padded } from "./backupKey.ts";
 import type { Rank } from "./logPosition.ts";
 
-/** An object of the journal, as its key describes it. */
-export interface JournalObject {
+/** An object of the log archive, as its key describes it. */
+export interface ArchiveObject {
   readonly key: string;
   /** The member that led and wrote it. */
   readonly member: string;
@@ -37,21 +37,21 @@ const timeText = (milliseconds: number): string =>
   new Date(milliseconds).toISOString().replace(/[-:.]/g, "");
 
 /** Where a listing starts to find all objects of a member that reach beyond a position. */
-export function journalPosition(
+export function archivePosition(
   member: string,
   { generation, term, index }: Rank,
   isRecent = false,
 ): string {
   const numbers = [`g${padded(generation, 6)}`, `t${padded(term, 10)}`, `i${padded(index, 16)}`];
-  const folder = isRecent ? storage.recentJournal(member) : storage.journal(member);
+  const folder = isRecent ? storage.recentArchive(member) : storage.journal(member);
   return `${folder}${numbers.join("-")}`;
 }
 
 /** The key of an object. */
-export function journalKey(object: Omit<JournalObject, "key">): string {
+export function archiveKey(object: Omit<ArchiveObject, "key">): string {
   const { member, rank, first, committedAt, sha256, isRecent } = object;
   const count = padded(rank.index - first + 1, 8);
-  return `${journalPosition(member, rank, isRecent)}-n${count}-${timeText(committedAt)}-${sha256}.log`;
+  return `${archivePosition(member, rank, isRecent)}-n${count}-${timeText(committedAt)}-${sha256}.log`;
 }
 
 const pattern = new RegExp(
@@ -59,7 +59,7 @@ const pattern = new RegExp(
 );
 
 /** Parses a key; undefined for any other text. */
-export function parseJournalKey(key: string): JournalObject | undefined {
+export function parseArchiveKey(key: string): ArchiveObject | undefined {
   const found = pattern.exec(key);
   if (found === null) {
     return undefined;
@@ -80,7 +80,7 @@ export function parseJournalKey(key: string): JournalObject | undefined {
   }
   try {
     // Whatever could be written in two ways (the 31st of February, a number beyond what is exact) is not a valid key.
-    return journalKey(object) === key ? { key, ...object } : undefined;
+    return archiveKey(object) === key ? { key, ...object } : undefined;
   } catch {
     return undefined;
   }

@@ -1,13 +1,13 @@
-/** Finds overlaps and gaps in the journal from the keys alone, without a download. */
+/** Finds overlaps and gaps in the log archive from the keys alone, without a download. */
 
-import type { JournalObject } from "./archiveKey.ts";
+import type { ArchiveObject } from "./archiveKey.ts";
 import type { Leaders } from "./leaders.ts";
 import { compareRanks, type Rank } from "./logPosition.ts";
 
 /** The longest unbroken log after a position. */
 export interface UnbrokenLog {
   /** In log order. Each one continues or overlaps the ones before it. */
-  readonly objects: readonly JournalObject[];
+  readonly objects: readonly ArchiveObject[];
   /** The last entry; the position itself if no object continues it. */
   readonly end: Rank;
   /** The entries that are missing, if there are later objects. */
@@ -27,9 +27,9 @@ export interface Gap {
  * because a compromised member may write anything under its own name.
  */
 export function writtenByLeaders(
-  objects: readonly JournalObject[],
+  objects: readonly ArchiveObject[],
   leaders: Leaders,
-): JournalObject[] {
+): ArchiveObject[] {
   const last = lastTerms(leaders);
   return objects.flatMap((object) => {
     const ledIn = last.get(object.member) ?? 0;
@@ -49,7 +49,7 @@ export function lastTerms(leaders: Leaders): ReadonlyMap<string, number> {
  * began. Entries that were really committed never do.
  */
 export function inventions(
-  log: readonly JournalObject[],
+  log: readonly ArchiveObject[],
 ): (copy: { readonly rank: Rank; readonly ledIn?: number | undefined }) => boolean {
   const begins = new Map<number, number>();
   for (const { first, rank } of log) {
@@ -65,17 +65,17 @@ export function inventions(
  * that was committed before; and of those the one that reaches furthest. Objects of other generations are ignored, and so are forged ones, and
  * objects with a lower term than the entries before them, because terms never fall in a log.
  */
-export function unbrokenLog(after: Rank, all: readonly JournalObject[]): UnbrokenLog {
+export function unbrokenLog(after: Rank, all: readonly ArchiveObject[]): UnbrokenLog {
   const own = all.filter(({ rank }) => rank.generation === after.generation);
   const isInvented = inventions(own);
   const behind = own
     .filter((object) => object.rank.index > after.index && !isInvented(object))
     .sort((a, b) => a.first - b.first || compareRanks(b.rank, a.rank) || (a.key < b.key ? -1 : 1));
-  const objects: JournalObject[] = [];
+  const objects: ArchiveObject[] = [];
   let end = after;
   let place = 0;
   /** The object that reaches furthest for each leader, keyed by its last term. */
-  const furthest = new Map<number, JournalObject>();
+  const furthest = new Map<number, ArchiveObject>();
   for (;;) {
     for (let next = behind[place]; next && next.first <= end.index + 1; next = behind[place]) {
       const led = next.ledIn ?? next.rank.term;
@@ -106,7 +106,7 @@ export interface CommitTime {
  * The earliest known times for the unbroken log after a position, in log order; they never fall. An entry was committed no later than any
  * entry after it. Objects that `unbrokenLog` skips count too: a new leader may upload the old leader's last entries again, with a later time.
  */
-export function commitTimes(after: Rank, all: readonly JournalObject[]): CommitTime[] {
+export function commitTimes(after: Rank, all: readonly ArchiveObject[]): CommitTime[] {
   const own = all.filter(({ rank }) => rank.generation === after.generation);
   const isInvented = inventions(own);
   const { end } = unbrokenLog(after, own);
@@ -120,7 +120,7 @@ export function commitTimes(after: Rank, all: readonly JournalObject[]): CommitT
 }
 
 /** Size of the unbroken log after a position, up to an entry. */
-export function logBytes(after: Rank, all: readonly JournalObject[], upTo = Infinity): number {
+export function logBytes(after: Rank, all: readonly ArchiveObject[], upTo = Infinity): number {
   return unbrokenLog(after, all)
     .objects.filter(({ first }) => first <= upTo)
     .reduce((sum, { bytes = 0 }) => sum + bytes, 0);
@@ -128,7 +128,7 @@ export function logBytes(after: Rank, all: readonly JournalObject[], upTo = Infi
 
 /** The end of the unbroken log that follows an entry, as far as it fits into a number of objects and of bytes. */
 export function endWithin(
-  objects: readonly JournalObject[],
+  objects: readonly ArchiveObject[],
   index: number,
   most: { readonly objects: number; readonly bytes: number },
 ): number {

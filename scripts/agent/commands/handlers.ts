@@ -110,8 +110,8 @@ export const handlers: Readonly<Record<AgentCommand, Handler>> = {
     return bounded(limit + restoreGraceSeconds, "restore", restored);
   }),
   moment: handler("moment", async (options) => {
-    const { momentWish, moment } = await import("./history.ts");
-    return bounded(replaySeconds, "moment", moment(momentWish(options)));
+    const { momentRequest, moment } = await import("./history.ts");
+    return bounded(replaySeconds, "moment", moment(momentRequest(options)));
   }),
   history: handler("history", async (options) => {
     const { history } = await import("./history.ts");

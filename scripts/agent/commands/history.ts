@@ -14,13 +14,11 @@ import { mustHaveRoom, withWorkFolder } from "../adapters/volume/scratch.ts";
 import type { Workshop } from "../recovery/fromArchive.ts";
 import type { Cluster } from "../recovery/history.ts";
 import { keyChanges, type HistoryAnswer, type HistoryRequest } from "../recovery/keyChanges.ts";
-import { findMoment, type Moment, type MomentWish } from "../recovery/moment.ts";
+import { findMoment, type Moment, type MomentRequest } from "../recovery/moment.ts";
 
 /** Lists who changed which key when. */
 export async function history(request: HistoryRequest): Promise<HistoryAnswer> {
-  return withJournalOnly((bucket, cluster, workshop) =>
-    keyChanges(bucket, cluster, request, workshop),
-  );
+  return withArchive((bucket, cluster, workshop) => keyChanges(bucket, cluster, request, workshop));
 }
 
 /** What `moment` prints. */
@@ -29,7 +27,7 @@ export interface MomentAnswer extends Moment {
 }
 
 /** Reads the options of `moment`; exactly one is needed. */
-export function momentWish(given: AgentOptions<"moment">): MomentWish {
+export function momentRequest(given: AgentOptions<"moment">): MomentRequest {
   const { "before-revision": revision, at } = given;
   if (revision !== undefined && at === undefined) return { beforeRevision: Number(revision) };
   if (at !== undefined && revision === undefined) return { at: Number(at) };
@@ -37,10 +35,10 @@ export function momentWish(given: AgentOptions<"moment">): MomentWish {
 }
 
 /** Finds a moment in the log, and what a restore to it would lose. */
-export async function moment(wish: MomentWish): Promise<MomentAnswer> {
+export async function moment(options: MomentRequest): Promise<MomentAnswer> {
   const { cluster } = await thisMachine();
-  const found = await withJournalOnly((bucket, record, workshop) =>
-    findMoment(bucket, record, wish, workshop),
+  const found = await withArchive((bucket, record, workshop) =>
+    findMoment(bucket, record, options, workshop),
   );
   return { cluster, ...found };
 }
@@ -48,7 +46,7 @@ export async function moment(wish: MomentWish): Promise<MomentAnswer> {
 type Bucket = Awaited<ReturnType<typeof thisMachine>>["bucket"];
 
 /** Runs something that replays this cluster's log in the bucket. */
-async function withJournalOnly<T>(
+async function withArchive<T>(
   action: (bucket: Bucket, cluster: Cluster, workshop: Workshop) => Promise<T>,
 ): Promise<T> {
   const machine = await thisMachine();

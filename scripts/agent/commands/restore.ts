@@ -8,7 +8,7 @@ import { thisMachine, type Machine } from "../adapters/machine/desiredState.ts";
 import { withLock } from "../adapters/os/lock.ts";
 import { say } from "../adapters/os/log.ts";
 import { Refusal } from "../adapters/os/retry.ts";
-import { withJournal } from "../backup/archiveStore.ts";
+import { withArchivedLog } from "../backup/archiveStore.ts";
 import { backupFacts } from "../backup/store.ts";
 import type { Attestation } from "../cluster/memberReports.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
@@ -22,7 +22,7 @@ import { Gatherer } from "../member/observe.ts";
 import { confirmedByOthers } from "../member/peers.ts";
 
 /** The operator's choices. */
-export interface RestoreWish {
+export interface RestoreRequest {
   /** Name of the copy to begin with; without it, the newest. */
   readonly copy: string | undefined;
   /** With a backup as the copy: also restores the log after it, up to this entry. */
@@ -57,21 +57,24 @@ export interface RestoreAnswer {
  * The operator's restore. Like any roll call, it needs every member that is not fenced to stop etcd and report its data. Without the
  * cluster's name it only prints what it would do.
  */
-export async function operatorRestore(wish: RestoreWish): Promise<RestoreAnswer> {
+export async function operatorRestore(request: RestoreRequest): Promise<RestoreAnswer> {
   const machine = await thisMachine();
   const gatherer = new Gatherer(machine);
-  if (wish.confirm !== undefined && wish.confirm !== machine.cluster) {
-    throw new Refusal(`this is the cluster ${machine.cluster}, not ${wish.confirm}`);
+  if (request.confirm !== undefined && request.confirm !== machine.cluster) {
+    throw new Refusal(`this is the cluster ${machine.cluster}, not ${request.confirm}`);
   }
-  const end = performance.now() + wish.timeoutSeconds * 1000;
+  const end = performance.now() + request.timeoutSeconds * 1000;
   for (;;) {
-    const answer = await withLock(() => attempt(machine, gatherer, wish), wish.timeoutSeconds);
+    const answer = await withLock(
+      () => attempt(machine, gatherer, request),
+      request.timeoutSeconds,
+    );
     if (answer !== "waiting") {
       return answer;
     }
     if (performance.now() > end) {
       throw new Error(
-        `not all members answered the roll call within ${wish.timeoutSeconds} s; fence those that cannot, or try again`,
+        `not all members answered the roll call within ${request.timeoutSeconds} s; fence those that cannot, or try again`,
       );
     }
     await sleep(1000);
@@ -81,7 +84,7 @@ export async function operatorRestore(wish: RestoreWish): Promise<RestoreAnswer>
 async function attempt(
   machine: Machine,
   gatherer: Gatherer,
-  wish: RestoreWish,
+  request: RestoreRequest,
 ): Promise<RestoreAnswer | "waiting"> {
   const gathered = await gatherer.gather(await gatherer.basis());
   const { facts, desired, live } = gathered;
@@ -99,11 +102,11 @@ async function attempt(
     machine,
     desired,
     facts,
-    memory: gatherer.memory,
+    processState: gatherer.processState,
     status: live.status,
   };
-  const answer = await describe(context, record, wish);
-  if (wish.confirm === undefined) {
+  const answer = await describe(context, record, request);
+  if (request.confirm === undefined) {
     return answer;
   }
   if (record.phase === "open") {
@@ -115,7 +118,7 @@ async function attempt(
     say(`waiting for ${answer.unaccounted.join(", ")} to attest epoch ${record.epoch}`);
     return "waiting";
   }
-  return begin(context, record, answer, wish.copy !== undefined);
+  return begin(context, record, answer, request.copy !== undefined);
 }
 
 /** A member that waits for its volume has not read the other members' state, because it does not need that to serve. */
@@ -150,7 +153,7 @@ export async function begin(
   const rolled = { ...context, facts: { ...context.facts, roll } };
   const outcome = await propose(rolled, record, chosen.source, acceptDamage);
   if (outcome === "unusable") {
-    const refusal = context.memory.notRecoverable.get(record.epoch);
+    const refusal = context.processState.notRecoverable.get(record.epoch);
     throw new Error(
       `${chosen.name} cannot be restored${refusal === undefined ? "" : `: ${refusal}`}`,
     );
@@ -164,20 +167,21 @@ export async function begin(
 }
 
 async function describe(
-  { machine, facts, memory }: Context,
+  { machine, facts, processState }: Context,
   record: ClusterRecord,
-  wish: RestoreWish,
+  request: RestoreRequest,
 ): Promise<RestoreAnswer> {
   const attestations =
     record.phase === "rollCall" ? await readAttestations(machine.bucket, record, record.epoch) : [];
   const known = await backupFacts(machine.bucket, record.generation);
-  const backups = await withJournal(machine.bucket, known, memory.unreadable, record);
+  const backups = await withArchivedLog(machine.bucket, known, processState.unreadable, record);
   const all = copies(record, { ...facts.roll, attestations, backups });
-  const named = wish.copy === undefined ? all[0] : all.find(({ name }) => name === wish.copy);
-  if (wish.copy !== undefined && named === undefined) {
-    throw new Refusal(`there is no copy ${wish.copy}`);
+  const named = request.copy === undefined ? all[0] : all.find(({ name }) => name === request.copy);
+  if (request.copy !== undefined && named === undefined) {
+    throw new Refusal(`there is no copy ${request.copy}`);
   }
-  const chosen = named && wish.cut ? await cutAt(machine.bucket, record, named, wish.cut) : named;
+  const chosen =
+    named && request.cut ? await cutAt(machine.bucket, record, named, request.cut) : named;
   return {
     cluster: machine.cluster,
     generation: record.generation,
@@ -188,7 +192,7 @@ async function describe(
       .map(({ name }) => name)
       .filter(
         (name) =>
-          !wish.fenced.includes(name) && !attestations.some(({ member }) => member === name),
+          !request.fenced.includes(name) && !attestations.some(({ member }) => member === name),
       ),
     candidates: all,
     chosen,

@@ -40,7 +40,7 @@ export interface BackupSituation {
   readonly own: { readonly at: number; readonly generation: number } | undefined;
   /** When this member became leader or follower. */
   readonly since: number;
-  /** Sizes of the log since the newest backup and of the database; absent without a journal. */
+  /** Sizes of the log since the newest backup and of the database; absent without a log archive. */
   readonly log?: { readonly bytes: number; readonly dbBytes: number } | undefined;
   /** Whether the log in the bucket has a gap that no backup covers. */
   readonly hasLogGap?: boolean;

@@ -2,7 +2,7 @@
 
 import type { Attestation, Report } from "../cluster/memberReports.ts";
 import type { Disk } from "../cluster/volumeMarker.ts";
-import type { JournalObject } from "../cluster/archiveKey.ts";
+import type { ArchiveObject } from "../cluster/archiveKey.ts";
 import type { Rank } from "../cluster/logPosition.ts";
 import type { ClusterRecord, RecordView } from "../cluster/record.ts";
 
@@ -72,7 +72,7 @@ export interface BackupFact {
   readonly sha256: string;
   readonly rank: Rank;
   /** The log in the bucket that follows it; set only for the newest backup, and for the newest one that a leader took. */
-  readonly journal?: readonly JournalObject[];
+  readonly journal?: readonly ArchiveObject[];
   /** Whether more than half of the members report that a leader took it; set together with `journal`. */
   readonly byLeader?: boolean;
   /** Set for the source of a generation instead of a backup. It counts only together with the log that follows it. */

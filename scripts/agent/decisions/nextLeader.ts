@@ -13,8 +13,8 @@ export function nextLeader(
 ): string | undefined {
   const turns = roster.map(({ name }) => name).sort(byNumber);
   const own = turns.indexOf(member);
-  const wish = [...turns.slice(0, own).reverse(), ...turns.slice(own + 1).reverse()];
-  const able = wish.flatMap((name) => {
+  const preferred = [...turns.slice(0, own).reverse(), ...turns.slice(own + 1).reverse()];
+  const able = preferred.flatMap((name) => {
     const leaving = roster.find((each) => each.name === name)?.leaving === true;
     const listed = members.find((each) => each.name === name && !each.isLearner);
     return leaving || listed === undefined ? [] : [listed.id];

@@ -49,13 +49,14 @@ const changedShare = 0.01;
 
 /**
  * Whether to defragment a full member, which serves no requests meanwhile.
- * @param inVain what it held after a defragmentation that left it full
+ * @param timeoutMessage what it held after a defragmentation that left it full
  */
-export function mayHelp(now: Contents, inVain: Contents | undefined): boolean {
+export function mayHelp(now: Contents, timeoutMessage: Contents | undefined): boolean {
   return (
-    inVain === undefined ||
+    timeoutMessage === undefined ||
     (["dbBytes", "inUseBytes", "keys"] as const).some(
-      (figure) => Math.abs(now[figure] - inVain[figure]) > changedShare * inVain[figure],
+      (figure) =>
+        Math.abs(now[figure] - timeoutMessage[figure]) > changedShare * timeoutMessage[figure],
     )
   );
 }

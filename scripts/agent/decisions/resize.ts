@@ -60,7 +60,7 @@ const refuse = (name: ResizeRefusal, reason: string): ResizeStep => ({
 /** Decides the next step. The newest members leave first; missing members are added in the configured order. */
 export function resizeStep(facts: ResizeFacts): ResizeStep {
   return (
-    obstacle(facts) ??
+    blocker(facts) ??
     stray(facts) ??
     removal(facts) ??
     growth(facts) ??
@@ -68,7 +68,7 @@ export function resizeStep(facts: ResizeFacts): ResizeStep {
   );
 }
 
-function obstacle({ record, generation, desired, members }: ResizeFacts): ResizeStep | undefined {
+function blocker({ record, generation, desired, members }: ResizeFacts): ResizeStep | undefined {
   if (record.phase !== "open") {
     return refuse("rollCall", `a roll call is under way (epoch ${record.epoch})`);
   }

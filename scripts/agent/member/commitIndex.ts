@@ -12,7 +12,7 @@ import { paths } from "../adapters/os/paths.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
 import type { Reached, Report } from "../cluster/memberReports.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
-import type { Memory } from "../recovery/context.ts";
+import type { ProcessState } from "../recovery/context.ts";
 import { ownReport } from "../recovery/rollCall.ts";
 
 /** Milliseconds after which a committed entry is assumed to be on this member's disk. */
@@ -72,12 +72,12 @@ export interface Progress {
 /** Reports now and then how far the log has come, while the member has nothing else to report. */
 export class CommitReporter {
   readonly #store: ObjectStore;
-  readonly #memory: Memory;
+  readonly #processState: ProcessState;
   #saidAt = -Infinity;
 
-  constructor(store: ObjectStore, memory: Memory) {
+  constructor(store: ObjectStore, processState: ProcessState) {
     this.#store = store;
-    this.#memory = memory;
+    this.#processState = processState;
   }
 
   /** Reports for an etcd that runs well. A failure is retried later, because etcd does not depend on the report. */
@@ -89,7 +89,7 @@ export class CommitReporter {
     const { member, volumeId, instanceId } = self;
     const { clusterUid, epoch } = record;
     try {
-      const before = await ownReport(this.#store, this.#memory, member, clusterUid);
+      const before = await ownReport(this.#store, this.#processState, member, clusterUid);
       const known = before?.reached;
       if (known?.id === reached.id && known.index >= reached.index) {
         return;
@@ -105,7 +105,7 @@ export class CommitReporter {
         reached,
       };
       await putReport(this.#store, report);
-      this.#memory.report = report;
+      this.#processState.report = report;
     } catch (error) {
       say(`cannot report to the bucket how far the log has come: ${reasonOf(error)}`);
     }

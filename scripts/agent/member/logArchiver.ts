@@ -1,4 +1,4 @@
-/** Reports this member's leader, and runs the journal while it leads. */
+/** Reports this member's leader, and runs the log archive while it leads. */
 
 import { rename, rm, utimes, writeFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,7 +10,7 @@ import { readGoodRecord } from "../adapters/machine/goodRecord.ts";
 import { withLock } from "../adapters/os/lock.ts";
 import { reasonOf, say } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
-import type { JournalTask } from "../backup/archiveUpload.ts";
+import type { ArchiveTask } from "../backup/archiveUpload.ts";
 import { leaderKey } from "../cluster/leaders.ts";
 import { namedEntries, type MemberStatus } from "../cluster/memberList.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
@@ -25,11 +25,11 @@ const sessionMs = 600_000;
 const askMs = 3000;
 
 /** Uploads the log of this machine's etcd while it leads, if `backup.journalSeconds` is set. Runs beside the agent's rounds and never throws. */
-export class JournalWriter {
+export class LogArchiver {
   readonly #machine: Machine;
   #config: MemberConfig | undefined;
   #runs = false;
-  #said = "";
+  #reported = "";
   /** The term and leader that were last named in the bucket. */
   #named = "";
 
@@ -53,11 +53,11 @@ export class JournalWriter {
       if (address === undefined || seconds === undefined) break;
       try {
         await throughEndpoint(address, askMs, (etcd) => this.#session(etcd, seconds));
-        this.#said = "";
+        this.#reported = "";
       } catch (error) {
         const words = `the log does not reach the bucket: ${reasonOf(error)}`;
-        if (words !== this.#said) say(words);
-        this.#said = words;
+        if (words !== this.#reported) say(words);
+        this.#reported = words;
       }
       await sleep(lookMs);
     }
@@ -101,13 +101,13 @@ export class JournalWriter {
    */
   async #upload(
     etcd: EtcdEndpoint,
-    how: Pick<JournalTask, "status" | "seconds" | "signal">,
+    how: Pick<ArchiveTask, "status" | "seconds" | "signal">,
   ): Promise<void> {
     // Loaded only when needed, to keep the agent small.
-    const { keepJournal } = await import("../backup/archiveUpload.ts");
+    const { archiveLog } = await import("../backup/archiveUpload.ts");
     const write = async (): Promise<void> => {
       const { generation, roster } = await this.#mayUpload(etcd);
-      await keepJournal({
+      await archiveLog({
         ...how,
         generation,
         say,
@@ -118,8 +118,8 @@ export class JournalWriter {
         reached: (at) => stamp(paths.journal, at),
         gap: (since) =>
           since === undefined
-            ? rm(paths.journalGap, { force: true })
-            : stamp(paths.journalGap, since),
+            ? rm(paths.archiveGap, { force: true })
+            : stamp(paths.archiveGap, since),
       });
     };
     await withLock(write, askMs / 1000, paths.uploadLock, "shared");

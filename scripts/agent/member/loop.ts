@@ -21,7 +21,7 @@ import type { Action } from "../decisions/facts.ts";
 import { nextAction } from "../decisions/nextAction.ts";
 import { askToLeave, leave, leaving } from "../rollout/replaceMachine.ts";
 import { CommitKeeper, CommitReporter } from "./commitIndex.ts";
-import { JournalWriter } from "./logArchiver.ts";
+import { LogArchiver } from "./logArchiver.ts";
 import { watch } from "./upkeepTimer.ts";
 import { heed } from "./notices.ts";
 import { Gatherer, type Gathered } from "./observe.ts";
@@ -85,7 +85,7 @@ class Agent {
   readonly #gatherer: Gatherer;
   readonly #commits = new CommitKeeper();
   readonly #reach: CommitReporter;
-  readonly #journal: JournalWriter;
+  readonly #journal: LogArchiver;
   #sshIsOpen = false;
   #watches = false;
   #hasActed = false;
@@ -93,8 +93,8 @@ class Agent {
   constructor(machine: Machine) {
     this.#machine = machine;
     this.#gatherer = new Gatherer(machine);
-    this.#journal = new JournalWriter(machine);
-    this.#reach = new CommitReporter(machine.bucket, this.#gatherer.memory);
+    this.#journal = new LogArchiver(machine);
+    this.#reach = new CommitReporter(machine.bucket, this.#gatherer.processState);
   }
 
   /** Whether this process has done more than observe. */
@@ -129,7 +129,7 @@ class Agent {
     }
     await runAction(action, {
       machine: this.#machine,
-      memory: this.#gatherer.memory,
+      processState: this.#gatherer.processState,
       status: live.status,
       desired,
       facts,

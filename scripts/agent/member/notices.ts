@@ -33,19 +33,19 @@ const turnSeconds = 60;
 export async function heed(machine: Machine): Promise<never> {
   const isSpot = memoized(isSpotMachine);
   const listener = new Listener(machine);
-  let said = "";
+  let output = "";
   for (;;) {
     let spot = false;
     try {
       spot = await isSpot();
       await listener.react(reactionTo(await notices(spot), Date.now()));
-      said = "";
+      output = "";
     } catch (error) {
       const words = `cannot read AWS's notices for this machine, or act on them: ${reasonOf(error)}`;
-      if (words !== said) {
+      if (words !== output) {
         say(words);
       }
-      said = words;
+      output = words;
     }
     await sleep(spot ? spotMs : calmMs);
   }

@@ -20,13 +20,13 @@ import {
   restartsBeforeLooking,
 } from "../adapters/volume/corruption.ts";
 import { inspect, volumeInUse } from "../adapters/volume/device.ts";
-import { withJournal } from "../backup/archiveStore.ts";
+import { withArchivedLog } from "../backup/archiveStore.ts";
 import { backupFacts } from "../backup/store.ts";
 import type { Reached } from "../cluster/memberReports.ts";
 import type { RecordView } from "../cluster/record.ts";
 import type { Disk } from "../cluster/volumeMarker.ts";
 import type { Facts, Self } from "../decisions/facts.ts";
-import { Memory } from "../recovery/context.ts";
+import { ProcessState } from "../recovery/context.ts";
 import { RollObserver } from "../recovery/observe.ts";
 import { ownReport } from "../recovery/rollCall.ts";
 import { GoodRecord } from "./goodRecord.ts";
@@ -56,7 +56,7 @@ export interface Gathered {
 
 /** Gathers the facts for one decision. Its only effects are attaching and mounting the volume, and fetching keys. */
 export class Gatherer {
-  readonly memory = new Memory();
+  readonly processState = new ProcessState();
   readonly #machine: Machine;
   readonly #instanceId = memoized(askInstanceId);
   readonly #log = new Log();
@@ -80,11 +80,11 @@ export class Gatherer {
   constructor(machine: Machine) {
     this.#machine = machine;
     this.#volumes = new VolumeFinder(machine.clients);
-    this.#rolls = new RollObserver(machine.bucket, this.memory, async (record) => {
+    this.#rolls = new RollObserver(machine.bucket, this.processState, async (record) => {
       // Also read when the journal is turned off, because it may still be newer than the backups, and all members have to choose the same
       // copy.
       const backups = await backupFacts(machine.bucket);
-      return withJournal(machine.bucket, backups, this.memory.unreadable, record);
+      return withArchivedLog(machine.bucket, backups, this.processState.unreadable, record);
     });
   }
 
@@ -123,7 +123,7 @@ export class Gatherer {
       record,
       service,
       running,
-      unreadable: [...this.memory.unreadable],
+      unreadable: [...this.processState.unreadable],
       log: this.#log,
     });
     this.#hadQuorum = running && live.facts.quorum;
@@ -255,7 +255,7 @@ export class Gatherer {
       return undefined;
     }
     const { clusterUid } = record.record;
-    return (await ownReport(this.#machine.bucket, this.memory, member, clusterUid))?.reached;
+    return (await ownReport(this.#machine.bucket, this.processState, member, clusterUid))?.reached;
   }
 
   async #findDamage(

@@ -14,7 +14,7 @@ export interface Context {
   readonly machine: Machine;
   readonly desired: Desired;
   readonly facts: Facts;
-  readonly memory: Memory;
+  readonly processState: ProcessState;
   /** The status of this machine's etcd, when it answered. */
   readonly status: MemberStatus | undefined;
 }
@@ -51,7 +51,7 @@ export async function putRecord(
 }
 
 /** What this process has found out at some cost. Safety does not depend on it: a new process starts without it. */
-export class Memory {
+export class ProcessState {
   /** SHA-256 of backups and sources that were fetched completely and are not what they claim to be. */
   readonly unreadable = new Set<string>();
   /** Why this member's own copies could not be recovered, by epoch. */

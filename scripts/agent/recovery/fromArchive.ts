@@ -1,4 +1,4 @@
-/** Turns a backup and the journal into a generation's source. */
+/** Turns a backup and the log archive into a generation's source. */
 
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -27,7 +27,7 @@ export interface Workshop {
  *
  * @returns no file if the log ends before `upTo`, because then another copy may be newer
  */
-export async function recoverFromJournal(
+export async function recoverFromArchive(
   bucket: Bucket,
   backup: BackupFact,
   upTo: Rank,

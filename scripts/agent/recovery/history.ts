@@ -5,15 +5,15 @@ import { rm } from "node:fs/promises";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { revisionsAfter } from "../adapters/datadir/revisions.ts";
 import { requestOf, withoutRequest } from "../adapters/datadir/wal/request.ts";
-import { leadersOf, listJournal, type JournalListing } from "../backup/archiveStore.ts";
+import { leadersOf, listArchive, type ArchiveListing } from "../backup/archiveStore.ts";
 import { newestRestorable } from "../backup/store.ts";
 import type { Backup } from "../cluster/backupKey.ts";
 import { commitTimes, unbrokenLog, writtenByLeaders } from "../cluster/logArchive.ts";
-import type { JournalObject } from "../cluster/archiveKey.ts";
+import type { ArchiveObject } from "../cluster/archiveKey.ts";
 import { placeRevisions, type PlacedRevision, type Request } from "../cluster/keyHistory.ts";
 import type { Rank } from "../cluster/logPosition.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
-import { recoverFromJournal, type Workshop } from "./fromArchive.ts";
+import { recoverFromArchive, type Workshop } from "./fromArchive.ts";
 
 /** The part of the record that decides which log is used. */
 export type Cluster = Pick<ClusterRecord, "generation" | "roster">;
@@ -27,12 +27,12 @@ export async function listLeadersLog(
   bucket: Pick<Bucket, "keys" | "list">,
   { roster }: Pick<Cluster, "roster">,
   after: Rank,
-  isPast: (object: JournalObject) => boolean = () => false,
-): Promise<JournalListing> {
+  isPast: (object: ArchiveObject) => boolean = () => false,
+): Promise<ArchiveListing> {
   const names = roster.map(({ name }) => name);
   const leaders = await leadersOf(bucket, after.generation, names);
   const members = [...new Set(leaders.values())];
-  const listing = await listJournal(bucket, after, { members, copy: "recent", isPast });
+  const listing = await listArchive(bucket, after, { members, copy: "recent", isPast });
   return { ...listing, objects: writtenByLeaders(listing.objects, leaders) };
 }
 
@@ -42,13 +42,13 @@ export async function leadersLog(
   cluster: Pick<Cluster, "roster">,
   after: Rank,
   upTo = Infinity,
-): Promise<readonly JournalObject[]> {
+): Promise<readonly ArchiveObject[]> {
   return (await listLeadersLog(bucket, cluster, after, ({ first }) => first > upTo)).objects;
 }
 
 /** A backup, and the part of the log after it that is to be read. */
 export interface LogWindow {
-  readonly backup: Backup & { readonly journal: readonly JournalObject[] };
+  readonly backup: Backup & { readonly journal: readonly ArchiveObject[] };
   /** The last entry to read, if the log reaches that far. */
   readonly upTo: number;
   /** Whether the log after `backup.journal` could not be listed. */
@@ -62,7 +62,7 @@ export async function windowUpTo(
   backup: Backup,
   upTo: number,
 ): Promise<LogWindow> {
-  const isPast = ({ first }: JournalObject): boolean => first > upTo;
+  const isPast = ({ first }: ArchiveObject): boolean => first > upTo;
   const { objects, isTruncated } = await listLeadersLog(bucket, cluster, backup.rank, isPast);
   return { backup: { ...backup, journal: objects }, upTo, isTruncated };
 }
@@ -96,7 +96,7 @@ export async function readHistory(
   const listed = unbrokenLog(backup.rank, backup.journal);
   const isPartial = (end: Rank): boolean =>
     isTruncated || listed.gap !== undefined || listed.end.index > end.index;
-  const { end, recovered } = await recoverFromJournal(bucket, backup, backup.rank, workshop, {
+  const { end, recovered } = await recoverFromArchive(bucket, backup, backup.rank, workshop, {
     upTo: Math.min(upTo, listed.end.index),
     acceptsShortLog: true,
     each: (entry, { committedAt }) => {

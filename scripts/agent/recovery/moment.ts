@@ -7,10 +7,10 @@ import { Refusal } from "../adapters/os/retry.ts";
 import { listBackups } from "../backup/store.ts";
 import { isTakenBefore, type Backup } from "../cluster/backupKey.ts";
 import { commitTimes, endWithin, unbrokenLog } from "../cluster/logArchive.ts";
-import type { JournalObject } from "../cluster/archiveKey.ts";
+import type { ArchiveObject } from "../cluster/archiveKey.ts";
 import type { PlacedRevision } from "../cluster/keyHistory.ts";
 import { compareRanks, type Rank } from "../cluster/logPosition.ts";
-import { recoverFromJournal, type Workshop } from "./fromArchive.ts";
+import { recoverFromArchive, type Workshop } from "./fromArchive.ts";
 import {
   afterUsableBackup,
   leadersLog,
@@ -22,7 +22,7 @@ import {
 } from "./history.ts";
 
 /** Where to go back to: the state just before a revision, or the last one known to be committed at a time, in milliseconds since 1970. */
-export type MomentWish = { readonly beforeRevision: number } | { readonly at: number };
+export type MomentRequest = { readonly beforeRevision: number } | { readonly at: number };
 
 /** A moment in the log, and what a restore to it loses. */
 export interface Moment {
@@ -71,17 +71,17 @@ interface Found {
 export async function findMoment(
   bucket: Bucket,
   cluster: Cluster,
-  wish: MomentWish,
+  request: MomentRequest,
   workshop: Workshop,
 ): Promise<Moment> {
   const isBefore = (backup: Backup): boolean =>
-    "at" in wish ? isTakenBefore(backup, wish.at) : backup.revision < wish.beforeRevision;
+    "at" in request ? isTakenBefore(backup, request.at) : backup.revision < request.beforeRevision;
   const backups = await listBackups(bucket, cluster.generation);
   const search = { bucket, cluster, backups, workshop };
   const found = await afterUsableBackup(backups.filter(isBefore), workshop, (backup) =>
-    "at" in wish
-      ? findTime(search, backup, wish.at)
-      : findRevision(search, backup, wish.beforeRevision),
+    "at" in request
+      ? findTime(search, backup, request.at)
+      : findRevision(search, backup, request.beforeRevision),
   );
   if (found === undefined) throw new Refusal("the bucket has no usable backup from before that");
   const { history, upTo } = found;
@@ -119,7 +119,7 @@ async function findTime(search: Search, named: Backup, at: number): Promise<Foun
   if (cluster.generation > named.rank.generation) {
     await refuseLaterGeneration(bucket, cluster, named, at);
   }
-  const isPast = ({ committedAt }: JournalObject): boolean =>
+  const isPast = ({ committedAt }: ArchiveObject): boolean =>
     committedAt > at + 1000 * lookAhead.objects;
   const { objects, isTruncated } = await listLeadersLog(bucket, cluster, named.rank, isPast);
   const backup = { ...named, journal: objects };
@@ -139,7 +139,7 @@ async function findRevision(search: Search, backup: Backup, revision: number): P
   const limit = after?.rank.index ?? Infinity;
   for (let entries = Math.ceil(1.25 * (revision - backup.revision)); ; entries *= 2) {
     const upTo = Math.min(index + entries, limit);
-    const isPast = ({ first }: JournalObject): boolean => first > upTo + lookAhead.objects;
+    const isPast = ({ first }: ArchiveObject): boolean => first > upTo + lookAhead.objects;
     const { objects, isTruncated } = await listLeadersLog(bucket, cluster, backup.rank, isPast);
     const window = readingAhead({ backup: { ...backup, journal: objects }, upTo, isTruncated });
     const history = await readHistory(bucket, window, workshop);
@@ -234,7 +234,7 @@ async function revisionOf(
   backup: History["backup"],
   upTo: number,
 ): Promise<number> {
-  const { recovered } = await recoverFromJournal(bucket, backup, backup.rank, workshop, { upTo });
+  const { recovered } = await recoverFromArchive(bucket, backup, backup.rank, workshop, { upTo });
   if (recovered === undefined) throw new Error(`${backup.key} was not read`);
   await rm(recovered.file);
   return Number(recovered.revision);

@@ -5,7 +5,7 @@ import { rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 
 import { storage } from "../../../components/contract/storage.ts";
-import { insist } from "../adapters/aws/throttling.ts";
+import { retryWhileThrottled } from "../adapters/aws/throttling.ts";
 import { WrongContent } from "../adapters/aws/objectStore.ts";
 import { lastKeyRevision } from "../adapters/datadir/database.ts";
 import { restoreSnapshot } from "../adapters/etcd/snapshot.ts";
@@ -22,7 +22,7 @@ import { nextGeneration, type NextSource } from "../cluster/recordChanges.ts";
 import type { Source } from "../decisions/facts.ts";
 import { revisionBump, type Evidence } from "../decisions/revisionBump.ts";
 import { putRecord, type Context } from "./context.ts";
-import { recoverFromJournal } from "./fromArchive.ts";
+import { recoverFromArchive } from "./fromArchive.ts";
 import { atWork } from "./rollCall.ts";
 import { recoverSurvivor, SurvivorRefusal } from "./snapshotFromWal.ts";
 
@@ -104,12 +104,12 @@ async function prepare(
       if (error instanceof WrongContent && source.kind !== "own") {
         const { sha256 } = source.kind === "backup" ? source.backup : source;
         say(`this copy cannot be used: ${error.message}`);
-        context.memory.unreadable.add(sha256);
+        context.processState.unreadable.add(sha256);
         return undefined;
       }
       if (error instanceof SurvivorRefusal) {
         say(`this member's copy cannot be recovered: ${error.message}`);
-        context.memory.notRecoverable.set(record.epoch, `${error.reason}: ${error.message}`);
+        context.processState.notRecoverable.set(record.epoch, `${error.reason}: ${error.message}`);
         return undefined;
       }
       throw error;
@@ -161,7 +161,7 @@ async function withLog(
   folder: string,
 ): Promise<Proven | undefined> {
   const { end, unreadable, recovered } = await step("propose:recover", () =>
-    recoverFromJournal(
+    recoverFromArchive(
       context.machine.bucket,
       backup,
       upTo,
@@ -169,7 +169,7 @@ async function withLog(
       cut === undefined ? {} : { upTo: cut.index },
     ),
   );
-  for (const sha256 of unreadable) context.memory.unreadable.add(sha256);
+  for (const sha256 of unreadable) context.processState.unreadable.add(sha256);
   if (cut !== undefined && recovered !== undefined && Number(recovered.revision) !== cut.revision) {
     throw new Error(
       `the log up to entry ${cut.index} leads to revision ${recovered.revision}, not ${cut.revision}: nothing was restored`,
@@ -189,7 +189,7 @@ async function stored(
   // Frees the space that the fetched file needs.
   await rm(file);
   // A failure here would repeat the replay and the upload.
-  return insist(() => proven(context, named, folder));
+  return retryWhileThrottled(() => proven(context, named, folder));
 }
 
 /**
@@ -204,7 +204,7 @@ async function put({ machine }: Context, file: string, sha256: string): Promise<
   const isThere = async (): Promise<boolean> =>
     (await bucket.head(key)).bytes === (await stat(file)).size &&
     (await bucket.hashOf(key)) === sha256;
-  if ((await upload(key)) === "done" || (await insist(isThere))) {
+  if ((await upload(key)) === "done" || (await retryWhileThrottled(isThere))) {
     return key;
   }
   const other = sourceKey(randomBytes(32).toString("hex"));

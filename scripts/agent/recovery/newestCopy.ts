@@ -5,13 +5,13 @@ import { join } from "node:path";
 import { WrongContent } from "../adapters/aws/objectStore.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { Refusal } from "../adapters/os/retry.ts";
-import { journalBehind, leadersOf, withJournal } from "../backup/archiveStore.ts";
+import { archiveAfter, leadersOf, withArchivedLog } from "../backup/archiveStore.ts";
 import { backupFacts, fetchBackup, fetchVerified } from "../backup/store.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
-import type { JournalObject } from "../cluster/archiveKey.ts";
+import type { ArchiveObject } from "../cluster/archiveKey.ts";
 import type { BackupFact, Source } from "../decisions/facts.ts";
 import { copies } from "../decisions/restoreSources.ts";
-import { recoverFromJournal, type Workshop } from "./fromArchive.ts";
+import { recoverFromArchive, type Workshop } from "./fromArchive.ts";
 
 /** A snapshot in the work folder. */
 export interface Snapshot {
@@ -49,7 +49,7 @@ export async function newestCopy(
 }
 
 /**
- * Like `withJournal`, but includes the terms before the first one with a reported leader. Members report the leader once a term, and S3 copies to
+ * Like `withArchivedLog`, but includes the terms before the first one with a reported leader. Members report the leader once a term, and S3 copies to
  * another region only what is written after the copy was set up.
  */
 async function withWholeLog(
@@ -61,9 +61,9 @@ async function withWholeLog(
   const names = record.roster.map(({ name }) => name);
   const leaders = await leadersOf(bucket, record.generation, names);
   const firstReported = Math.min(...leaders.keys());
-  const unreported = async ({ rank }: BackupFact): Promise<JournalObject[]> =>
-    (await journalBehind(bucket, rank)).filter(({ rank: { term } }) => term < firstReported);
-  const backups = await withJournal(bucket, known, unreadable, record);
+  const unreported = async ({ rank }: BackupFact): Promise<ArchiveObject[]> =>
+    (await archiveAfter(bucket, rank)).filter(({ rank: { term } }) => term < firstReported);
+  const backups = await withArchivedLog(bucket, known, unreadable, record);
   return Promise.all(
     backups.map(async (backup) =>
       backup.journal === undefined
@@ -89,7 +89,7 @@ async function fetched(
   const file = join(folder, "copy.db");
   try {
     if (source.kind === "backup" && source.upTo !== undefined) {
-      const result = await recoverFromJournal(bucket, source.backup, source.upTo, workshop);
+      const result = await recoverFromArchive(bucket, source.backup, source.upTo, workshop);
       for (const each of result.unreadable) unreadable.add(each);
       return result.recovered;
     }

@@ -5,7 +5,7 @@ import { readAttestations, readReports } from "../adapters/aws/reportStore.ts";
 import type { Report } from "../cluster/memberReports.ts";
 import type { ClusterRecord, RecordView } from "../cluster/record.ts";
 import type { BackupFact, Live, Roll, Self } from "../decisions/facts.ts";
-import type { Memory } from "./context.ts";
+import type { ProcessState } from "./context.ts";
 import { ownReport } from "./rollCall.ts";
 
 const nothing = { reports: [], attestations: [], previous: [], backups: [] } as const;
@@ -13,7 +13,7 @@ const nothing = { reports: [], attestations: [], previous: [], backups: [] } as 
 /** Reads the members' reports from the bucket when a decision needs them, and notices when nothing new arrives any more. */
 export class RollObserver {
   readonly #store: ObjectStore;
-  readonly #memory: Memory;
+  readonly #processState: ProcessState;
   readonly #backups: (record: ClusterRecord) => Promise<BackupFact[]>;
   /** The reports at the last news, and the longest time that a member had been at work by then. */
   #progress: { readonly seen: string; readonly atWork: number; readonly since: number } | undefined;
@@ -21,11 +21,11 @@ export class RollObserver {
   /** `backups`: all, of any generation. */
   constructor(
     store: ObjectStore,
-    memory: Memory,
+    processState: ProcessState,
     backups: (record: ClusterRecord) => Promise<BackupFact[]>,
   ) {
     this.#store = store;
-    this.#memory = memory;
+    this.#processState = processState;
     this.#backups = backups;
   }
 
@@ -33,10 +33,10 @@ export class RollObserver {
   async look(self: Self, view: RecordView, live: Live): Promise<Roll> {
     const found = view.kind === "present" ? await this.#read(self, view.record, live) : nothing;
     const epoch = view.kind === "present" ? view.record.epoch : 0;
-    const notRecoverable = this.#memory.notRecoverable.get(epoch);
+    const notRecoverable = this.#processState.notRecoverable.get(epoch);
     return {
       ...found,
-      unreadable: [...this.#memory.unreadable],
+      unreadable: [...this.#processState.unreadable],
       ...(notRecoverable === undefined ? {} : { notRecoverable }),
       stalledSeconds: this.#stalled(epoch, found),
     };
@@ -67,7 +67,7 @@ export class RollObserver {
 
   /** This member may have to withdraw its own report. */
   async #ownReport(member: string, record: ClusterRecord): Promise<Report[]> {
-    const report = await ownReport(this.#store, this.#memory, member, record.clusterUid);
+    const report = await ownReport(this.#store, this.#processState, member, record.clusterUid);
     return report === undefined ? [] : [report];
   }
 

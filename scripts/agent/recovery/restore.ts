@@ -91,7 +91,7 @@ async function fetchAndRestore(context: Context, record: ClusterRecord): Promise
     } catch (error) {
       if (error instanceof WrongContent) {
         say(`cannot use the record's source: ${error.message}`);
-        context.memory.unreadable.add(source.sha256);
+        context.processState.unreadable.add(source.sha256);
         return false;
       }
       throw error;

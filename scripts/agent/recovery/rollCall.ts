@@ -8,7 +8,7 @@ import type { Report } from "../cluster/memberReports.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
 import { withCorrected, withRollCalled, withRollClosed } from "../cluster/recordChanges.ts";
 import type { Action } from "../decisions/facts.ts";
-import { putRecord, type Context, type Memory } from "./context.ts";
+import { putRecord, type Context, type ProcessState } from "./context.ts";
 
 /** SHA-256 of the record's source, if this member fetched it and found something else. */
 export function unreadableSource(
@@ -32,7 +32,7 @@ export async function report(
   const commit = holds === "data" ? context.status?.raftIndex : undefined;
   const { bucket } = context.machine;
   // The report is replaced, so it has to repeat what the last one said.
-  const reached = (await ownReport(bucket, context.memory, member, clusterUid))?.reached;
+  const reached = (await ownReport(bucket, context.processState, member, clusterUid))?.reached;
   const content: Report = {
     schema: 1,
     clusterUid,
@@ -47,7 +47,7 @@ export async function report(
     ...(atWork === undefined ? {} : { atWork }),
   };
   await step("report:put", () => putReport(bucket, content));
-  context.memory.report = content;
+  context.processState.report = content;
 }
 
 /**
@@ -105,12 +105,12 @@ export async function correctRecord(
 /** This member's last report: read once, then remembered, because no other member writes it. */
 export async function ownReport(
   store: ObjectStore,
-  memory: Memory,
+  processState: ProcessState,
   member: string,
   clusterUid: string,
 ): Promise<Report | undefined> {
-  if (memory.report === undefined) {
-    memory.report = (await readReport(store, member, clusterUid)) ?? null;
+  if (processState.report === undefined) {
+    processState.report = (await readReport(store, member, clusterUid)) ?? null;
   }
-  return memory.report ?? undefined;
+  return processState.report ?? undefined;
 }

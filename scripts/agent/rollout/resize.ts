@@ -46,7 +46,7 @@ interface Gathered {
 }
 
 /** Milliseconds to wait for an unhealthy member before the change is refused: it may be an election or a late answer. */
-const patienceMs = 30_000;
+const timeoutMs = 30_000;
 
 /**
  * Changes the cluster's members step by step, from a member that stays. A backup is taken before the first change. After an interruption it
@@ -65,15 +65,15 @@ export async function resize(
   }
   const end = performance.now() + timeoutSeconds * 1000;
   const attempt = new Attempt(machine, desired);
-  let said = "";
+  let output = "";
   for (;;) {
     const seen = await attempt.next(timeoutSeconds);
     if ("resized" in seen) {
       return seen.resized;
     }
-    if (seen.words !== said) {
-      said = seen.words;
-      say(said);
+    if (seen.words !== output) {
+      output = seen.words;
+      say(output);
     }
     if (performance.now() > end) {
       throw new Error(`the cluster was not resized within ${timeoutSeconds} s: ${seen.words}`);
@@ -149,7 +149,7 @@ class Attempt {
 
   #refused({ name, reason }: Extract<ResizeStep, { kind: "refuse" }>): string {
     this.#unwellSince ??= performance.now();
-    if (name !== "unhealthy" || performance.now() - this.#unwellSince > patienceMs) {
+    if (name !== "unhealthy" || performance.now() - this.#unwellSince > timeoutMs) {
       throw new Refusal(`${name}: ${reason}`);
     }
     return `waiting for ${reason}`;

@@ -53,7 +53,7 @@ export type Bootstrapped =
 const lockSeconds = 60;
 
 /** Seconds to wait for the other members to elect a leader, come back or catch up before the turn is refused. */
-const patienceSeconds = 60;
+const unhealthySeconds = 60;
 
 /** Seconds for a repaired member to come back before the other members' turns continue without it. */
 const repairSeconds = 60;
@@ -166,10 +166,10 @@ async function isInService({ bucket, member }: Machine): Promise<boolean> {
 
 /** Logs a reason when it differs from the last one. */
 function sayer(): (reason: string) => void {
-  let said = "";
+  let output = "";
   return (reason) => {
-    if (reason !== said) {
-      said = reason;
+    if (reason !== output) {
+      output = reason;
       say(reason);
     }
   };
@@ -187,7 +187,7 @@ async function untilItsTurn(
     await refusal.look();
     return withLock(() => converge(machine, desired, mode), lockSeconds);
   };
-  let patience: number | undefined;
+  let deadline: number | undefined;
   for (;;) {
     const outcome = await until(left(), attempt, { onFailure: news });
     if (outcome.kind !== "wait") {
@@ -195,12 +195,12 @@ async function untilItsTurn(
     }
     news(`waiting for ${outcome.needs}`);
     if (outcome.others === true) {
-      patience = undefined;
+      deadline = undefined;
       await sleep(1000);
       continue;
     }
-    patience ??= performance.now() + 1000 * Math.min(patienceSeconds, left());
-    if (performance.now() >= patience) {
+    deadline ??= performance.now() + 1000 * Math.min(unhealthySeconds, left());
+    if (performance.now() >= deadline) {
       throw new Refusal(
         `${machine.member}: refused, nothing was changed: it waited for ${outcome.needs}. Remedy: \`make status\` shows which member is not healthy and why; repair it and run \`pulumi up\` again, which continues here`,
       );

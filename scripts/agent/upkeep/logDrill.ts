@@ -8,7 +8,7 @@ import { reasonOf, say } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { mustHaveRoom, withWorkFolder } from "../adapters/volume/scratch.ts";
 import { holdDrill, liveAt, restoreForDrill, type Drill } from "../backup/drill.ts";
-import { journalBehind, leadersOf } from "../backup/archiveStore.ts";
+import { archiveAfter, leadersOf } from "../backup/archiveStore.ts";
 import { parseBackupKey, type Backup } from "../cluster/backupKey.ts";
 import { unbrokenLog, writtenByLeaders } from "../cluster/logArchive.ts";
 import {
@@ -18,7 +18,7 @@ import {
   type DrillResult,
   type LogResult,
 } from "../decisions/drill.ts";
-import { recoverFromJournal } from "../recovery/fromArchive.ts";
+import { recoverFromArchive } from "../recovery/fromArchive.ts";
 
 /** Half of what a recovery applies at once, because the live etcd needs the memory too. */
 const portionBytes = 64 * 2 ** 20;
@@ -65,7 +65,7 @@ async function tryLog(
   const { machine, config, etcd, generation } = drill;
   const { bucket } = machine;
   const list = async () => {
-    const objects = await journalBehind(bucket, backup.rank);
+    const objects = await archiveAfter(bucket, backup.rank);
     const leaders = await leadersOf(bucket, generation, roster);
     const written = writtenByLeaders(objects, leaders);
     return { ...unbrokenLog(backup.rank, written), journal: written, leaders };
@@ -86,7 +86,7 @@ async function tryLog(
   const workshop = { folder, etcdFolder: paths.etcdFolder, log: say };
   const source = { ...backup, journal };
   const deadline = performance.now() + longestMinutes * 60_000;
-  const { problems, recovered } = await recoverFromJournal(bucket, source, end, workshop, {
+  const { problems, recovered } = await recoverFromArchive(bucket, source, end, workshop, {
     portionBytes,
     each: (entry) => {
       if (performance.now() > deadline)

@@ -32,7 +32,7 @@ export interface MetricFacts {
    * age of its own newest backup if that is older, because another member's may not be what its name says.
    */
   readonly backupAgeSeconds: number | undefined;
-  /** On the leader, the age of the newest second whose writes are all in the bucket; 0 on the others. Absent if the journal is off. */
+  /** On the leader, the age of the newest second whose writes are all in the bucket; 0 on the others. Absent if the log archive is off. */
   readonly journalAgeSeconds: number | undefined;
   /**
    * Time since a backup last passed a drill on this member; before the first drill, since the member was first due to run one. Absent where
@@ -88,7 +88,7 @@ const clusterMetrics = [
 
 /** How many values a healthy member could not find out. An unhealthy one is reported as such. */
 function unknownOf(facts: MetricFacts): number {
-  // These are absent when the agent waits for nothing, runs no drills, or keeps no journal.
+  // These are absent when the agent waits for nothing, runs no drills, or keeps no log archive.
   const known = Object.entries(facts).filter(([name]) => !/^(wait|drill.*|journal.*)$/.test(name));
   return facts.healthy ? known.filter(([, fact]) => fact === undefined).length : 0;
 }
@@ -240,7 +240,7 @@ export function metricFacts(
       config.backup.journalSeconds === undefined
         ? undefined
         : isLeader
-          ? since(view.journalGapSince ?? lastDone(view.journaledAt))
+          ? since(view.archiveGapSince ?? lastDone(view.archivedAt))
           : 0,
     drillAgeSeconds: drills && since(lastDone(drilled?.provenAt)),
     drillOk: drills && (drilled === undefined || drillOk(drilled)),

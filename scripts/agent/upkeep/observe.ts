@@ -60,9 +60,9 @@ export interface UpkeepView {
   /** Why the bucket could not be asked for the newest backup. */
   readonly bucketProblem: string | undefined;
   /** When the bucket last had every committed entry, in milliseconds since 1970; undefined until then. */
-  readonly journaledAt: number | undefined;
+  readonly archivedAt: number | undefined;
   /** How far a restore would reach, in milliseconds since 1970, while the log in the bucket has a gap that no backup covers. */
-  readonly journalGapSince: number | undefined;
+  readonly archiveGapSince: number | undefined;
   readonly agent: AgentState | undefined;
   readonly certificateDaysLeft: number | undefined;
   /** Milliseconds since 1970. */
@@ -110,8 +110,8 @@ export async function lookAround(
     alarms,
     memberCount,
     certificateDaysLeft: await certificateDaysLeft(Date.now()),
-    journaledAt: (await stat(paths.journal).catch(() => undefined))?.mtimeMs,
-    journalGapSince: (await stat(paths.journalGap).catch(() => undefined))?.mtimeMs,
+    archivedAt: (await stat(paths.journal).catch(() => undefined))?.mtimeMs,
+    archiveGapSince: (await stat(paths.archiveGap).catch(() => undefined))?.mtimeMs,
     now: Date.now(),
   };
 }

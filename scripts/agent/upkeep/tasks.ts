@@ -9,7 +9,7 @@ import { withLock } from "../adapters/os/lock.ts";
 import { reasonOf, say } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { dropWork } from "../adapters/volume/scratch.ts";
-import { markJournal } from "../backup/archiveStore.ts";
+import { markArchive } from "../backup/archiveStore.ts";
 import { markExpendable } from "../backup/store.ts";
 import { takeBackup } from "../backup/take.ts";
 import { parseBackupKey, type Backup } from "../cluster/backupKey.ts";
@@ -117,7 +117,7 @@ class Run {
       }
       await this.#part("drill", () => this.#drill(view));
       await this.#part("thinning", () => this.#thinOut(view));
-      await this.#part("journal", () => this.#markJournal(view));
+      await this.#part("journal", () => this.#markArchive(view));
     } finally {
       ended.abort();
       await Promise.all(meanwhile);
@@ -206,7 +206,7 @@ class Run {
           generation: confirmedGeneration(view),
           log: config.backup.journalSeconds === undefined ? undefined : log,
           hasLogGap:
-            config.backup.journalSeconds !== undefined && view.journalGapSince !== undefined,
+            config.backup.journalSeconds !== undefined && view.archiveGapSince !== undefined,
           corrupt: mayBeCorrupt(alarms ?? [], status?.id),
         })
       : undefined;
@@ -316,12 +316,12 @@ class Run {
   }
 
   /** Lets this member's log expire up to the backup that it has proven. */
-  async #markJournal(view: UpkeepView): Promise<void> {
+  async #markArchive(view: UpkeepView): Promise<void> {
     const backup = this.#proven(view);
     if (backup === undefined || backup.key === this.#state.journalMarkedUpTo) {
       return;
     }
-    if (await markJournal(this.#machine.bucket, this.#machine.member, backup.rank)) {
+    if (await markArchive(this.#machine.bucket, this.#machine.member, backup.rank)) {
       this.#state = { ...this.#state, journalMarkedUpTo: backup.key };
     }
   }

@@ -14,7 +14,7 @@ import {
 import { clusterOf } from "../aws/fencing.ts";
 import { options } from "../terminal/errors.ts";
 import { useRegionOf } from "../stack/region.ts";
-import { answerOf, Way } from "../remote/sshSession.ts";
+import { answerOf, SshSession } from "../remote/sshSession.ts";
 import { pulumi, stackFrom, type Stack } from "../stack/outputs.ts";
 import { outputsFromState } from "../stack/stateOutputs.ts";
 
@@ -137,10 +137,10 @@ function stackOf(cluster: Checkpoint): Stack {
 
 /** The volumes of the members that answer; one that does not must not block the others. */
 async function usedVolumes(stack: Stack): Promise<Map<string, string>> {
-  const way = new Way(stack);
+  const session = new SshSession(stack);
   const answers = await Promise.all(
     stack.members.map(async ({ name, groupName }) => {
-      const answer = answerOf(await way.agent(name, "status", {}, 30), statusSchema);
+      const answer = answerOf(await session.agent(name, "status", {}, 30), statusSchema);
       if (typeof answer !== "string") return [[name, answer.volumeId] as const];
       process.stderr.write(`${groupName} does not report which volume it uses: ${answer}\n`);
       return [];

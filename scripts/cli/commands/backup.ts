@@ -5,7 +5,7 @@ import type { AgentAnswer } from "../../../components/contract/agentApi.ts";
 import { storage } from "../../../components/contract/storage.ts";
 import { askAgent } from "../status/members.ts";
 import { options } from "../terminal/errors.ts";
-import { answerOf, Way, type RemoteOutcome } from "../remote/sshSession.ts";
+import { answerOf, SshSession, type RemoteOutcome } from "../remote/sshSession.ts";
 import { memberNamed, readStack, type Stack } from "../stack/outputs.ts";
 
 const usage = `backup.ts [--member m1] [--reason asked] [--json]
@@ -23,8 +23,8 @@ export function readBackup(member: string, outcome: RemoteOutcome): AgentAnswer<
 }
 
 /** The leader, as the members report it. */
-async function leaderOf(way: Way, stack: Stack): Promise<string> {
-  const rows = await Promise.all(stack.members.map((member) => askAgent(way, member)));
+async function leaderOf(session: SshSession, stack: Stack): Promise<string> {
+  const rows = await Promise.all(stack.members.map((member) => askAgent(session, member)));
   const [leader, ...others] = rows.flatMap(({ name, role }) => (role === "leader" ? [name] : []));
   if (others.length > 0) {
     throw new Error(
@@ -32,8 +32,8 @@ async function leaderOf(way: Way, stack: Stack): Promise<string> {
     );
   }
   if (leader === undefined) {
-    const said = rows.map(({ name, health }) => `${name}: ${health}`);
-    throw new Error(`no member is the leader\n  ${said.join("\n  ")}`);
+    const output = rows.map(({ name, health }) => `${name}: ${health}`);
+    throw new Error(`no member is the leader\n  ${output.join("\n  ")}`);
   }
   return leader;
 }
@@ -51,12 +51,12 @@ export async function backup(): Promise<number> {
     return 0;
   }
   const stack = await readStack();
-  const way = new Way(stack);
+  const session = new SshSession(stack);
   const member =
     values.member === undefined
-      ? await leaderOf(way, stack)
+      ? await leaderOf(session, stack)
       : memberNamed(stack, values.member).name;
-  const outcome = await way.agent(member, "backup", { reason: values.reason }, timeoutSeconds);
+  const outcome = await session.agent(member, "backup", { reason: values.reason }, timeoutSeconds);
   const taken = readBackup(member, outcome);
   process.stdout.write(values.json ? `${JSON.stringify(taken)}\n` : `${taken.key}\n`);
   return 0;

@@ -9,7 +9,7 @@ import {
 } from "../../../components/contract/machinePaths.ts";
 import { ports } from "../../../components/contract/ports.ts";
 import { options, splitOwn, UsageError } from "../terminal/errors.ts";
-import { remoteCommand, Way } from "../remote/sshSession.ts";
+import { remoteCommand, SshSession } from "../remote/sshSession.ts";
 import { memberNamed, readStack } from "../stack/outputs.ts";
 
 const usage = `etcdctl.ts [--member m1] [--] ETCDCTL-ARGUMENTS
@@ -93,12 +93,12 @@ export async function etcdctl(): Promise<number> {
     );
   }
   const stack = await readStack();
-  const way = new Way(stack);
+  const session = new SshSession(stack);
   const candidates =
     values.member === undefined
       ? stack.members.map(({ name }) => name)
       : [memberNamed(stack, values.member).name];
-  const host = await way.reachable(candidates);
+  const host = await session.reachable(candidates);
   const program = `${etcdFolder(stack.etcdVersion)}/etcdctl`;
   const snapshot = snapshotOf(rest);
   if (snapshot === undefined) {
@@ -107,13 +107,13 @@ export async function etcdctl(): Promise<number> {
       stack.members.map(({ address }) => address),
     );
     const output = process.stdout.isTTY ? "printable" : "raw";
-    return way.become(host, remoteCommand([program, ...args], { root: true }), output);
+    return session.interactive(host, remoteCommand([program, ...args], { root: true }), output);
   }
   const args = completed(snapshot.rest, [memberNamed(stack, host).address]);
   const command = remoteCommand(snapshotCommand([program, ...args]), { root: true });
   const part = `${snapshot.file}.part`;
   writeFileSync(part, "", { mode: 0o600 });
-  const code = await way.become(host, command, { file: part });
+  const code = await session.interactive(host, command, { file: part });
   if (code === 0) renameSync(part, snapshot.file);
   else rmSync(part);
   process.stderr.write(code === 0 ? `snapshot of ${host} saved at ${snapshot.file}\n` : "");

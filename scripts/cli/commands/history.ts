@@ -4,7 +4,7 @@ import type { AgentAnswer } from "../../../components/contract/agentApi.ts";
 import { askBesideEtcd, durationOf } from "../remote/agentCalls.ts";
 import { memberBesideLeader } from "../status/members.ts";
 import { options } from "../terminal/errors.ts";
-import { Way } from "../remote/sshSession.ts";
+import { SshSession } from "../remote/sshSession.ts";
 import { readStack } from "../stack/outputs.ts";
 import { table } from "../terminal/table.ts";
 
@@ -55,9 +55,9 @@ export async function history(): Promise<number> {
   }
   const seconds = durationOf(values.since);
   const stack = await readStack();
-  const way = new Way(stack);
-  const member = await memberBesideLeader(way, stack.members);
-  const found = await askBesideEtcd(way, member, "history", {
+  const session = new SshSession(stack);
+  const member = await memberBesideLeader(session, stack.members);
+  const found = await askBesideEtcd(session, member, "history", {
     "since-seconds": seconds,
     prefix: values.prefix,
     values: values.values ? "yes" : undefined,

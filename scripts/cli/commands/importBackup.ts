@@ -10,7 +10,7 @@ import { askBesideEtcd } from "../remote/agentCalls.ts";
 import { parsed } from "../terminal/untrustedText.ts";
 import { options, UsageError } from "../terminal/errors.ts";
 import { progress } from "../terminal/progress.ts";
-import { Way } from "../remote/sshSession.ts";
+import { SshSession } from "../remote/sshSession.ts";
 import { pulumi, readStack } from "../stack/outputs.ts";
 
 const usage = `import-backup.ts --from BUCKET [--key backups/m1/….db] [--uid UUID --confirm CLUSTER]
@@ -146,7 +146,7 @@ async function keysIn(
 async function logKeys(client: S3, bucket: string, from: string): Promise<string[]> {
   const [generation = ""] = from.split("-");
   const lists = memberNames.flatMap((member) => [
-    ...[storage.journal(member), storage.recentJournal(member)].map(async (folder) =>
+    ...[storage.journal(member), storage.recentArchive(member)].map(async (folder) =>
       keysIn(client, bucket, `${folder}${generation}-`, folder + from),
     ),
     keysIn(client, bucket, `${storage.leaderReports(member)}${generation}-`),
@@ -256,11 +256,11 @@ export async function importBackup(): Promise<number> {
   await progress.during("copying", async () =>
     copyObjects(client, from, { bucket: backupBucket, keyArn, uid: other.clusterUid, keys }),
   );
-  const way = new Way(stack);
+  const session = new SshSession(stack);
   const running = states.flatMap(({ name, alive }) => (alive === undefined ? [] : [name]));
-  const member = await way.reachable(running);
+  const member = await session.reachable(running);
   const backup = await progress.during(`${member} makes a backup of it`, async () =>
-    askBesideEtcd(way, member, "import", { uid: other.clusterUid, key }),
+    askBesideEtcd(session, member, "import", { uid: other.clusterUid, key }),
   );
   process.stderr.write(
     `revision ${backup.revision}; continue with restore.ts --copy, or delete this backup: while ${cluster} is at generation 1, a roll call may choose it\n`,

@@ -1,7 +1,7 @@
 /** Shows a member's systemd journal. */
 
 import { options, UsageError } from "../terminal/errors.ts";
-import { remoteCommand, Way } from "../remote/sshSession.ts";
+import { remoteCommand, SshSession } from "../remote/sshSession.ts";
 import { memberNamed, readStack } from "../stack/outputs.ts";
 
 const usage = `logs.ts --member m1 [--lines N] [--since WHEN] [--follow]
@@ -46,5 +46,9 @@ export async function logs(): Promise<number> {
     ...(values.since === undefined ? [] : [`--since=${values.since}`]),
     ...(values.follow ? ["--follow"] : []),
   ];
-  return new Way(stack).become(name, remoteCommand(command, { root: true }), "printable");
+  return new SshSession(stack).interactive(
+    name,
+    remoteCommand(command, { root: true }),
+    "printable",
+  );
 }

@@ -7,10 +7,10 @@ import { ChangingLine } from "../terminal/line.ts";
 import { printable } from "../terminal/untrustedText.ts";
 import { options, UsageError } from "../terminal/errors.ts";
 import { Etcd, type Access } from "../migration/etcd.ts";
-import { factsOf, introduction, obstacle } from "../migration/facts.ts";
+import { factsOf, introduction, blocker } from "../migration/facts.ts";
 import { move, prove, type Report } from "../migration/move.ts";
 import { withSnapshot } from "../migration/snapshot.ts";
-import { Way } from "../remote/sshSession.ts";
+import { SshSession } from "../remote/sshSession.ts";
 import { pulumi, readStack } from "../stack/outputs.ts";
 
 const usage = `move.ts --from URL[,URL] | --from FILE | --to URL[,URL] [--switch] [--revisions-go-back]
@@ -72,7 +72,7 @@ async function ownCluster(): Promise<Access> {
       "the stack's outputs have no client certificate: export caCertificate, clientCertificate and clientKey of the EtcdCluster from your program, and run `pulumi up`",
     );
   }
-  const local = await new Way(await readStack()).forward(ports.client);
+  const local = await new SshSession(await readStack()).forward(ports.client);
   return {
     endpoints: local.map((port) => `https://localhost:${port}`),
     credentials: {
@@ -149,18 +149,18 @@ export async function moveAll(): Promise<number> {
     try {
       const facts = await factsOf(from, to);
       line.say(introduction(facts, isSnapshot));
-      const problem = obstacle(facts);
+      const problem = blocker(facts);
       if (problem !== undefined && values["revisions-go-back"] !== true) throw new Error(problem);
       const hint = isWanted() ? "" : ". Press Enter to switch";
-      const wish = { from, to, isWanted, hint, report: line };
-      const moved = await move(wish).catch((error: unknown) => {
+      const request = { from, to, isWanted, hint, report: line };
+      const moved = await move(request).catch((error: unknown) => {
         line.say("Not switched: the old etcd still serves. Run this again to continue.");
         throw error;
       });
       line.say(
         `Switched: ${moved.keys} keys; writes stopped for ${moved.stopMilliseconds} ms. Give your clients the new endpoints now.`,
       );
-      await prove(wish, moved);
+      await prove(request, moved);
       line.say("Compared again: all keys are the same.");
     } finally {
       for (const each of both) each.close();

@@ -4,7 +4,7 @@ import { replaceAnswer } from "../../../components/contract/agentAnswers.ts";
 import { askToVerify } from "../remote/verification.ts";
 import { askAgent } from "../status/members.ts";
 import { options, secondsOf, UsageError } from "../terminal/errors.ts";
-import { answerOf, Way } from "../remote/sshSession.ts";
+import { answerOf, SshSession } from "../remote/sshSession.ts";
 import { memberNamed, readStack, type Member } from "../stack/outputs.ts";
 import { untilDone, type Look } from "../terminal/waiting.ts";
 
@@ -20,8 +20,8 @@ const turnSeconds = 90;
 const verifySeconds = 20;
 
 /** Asks the member's machine to replace itself; returns its id. */
-async function askToGo(way: Way, { name }: Member): Promise<string> {
-  const outcome = await way.agent(
+async function askToGo(session: SshSession, { name }: Member): Promise<string> {
+  const outcome = await session.agent(
     name,
     "replace",
     { "timeout-seconds": turnSeconds },
@@ -33,13 +33,13 @@ async function askToGo(way: Way, { name }: Member): Promise<string> {
 }
 
 /** The new machine's answer about the member, or why there is none yet. */
-async function look(way: Way, member: Member, old: string): Promise<Look<string>> {
+async function look(session: SshSession, member: Member, old: string): Promise<Look<string>> {
   const { name } = member;
-  const { instanceId } = await askAgent(way, member);
+  const { instanceId } = await askAgent(session, member);
   if (instanceId === null || instanceId === old) {
     return { still: `${name}: the new machine does not answer yet` };
   }
-  const result = await askToVerify(way, name, verifySeconds);
+  const result = await askToVerify(session, name, verifySeconds);
   return "failure" in result ? { still: `${name}: ${result.failure}` } : { done: instanceId };
 }
 
@@ -59,11 +59,11 @@ export async function replace(): Promise<number> {
   const stack = await readStack();
   const member = memberNamed(stack, values.member);
   const { name, groupName } = member;
-  const way = new Way(stack);
-  const old = await askToGo(way, member);
+  const session = new SshSession(stack);
+  const old = await askToGo(session, member);
   process.stderr.write(`${name}: ${old} hands over and terminates\n`);
   const { done, elapsed } = await untilDone(
-    () => look(way, member, old),
+    () => look(session, member, old),
     seconds,
     (still, past) =>
       `not verified after ${past}: ${still}. See the activities of its group (${groupName}), and make logs MEMBER=${name}`,

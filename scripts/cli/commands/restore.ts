@@ -7,7 +7,7 @@ import { askBesideEtcd, timeOf } from "../remote/agentCalls.ts";
 import { memberBesideLeader } from "../status/members.ts";
 import { oneLine } from "../terminal/untrustedText.ts";
 import { options, secondsOf, UsageError } from "../terminal/errors.ts";
-import { answerOf, Way } from "../remote/sshSession.ts";
+import { answerOf, SshSession } from "../remote/sshSession.ts";
 import { memberNamed, readStack, type Stack } from "../stack/outputs.ts";
 import { table } from "../terminal/table.ts";
 
@@ -97,12 +97,12 @@ export function momentOptions(given: {
 
 /** Calls the agent on a member; its progress goes to this terminal. */
 async function ask(
-  way: Way,
+  session: SshSession,
   host: string,
   request: AgentOptions<"restore", string | number>,
   timeoutSeconds: number,
 ): Promise<Answer> {
-  const outcome = await way.agent(host, "restore", request, timeoutSeconds);
+  const outcome = await session.agent(host, "restore", request, timeoutSeconds);
   const answer = answerOf(outcome, restoreAnswer);
   if (typeof answer === "string") throw new Error(`${host}: ${answer}`);
   for (const line of outcome.stderr.split("\n").filter((each) => each !== "")) {
@@ -140,11 +140,11 @@ export async function restore(): Promise<number> {
   const stack = await readStack();
   const off = fenced?.split(",") ?? [];
   await fencedMembers(stack, off);
-  const way = new Way(stack);
+  const session = new SshSession(stack);
   const members = stack.members.filter(({ name }) => !off.includes(name));
   if (wanted !== undefined) {
-    const asked = await memberBesideLeader(way, members);
-    const moment = await askBesideEtcd(way, asked, "moment", wanted);
+    const asked = await memberBesideLeader(session, members);
+    const moment = await askBesideEtcd(session, asked, "moment", wanted);
     process.stdout.write(`${describeMoment(moment)}\n`);
     if (confirm === undefined) {
       const how = `stop the clients, fence all members but one, and add --confirm ${moment.cluster}`;
@@ -154,9 +154,9 @@ export async function restore(): Promise<number> {
     const { copy, upTo, revision } = moment;
     source = { copy, "up-to": upTo, revision };
   }
-  const host = await way.reachable(members.map(({ name }) => name));
+  const host = await session.reachable(members.map(({ name }) => name));
   const common = { ...source, fenced };
-  const before = await ask(way, host, common, 60);
+  const before = await ask(session, host, common, 60);
   process.stdout.write(`${describe(before)}\n`);
   if (confirm === undefined) {
     process.stdout.write(`\nnothing was changed; to restore: --confirm ${before.cluster}\n`);
@@ -164,8 +164,8 @@ export async function restore(): Promise<number> {
   }
   // Only the member that has a copy on its volume can upload it.
   const holder = before.chosen?.holder ?? host;
-  const wish = { ...common, confirm, "timeout-seconds": seconds };
-  const after = await ask(way, holder, wish, seconds + 1800);
+  const requested = { ...common, confirm, "timeout-seconds": seconds };
+  const after = await ask(session, holder, requested, seconds + 1800);
   process.stdout.write(
     `\n${describe(after)}\n\ngeneration ${String(after.begun)} is starting; \`make status\` shows its progress\n`,
   );

@@ -1,7 +1,7 @@
 /** Opens a shell or runs a command on a member's machine or the bastion. */
 
 import { options, splitOwn } from "../terminal/errors.ts";
-import { bastion, remoteCommand, Way } from "../remote/sshSession.ts";
+import { bastion, remoteCommand, SshSession } from "../remote/sshSession.ts";
 import { memberNamed, readStack } from "../stack/outputs.ts";
 
 const usage = `ssh.ts --member m1 [COMMAND ARGUMENTS]
@@ -22,5 +22,9 @@ export async function ssh(): Promise<number> {
   }
   const stack = await readStack();
   const host = values.member === bastion ? bastion : memberNamed(stack, values.member).name;
-  return new Way(stack).become(host, rest.length === 0 ? undefined : remoteCommand(rest), "raw");
+  return new SshSession(stack).interactive(
+    host,
+    rest.length === 0 ? undefined : remoteCommand(rest),
+    "raw",
+  );
 }

@@ -2,7 +2,7 @@
 
 import { type MemberRow, notesOn, machineOf, askAgent } from "../status/members.ts";
 import { options } from "../terminal/errors.ts";
-import { Way } from "../remote/sshSession.ts";
+import { SshSession } from "../remote/sshSession.ts";
 import { readStack, type Member } from "../stack/outputs.ts";
 import { bytes, table } from "../terminal/table.ts";
 
@@ -27,8 +27,8 @@ export function statusTable(rows: readonly MemberRow[], now = Date.now()): strin
 }
 
 /** Gets one member's status from its machine. If that does not name its instance, EC2 does. */
-async function ask(way: Way, member: Member): Promise<MemberRow> {
-  const row = await askAgent(way, member);
+async function ask(session: SshSession, member: Member): Promise<MemberRow> {
+  const row = await askAgent(session, member);
   return row.instanceId === null ? { ...row, ...(await machineOf(member.groupName)) } : row;
 }
 
@@ -43,8 +43,8 @@ export async function status(): Promise<number> {
     return 0;
   }
   const stack = await readStack();
-  const way = new Way(stack);
-  const members = await Promise.all(stack.members.map((member) => ask(way, member)));
+  const session = new SshSession(stack);
+  const members = await Promise.all(stack.members.map((member) => ask(session, member)));
   process.stdout.write(
     values.json ? `${JSON.stringify({ members }, null, 2)}\n` : `${statusTable(members)}\n`,
   );

@@ -2,7 +2,7 @@
 
 import { type Verdict, askToVerify } from "../remote/verification.ts";
 import { options, secondsOf } from "../terminal/errors.ts";
-import { Way } from "../remote/sshSession.ts";
+import { SshSession } from "../remote/sshSession.ts";
 import { readStack } from "../stack/outputs.ts";
 import { bytes, table } from "../terminal/table.ts";
 
@@ -30,9 +30,9 @@ export async function verify(): Promise<number> {
   }
   const seconds = secondsOf(values["timeout-seconds"]);
   const stack = await readStack();
-  const way = new Way(stack);
+  const session = new SshSession(stack);
   const verdicts = await Promise.all(
-    stack.members.map(({ name }) => askToVerify(way, name, seconds)),
+    stack.members.map(({ name }) => askToVerify(session, name, seconds)),
   );
   const good = verdicts.filter((each) => "verified" in each);
   if (good.length > 0) {

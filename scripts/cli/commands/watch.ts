@@ -7,7 +7,7 @@ import { machineOf, rowOf } from "../status/members.ts";
 import { clusterOf } from "../aws/fencing.ts";
 import { oneLine } from "../terminal/untrustedText.ts";
 import { options } from "../terminal/errors.ts";
-import { Way } from "../remote/sshSession.ts";
+import { SshSession } from "../remote/sshSession.ts";
 import { readStack, type Member } from "../stack/outputs.ts";
 import {
   changes,
@@ -24,10 +24,10 @@ const usage = `watch.ts
 Shows members, alarms, backups and what changes, until Ctrl-C. Without a terminal it prints one line for each change, with its time.`;
 
 /** Milliseconds without an answer after which a member counts as silent; its agent takes up to five seconds when etcd hangs. */
-const patience = 15_000;
+const timeoutMs = 15_000;
 
 /** Number of changes that are kept for the screen. */
-const memory = 200;
+const mostChanges = 200;
 
 /** One member, which reports for as long as this process lives. Its last line is read once a second, however many it sends. */
 class Follower {
@@ -44,10 +44,10 @@ class Follower {
   }
 
   /** Keeps a connection to the machine. */
-  async follow(way: Way): Promise<never> {
+  async follow(session: SshSession): Promise<never> {
     const { name, groupName } = this.#member;
     for (;;) {
-      const reason = await way.repeat(name, agentArguments("status", {}), (line) => {
+      const reason = await session.repeat(name, agentArguments("status", {}), (line) => {
         this.#line = line;
         this.#heardAt = Date.now();
         this.#why = undefined;
@@ -64,14 +64,14 @@ class Follower {
   look(now: number): Seen {
     if (this.#line !== undefined) {
       const isAnswer = this.#line.startsWith("{");
-      const said = isAnswer
+      const output = isAnswer
         ? { code: 0, stdout: this.#line, stderr: "" }
         : { code: 1, stdout: "", stderr: this.#line };
-      this.#row = lastKnown(this.#row, rowOf(this.#member, { ...said, timedOut: false }));
+      this.#row = lastKnown(this.#row, rowOf(this.#member, { ...output, timedOut: false }));
       this.#line = undefined;
       this.#isAsked = false;
     }
-    const why = this.#why ?? (now - this.#heardAt > patience ? "no answer in time" : undefined);
+    const why = this.#why ?? (now - this.#heardAt > timeoutMs ? "no answer in time" : undefined);
     if (why === undefined) return { row: this.#row, isAsked: this.#isAsked };
     this.#isAsked = false;
     return { row: this.#row, silent: { since: this.#heardAt, why } };
@@ -135,7 +135,7 @@ function onScreen(): Parameters<typeof look>[2] {
   let past: Change[] = [];
   process.stdout.write(screens.second);
   return (sight, news, now) => {
-    past = [...past, ...news].slice(-memory);
+    past = [...past, ...news].slice(-mostChanges);
     paint(screen(sight, { changes: past, since, now }, process.stdout), isColoured);
   };
 }
@@ -157,7 +157,7 @@ export async function watch(): Promise<number> {
   // Ctrl-C is the normal end, not a failure.
   process.once("SIGINT", () => process.exit(0));
   const stack = await readStack();
-  const way = new Way(stack);
+  const session = new SshSession(stack);
   const followers = stack.members.map((member) => new Follower(member));
   const alarms = new AlarmWatch();
   const isTerminal = process.stdout.isTTY && process.env["TERM"] !== "dumb";
@@ -169,7 +169,7 @@ export async function watch(): Promise<number> {
     return await Promise.race([
       look(followers, alarms, isTerminal ? onScreen() : inLines),
       alarms.follow(stack.members),
-      ...followers.map((each) => each.follow(way)),
+      ...followers.map((each) => each.follow(session)),
     ]);
   } finally {
     // Before the reason of a failure is written.

@@ -20,7 +20,7 @@ export interface Access {
 }
 
 /** Milliseconds for one attempt, and for all attempts of a call: longer than an election. */
-const patience = { attempt: 15_000, call: 60_000 };
+const timeouts = { attempt: 15_000, call: 60_000 };
 
 /** First and last byte string of a range that has all keys. */
 const everything = Buffer.of(0);
@@ -65,7 +65,7 @@ export class Etcd {
           faultHandling: { global: noop, host: () => noop },
           defaultCallOptions: ({ isStream }) => ({
             interceptors: [requireLeader],
-            ...(isStream ? {} : { deadline: Date.now() + patience.attempt }),
+            ...(isStream ? {} : { deadline: Date.now() + timeouts.attempt }),
           }),
           grpcOptions: {
             "grpc.max_receive_message_length": -1,
@@ -88,7 +88,7 @@ export class Etcd {
     question: (client: Etcd3) => Promise<T>,
     signal: AbortSignal = this.#signal,
   ): Promise<T> {
-    const end = performance.now() + patience.call;
+    const end = performance.now() + timeouts.call;
     for (;;) {
       signal.throwIfAborted();
       const client = this.#clients[this.#at % this.#clients.length];

@@ -62,7 +62,7 @@ const theSwitch = [
 ];
 
 /** Why it should not begin; undefined when it may. */
-export function obstacle({ from, to, isKubernetes }: Facts): string | undefined {
+export function blocker({ from, to, isKubernetes }: Facts): string | undefined {
   return isKubernetes && to.revision <= from.revision
     ? `Kubernetes' clients remember revisions, and would miss changes after a move from revision ${from.revision} to ${to.revision}: raise the new etcd's first (docs/moving.md#kubernetes), or add --revisions-go-back, and restart everything that watches after the move`
     : undefined;

@@ -17,7 +17,7 @@ import { BeginAgain, Target } from "./target.ts";
 import { Watch } from "./watch.ts";
 
 /** The options of a move. */
-export interface Wish {
+export interface MoveOptions {
   readonly from: Etcd;
   readonly to: Etcd;
   /** Whether the switch is wanted. It is made when the new etcd has caught up. */
@@ -45,8 +45,8 @@ export interface Moved {
 }
 
 /** Moves. Returns after the switch; when it throws, the old etcd serves as before. */
-export async function move(wish: Wish): Promise<Moved> {
-  const { from, to, report } = wish;
+export async function move(request: MoveOptions): Promise<Moved> {
+  const { from, to, report } = request;
   const { header } = await from.ask(async (client) => client.maintenance.status());
   for (;;) {
     const target = await Target.open(to, from, BigInt(header.cluster_id).toString(16));
@@ -54,7 +54,7 @@ export async function move(wish: Wish): Promise<Moved> {
     const watch = new Watch(from, at);
     try {
       await watch.open();
-      return await new Move(wish, target, watch, at).run();
+      return await new Move(request, target, watch, at).run();
     } catch (error) {
       if (!(error instanceof BeginAgain) && !isCompacted(error)) throw error;
       report.say(`${(error as Error).message}: all keys are compared again`);
@@ -67,21 +67,21 @@ export async function move(wish: Wish): Promise<Moved> {
 
 /** One attempt. */
 class Move {
-  readonly #wish: Wish;
+  readonly #request: MoveOptions;
   readonly #target: Target;
   readonly #watch: Watch;
   /** Revision of the old etcd that the new one is at, or will be after the first comparison. */
   #at: bigint;
 
-  constructor(wish: Wish, target: Target, watch: Watch, at: bigint) {
-    this.#wish = wish;
+  constructor(request: MoveOptions, target: Target, watch: Watch, at: bigint) {
+    this.#request = request;
     this.#target = target;
     this.#watch = watch;
     this.#at = at;
   }
 
   async run(): Promise<Moved> {
-    const { from, isWanted, hint } = this.#wish;
+    const { from, isWanted, hint } = this.#request;
     while ((await this.#equalise()) > 0) await this.#follow(() => true);
     await this.#follow(isWanted, hint);
     const wasStopped = await isStopped(from);
@@ -104,7 +104,7 @@ class Move {
   /** Makes the new etcd match the old one at a revision. Returns how many keys differed. */
   async #equalise(): Promise<number> {
     let differing = 0;
-    for await (const changes of compared(this.#wish, { from: this.#at, to: 0n })) {
+    for await (const changes of compared(this.#request, { from: this.#at, to: 0n })) {
       differing += changes.length;
       for (const each of transactions(changes.map((change) => [change]))) {
         await this.#target.write(each);
@@ -115,7 +115,7 @@ class Move {
 
   /** Copies the old etcd's changes until the new one has caught up and `isDone` returns true. */
   async #follow(isDone: () => boolean, hint = ""): Promise<void> {
-    const { from, report } = this.#wish;
+    const { from, report } = this.#request;
     for (let newest = await from.revision(); ;) {
       report.now(
         `following: ${newest > this.#at ? newest - this.#at : 0n} revisions behind${hint}`,
@@ -132,7 +132,7 @@ class Move {
   }
 
   async #countBoth(): Promise<number> {
-    const { from, to } = this.#wish;
+    const { from, to } = this.#request;
     const [old, now] = await Promise.all([from.count(), to.count()]);
     if (old !== now) throw new BeginAgain(`${old} keys there, ${now} here`);
     return old;
@@ -141,7 +141,7 @@ class Move {
 
 /** The differences between two revisions, with progress reports. 0 is the newest. */
 async function* compared(
-  { from, to, report }: Wish,
+  { from, to, report }: MoveOptions,
   revisions: Moved["revisions"],
 ): AsyncGenerator<readonly Change[]> {
   const all = await from.count(revisions.from);
@@ -155,9 +155,9 @@ async function* compared(
 }
 
 /** Compares all keys once more, as they were at the switch. Clients may use the new etcd meanwhile. Throws if any differs. */
-export async function prove(wish: Wish, { revisions }: Moved): Promise<void> {
+export async function prove(request: MoveOptions, { revisions }: Moved): Promise<void> {
   const differing: string[] = [];
-  for await (const changes of compared(wish, revisions)) {
+  for await (const changes of compared(request, revisions)) {
     differing.push(...changes.map(({ key }) => JSON.stringify(key.toString())));
   }
   if (differing.length === 0) return;

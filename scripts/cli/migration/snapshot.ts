@@ -12,7 +12,7 @@ import type { Access } from "./etcd.ts";
 const socket = "client.sock";
 
 /** Seconds for the largest database. */
-const patience = 300;
+const timeoutSeconds = 300;
 
 /**
  * Serves a snapshot from a local etcd, without a network, while `use` runs. Needs etcd and etcdutl on PATH.
@@ -88,8 +88,8 @@ async function serving(folder: string, use: () => Promise<void>): Promise<void> 
 
 async function ready(folder: string): Promise<void> {
   for (let waited = 0; !existsSync(join(folder, socket)); waited += 0.1) {
-    if (waited > patience)
-      throw new Error(`the snapshot's etcd does not answer after ${patience} s`);
+    if (waited > timeoutSeconds)
+      throw new Error(`the snapshot's etcd does not answer after ${timeoutSeconds} s`);
     await sleep(100);
   }
 }

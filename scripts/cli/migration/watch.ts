@@ -19,7 +19,7 @@ export interface Commit {
 type Stream = IDuplexStream<unknown, IWatchResponse> & { pause(): unknown; resume(): unknown };
 
 /** Milliseconds for a member to confirm a watch. */
-const patience = 15_000;
+const timeoutMs = 15_000;
 
 /** Maximum number of buffered commits; the rest wait at etcd. */
 const mostWaiting = 20_000;
@@ -90,7 +90,7 @@ export class Watch {
     await new Promise<void>((resolve, reject) => {
       const timer = setTimeout(() => {
         reject(new GRPCUnavailableError("no answer to a watch"));
-      }, patience);
+      }, timeoutMs);
       const fail = (error: Error): void => {
         clearTimeout(timer);
         reject(error);

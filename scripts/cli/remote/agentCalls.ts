@@ -9,7 +9,7 @@ import {
 import { agentProgram, volumeMount } from "../../../components/contract/machinePaths.ts";
 import { oneLine } from "../terminal/untrustedText.ts";
 import { UsageError } from "../terminal/errors.ts";
-import { answerOf, remoteCommand, type Way } from "./sshSession.ts";
+import { answerOf, remoteCommand, type SshSession } from "./sshSession.ts";
 
 /** Seconds for replaying the log of several hours; the agent's own limit is lower. */
 const timeoutSeconds = 3600;
@@ -28,7 +28,7 @@ const behindEtcd = [
 
 /** Runs a command of a member's agent beside etcd, without disturbing etcd. */
 export async function askBesideEtcd<Name extends "history" | "moment" | "import">(
-  way: Way,
+  session: SshSession,
   member: string,
   name: Name,
   options: AgentOptions<Name, string | number>,
@@ -45,7 +45,7 @@ export async function askBesideEtcd<Name extends "history" | "moment" | "import"
       word.replaceAll("$", () => "$$"),
     ),
   ];
-  const outcome = await way.run(member, remoteCommand(command, { root: true }), timeoutSeconds);
+  const outcome = await session.run(member, remoteCommand(command, { root: true }), timeoutSeconds);
   const answer = answerOf<object>(outcome, agentCommands[name].answer);
   if (typeof answer === "string") throw new Error(`${member}: ${answer}`);
   // The messages name damaged and missing parts of the log.

@@ -82,7 +82,7 @@ export function sshConfig(stack: Stack, folder: string): string {
     login === undefined
       ? []
       : [`  User ${login.user}`, `  Port ${login.port}`, `  IdentityFile ${folder}/bastion-key`];
-  const gate =
+  const jumpHost =
     bastionHost === ""
       ? []
       : [`Host ${bastion}`, `  HostName ${bastionHost}`, `  HostKeyAlias ${bastion}`, ...ownLogin];
@@ -93,18 +93,18 @@ export function sshConfig(stack: Stack, folder: string): string {
     ...(bastionHost === "" ? [] : [`  ProxyJump ${bastion}`]),
   ]);
   // ssh uses the first value it finds, so the specific ones come before the common ones.
-  return `${[...gate, ...members, ...common].join("\n")}\n`;
+  return `${[...jumpHost, ...members, ...common].join("\n")}\n`;
 }
 
 /** The accepted host keys, by the aliases of the configuration. */
 export function knownHosts(stack: Stack): string {
   const lines = Object.entries(stack.memberHostKeys).map(([name, key]) => `${name} ${key}`);
-  const gate = stack.bastionHost === "" ? [] : [`${bastion} ${stack.bastionHostKey}`];
-  return `${[...gate, ...lines].join("\n")}\n`;
+  const jumpHost = stack.bastionHost === "" ? [] : [`${bastion} ${stack.bastionHostKey}`];
+  return `${[...jumpHost, ...lines].join("\n")}\n`;
 }
 
 /** An open connection to a cluster's machines. Its folder contains the private key and is removed when the process ends, however it ends. */
-export class Way {
+export class SshSession {
   readonly folder: string;
   private readonly stack: Stack;
   private readonly config: string;
@@ -205,7 +205,7 @@ export class Way {
    *
    * @param output `printable`: control characters are shown by their numbers; `raw`: byte for byte; or a file in place of the terminal
    */
-  async become(
+  async interactive(
     host: string,
     command: string | undefined,
     output: "printable" | "raw" | { readonly file: string },

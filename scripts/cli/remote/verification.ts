@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { z } from "zod";
 import { verifyAnswer } from "../../../components/contract/agentAnswers.ts";
-import { answerOf, explain, sshFailed, Way, type RemoteOutcome } from "./sshSession.ts";
+import { answerOf, explain, sshFailed, SshSession, type RemoteOutcome } from "./sshSession.ts";
 
 /** Seconds beyond the agent's own time: for connections, its start, and calls that end at its deadline. */
 const graceSeconds = 20;
@@ -26,11 +26,15 @@ export function verdict(member: string, outcome: RemoteOutcome): Verdict {
 }
 
 /** Runs a member's verify, which waits until its member is healthy. If the machine refuses the login, this waits for that. */
-export async function askToVerify(way: Way, member: string, seconds: number): Promise<Verdict> {
+export async function askToVerify(
+  session: SshSession,
+  member: string,
+  seconds: number,
+): Promise<Verdict> {
   const end = performance.now() + seconds * 1000;
   for (;;) {
     const left = Math.max(1, Math.ceil((end - performance.now()) / 1000));
-    const outcome = await way.agent(
+    const outcome = await session.agent(
       member,
       "verify",
       { "timeout-seconds": left },

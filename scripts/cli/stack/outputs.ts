@@ -54,8 +54,8 @@ export async function pulumi(...args: readonly string[]): Promise<string> {
   });
   if (result.exitCode !== 0) {
     if (result.code === "ENOENT") throw new Error("the Pulumi CLI is not on this machine's PATH");
-    const said = result.stderr.trim() === "" ? String(result.shortMessage) : result.stderr.trim();
-    throw new Error(`pulumi ${args[0] ?? ""} ${args[1] ?? ""}: ${said}`);
+    const output = result.stderr.trim() === "" ? String(result.shortMessage) : result.stderr.trim();
+    throw new Error(`pulumi ${args[0] ?? ""} ${args[1] ?? ""}: ${output}`);
   }
   return result.stdout;
 }

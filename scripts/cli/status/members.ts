@@ -3,7 +3,7 @@
 import type { Activity, AutoScalingGroup } from "@aws-sdk/client-auto-scaling";
 import { statusAnswer } from "../../../components/contract/agentAnswers.ts";
 import type { AgentAnswer } from "../../../components/contract/agentApi.ts";
-import { answerOf, sshFailed, Way, type RemoteOutcome } from "../remote/sshSession.ts";
+import { answerOf, sshFailed, SshSession, type RemoteOutcome } from "../remote/sshSession.ts";
 import type { Member } from "../stack/outputs.ts";
 import { ago } from "../terminal/table.ts";
 
@@ -148,13 +148,16 @@ export async function machineOf(groupName: string): Promise<Partial<MemberRow>> 
 }
 
 /** Gets one member's status from its agent. */
-export async function askAgent(way: Way, member: Member): Promise<MemberRow> {
-  return rowOf(member, await way.agent(member.name, "status", {}, 30));
+export async function askAgent(session: SshSession, member: Member): Promise<MemberRow> {
+  return rowOf(member, await session.agent(member.name, "status", {}, 30));
 }
 
 /** A follower, if there is one, else any member that can be reached. */
-export async function memberBesideLeader(way: Way, members: readonly Member[]): Promise<string> {
-  const rows = await Promise.all(members.map((member) => askAgent(way, member)));
+export async function memberBesideLeader(
+  session: SshSession,
+  members: readonly Member[],
+): Promise<string> {
+  const rows = await Promise.all(members.map((member) => askAgent(session, member)));
   const follower = rows.find(({ role }) => role === "follower");
-  return follower?.name ?? way.reachable(members.map(({ name }) => name));
+  return follower?.name ?? session.reachable(members.map(({ name }) => name));
 }

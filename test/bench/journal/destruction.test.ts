@@ -89,7 +89,7 @@ describe("everything is destroyed under writers", { timeout: 7_200_000 }, () => 
     const bucket = new agent.Bucket({ s3: () => Promise.resolve(s3.client) }, "bucket");
     const record = s3.json("control/cluster.json") as Record;
     const listed = await library.listBackups(bucket, record.generation);
-    const backups = await agent.withJournal(bucket, listed, new Set(), record);
+    const backups = await agent.withArchivedLog(bucket, listed, new Set(), record);
     const [best] = library.copies(
       { ...record, source: { kind: "new" }, earlierSources: [] },
       { unreadable: [], attestations: [], backups },
@@ -97,7 +97,7 @@ describe("everything is destroyed under writers", { timeout: 7_200_000 }, () => 
     assert.ok(best?.source.upTo !== undefined, "no log follows the backup");
     const { backup, upTo } = best.source;
     const workshop = { folder, etcdFolder, log: () => undefined };
-    const found = await agent.recoverFromJournal(bucket, backup, upTo, workshop);
+    const found = await agent.recoverFromArchive(bucket, backup, upTo, workshop);
     assert.deepEqual(found.problems, []);
     assert.ok(found.recovered !== undefined);
     return found.recovered.file;

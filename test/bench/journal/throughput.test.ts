@@ -1,5 +1,5 @@
 /**
- * Measures what the journal costs a saturated leader in throughput and latency, by running and freezing its agent in turn. PAIRS (60) says
+ * Measures what the log archive costs a saturated leader in throughput and latency, by running and freezing its agent in turn. PAIRS (60) says
  * how often.
  */
 

@@ -52,14 +52,14 @@ function begin(...args: readonly string[]) {
     // Ctrl-C reaches everything in the terminal's foreground.
     detached: true,
   });
-  let said = "";
+  let output = "";
   child.stdout.setEncoding("utf8").on("data", (text: string) => {
-    said += text;
+    output += text;
     process.stdout.write(text);
   });
   const ended = new Promise<string>((resolve) => {
     child.once("close", () => {
-      resolve(said);
+      resolve(output);
     });
   });
   return { child, ended };
@@ -84,8 +84,8 @@ async function weather(): Promise<number> {
 for (let number = 1; number <= runs; number += 1) {
   test(`a whole run, number ${number}`, async () => {
     const seed = await weather();
-    const said = await begin("--yes").ended;
-    assert.match(said, /^passed: acceptance\.md has the report/m, `weather ${seed}`);
+    const output = await begin("--yes").ended;
+    assert.match(output, /^passed: acceptance\.md has the report/m, `weather ${seed}`);
     const report = readFileSync(join(repository, "acceptance.md"), "utf8");
     process.stdout.write(report);
     assert.match(report, /^\*\*Passed\*\* on .* an emulated AWS/m);
@@ -103,9 +103,9 @@ for (let number = 1; number <= kills; number += 1) {
     assert.ok(child.pid !== undefined);
     // The whole group, as a terminal does.
     process.kill(-child.pid, signal);
-    const said = await ended;
+    const output = await ended;
     if (signal === "SIGKILL") await begin("--clean").ended;
-    else assert.match(said, /^interrupted: /m, `weather ${seed}`);
+    else assert.match(output, /^interrupted: /m, `weather ${seed}`);
     await nothingIsLeft();
   });
 }

@@ -22,7 +22,7 @@ export const change = { kind: "up", hows: ["quota", "machines"] } as const;
 
 /** All variants of a kind of `make fault`, each hitting this many members. */
 const cardsOf = (kind: string, members = 1): Card[] =>
-  Object.entries(kinds[kind]?.ways ?? {}).map(([how, { harm, blocksWrites, alone }]) => ({
+  Object.entries(kinds[kind]?.variants ?? {}).map(([how, { harm, blocksWrites, alone }]) => ({
     kind,
     harm,
     members,

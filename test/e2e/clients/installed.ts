@@ -7,7 +7,7 @@ import { repository } from "../../../lab/toolchain/engine.ts";
 import type { Recipe } from "./page.ts";
 
 /** How the text of a recipe is used. */
-interface Way {
+interface SshSession {
   /** What its file is called. */
   readonly file: string;
   readonly run: readonly [string, ...string[]];
@@ -38,7 +38,7 @@ function coredns(named: string): string {
   ].join(" && ");
 }
 
-const ways: Readonly<Record<string, Way>> = {
+const ways: Readonly<Record<string, SshSession>> = {
   node: {
     file: "shop.ts",
     run: [process.execPath, "shop.ts"],
@@ -75,7 +75,11 @@ const ways: Readonly<Record<string, Way>> = {
 };
 
 /** Installs a client into a folder, as its user would. Returns the command that runs it. */
-export async function install(name: string, recipe: Recipe, home: string): Promise<Way["run"]> {
+export async function install(
+  name: string,
+  recipe: Recipe,
+  home: string,
+): Promise<SshSession["run"]> {
   const way = ways[name];
   if (way === undefined) throw new Error(`docs/clients.md has ${name}, and no test runs it`);
   mkdirSync(home, { recursive: true });

@@ -10,7 +10,7 @@ import { drop } from "../../../lab/cli/fault/actions.ts";
 import { labMachines } from "../../../lab/cli/fault/members.ts";
 import { control, inside, waitFor } from "../lab/support.ts";
 import { example } from "./harness/example.ts";
-import { Writer, type Way } from "./patroni/writer.ts";
+import { Writer, type SshSession } from "./patroni/writer.ts";
 
 /** What the test needs of the stack's outputs. */
 const outputSchema = z.object({
@@ -89,7 +89,7 @@ interface Writing {
 
 /** A writer on a machine, once it writes. */
 async function writing(outputs: Outputs, address: string, first = 0): Promise<Writing> {
-  const way: Way = { ...outputs, caFile: "/etc/patroni/tls/ca.crt", first };
+  const way: SshSession = { ...outputs, caFile: "/etc/patroni/tls/ca.crt", first };
   const writer = new Writer(await pidAt(address), way);
   const heard = writer.listen();
   await waitFor("the writer's first rows", 30, () => {

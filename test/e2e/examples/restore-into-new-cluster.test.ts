@@ -89,12 +89,12 @@ example("restore-into-new-cluster", async (first) => {
     const bucket = (await second.outputs())["backupBucket"] as string;
     const born = await recordOf(bucket);
     assert.notEqual(born.clusterUid, before.clusterUid);
-    const wish = ["--from", copy, "--uid", before.clusterUid];
+    const request = ["--from", copy, "--uid", before.clusterUid];
 
     // While it serves, nothing is put.
     const refused: Outcome = await run(
       "node",
-      scriptAndArgs("import-backup", [...wish, "--confirm", "orders-new"]),
+      scriptAndArgs("import-backup", [...request, "--confirm", "orders-new"]),
       place(second),
     );
     assert.equal(refused.code, 1);
@@ -104,7 +104,7 @@ example("restore-into-new-cluster", async (first) => {
     await operator(second, "fence", "--members", "m2,m3", "--confirm", "orders-new");
     const dryRun = await operator(second, "import-backup", "--from", copy);
     assert.ok(dryRun.endsWith(`--uid ${before.clusterUid} --confirm orders-new`), dryRun);
-    const put = await operator(second, "import-backup", ...wish, "--confirm", "orders-new");
+    const put = await operator(second, "import-backup", ...request, "--confirm", "orders-new");
     const key = put.split("\n").at(-1) ?? "";
     const restore = ["--fenced", "m2,m3", "--copy", key];
     await operator(second, "restore", ...restore, "--confirm", "orders-new");

@@ -1,5 +1,5 @@
 /**
- * Runs all fault lines: each is one fault under load, and begins and ends with a healthy cluster. They are ordered by what they take away:
+ * Runs all fault scenarios: each is one fault under load, and begins and ends with a healthy cluster. They are ordered by what they take away:
  * processes, machines, disks, everything.
  */
 

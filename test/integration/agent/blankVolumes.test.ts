@@ -19,7 +19,7 @@ import {
   agent,
   putBackup,
   statusOf,
-  type JournalObject,
+  type ArchiveObject,
   type Status,
 } from "../../support/agent/archiveSupport.ts";
 
@@ -30,7 +30,7 @@ describe("all volumes are blank", { timeout: 180_000 }, () => {
   let etcdFolder: string;
   /** What the cluster has left in the bucket, and the revision after each of its last writes. */
   let left: ReadonlyMap<string, Buffer>;
-  let pieces: readonly JournalObject[];
+  let pieces: readonly ArchiveObject[];
   const revisions: bigint[] = [];
   let s3: FakeS3;
   let machines: AgentMachine[];
@@ -41,8 +41,8 @@ describe("all volumes are blank", { timeout: 180_000 }, () => {
     const bucket = new FakeS3();
     await bucket.start();
     const ending = new AbortController();
-    const found = (): JournalObject[] =>
-      [...bucket.objects.keys()].flatMap((key) => agent.parseJournalKey(key) ?? []);
+    const found = (): ArchiveObject[] =>
+      [...bucket.objects.keys()].flatMap((key) => agent.parseArchiveKey(key) ?? []);
     try {
       const [only] = await etcd.form(["m1"]);
       assert.ok(only !== undefined);
@@ -53,7 +53,7 @@ describe("all volumes are blank", { timeout: 180_000 }, () => {
           if (ending.signal.aborted) throw error;
           return ask();
         });
-      const keeping = agent.keepJournal({
+      const keeping = agent.archiveLog({
         member: "m1",
         generation: 1,
         seconds: 1,
@@ -138,7 +138,7 @@ describe("all volumes are blank", { timeout: 180_000 }, () => {
     s3.objects.set(torn.key, Buffer.from("torn"));
     const machine = await afterTheRoll();
     assert.equal(record().generation, 1);
-    assert.deepEqual([...machine.memory.unreadable], [torn.sha256]);
+    assert.deepEqual([...machine.processState.unreadable], [torn.sha256]);
     assert.equal((await machine.round()).kind, "propose");
     const source = record()["source"] as { readonly rank: object };
     assert.deepEqual(source.rank, before.rank);

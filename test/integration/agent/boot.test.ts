@@ -78,7 +78,7 @@ async function waitFor(holds: () => boolean): Promise<void> {
 }
 
 /** One attempt, or, as cloud-init runs it, as many as it takes. */
-function boot(patienceSeconds = 20, ...args: readonly string[]) {
+function boot(timeoutSeconds = 20, ...args: readonly string[]) {
   return execa("sh", [join(base, "boot.sh"), ...(args.length === 0 ? ["once"] : args)], {
     reject: false,
     timeout: 60_000,
@@ -88,7 +88,7 @@ function boot(patienceSeconds = 20, ...args: readonly string[]) {
       ETCD_BOOT_ROOT: root,
       ETCD_BOOT_METADATA: `${origin}/latest`,
       ETCD_BOOT_STORAGE: origin,
-      ETCD_BOOT_PATIENCE_SECONDS: String(patienceSeconds),
+      ETCD_BOOT_PATIENCE_SECONDS: String(timeoutSeconds),
       ETCD_BOOT_PAUSE_SECONDS: "0.1",
       STUB_LOG: join(root, "stubs.log"),
     },

@@ -124,7 +124,7 @@ describe("when all volumes are lost", { timeout: 180_000 }, () => {
     // Room for the file, and not for the log that etcd makes beside it.
     await boot(1 / 16);
     await assert.rejects(machine.round(), /no space left on device/i);
-    assert.deepEqual([...machine.memory.unreadable], []);
+    assert.deepEqual([...machine.processState.unreadable], []);
     assert.equal(record().generation, 1);
   });
 
@@ -142,7 +142,7 @@ describe("when all volumes are lost", { timeout: 180_000 }, () => {
   it("nor is one whose test was killed", async () => {
     await boot(1, faulty("killed", '[ "$2" != restore ] || kill -9 $$'));
     await assert.rejects(machine.round(), /restore|ended with -1/);
-    assert.deepEqual([...machine.memory.unreadable], []);
+    assert.deepEqual([...machine.processState.unreadable], []);
     assert.equal(record().generation, 1);
   });
 
@@ -154,7 +154,7 @@ describe("when all volumes are lost", { timeout: 180_000 }, () => {
       const flips = `printf broken | dd of="$3" bs=1 seek=${seek} conv=notrunc 2> /dev/null`;
       await boot(1, faulty(`flips-${seek}`, `[ "$2" != status ] || ${flips}`));
       await assert.rejects(machine.round(), /reads back as|BadDigest/);
-      assert.deepEqual([...machine.memory.unreadable], []);
+      assert.deepEqual([...machine.processState.unreadable], []);
       assert.equal(record().generation, 1);
       assert.deepEqual(
         [...s3.objects.keys()].filter((key) => key.includes("sources")),
@@ -176,7 +176,7 @@ describe("when all volumes are lost", { timeout: 180_000 }, () => {
     const [, { key } = { key: "" }] = snapshots;
     s3.hidden.add(key);
     await assert.rejects(machine.round(), /S3 lists .* but does not find it yet/);
-    assert.deepEqual([...machine.memory.unreadable], []);
+    assert.deepEqual([...machine.processState.unreadable], []);
     s3.hidden.clear();
     assert.equal((await machine.round()).kind, "propose");
     assert.equal((record()["source"] as { sha256: string }).sha256, newest());
@@ -201,7 +201,7 @@ describe("when all volumes are lost", { timeout: 180_000 }, () => {
 
   const olderWins = async (bad: string): Promise<void> => {
     assert.equal((await machine.round()).kind, "propose");
-    assert.deepEqual([...machine.memory.unreadable], [bad]);
+    assert.deepEqual([...machine.processState.unreadable], [bad]);
     assert.equal((await machine.round()).kind, "propose");
     assert.equal(
       (record()["source"] as { sha256: string }).sha256,

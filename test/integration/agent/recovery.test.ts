@@ -235,7 +235,7 @@ describe("from a roll call to the next generation", { timeout: 180_000 }, () => 
     const other = join(survivor, "member", "snap", "db");
     s3.objects.set(`control/sources/${sha256}`, readFileSync(other));
     await rounds("m1", ["restore", "report"]);
-    assert.deepEqual([...machine("m1").memory.unreadable], [sha256]);
+    assert.deepEqual([...machine("m1").processState.unreadable], [sha256]);
     assert.deepEqual(s3.json("control/reports/m1.json"), {
       schema: 1,
       clusterUid,
@@ -262,7 +262,7 @@ describe("from a roll call to the next generation", { timeout: 180_000 }, () => 
     put(called({ phase: "open", generation: 2, epoch: 3, joined: [], formed: false, source }));
     s3.refuse = (key) => key.startsWith("control/sources/");
     await assert.rejects(machine("m1").round(), /SlowDown/);
-    assert.deepEqual([...machine("m1").memory.unreadable], []);
+    assert.deepEqual([...machine("m1").processState.unreadable], []);
   });
 
   it("junk that another member stored under the source's key does not stop the next generation", async () => {

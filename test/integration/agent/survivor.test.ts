@@ -23,7 +23,7 @@ import { join } from "node:path";
 import { after, it } from "node:test";
 import { spawn } from "node:child_process";
 import { execa } from "execa";
-import { type EtcdVersion } from "../../../lab/toolchain/artifacts.ts";
+import type { EtcdVersion } from "../../../lab/toolchain/artifacts.ts";
 import { raiseCommit, agentLibrary, type Recovered } from "../../support/agent/agentLibrary.ts";
 import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
 import { forEachMinor } from "../../support/etcd/etcdPrograms.ts";
@@ -79,10 +79,10 @@ async function forced(programs: string, data: string): Promise<string> {
     ],
     { stdio: ["ignore", "ignore", "pipe"], timeout: 60_000, killSignal: "SIGKILL" },
   );
-  let said = "";
-  child.stderr.on("data", (chunk: Buffer) => (said += chunk.toString()));
+  let output = "";
+  child.stderr.on("data", (chunk: Buffer) => (output += chunk.toString()));
   await once(child, "close");
-  return said;
+  return output;
 }
 
 await forEachMinor((version, programs) => {

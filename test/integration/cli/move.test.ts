@@ -14,7 +14,7 @@ import {
   prove,
   type Moved,
   type Report,
-  type Wish,
+  type MoveOptions,
 } from "../../../scripts/cli/migration/move.ts";
 import { withSnapshot } from "../../../scripts/cli/migration/snapshot.ts";
 import { Watch, type Commit } from "../../../scripts/cli/migration/watch.ts";
@@ -48,9 +48,9 @@ async function side(name: string, version: EtcdVersion, signal: AbortSignal): Pr
 }
 
 /** Moves, and compares everything afterwards. */
-async function move(wish: Wish): Promise<Moved> {
-  const moved = await begin(wish);
-  await prove(wish, moved);
+async function move(request: MoveOptions): Promise<Moved> {
+  const moved = await begin(request);
+  await prove(request, moved);
   return moved;
 }
 
@@ -312,13 +312,13 @@ describe("a move", () => {
     await fresh.processes.put(fresh.member, "etcd-cluster/turn", "theirs");
     await old.processes.put(old.member, "etcd-cluster/turn", "ours");
     await fresh.processes.put(fresh.member, "theirs", "1");
-    const wish = { from: old.etcd, to: fresh.etcd, isWanted: now, report: listener() };
-    await assert.rejects(move(wish), /has 1 keys already/);
+    const request = { from: old.etcd, to: fresh.etcd, isWanted: now, report: listener() };
+    await assert.rejects(move(request), /has 1 keys already/);
     assert.equal(await valueOf(fresh, "theirs"), "1");
     await fresh.client.kv.deleteRange({ key: bytes("theirs") });
-    assert.equal((await move(wish)).keys, 100);
+    assert.equal((await move(request)).keys, 100);
     assert.equal(await valueOf(fresh, "etcd-cluster/turn"), "theirs");
-    await assert.rejects(move(wish), /has 100 keys already/);
+    await assert.rejects(move(request), /has 100 keys already/);
   });
 
   it("continues through another member when the one it uses dies", async () => {

@@ -10,7 +10,7 @@ import {
   type Entry,
   type Pages,
 } from "../../../scripts/cli/migration/changes.ts";
-import { introduction, obstacle, type Facts } from "../../../scripts/cli/migration/facts.ts";
+import { introduction, blocker, type Facts } from "../../../scripts/cli/migration/facts.ts";
 import { accessOf } from "../../../scripts/cli/commands/move.ts";
 
 type State = Map<string, string>;
@@ -131,10 +131,10 @@ describe("before it begins", () => {
     assert.doesNotMatch(introduction(facts, true), /corrupt cluster/);
   });
   it("refuses to give Kubernetes lower revisions than before", () => {
-    assert.match(obstacle(facts) ?? "", /from revision 5000000 to 7: raise/);
-    assert.equal(obstacle({ ...facts, isKubernetes: false }), undefined);
+    assert.match(blocker(facts) ?? "", /from revision 5000000 to 7: raise/);
+    assert.equal(blocker({ ...facts, isKubernetes: false }), undefined);
     const raised = { ...facts.to, revision: 1_000_000_007n };
-    assert.equal(obstacle({ ...facts, to: raised }), undefined);
+    assert.equal(blocker({ ...facts, to: raised }), undefined);
   });
 });
 

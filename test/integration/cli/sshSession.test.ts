@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
-import { remoteCommand, sshConfig, Way } from "../../../scripts/cli/remote/sshSession.ts";
+import { remoteCommand, sshConfig, SshSession } from "../../../scripts/cli/remote/sshSession.ts";
 import { stackSchema } from "../../../scripts/cli/stack/outputs.ts";
 import { outputs } from "../../support/operatorStack.ts";
 import { member, stack } from "./outcomes.ts";
@@ -40,8 +40,8 @@ describe("remoteCommand", () => {
 
 describe("SSH to the machines", () => {
   test("ssh itself reads the configuration as it is meant", async () => {
-    const way = new Way(stack);
-    const config = join(way.folder, "config");
+    const session = new SshSession(stack);
+    const config = join(session.folder, "config");
     const asked = async (host: string): Promise<Map<string, string>> => {
       const { stdout } = await execa("ssh", ["-G", "-F", config, host]);
       return new Map(
@@ -56,20 +56,23 @@ describe("SSH to the machines", () => {
     assert.equal(member.get("hostkeyalias"), "m2");
     assert.equal(member.get("user"), "admin");
     assert.equal(member.get("stricthostkeychecking"), "true");
-    assert.equal(member.get("userknownhostsfile"), join(way.folder, "known_hosts"));
+    assert.equal(member.get("userknownhostsfile"), join(session.folder, "known_hosts"));
     assert.equal(member.get("identitiesonly"), "yes");
     assert.equal(member.get("forwardagent"), "no");
     const gate = await asked("bastion");
     assert.equal(gate.get("hostname"), "203.0.113.7");
     assert.equal(gate.get("proxyjump"), undefined);
-    assert.match(readFileSync(join(way.folder, "known_hosts"), "utf8"), /^m2 ssh-ed25519 \S+m2$/m);
-    assert.equal(statSync(join(way.folder, "key")).mode & 0o777, 0o600);
-    assert.equal(statSync(way.folder).mode & 0o777, 0o700);
+    assert.match(
+      readFileSync(join(session.folder, "known_hosts"), "utf8"),
+      /^m2 ssh-ed25519 \S+m2$/m,
+    );
+    assert.equal(statSync(join(session.folder, "key")).mode & 0o777, 0o600);
+    assert.equal(statSync(session.folder).mode & 0o777, 0o700);
   });
   test("refused before the login: tried again; any other failure is not", async () => {
     const folder = mkdtempSync(join(tmpdir(), "etcd-operator-test-"));
     const { PATH } = process.env;
-    const said = "kex_exchange_identification: Connection closed by remote host";
+    const output = "kex_exchange_identification: Connection closed by remote host";
     const ssh = (failures: number, message: string): void => {
       writeFileSync(join(folder, "count"), "");
       writeFileSync(
@@ -83,10 +86,10 @@ echo '${message}' >&2; exit 255`,
     };
     try {
       process.env["PATH"] = `${folder}:${PATH}`;
-      ssh(2, said);
-      assert.equal((await new Way(stack).run("m1", "true", 10)).stdout, "done");
+      ssh(2, output);
+      assert.equal((await new SshSession(stack).run("m1", "true", 10)).stdout, "done");
       ssh(1, "Connection to 10.42.0.10 closed by remote host.");
-      assert.equal((await new Way(stack).run("m1", "true", 10)).code, 255);
+      assert.equal((await new SshSession(stack).run("m1", "true", 10)).code, 255);
     } finally {
       process.env["PATH"] = PATH;
       rmSync(folder, { recursive: true });
@@ -129,7 +132,7 @@ echo '${message}' >&2; exit 255`,
   });
   test("ssh is started for the stack's own machines only", async () => {
     for (const host of ["-oProxyCommand=reboot", "m3", "root@m1", ""]) {
-      await assert.rejects(new Way(stack).run(host, "true", 1), /there is no member/);
+      await assert.rejects(new SshSession(stack).run(host, "true", 1), /there is no member/);
     }
   });
   for (const [how, change, login] of [
@@ -144,10 +147,10 @@ echo '${message}' >&2; exit 255`,
     ],
   ] as const) {
     test(`members are reached ${how}`, async () => {
-      const way = new Way(stackSchema.parse({ ...outputs, ...change }));
+      const session = new SshSession(stackSchema.parse({ ...outputs, ...change }));
       // What ssh itself makes of the configuration.
       const asked = async (host: string): Promise<string[]> => {
-        const { stdout } = await execa("ssh", ["-G", "-F", join(way.folder, "config"), host]);
+        const { stdout } = await execa("ssh", ["-G", "-F", join(session.folder, "config"), host]);
         return stdout.split("\n");
       };
       const member = await asked("m1");
@@ -156,7 +159,7 @@ echo '${message}' >&2; exit 255`,
       const gate = await asked("bastion");
       for (const line of login ?? []) assert.ok(gate.includes(line), line);
       if (login === undefined) {
-        await assert.rejects(way.run("bastion", "true", 1), /there is no bastion/);
+        await assert.rejects(session.run("bastion", "true", 1), /there is no bastion/);
       }
     });
   }

@@ -40,7 +40,7 @@ type Files =
   | "revoked";
 
 /** What is read of a desired state when an authority is dropped. */
-interface Wish {
+interface MoveOptions {
   readonly member: string;
   readonly certificates: { readonly authorities: string; readonly revoked: readonly string[] };
 }
@@ -48,8 +48,8 @@ interface Wish {
 /** What is used of the agent's `tlsFiles.ts`, `revocationList.ts` and `caRotation.ts`. */
 interface PkiLibrary {
   refuseDropping(
-    old: Wish,
-    desired: Wish,
+    old: MoveOptions,
+    desired: MoveOptions,
     record: { readonly roster: readonly { readonly name: string; readonly address: string }[] },
   ): Promise<void>;
   installFiles(
@@ -134,12 +134,12 @@ class Machine {
 
   /** As its converge asks before it drops the first authority. */
   async refuseDropping(trees: Trees, roster: readonly Machine[]): Promise<void> {
-    const wish = (authorities: string, ...revoked: string[]): Wish => ({
+    const request = (authorities: string, ...revoked: string[]): MoveOptions => ({
       member: this.name,
       certificates: { authorities, revoked },
     });
     const dropped = [trees.client, trees.peer].map((tree) => tree.at(1).certificate);
-    await this.#agent.refuseDropping(wish("2+1"), wish("2", ...dropped), { roster });
+    await this.#agent.refuseDropping(request("2+1"), request("2", ...dropped), { roster });
   }
 
   start(programs: string, machines: readonly Machine[]): void {

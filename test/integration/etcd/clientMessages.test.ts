@@ -85,12 +85,12 @@ const explained: readonly Pick<Case, "text" | "ask">[] = [
       const asking = request(endpoint.replace("http", "https").replace("2379", "2378"), {
         rejectUnauthorized: false,
       });
-      const said = once(asking, "response").then(
+      const output = once(asking, "response").then(
         () => "answered",
         (error: unknown) => String(error),
       );
       asking.end();
-      return said;
+      return output;
     },
   },
   {
@@ -113,8 +113,8 @@ const explained: readonly Pick<Case, "text" | "ask">[] = [
       const session = connect(endpoint).on("error", () => undefined);
       const pinging = setInterval(() => session.ping(() => undefined), 100);
       try {
-        const [, , said] = (await once(session, "goaway")) as [number, number, Buffer];
-        return said.toString();
+        const [, , output] = (await once(session, "goaway")) as [number, number, Buffer];
+        return output.toString();
       } finally {
         clearInterval(pinging);
         session.destroy();

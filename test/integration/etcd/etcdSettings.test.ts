@@ -20,7 +20,7 @@ process.on("exit", () => {
 });
 
 /** What etcd says until it misses the certificates, which are not there: by then it has read all of its settings. */
-async function said(version: EtcdVersion, settings: Record<string, string>): Promise<string> {
+async function output(version: EtcdVersion, settings: Record<string, string>): Promise<string> {
   const programs = etcdPrograms(await ensureEtcd(version, () => undefined), version);
   const outcome = await execa(join(programs, "etcd"), [], {
     env: {
@@ -49,13 +49,13 @@ const missing = /creating peer listener failed.*no such file or directory/;
 
 for (const version of Object.keys(etcdModules) as EtcdVersion[]) {
   test(`etcd ${version} knows all of its settings`, async () => {
-    const text = await said(version, rendered(version));
+    const text = await output(version, rendered(version));
     assert.match(text, missing);
     assert.doesNotMatch(text, /unrecognized environment variable/);
   });
 }
 
 test("another minor version's settings are detected", async () => {
-  const text = await said("3.7.3", rendered("3.5.36"));
+  const text = await output("3.7.3", rendered("3.5.36"));
   assert.match(text, /unrecognized environment variable.*ETCD_EXPERIMENTAL/);
 });

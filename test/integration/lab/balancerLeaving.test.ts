@@ -101,7 +101,7 @@ const client = `const kept = new Set();
   }, 50);`;
 
 const etcds = new Map<Name, ChildProcess>();
-const said: string[] = [];
+const output: string[] = [];
 
 before(async () => {
   ip("netns", "add", router);
@@ -139,7 +139,7 @@ before(async () => {
   inside(router, "haproxy", "-db", "-f", file("proxy.cfg", `${renderProxy(vpc, places)}\n`));
   const { stdout } = inside(router, process.execPath, "-e", client);
   assert.ok(stdout);
-  createInterface(stdout).on("line", (line) => said.push(line));
+  createInterface(stdout).on("line", (line) => output.push(line));
 });
 
 after(async () => {
@@ -157,10 +157,10 @@ function start(name: Name): void {
 async function bothServe(): Promise<void> {
   const deadline = performance.now() + 30_000;
   do {
-    assert.ok(performance.now() < deadline, said.join());
-    said.length = 0;
+    assert.ok(performance.now() < deadline, output.join());
+    output.length = 0;
     await sleep(500);
-  } while (!said.includes("m1") || !said.includes("m2") || said.includes("refused"));
+  } while (!output.includes("m1") || !output.includes("m2") || output.includes("refused"));
 }
 
 const failedChecks = check.unhealthyThreshold * (check.intervalSeconds + check.timeoutSeconds);
@@ -174,24 +174,24 @@ function leaving(setting: "ExecStartPre" | "ExecStopPost"): void {
 
 test("a member that just stops: clients are refused until two checks have failed", async () => {
   await bothServe();
-  said.length = 0;
+  output.length = 0;
   await end(etcds.get("m1"));
   await sleep(1000 * failedChecks);
-  assert.ok(said.includes("refused"));
+  assert.ok(output.includes("refused"));
   start("m1");
 });
 
 test("a member that leaves the balancer first: no client is refused or cut off, and it comes back", async () => {
   await bothServe();
-  said.length = 0;
+  output.length = 0;
   leaving("ExecStartPre");
   await sleep(1000 * failedChecks);
-  assert.deepEqual([...new Set(said)].sort(), ["m1", "m2"]);
-  said.length = 0;
+  assert.deepEqual([...new Set(output)].sort(), ["m1", "m2"]);
+  output.length = 0;
   await end(etcds.get("m1"));
   await sleep(1000 * failedChecks);
   // Its etcd ended the connection.
-  assert.deepEqual([...new Set(said)].sort(), ["cut from m1", "m2"]);
+  assert.deepEqual([...new Set(output)].sort(), ["cut from m1", "m2"]);
   start("m1");
   leaving("ExecStopPost");
   await bothServe();

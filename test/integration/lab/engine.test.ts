@@ -67,13 +67,16 @@ after(() => {
 const published = (): string => createHash("sha256").update(archive).digest("hex");
 
 void test("the official release is fetched, and the official providers that can be had", async () => {
-  const said: string[] = [];
+  const output: string[] = [];
   const release = { url: at("/pulumi.tar.gz"), sha256: published() };
-  const engine = await ensureEngine((line) => said.push(line), release);
+  const engine = await ensureEngine((line) => output.push(line), release);
   assert.match(readFileSync(join(engine, "pulumi"), "utf8"), /plugins/);
   assert.ok(existsSync(join(engine, "pulumi-language-nodejs")));
-  assert.match(said.join("\n"), /fetched the official provider command \d/);
-  assert.match(said.join("\n"), /the official provider tls cannot be fetched, the lab has its own/);
+  assert.match(output.join("\n"), /fetched the official provider command \d/);
+  assert.match(
+    output.join("\n"),
+    /the official provider tls cannot be fetched, the lab has its own/,
+  );
   assert.ok(!existsSync(fetchedProvider(engine, "tls", "5.6.1")));
 });
 
@@ -84,12 +87,12 @@ const refusals: readonly [string, string, string, RegExp][] = [
 ];
 for (const [what, path, sha256, reason] of refusals) {
   void test(`compiled within 10 s where the release ${what}`, async () => {
-    const said: string[] = [];
+    const output: string[] = [];
     const started = performance.now();
-    const engine = await ensureEngine((line) => said.push(line), { url: at(path), sha256 });
+    const engine = await ensureEngine((line) => output.push(line), { url: at(path), sha256 });
     assert.ok(performance.now() - started < 10_000);
     assert.equal(readFileSync(join(engine, "pulumi"), "utf8"), "compiled\n");
-    assert.match(said.join("\n"), reason);
+    assert.match(output.join("\n"), reason);
   });
 }
 
@@ -97,8 +100,8 @@ void test("the official aws provider is used when asked for, until the lab's own
   const release = { url: at("/pulumi.tar.gz"), sha256: published() };
   const engine = await ensureEngine(() => undefined, release);
   const launcher = join(scratch, "launcher");
-  const chosen = (wish: string, version = "7"): Promise<string | undefined> =>
-    officialAws(wish, launcher, engine, version, () => undefined);
+  const chosen = (request: string, version = "7"): Promise<string | undefined> =>
+    officialAws(request, launcher, engine, version, () => undefined);
   assert.equal(await chosen(""), undefined);
   const official = await chosen("official");
   assert.ok(official !== undefined && existsSync(official), official);

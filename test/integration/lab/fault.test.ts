@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { secondsOf, usage, wishOf } from "../../../lab/cli/fault.ts";
+import { secondsOf, usage, requestOf } from "../../../lab/cli/fault.ts";
 import { Damage, damageFile, holds } from "../../../lab/cli/fault/damage.ts";
 import { kinds } from "../../../lab/cli/fault/kinds.ts";
 import { select, type Member } from "../../../lab/cli/fault/members.ts";
@@ -21,8 +21,8 @@ const members: Member[] = ["m1", "m2", "m3"].map((name, index) => ({
   machine: undefined,
 }));
 
-const chosen = (wish: string, leader?: string): string[] =>
-  select(wish, members, leader).map(({ name }) => name);
+const chosen = (options: string, leader?: string): string[] =>
+  select(options, members, leader).map(({ name }) => name);
 
 test("MEMBER= takes names, all, or a role: those that have it now", () => {
   assert.deepEqual(chosen("m2"), ["m2"]);
@@ -39,7 +39,7 @@ test("an unknown MEMBER= is refused with the possible ones", () => {
 });
 
 test("empty variables count as not given, and SECONDS= is a whole number", () => {
-  assert.deepEqual(wishOf({ KIND: "zone", MEMBER: "", HOW: "refuse" }), {
+  assert.deepEqual(requestOf({ KIND: "zone", MEMBER: "", HOW: "refuse" }), {
     kind: "zone",
     member: undefined,
     seconds: undefined,

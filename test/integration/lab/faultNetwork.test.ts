@@ -63,8 +63,8 @@ const client = `const began = performance.now(); let took = 0, bytes = 0;
     .on("close", () => console.log(JSON.stringify({ took, bytes })));`;
 
 function fetched(): { took: number; bytes: number } {
-  const said = execFileSync("nsenter", nodeAt(0, client), { encoding: "utf8", timeout: 60_000 });
-  return JSON.parse(said) as { took: number; bytes: number };
+  const output = execFileSync("nsenter", nodeAt(0, client), { encoding: "utf8", timeout: 60_000 });
+  return JSON.parse(output) as { took: number; bytes: number };
 }
 
 test("packets are delayed and some are lost, until the fault ends", async () => {

@@ -70,10 +70,16 @@ void test("a bastion that stays closed has no host key: the message says where t
 void test("one that never answers: the message names adminCidrs, or a missing machine", async () => {
   const silent = await silentPort();
   try {
-    const said = await reach(silent.port);
-    assert.match(said, /does not answer on port \d+ from here\.\n- adminCidrs allows 203.0.113.7/);
-    assert.match(said, /describe-instance-status .*i-0123 .*\n?.*`pulumi up --refresh`/);
-    assert.match(said, /describe-vpc-block-public-access-options --region eu-central-1`.*bastion/);
+    const output = await reach(silent.port);
+    assert.match(
+      output,
+      /does not answer on port \d+ from here\.\n- adminCidrs allows 203.0.113.7/,
+    );
+    assert.match(output, /describe-instance-status .*i-0123 .*\n?.*`pulumi up --refresh`/);
+    assert.match(
+      output,
+      /describe-vpc-block-public-access-options --region eu-central-1`.*bastion/,
+    );
   } finally {
     silent.stop();
   }

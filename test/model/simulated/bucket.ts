@@ -87,7 +87,7 @@ export async function upload(
 }
 
 /** The simulated S3 is either there or away for a long time, so asking again would change nothing. */
-export const insist = <T>(ask: () => Promise<T>): Promise<T> => ask();
+export const retryWhileThrottled = <T>(ask: () => Promise<T>): Promise<T> => ask();
 
 /** Only the hash tells two files apart here. */
 export const head = (): Promise<{ bytes: number }> => done({ bytes: 0 });

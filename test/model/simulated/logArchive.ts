@@ -1,4 +1,4 @@
-/** Simulates recovery from the journal. */
+/** Simulates recovery from the log archive. */
 
 import type { BackupFact } from "../../../scripts/agent/decisions/facts.ts";
 import type { Rank } from "../../../scripts/agent/cluster/logPosition.ts";

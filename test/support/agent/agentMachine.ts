@@ -20,7 +20,7 @@ export interface Action {
 }
 
 /** What an agent remembers. */
-export interface Memory {
+export interface ProcessState {
   readonly unreadable: Set<string>;
   readonly notRecoverable: Map<number, string>;
 }
@@ -73,7 +73,7 @@ interface Library {
   readRecord(bucket: unknown): Promise<RecordView>;
   readAttestations(bucket: unknown, record: ClusterRecord, epoch: number): Promise<unknown[]>;
   backupFacts(bucket: unknown, generation: number): Promise<unknown[]>;
-  withJournal(
+  withArchivedLog(
     bucket: unknown,
     backups: unknown[],
     unreadable: ReadonlySet<string>,
@@ -89,7 +89,7 @@ interface Library {
     votersAtCommit: string[];
     votersAtLast: string[];
   }>;
-  Memory: new () => Memory;
+  ProcessState: new () => ProcessState;
   Bucket: new (clients: unknown, name: string) => unknown;
 }
 
@@ -100,11 +100,11 @@ const modules = {
   readRecord: "adapters/aws/recordStore",
   readAttestations: "adapters/aws/reportStore",
   backupFacts: "backup/store",
-  withJournal: "backup/journalStore",
+  withArchivedLog: "backup/journalStore",
   inspectFolder: "adapters/volume/filesystem",
   readDatabase: "adapters/datadir/database",
   readLog: "adapters/datadir/wal/log",
-  Memory: "recovery/context",
+  ProcessState: "recovery/context",
   Bucket: "adapters/aws/s3",
 } as const satisfies Record<keyof Library, string>;
 
@@ -185,7 +185,7 @@ export class AgentMachine {
   readonly address: string;
   readonly volumeId: string;
   readonly agent: Library;
-  readonly memory: Memory;
+  readonly processState: ProcessState;
   readonly bucket: unknown;
   readonly #etcdFolder: string;
   /** What the last round acted with. */
@@ -198,7 +198,7 @@ export class AgentMachine {
     this.address = `127.78.0.${number + 10}`;
     this.volumeId = `vol-0000000${number}`;
     this.agent = load(this.root);
-    this.memory = new this.agent.Memory();
+    this.processState = new this.agent.ProcessState();
     this.bucket = new this.agent.Bucket({ s3: () => Promise.resolve(s3) }, "test-bucket");
     this.#etcdFolder = etcdFolder;
     this.#install();
@@ -254,7 +254,7 @@ export class AgentMachine {
       lastGood?: ClusterRecord;
     } = {},
   ): Promise<Action> {
-    const { agent, bucket, memory, name, volumeId } = this;
+    const { agent, bucket, processState, name, volumeId } = this;
     const record = await agent.readRecord(bucket);
     const present = record.kind === "present" ? record.record : undefined;
     const attestations =
@@ -271,7 +271,7 @@ export class AgentMachine {
       ...changes.self,
     };
     const backups = await agent.backupFacts(bucket, present?.generation ?? 0);
-    const notRecoverable = present && memory.notRecoverable.get(present.epoch);
+    const notRecoverable = present && processState.notRecoverable.get(present.epoch);
     const facts = {
       self,
       disk: changes.disk ?? (await agent.inspectFolder()),
@@ -295,8 +295,8 @@ export class AgentMachine {
         backups:
           present === undefined
             ? []
-            : await agent.withJournal(bucket, backups, memory.unreadable, present),
-        unreadable: [...memory.unreadable],
+            : await agent.withArchivedLog(bucket, backups, processState.unreadable, present),
+        unreadable: [...processState.unreadable],
         ...(notRecoverable === undefined ? {} : { notRecoverable }),
       },
     };
@@ -305,7 +305,7 @@ export class AgentMachine {
       machine: { bucket, cluster: "test", member: name },
       desired: { config: this.config(), sha256: "3".repeat(64) },
       facts,
-      memory,
+      processState,
       status: undefined,
     };
     await agent.runAction(action, this.#context);

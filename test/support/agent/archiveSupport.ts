@@ -1,4 +1,4 @@
-/** The agent's journal code and shared fixtures, for tests with real etcds. */
+/** The agent's log archive code and shared fixtures, for tests with real etcds. */
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -27,7 +27,7 @@ export interface Backup {
 }
 
 /** A piece of the log, by its key. */
-export interface JournalObject {
+export interface ArchiveObject {
   readonly key: string;
   readonly member: string;
   readonly rank: Rank;
@@ -42,7 +42,7 @@ export interface Base {
   readonly key: string;
   readonly sha256: string;
   readonly rank: Rank;
-  readonly journal?: readonly JournalObject[];
+  readonly journal?: readonly ArchiveObject[];
 }
 
 /** A member's report about itself. */
@@ -65,17 +65,17 @@ interface Library extends Pick<AgentLibrary, "readDatabase" | "readLog" | "recov
   ): { readonly bytes: Buffer; readonly crc: number };
   numberFields(...values: readonly bigint[]): Buffer;
   uint64(value: bigint): Buffer;
-  journalKey(object: Omit<JournalObject, "key">): string;
+  archiveKey(object: Omit<ArchiveObject, "key">): string;
   backupKey(backup: Omit<Backup, "key">): string;
   parseBackupKey(key: string): Backup | undefined;
-  parseJournalKey(key: string): JournalObject | undefined;
+  parseArchiveKey(key: string): ArchiveObject | undefined;
   leaderKey(word: {
     readonly member: string;
     readonly generation: number;
     readonly term: number;
     readonly leader: string;
   }): string;
-  keepJournal(task: {
+  archiveLog(task: {
     readonly member: string;
     readonly generation: number;
     readonly roster: readonly string[];
@@ -88,13 +88,13 @@ interface Library extends Pick<AgentLibrary, "readDatabase" | "readLog" | "recov
     readonly gap?: (since: number | undefined) => Promise<void>;
     readonly signal: AbortSignal;
   }): Promise<void>;
-  withJournal(
+  withArchivedLog(
     bucket: InstanceType<Library["Bucket"]>,
     backups: readonly Base[],
     unreadable: ReadonlySet<string>,
     record: object,
   ): Promise<Base[]>;
-  recoverFromJournal(
+  recoverFromArchive(
     bucket: InstanceType<Library["Bucket"]>,
     backup: Base,
     upTo: Rank,
@@ -107,7 +107,7 @@ interface Library extends Pick<AgentLibrary, "readDatabase" | "readLog" | "recov
   ): Promise<{ readonly end: Rank; readonly problems: string[]; readonly recovered?: Recovered }>;
 }
 
-/** The parts of the agent that write the journal and read it. */
+/** The parts of the agent that write the log archive and read it. */
 export const agent = bundled([
   "scripts/agent/adapters/aws/s3",
   "scripts/agent/adapters/datadir/database",
@@ -208,7 +208,7 @@ export function* longLog(
   puts: number,
   valueBytes: number,
   compactEvery = Infinity,
-): Generator<JournalObject & { readonly bytes: Buffer }> {
+): Generator<ArchiveObject & { readonly bytes: Buffer }> {
   const value = Buffer.alloc(valueBytes, "value");
   const perPiece = Math.ceil((4 * 2 ** 20) / valueBytes);
   let last = before;
@@ -236,6 +236,6 @@ export function* longLog(
       committedAt: 0,
       sha256: createHash("sha256").update(bytes).digest("hex"),
     };
-    yield { ...object, key: agent.journalKey(object), bytes };
+    yield { ...object, key: agent.archiveKey(object), bytes };
   }
 }

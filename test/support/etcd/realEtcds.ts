@@ -33,7 +33,7 @@ interface Listed {
 }
 
 /** Milliseconds for a request to a member without a leader, to one with, and for a look. */
-const patience = { alone: 700, led: 10_000, look: 2000 };
+const timeoutMs = { alone: 700, led: 10_000, look: 2000 };
 
 /** Some members, m1 and so on, each on an address of its own. */
 export class RealEtcds {
@@ -145,7 +145,7 @@ export class RealEtcds {
     body: object,
   ): Promise<{ readonly refused: string; readonly content?: unknown }> {
     const led = (this.#statuses.get(through)?.leader ?? "0") !== "0";
-    const signal = AbortSignal.timeout(led ? patience.led : patience.alone);
+    const signal = AbortSignal.timeout(led ? timeoutMs.led : timeoutMs.alone);
     try {
       const content = await this.#etcd.call(this.#member(through), method, body, signal);
       return { refused: "", content };
@@ -163,7 +163,7 @@ export class RealEtcds {
     this.#statuses.clear();
     await Promise.all(
       running.map(async (name) => {
-        const signal = AbortSignal.timeout(patience.look);
+        const signal = AbortSignal.timeout(timeoutMs.look);
         const member = this.#member(name);
         const status = this.#etcd.call(member, "maintenance/status", {}, signal) as Promise<Status>;
         // One that has had no leader since it was started does not answer clients.
@@ -173,7 +173,7 @@ export class RealEtcds {
     const seen = await Promise.all(
       names.map(async (name): Promise<[string, Shown | string]> => [
         name,
-        running.includes(name) ? await this.#show(name) : this.#said(name),
+        running.includes(name) ? await this.#show(name) : this.#output(name),
       ]),
     );
     for (const [name, { header }] of this.#statuses) {
@@ -195,7 +195,7 @@ export class RealEtcds {
     const led = [...this.#statuses].find(([, { header }]) => header.member_id === leader);
     try {
       const answer = await fetch(`${this.#url(name)}/members`, {
-        signal: AbortSignal.timeout(patience.look),
+        signal: AbortSignal.timeout(timeoutMs.look),
       });
       const members = ((await answer.json()) as Listed[]).map((each) => this.#describe(each));
       const clusterId = answer.headers.get("X-Etcd-Cluster-ID") ?? "";
@@ -215,7 +215,7 @@ export class RealEtcds {
   }
 
   /** The output of a process that has exited, since its last start. */
-  #said(name: string): string {
+  #output(name: string): string {
     return this.#log(name).slice(this.#begins.get(name));
   }
 

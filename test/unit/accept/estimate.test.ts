@@ -11,7 +11,7 @@ jest.mock("../../../components/artifacts/machineFiles.ts", () => ({
   agentArtifact: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
 }));
 
-const wish = {
+const request = {
   cluster: "accept-0123abcd",
   region: "eu-central-1",
   account: "012345678901",
@@ -30,7 +30,7 @@ function read(settings: Readonly<Record<string, unknown>>) {
 }
 
 test("the program takes the settings of every step", () => {
-  let settings = firstSettings(wish);
+  let settings = firstSettings(request);
   expect(read(settings).problems).toEqual([]);
   for (const change of Object.values(changes)) {
     settings = { ...settings, ...change };
@@ -39,7 +39,7 @@ test("the program takes the settings of every step", () => {
 });
 
 test("the estimate counts what the program registers", async () => {
-  const { config } = read({ ...firstSettings(wish), ...changes.grow });
+  const { config } = read({ ...firstSettings(request), ...changes.grow });
   const { resources } = await recordCluster(config.args);
   expect(counted).toEqual(count(resources));
 });

@@ -2,7 +2,7 @@
 
 import {
   lacksPassphrase,
-  obstacles,
+  preflightProblems,
   roleOf,
   unknowns,
   zonesFor,
@@ -27,7 +27,7 @@ const good: Facts = {
 };
 
 test("an account with just enough of everything", () => {
-  expect(obstacles(good)).toEqual([]);
+  expect(preflightProblems(good)).toEqual([]);
   expect(unknowns(good)).toEqual([]);
   expect(zonesFor(good)).toEqual(["eu-central-1a", "eu-central-1c", "eu-central-1d"]);
 });
@@ -46,14 +46,14 @@ test.each<[string, Partial<Facts>, RegExp]>([
   ["a clock that is fast", { clockAhead: 61 }, /^clock: .* by 61 s/],
   ["a reader's credentials", { denied: ["iam:CreateRole"] }, /may not do iam:CreateRole\. /],
 ])("%s", (_, bad, message) => {
-  const found = obstacles({ ...good, ...bad });
+  const found = preflightProblems({ ...good, ...bad });
   expect(found).toHaveLength(1);
   expect(found[0]).toMatch(message);
 });
 
 test("a fact that AWS does not reveal is no obstacle, and is listed", () => {
   const silent = { ...good, vcpus: undefined, hasImage: undefined, credentialMinutes: undefined };
-  expect(obstacles(silent)).toEqual([]);
+  expect(preflightProblems(silent)).toEqual([]);
   expect(unknowns(silent)).toEqual([
     "the quota of vCPUs",
     "whether Debian has an image",

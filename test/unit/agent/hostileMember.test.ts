@@ -2,14 +2,14 @@
 
 import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
 import { withCorrected } from "../../../scripts/agent/cluster/recordChanges.ts";
-import { withJournal } from "../../../scripts/agent/backup/archiveStore.ts";
+import { withArchivedLog } from "../../../scripts/agent/backup/archiveStore.ts";
 import {
   backupFacts,
   listBackups,
   markExpendable,
   newestBackup,
 } from "../../../scripts/agent/backup/store.ts";
-import { journalKey } from "../../../scripts/agent/cluster/archiveKey.ts";
+import { archiveKey } from "../../../scripts/agent/cluster/archiveKey.ts";
 import { leaderKey } from "../../../scripts/agent/cluster/leaders.ts";
 import { WrongContent, type ObjectStore } from "../../../scripts/agent/adapters/aws/objectStore.ts";
 import { readRecord } from "../../../scripts/agent/adapters/aws/recordStore.ts";
@@ -124,8 +124,8 @@ describe("with keys under backups/m2/", () => {
       distrusted,
     );
     expect([...distrusted]).toEqual(["m2"]);
-    const said = metricData({ ...knownFacts, distrusted: { m2: true, m3: false } });
-    const about = said.filter(({ MetricName }) => MetricName === "distrusted");
+    const output = metricData({ ...knownFacts, distrusted: { m2: true, m3: false } });
+    const about = output.filter(({ MetricName }) => MetricName === "distrusted");
     expect(about.map(({ Value, Dimensions }) => [Dimensions?.at(1)?.Value, Value])).toEqual([
       ["m2", 1],
       ["m3", 0],
@@ -307,7 +307,7 @@ describe("in a roll call", () => {
 describe("with a log under journal/m2/", () => {
   const called = record({ phase: "rollCall", epoch: 2 });
   const piece = (member: string, term: number, first: number, last: number): string =>
-    journalKey({
+    archiveKey({
       member,
       first,
       rank: { generation: 1, term, index: last },
@@ -325,7 +325,7 @@ describe("with a log under journal/m2/", () => {
   /** The best copy, when m3's disk ends at entry 100 and the others are blank. */
   const best = async (keys: readonly string[]) => {
     const bucket = listedBucket(keys);
-    const backups = await withJournal(bucket, await backupFacts(bucket, 1), new Set(), called);
+    const backups = await withArchivedLog(bucket, await backupFacts(bucket, 1), new Set(), called);
     const disk = holding("m3", { term: 5, index: 100 });
     const attestations = [attestation("m1"), attestation("m2"), attestation("m3", disk)];
     const [first] = copies(called, { ...roll, attestations, backups });

@@ -308,10 +308,10 @@ describe("commands", () => {
     const { inputs } = cluster.find("command:remote:Command", "etcd-resize");
     expect(inputs["connection"]).toMatchObject({ host: "10.42.0.11" });
     const { value: members } = await resolve(cluster.result.members);
-    const wish = members.map(({ name, address, volumeId }) => `${name}=${address}=${volumeId}`);
-    expect(wish.join()).toMatch(/^m1=10.42.0.11=vol-\w+,m2=10.42.0.12=vol-\w+,m3=10.42.0.13=/);
+    const options = members.map(({ name, address, volumeId }) => `${name}=${address}=${volumeId}`);
+    expect(options.join()).toMatch(/^m1=10.42.0.11=vol-\w+,m2=10.42.0.12=vol-\w+,m3=10.42.0.13=/);
     expect(inputs["create"]).toBe(
-      `sudo -n /usr/local/bin/etcd-agent resize --members ${wish.join()} --timeout-seconds 1800`,
+      `sudo -n /usr/local/bin/etcd-agent resize --members ${options.join()} --timeout-seconds 1800`,
     );
     // Another list must be an update, which comes before deletions; nothing may replace or skip it.
     expect(inputs).not.toHaveProperty("triggers");

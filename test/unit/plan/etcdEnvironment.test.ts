@@ -37,7 +37,7 @@ describe("etcd's settings", () => {
 
   test("limits of requests are named where they are not etcd's own", () => {
     const names = ["ETCD_MAX_REQUEST_BYTES", "ETCD_MAX_TXN_OPS"] as const;
-    const said = (limits: Pick<ClusterOptions, "maxRequestMiB" | "maxTxnOps">) => {
+    const output = (limits: Pick<ClusterOptions, "maxRequestMiB" | "maxTxnOps">) => {
       const resolved = resolveOptions("etcd", {
         region: "eu-central-1",
         adminCidrs: [],
@@ -46,9 +46,9 @@ describe("etcd's settings", () => {
       const environment = etcdEnvironment({ ...resolved, ...settings, version: "3.6.17" });
       return names.map((name) => environment[name]);
     };
-    expect(said({})).toEqual([undefined, undefined]);
-    expect(said({ maxRequestMiB: 2.5 })).toEqual(["2621440", undefined]);
-    expect(said({ maxTxnOps: 200 })).toEqual([undefined, "200"]);
+    expect(output({})).toEqual([undefined, undefined]);
+    expect(output({ maxRequestMiB: 2.5 })).toEqual(["2621440", undefined]);
+    expect(output({ maxTxnOps: 200 })).toEqual([undefined, "200"]);
   });
 
   test("refused versions have no settings", () => {

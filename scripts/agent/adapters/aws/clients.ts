@@ -12,7 +12,7 @@ import type { SSMClient } from "@aws-sdk/client-ssm";
 
 import { memoized } from "../os/memoize.ts";
 import { machineCredentials } from "./imds.ts";
-import { insist } from "./throttling.ts";
+import { retryWhileThrottled } from "./throttling.ts";
 
 const limits = {
   credentials: machineCredentials,
@@ -30,16 +30,16 @@ const limits = {
 export const transferMs = 600_000;
 
 /** For uploads in parts: S3 may take minutes to assemble the parts before it answers. A stalled connection is dropped earlier. */
-const patience = { requestTimeout: transferMs, socketTimeout: 120_000 };
+const timeouts = { requestTimeout: transferMs, socketTimeout: 120_000 };
 
-let insists = false;
+let retriesThrottled = false;
 
 /**
  * From now on, every call of this process to S3 waits out a burst of refusals. For an operator's commands: they make dozens of calls, and
  * unlike the agent's rounds they are not repeated. A restore that fails half-way leaves the cluster stopped.
  */
-export function insistOnS3(): void {
-  insists = true;
+export function retryThrottledS3(): void {
+  retriesThrottled = true;
 }
 
 /** The clients of one region. `uploads` is for S3 as well, but waits longer for an answer. */
@@ -50,7 +50,7 @@ export function awsClients(region: string): {
   readonly ssm: () => Promise<SSMClient>;
   readonly cloudWatch: () => Promise<CloudWatchClient>;
 } {
-  const s3 = (changes: Partial<typeof patience>): (() => Promise<S3Client>) =>
+  const s3 = (changes: Partial<typeof timeouts>): (() => Promise<S3Client>) =>
     memoized(async () => {
       const { S3Client } = await import("./sdk/s3.ts");
       const client = new S3Client({
@@ -64,13 +64,13 @@ export function awsClients(region: string): {
       client.middlewareStack.add((next) => (call) => {
         // A stream can be sent only once.
         const isStream = "Body" in call.input && call.input.Body instanceof Readable;
-        return insists && !isStream ? insist(() => next(call)) : next(call);
+        return retriesThrottled && !isStream ? retryWhileThrottled(() => next(call)) : next(call);
       });
       return client;
     });
   return {
     s3: s3({}),
-    uploads: s3(patience),
+    uploads: s3(timeouts),
     ec2: memoized(async () => {
       const { EC2Client } = await import("./sdk/ec2.ts");
       return new EC2Client({ region, ...limits });

@@ -10,7 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { GetObjectCommandOutput, PutObjectCommandInput } from "@aws-sdk/client-s3";
 
 import { transferMs, type AwsClients } from "./clients.ts";
-import { httpStatus, insist } from "./throttling.ts";
+import { httpStatus, retryWhileThrottled } from "./throttling.ts";
 import { listObjects, mostKeys, type KeyRange, type Listing } from "./listing.ts";
 import { WrongContent, type ObjectStore, type PutCondition } from "./objectStore.ts";
 
@@ -235,7 +235,7 @@ export class Bucket implements ObjectStore {
 
   /**
    * The SDK never repeats a call that sends a stream, so this does when S3 is busy or the connection breaks. It counts attempts, not time as
-   * `insist` does, because one attempt may take minutes.
+   * `retryWhileThrottled` does, because one attempt may take minutes.
    */
   async #inOne(
     key: string,
@@ -258,7 +258,8 @@ export class Bucket implements ObjectStore {
         if (!isPassing || wait > 4000) throw error;
         await sleep(wait);
         // Perhaps only the answer was lost. Sending gigabytes again to find out would prolong an outage.
-        if (await insist(() => this.#isListed(key)).catch(() => false)) return "refused";
+        if (await retryWhileThrottled(() => this.#isListed(key)).catch(() => false))
+          return "refused";
       }
     }
   }

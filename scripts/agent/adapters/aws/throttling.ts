@@ -3,14 +3,17 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 /** Milliseconds for which a request is repeated by default, and between two attempts. */
-const insistMs = 30_000;
+const retryMs = 30_000;
 const againMs = 250;
 
 /**
  * Repeats a request while S3 answers that it cannot serve it now (503 or 500). That may last for seconds, and the SDK gives up after one.
  * For work that consists of many requests, each of which would otherwise make all of it start again. Any other error is thrown at once.
  */
-export async function insist<T>(ask: () => Promise<T>, milliseconds = insistMs): Promise<T> {
+export async function retryWhileThrottled<T>(
+  ask: () => Promise<T>,
+  milliseconds = retryMs,
+): Promise<T> {
   const end = performance.now() + milliseconds;
   for (;;) {
     try {

@@ -168,11 +168,11 @@ export async function checkDatabase(file: string, etcdFolder: string): Promise<s
     return "etcdutl did not reach the end of its pages";
   }
   // A page that leads outside of the file makes etcdutl panic, with a stack of many lines.
-  const said = ran.stderr.trim().split("\n").slice(0, 3).join("; ").slice(0, 500);
+  const output = ran.stderr.trim().split("\n").slice(0, 3).join("; ").slice(0, 500);
   if (!blamesInput(ran)) {
-    throw new Error(`${file} could not be checked: etcdutl ended with ${ran.code}: ${said}`);
+    throw new Error(`${file} could not be checked: etcdutl ended with ${ran.code}: ${output}`);
   }
-  return said === "" ? `etcdutl ended with ${ran.code}` : said;
+  return output === "" ? `etcdutl ended with ${ran.code}` : output;
 }
 
 /**

@@ -32,19 +32,19 @@ export interface ReplayOptions {
 
 /** Starts etcd on the copy, waits until all of the log is applied, and ends it. */
 export async function replay(options: ReplayOptions): Promise<void> {
-  const said: Buffer[] = [];
+  const output: Buffer[] = [];
   const child = start(options);
   child.stderr?.on("data", (chunk: Buffer) => {
-    said.push(chunk);
+    output.push(chunk);
     // The last lines have the reason for a failure; the rest of a long log is not needed.
-    if (said.length > 50) said.shift();
+    if (output.length > 50) output.shift();
   });
   let ended: Error | undefined;
   child.on("error", (error) => {
     ended = error;
   });
   child.on("exit", (code, signal) => {
-    ended = new Error(`etcd ended with ${code ?? signal ?? "?"}: ${lastWords(said)}`);
+    ended = new Error(`etcd ended with ${code ?? signal ?? "?"}: ${lastWords(output)}`);
   });
   try {
     await until(replaySeconds, async () => {
@@ -62,8 +62,8 @@ export async function replay(options: ReplayOptions): Promise<void> {
 }
 
 /** Why etcd ended: its own error message, or the first line of a panic, without the stack. */
-function lastWords(said: readonly Buffer[]): string {
-  const lines = Buffer.concat(said).toString().trim().split("\n");
+function lastWords(output: readonly Buffer[]): string {
+  const lines = Buffer.concat(output).toString().trim().split("\n");
   const telling = lines.filter((line) => /^panic: |"level":"(error|panic|fatal)"/.test(line));
   return (telling.length > 0 ? telling : lines).slice(-2).join("; ").slice(0, 1000);
 }

@@ -56,17 +56,17 @@ export async function askRestored(
   etcdFolder: string,
   revision: number,
 ): Promise<KeysAtRevision> {
-  const said: Buffer[] = [];
+  const output: Buffer[] = [];
   const child = start(folder, dataDirectory, etcdFolder);
   child.stderr?.on("data", (chunk: Buffer) => {
-    said.push(chunk);
+    output.push(chunk);
     // The last lines have the reason why it ended.
-    if (said.length > 50) said.shift();
+    if (output.length > 50) output.shift();
   });
   const ended = new Promise<never>((_, reject) => {
     child.on("error", reject);
     child.on("exit", (code, signal) => {
-      const stderr = Buffer.concat(said).toString();
+      const stderr = Buffer.concat(output).toString();
       const reason = stderr.trim().split("\n").slice(-3).join("; ").slice(-1000);
       const message = `etcd ended with ${code ?? signal ?? "?"}: ${reason}`;
       const verdict = blamesInput({ code: code ?? -1, stderr });

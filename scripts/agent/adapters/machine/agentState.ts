@@ -19,8 +19,8 @@ export interface AgentState {
 let last = "";
 
 /** Publishes the state, and logs it when it has changed. */
-export async function announce(said: AgentState): Promise<void> {
-  const state = said.state === "waiting" ? await withExpiry(said) : said;
+export async function announce(reported: AgentState): Promise<void> {
+  const state = reported.state === "waiting" ? await withExpiry(reported) : reported;
   const text = JSON.stringify(state);
   if (text === last) {
     return;

@@ -89,7 +89,7 @@ export const paths = {
   /** Its modification time: everything committed by then is in the bucket. */
   journal: `${root}/run/etcd-cluster/journal`,
   /** Exists while a gap in the bucket's log needs a backup. Its modification time: how far a restore would reach. */
-  journalGap: `${root}/run/etcd-cluster/journal-gap`,
+  archiveGap: `${root}/run/etcd-cluster/journal-gap`,
   /** Results of the last upkeep, for `status` and for the next run. */
   upkeepState: `${root}/run/etcd-cluster/upkeep.json`,
   /** How the last NOSPACE alarm was cleared, or why it stays, for `status`. */

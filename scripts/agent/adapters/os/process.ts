@@ -48,11 +48,11 @@ export class ProgramFailed extends Error {
   readonly ran: Ran;
 
   constructor(what: string, ran: Ran) {
-    const said = ran.stderr.trim().slice(0, 500);
+    const output = ran.stderr.trim().slice(0, 500);
     // The reason may come after a long stack.
     const want = wants.map((each) => each.exec(ran.stderr)?.[0]).find((each) => each !== undefined);
-    const why = want === undefined || said.includes(want) ? "" : ` (${want})`;
-    super(`${what} ended with ${ran.code}${why}${said === "" ? "" : `: ${said}`}`);
+    const why = want === undefined || output.includes(want) ? "" : ` (${want})`;
+    super(`${what} ended with ${ran.code}${why}${output === "" ? "" : `: ${output}`}`);
     this.ran = ran;
   }
 }

@@ -109,12 +109,12 @@ export function damageMessage(lines: readonly string[]): string | undefined {
  * started again.
  */
 export async function examine(log: Log): Promise<string | undefined> {
-  const said = await lastWords();
+  const output = await lastWords();
   await stopEtcd();
   return (
     (await damageOf(log)) ??
     (await checkDatabase(paths.database, paths.etcdFolder)) ??
-    damageMessage(said)
+    damageMessage(output)
   );
 }
 

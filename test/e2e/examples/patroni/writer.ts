@@ -16,7 +16,7 @@ const line = z.object({
 });
 
 /** How to connect to the database; the password goes through standard input. */
-export interface Way {
+export interface SshSession {
   readonly connectionString: string;
   readonly password: string;
   /** The authority's certificate, on the machine on which the writer runs. */
@@ -34,7 +34,7 @@ export class Writer {
   readonly #process;
 
   /** `leaderPid`: process 1 of the machine. */
-  constructor(leaderPid: number, way: Way) {
+  constructor(leaderPid: number, way: SshSession) {
     const namespaces = ["-t", String(leaderPid), "-m", "-u", "-i", "-n", "-p", "-r"];
     this.#process = execa("nsenter", [...namespaces, "--", "python3", "-c", program], {
       stdin: "pipe",

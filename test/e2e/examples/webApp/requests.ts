@@ -26,7 +26,7 @@ export interface Sent {
 /** Milliseconds from one request of a kind to the next; they do not wait for one another. */
 const everyMs = 250;
 /** How long a client waits. */
-const patienceMs = 15_000;
+const timeoutMs = 15_000;
 
 const addresses = process.argv.slice(2);
 const lasting = new Agent({ keepAlive: true, maxSockets: 4 });
@@ -46,10 +46,10 @@ async function send(kind: Sent["kind"], round: number): Promise<Sent> {
       host,
       method,
       path,
-      timeout: patienceMs,
+      timeout: timeoutMs,
       agent: kind === "kept-alive page" ? lasting : false,
       headers: { "content-length": Buffer.byteLength(body) },
-      signal: AbortSignal.timeout(patienceMs),
+      signal: AbortSignal.timeout(timeoutMs),
     });
     sent.end(body);
     const [response] = (await once(sent, "response")) as [import("node:http").IncomingMessage];

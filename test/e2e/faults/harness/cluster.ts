@@ -106,8 +106,8 @@ export type Load = Pick<WriterOptions, "retrying" | "once" | "changing"> & {
  * AWS's failures in these tests: by default new ones each time. `WEATHER=<number>` repeats the ones that a run has printed, and
  * `WEATHER=calm` turns them off.
  */
-function weatherOf(wish = process.env["WEATHER"]): number | undefined {
-  return wish === "calm" ? undefined : Number(wish || randomInt(1e9));
+function weatherOf(request = process.env["WEATHER"]): number | undefined {
+  return request === "calm" ? undefined : Number(request || randomInt(1e9));
 }
 
 /** The cluster under test, and everything that a line needs of it. */

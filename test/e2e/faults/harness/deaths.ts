@@ -7,7 +7,7 @@ import { waitFor } from "../../lab/support.ts";
 import { dieAt, pointsLeft } from "./machine.ts";
 
 /** Time limit for the last points when the cluster serves already, because the last member may still be on its way. */
-const patienceSeconds = 90;
+const timeoutSeconds = 90;
 
 /**
  * Makes every member's agent end itself once at each of some points, on the machine that it has at that time. systemd starts it again each
@@ -34,7 +34,7 @@ export class Deaths {
 
   /** Waits until an agent has died at every point, and returns the points: one that no agent passed was not tested. */
   async everywhere(): Promise<readonly string[]> {
-    const { value } = await waitFor("agents to die at every point", patienceSeconds, () => {
+    const { value } = await waitFor("agents to die at every point", timeoutSeconds, () => {
       const machines = [...this.#left].map(([id, left]) => ({ left, all: this.#points(id) }));
       const all = new Set(machines.flatMap((machine) => machine.all));
       const died = new Set(

@@ -29,13 +29,13 @@ export class HistoryJudge {
   readonly #folder: string;
   readonly #program: string;
   readonly #child: ChildProcessByStdio<null, Readable, null>;
-  readonly #said: Promise<string>;
+  readonly #output: Promise<string>;
 
   private constructor(folder: string, program: string, command: readonly [string, ...string[]]) {
     this.#folder = folder;
     this.#program = program;
     this.#child = spawn(command[0], command.slice(1), { stdio: ["ignore", "pipe", "inherit"] });
-    this.#said = text(this.#child.stdout);
+    this.#output = text(this.#child.stdout);
   }
 
   /**
@@ -84,7 +84,7 @@ export class HistoryJudge {
       this.#child.kill("SIGINT");
       await exit;
     }
-    return parsed(await this.#said);
+    return parsed(await this.#output);
   }
 
   /** The verdict on the same history after one value was falsified: it has to be `violation`. */
@@ -104,7 +104,7 @@ export class HistoryJudge {
   }
 }
 
-function parsed(said: string): HistoryVerdict {
-  if (said === "") throw new Error("the judge could not judge; it has said why");
-  return JSON.parse(said) as HistoryVerdict;
+function parsed(output: string): HistoryVerdict {
+  if (output === "") throw new Error("the judge could not judge; it has said why");
+  return JSON.parse(output) as HistoryVerdict;
 }

@@ -74,9 +74,9 @@ export async function untilAnnounced(
   matches: (announced: Announced) => boolean,
 ): Promise<Announced> {
   const { value } = await waitFor(`${name} to be ${what}`, deadlineSeconds, async () => {
-    const said = announced(await memberNow(cluster, name));
-    if (said !== undefined && matches(said)) return said;
-    throw new Error(JSON.stringify(said));
+    const output = announced(await memberNow(cluster, name));
+    if (output !== undefined && matches(output)) return output;
+    throw new Error(JSON.stringify(output));
   });
   return value;
 }

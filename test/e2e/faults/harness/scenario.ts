@@ -1,4 +1,4 @@
-/** The frame of every fault line: load, fault, recovery, checks. */
+/** The frame of every fault scenario: load, fault, recovery, checks. */
 
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
@@ -28,12 +28,12 @@ export interface Made {
   readonly survived?: bigint;
 }
 
-/** What a line works with. */
+/** What a scenario works with. */
 export interface Stage {
   readonly cluster: Cluster;
   readonly writer: WriterProcess;
   readonly context: TestContext;
-  /** Adds a figure to the line's result. */
+  /** Adds a figure to the scenario's result. */
   readonly note: (name: string, value: string | number) => void;
 }
 
@@ -55,11 +55,11 @@ export interface Line {
   /** Checks the promises of this line only, after everything is back. */
   readonly check?: (stage: Stage, outcome: Outcome) => Promise<void> | void;
   readonly streams?: number;
-  /** Why the line cannot show anything at the moment, if so. */
+  /** Why the scenario cannot show anything at the moment, if so. */
   readonly unless?: (cluster: Cluster) => Promise<string | undefined>;
 }
 
-/** The results of a line. */
+/** The results of a scenario. */
 export interface Outcome {
   readonly made: Made;
   readonly verdict: Verdict;
@@ -83,8 +83,8 @@ export const faults = new Suite<Cluster, Result>({
   kept: keptFaults,
 });
 
-/** Registers a line: the writer writes, the fault happens, everything comes back, everything is counted. */
-export function line(definition: Line): void {
+/** Registers a scenario: the writer writes, the fault happens, everything comes back, everything is counted. */
+export function scenario(definition: Line): void {
   faults.step(definition.name, async (context) => {
     const lab = await faults.lab();
     const reason = await definition.unless?.(lab);
@@ -101,7 +101,7 @@ export function line(definition: Line): void {
 }
 
 /**
- * Causes a line's fault while a writer and etcd's judge run, and fails when a promise was broken.
+ * Causes a scenario's fault while a writer and etcd's judge run, and fails when a promise was broken.
  *
  * @param measured gets the figures before they are judged
  */

@@ -1,4 +1,4 @@
-/** Fault lines for maintenance, spot interruptions and planned replacements. */
+/** Fault scenarios for maintenance, spot interruptions and planned replacements. */
 
 import assert from "node:assert/strict";
 import { announce, terminateMachines } from "../../../../lab/cli/fault/actions.ts";
@@ -6,7 +6,7 @@ import { machineOf } from "../../../../lab/cli/fault/members.ts";
 import { Announcement } from "../../../../lab/daemon/announcements.ts";
 import { waitFor } from "../../lab/support.ts";
 import type { Cluster } from "../harness/cluster.ts";
-import { line, type Outcome } from "../harness/scenario.ts";
+import { scenario, type Outcome } from "../harness/scenario.ts";
 import { now } from "../writer/clock.ts";
 
 /** Seconds from the announcement to the end of a spot machine; on AWS 120. */
@@ -34,7 +34,7 @@ function sameIds(_: unknown, { before, back }: Outcome): void {
 
 /** Machine shutdowns that are known in advance, to AWS or to the operator who causes them. */
 export function announcementLines(): void {
-  line({
+  scenario({
     name: "ended-leader",
     what: "a person terminates the leader's machine in EC2",
     then: "it shuts down in order, and etcd hands leadership over before it stops; the group launches another machine",
@@ -48,7 +48,7 @@ export function announcementLines(): void {
     },
     check: sameIds,
   });
-  line({
+  scenario({
     name: "ended-spot",
     what: `AWS takes the leader's spot machine back, and says so ${spotSeconds} s before`,
     then: "leadership moves at once; the member serves on, and stops in order shortly before the end; the group launches another machine",
@@ -67,7 +67,7 @@ export function announcementLines(): void {
     },
     check: sameIds,
   });
-  line({
+  scenario({
     name: "ended-maintenance",
     what: "AWS announces that the host of the leader's machine is retired in an hour",
     then: "the machine is replaced in its turn, within minutes, while all other members are well",

@@ -1,10 +1,10 @@
-/** Fault lines for damaged data. */
+/** Fault scenarios for damaged data. */
 
 import assert from "node:assert/strict";
 import { killMachines } from "../../../../lab/cli/fault/actions.ts";
 import { Damage, damage } from "../../../../lab/cli/fault/damage.ts";
 import { machineOf } from "../../../../lab/cli/fault/members.ts";
-import { line, type Stage } from "../harness/scenario.ts";
+import { scenario, type Stage } from "../harness/scenario.ts";
 import { memberNow, on, untilAnnounced, launchSeconds } from "../harness/machine.ts";
 import { now } from "../writer/clock.ts";
 
@@ -27,7 +27,7 @@ export async function setAside({ cluster }: Stage, name: string): Promise<string
 }
 
 function oneDamaged(how: Damage): void {
-  line({
+  scenario({
     name: `damaged-${how}`,
     then: "the data is set aside, never deleted, and the member re-joins as a learner with a new id",
     what: `a follower's ${how.startsWith("wal") ? "log" : "database"} is damaged (${how})`,
@@ -54,7 +54,7 @@ function oneDamaged(how: Damage): void {
 
 /** With two members damaged there is no quorum to compare with: both stay stopped, and attest their data in the roll call. */
 function twoDamaged(): void {
-  line({
+  scenario({
     name: "damaged-two",
     then: "both are held; the roll is called, and the next generation begins with the intact copy",
     what: "the logs of both followers are damaged at once (wal-flipped)",
@@ -100,7 +100,7 @@ function wrongDisk(field: "clusterUid" | "member" | "volumeId"): void {
     volumeId: "vol-0badbadbadbadbad0",
   }[field];
   const kind = { clusterUid: "cluster", member: "member", volumeId: "copy" }[field];
-  line({
+  scenario({
     name: `wrong-disk-${kind}`,
     then: "refused, and left alone",
     what: `a disk whose marker names another ${field}`,
@@ -117,7 +117,7 @@ function wrongDisk(field: "clusterUid" | "member" | "volumeId"): void {
       const old = machineOf(hurt).instanceId;
       await killMachines([hurt]);
       const inEffectAt = now();
-      const said = await untilAnnounced(
+      const output = await untilAnnounced(
         cluster,
         hurt.name,
         "refused",
@@ -125,7 +125,7 @@ function wrongDisk(field: "clusterUid" | "member" | "volumeId"): void {
         ({ state }) => state === "refused",
       );
       note("member", hurt.name);
-      note("it says", said.reason ?? "");
+      note("it says", output.reason ?? "");
       const now_ = await memberNow(cluster, hurt.name);
       assert.notEqual(machineOf(now_).instanceId, old);
       const untouched = await on(now_, ["ls", `${data}/member/wal`]);
@@ -141,7 +141,7 @@ function wrongDisk(field: "clusterUid" | "member" | "volumeId"): void {
 
 /** Data of a generation before this one comes back, as from a machine that slept through a recovery. */
 function olderGeneration(): void {
-  line({
+  scenario({
     name: "older-generation",
     then: "the data is set aside, and the member re-joins as a learner with a new id",
     what: "a disk with data of an older generation",

@@ -1,9 +1,9 @@
-/** Fault lines in which all, or nearly all, volumes are lost. */
+/** Fault scenarios in which all, or nearly all, volumes are lost. */
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { cutPeers, destroyVolumes, drop } from "../../../../lab/cli/fault/actions.ts";
-import { line, type Made, type Stage } from "../harness/scenario.ts";
+import { scenario, type Made, type Stage } from "../harness/scenario.ts";
 import { backUp, on, untilAnnounced, launchSeconds } from "../harness/machine.ts";
 import { now } from "../writer/clock.ts";
 import type { Verdict } from "../writer/judge.ts";
@@ -28,7 +28,7 @@ function assertOnlyTheLast({ note }: Stage, { at }: Made, { onlyOnDestroyed }: V
 }
 
 function everything(): void {
-  line({
+  scenario({
     name: "everything",
     then: "the next generation begins with the newest backup and the log behind it; the last second is gone, and watchers are told",
     what: "all machines and all volumes are destroyed; a backup is a few seconds old",
@@ -57,7 +57,7 @@ function everything(): void {
 
 /** The newest backup does not match the hash in its key, so the one before it is used. */
 function corruptBackup(): void {
-  line({
+  scenario({
     name: "everything-corrupt-backup",
     what: "all machines and all volumes are destroyed, and the newest backup is corrupt",
     then: "the corrupt backup is reported, and the next generation begins with the one before it and the log behind that",
@@ -79,7 +79,7 @@ function corruptBackup(): void {
     },
     check: async (stage, { made, verdict }) => {
       assertOnlyTheLast(stage, made, verdict);
-      const said = await Promise.all(
+      const output = await Promise.all(
         (await stage.cluster.members()).map(async (member) => {
           const { stdout } = await on(member, [
             "journalctl",
@@ -92,7 +92,7 @@ function corruptBackup(): void {
             .find((each) => /this copy cannot be used|has the hash/.test(each));
         }),
       );
-      const report = said.find((each) => each !== undefined);
+      const report = output.find((each) => each !== undefined);
       assert.ok(report, "no member reported that the newest backup is corrupt");
       stage.note("said", report);
     },
@@ -103,7 +103,7 @@ function corruptBackup(): void {
 const quietSeconds = 90;
 
 function silentMember(): void {
-  line({
+  scenario({
     name: "silent-member",
     then: "nothing happens but a wait that names the silent member; when it is back, the roll is called",
     what: `two machines and volumes are destroyed; the third is cut off from S3 and its peers for ${quietSeconds} s, but lives`,
@@ -119,14 +119,14 @@ function silentMember(): void {
       const doomed = all.filter((each) => each !== silent);
       const made = await destroyAllBut(stage, silent, doomed);
       for (const { name } of doomed) {
-        const said = await untilAnnounced(
+        const output = await untilAnnounced(
           cluster,
           name,
           `waiting for ${silent.name}`,
           launchSeconds,
           ({ state, reason }) => state === "waiting" && reason?.includes(silent.name) === true,
         );
-        note(`${name} says`, `${said.wait ?? ""}: ${said.reason ?? ""}`);
+        note(`${name} says`, `${output.wait ?? ""}: ${output.reason ?? ""}`);
       }
       const left = quietSeconds * 1000 - (now() - made.at);
       if (left > 0) await sleep(left);

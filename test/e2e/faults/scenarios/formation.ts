@@ -1,4 +1,4 @@
-/** Fault lines for the time in which a cluster forms. */
+/** Fault scenarios for the time in which a cluster forms. */
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";

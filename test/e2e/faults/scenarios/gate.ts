@@ -1,10 +1,10 @@
-/** The fault line for a write that only one survivor has. */
+/** The fault scenario for a write that only one survivor has. */
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { cutPeers, destroyVolumes, drop } from "../../../../lab/cli/fault/actions.ts";
 import { waitFor } from "../../lab/support.ts";
-import { line, type Stage } from "../harness/scenario.ts";
+import { scenario, type Stage } from "../harness/scenario.ts";
 import { now } from "../writer/clock.ts";
 import { paceMs } from "../writer/streams.ts";
 import { acknowledgedSince, ownRevision, recoverySeconds, type Lines } from "./recovery.ts";
@@ -15,7 +15,7 @@ import { acknowledgedSince, ownRevision, recoverySeconds, type Lines } from "./r
  * acknowledges, but cannot tell the follower. Then the leader and the other follower are destroyed.
  */
 export function acknowledgementGate(): void {
-  line({
+  scenario({
     name: "gate",
     then: "the roll is called; the survivor's log is taken to its last entry, and the write is kept",
     what: "the leader acknowledges and is destroyed; one follower has the write and does not know that it counts",

@@ -1,4 +1,4 @@
-/** The fault line for a compromised member. */
+/** The fault scenario for a compromised member. */
 
 import assert from "node:assert/strict";
 import { CloudWatch } from "@aws-sdk/client-cloudwatch";
@@ -6,7 +6,7 @@ import { kinds } from "../../../../lab/cli/fault/kinds.ts";
 import { adminCredentials, frontEndpoint } from "../../../../lab/paths.ts";
 import { waitFor } from "../../lab/support.ts";
 import type { Cluster } from "../harness/cluster.ts";
-import { line } from "../harness/scenario.ts";
+import { scenario } from "../harness/scenario.ts";
 import { now } from "../writer/clock.ts";
 
 /** Names of the alarms that are raised about a member. */
@@ -24,7 +24,7 @@ async function raisedAbout({ region }: Cluster, member: string): Promise<string[
 
 /** A follower is compromised: the others keep serving, an alarm names it, and it is evicted as docs/operations.md says. */
 export function hostileMember(): void {
-  line({
+  scenario({
     name: "hostile-member",
     what: "an attacker is root on a follower's machine, and writes whatever its role and its keys allow until it is evicted",
     then: "writes and the others' backups go on, an alarm names the member, and no other one gives up its data; it comes back with a new volume and id",
@@ -38,8 +38,8 @@ export function hostileMember(): void {
       note("member", taken.name);
       const at = now();
       const began = Date.now();
-      const log = (said: string): void => {
-        note("said", said);
+      const log = (output: string): void => {
+        note("said", output);
       };
       const { region, environment } = cluster;
       const call = {

@@ -1,4 +1,4 @@
-/** Fault lines that are one kind of `make fault` each. */
+/** Fault scenarios that are one kind of `make fault` each. */
 
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
@@ -8,15 +8,15 @@ import { listed } from "../../../../lab/cli/fault/byHand.ts";
 import { inside } from "../../../../lab/cli/fault/inside.ts";
 import { kinds } from "../../../../lab/cli/fault/kinds.ts";
 import type { Member } from "../../../../lab/cli/fault/members.ts";
-import { wayOf } from "../../../../lab/cli/fault/faultKind.ts";
+import { effectOf } from "../../../../lab/cli/fault/faultKind.ts";
 import { waitFor } from "../../lab/support.ts";
 import { makeFault, type Fault } from "../harness/kind.ts";
-import { line } from "../harness/scenario.ts";
+import { scenario } from "../harness/scenario.ts";
 import { etcdctl, untilAccessIsOff } from "../harness/machine.ts";
 import { stallDrill } from "../harness/stalledDrill.ts";
 import { now } from "../writer/clock.ts";
 
-/** A fault that `make fault` has, as a line; the kinds' table says what to expect. */
+/** A fault that `make fault` has, as a scenario; the kinds' table says what to expect. */
 type KindLine = readonly [name: string, what: string, fault: Fault];
 
 const lines: readonly KindLine[] = [
@@ -88,8 +88,8 @@ const lines: readonly KindLine[] = [
 /** Faults after which every member keeps its id and its data. */
 export function kindLines(): void {
   for (const [name, what, fault] of lines) {
-    const { expect: then, blocksWrites } = wayOf(kinds[fault.kind]?.ways ?? {}, fault.how);
-    line({
+    const { expect: then, blocksWrites } = effectOf(kinds[fault.kind]?.variants ?? {}, fault.how);
+    scenario({
       name,
       what,
       then,
@@ -97,8 +97,8 @@ export function kindLines(): void {
       withinSeconds: 240,
       act: async ({ cluster, note }) => {
         const at = now();
-        await makeFault(cluster, fault, (said) => {
-          note("said", said);
+        await makeFault(cluster, fault, (output) => {
+          note("said", output);
         });
         if (fault.how === "auth") await untilAccessIsOff((await cluster.roles()).leader);
         return { at };
@@ -115,10 +115,10 @@ export function kindLines(): void {
 
 function removedByHand(): void {
   const fault = { kind: "hand", how: "remove", member: "follower", seconds: 1 };
-  line({
+  scenario({
     name: "hand-remove",
     what: "a person removes a follower from etcd's member list",
-    then: wayOf(kinds[fault.kind]?.ways ?? {}, fault.how).expect,
+    then: effectOf(kinds[fault.kind]?.variants ?? {}, fault.how).expect,
     served: true,
     withinSeconds: 120,
     act: async ({ cluster }) => {
@@ -134,7 +134,7 @@ function removedByHand(): void {
 }
 
 function leaderInDrill(): void {
-  line({
+  scenario({
     name: "leader-in-drill",
     what: "a member becomes the leader during a long restore drill, and a person turns access control on",
     then: "clients without a user are refused for up to a minute; its agent turns access control off without waiting for the drill to end",
@@ -177,7 +177,7 @@ function leaseOverStall(): void {
   const key = "faults/leased";
   let lease = "";
   let by: Member | undefined;
-  line({
+  scenario({
     name: "disk-stalls",
     what: "the leader's data volume takes no writes for 60 s, and then goes on",
     then: "another one leads within seconds; the member follows when its disk goes on, and no lease that a client keeps alive is ended",

@@ -1,4 +1,4 @@
-/** Fault lines for lost machines. */
+/** Fault scenarios for lost machines. */
 
 import assert from "node:assert/strict";
 import { killMachines } from "../../../../lab/cli/fault/actions.ts";
@@ -6,7 +6,7 @@ import { machineOf, type Member } from "../../../../lab/cli/fault/members.ts";
 import { inside } from "../../lab/support.ts";
 import { bareBootSeconds, bootSteps, launchedAt, wallClock } from "../harness/boot.ts";
 import type { Cluster } from "../harness/cluster.ts";
-import { line } from "../harness/scenario.ts";
+import { scenario } from "../harness/scenario.ts";
 import { now } from "../writer/clock.ts";
 
 /** How much longer a replacement may take than an idle machine's boot. */
@@ -21,7 +21,7 @@ async function memberOf(cluster: Cluster, name: string): Promise<Member> {
 /** Machines that die with their volumes intact. */
 export function machineLines(): void {
   for (const name of ["m1", "m2", "m3"]) replacementLine(name);
-  line({
+  scenario({
     name: "machine-all",
     what: "every machine dies at once; the volumes stay",
     then: "three replacements take over addresses and volumes and go on with the same ids",
@@ -36,7 +36,7 @@ export function machineLines(): void {
       assert.deepEqual(back.ids, before.ids, "members keep their ids with their volumes");
     },
   });
-  line({
+  scenario({
     name: "data-lost",
     what: "a machine dies and its volume comes back without etcd's data",
     then: "the member is taken out of the list, added as a learner with a new id, and promoted",
@@ -72,7 +72,7 @@ export function machineLines(): void {
 }
 
 function replacementLine(name: string): void {
-  line({
+  scenario({
     name: `machine-${name}`,
     what: `the machine of ${name} dies`,
     then: "its group launches another, which takes over address, volume and certificates: the same member, the same id",

@@ -31,10 +31,10 @@ export function menu(): void {
     const unknown = await fault({ KIND: "gremlin" });
     assert.notEqual(unknown.code, 0);
     assert.match(unknown.stderr, /KIND=gremlin: there is no such fault/);
-    for (const [variables, said] of tries) {
+    for (const [variables, output] of tries) {
       const { code, stderr } = await fault(variables);
       assert.equal(code, 0, stderr);
-      assert.match(stderr, said);
+      assert.match(stderr, output);
       assert.match(stderr, /^expect: /m);
       assert.match(stderr, /^watch: {2}make status/m);
     }

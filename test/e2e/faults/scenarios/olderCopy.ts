@@ -1,4 +1,4 @@
-/** The fault line for a stale copy of a volume. */
+/** The fault scenario for a stale copy of a volume. */
 
 import assert from "node:assert/strict";
 import { renameSync } from "node:fs";
@@ -11,7 +11,7 @@ import { machineOf, type Member } from "../../../../lab/cli/fault/members.ts";
 import { labMarks } from "../../../../lab/host/marks.ts";
 import { labState } from "../../../../lab/paths.ts";
 import { waitFor } from "../../lab/support.ts";
-import { line, type Stage } from "../harness/scenario.ts";
+import { scenario, type Stage } from "../harness/scenario.ts";
 import { etcdctl, memberNow, on } from "../harness/machine.ts";
 import { now } from "../writer/clock.ts";
 import { setAside } from "./damage.ts";
@@ -55,7 +55,7 @@ async function inUse(file: string): Promise<boolean> {
  * so etcd itself silently accepts the short log.
  */
 export function olderCopy(): void {
-  line({
+  scenario({
     name: "older-copy",
     what: "a follower's machine dies, its volume's content is replaced by a copy of some thousand writes before, and another leader was elected meanwhile",
     then: "the copy is known by what the member had said in the bucket; it is set aside, never started, and the member re-joins as a learner with a new id",
@@ -105,9 +105,11 @@ export function olderCopy(): void {
         "--output=cat",
         "--no-pager",
       ]);
-      const said = stdout.split("\n").find((each) => each.includes("an older copy of the volume"));
-      assert.ok(said, "it was not known as an older copy");
-      stage.note("said", said);
+      const output = stdout
+        .split("\n")
+        .find((each) => each.includes("an older copy of the volume"));
+      assert.ok(output, "it was not known as an older copy");
+      stage.note("said", output);
     },
   });
 }

@@ -1,4 +1,4 @@
-/** Fault lines for network partitions. */
+/** Fault scenarios for network partitions. */
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -6,7 +6,7 @@ import { bastionId, cutZone, drop } from "../../../../lab/cli/fault/actions.ts";
 import type { Member } from "../../../../lab/cli/fault/members.ts";
 import { zoneOf } from "../harness/boot.ts";
 import type { Cluster } from "../harness/cluster.ts";
-import { line } from "../harness/scenario.ts";
+import { scenario } from "../harness/scenario.ts";
 import { now } from "../writer/clock.ts";
 
 /** How long the network is gone: by the kernel's defaults, a connection would be tried again only 21 s after it is back. */
@@ -77,7 +77,7 @@ async function dropping(...pairs: readonly [Member, Member][]): Promise<() => Pr
 export function partitionLines(): void {
   for (const { name, what, member, cut } of cuts) {
     let backAt = 0;
-    line({
+    scenario({
       name,
       what,
       then: "the majority serves; the cut member changes nothing and follows again when the network is back",

@@ -1,9 +1,9 @@
-/** Fault lines for killed etcd processes. */
+/** Fault scenarios for killed etcd processes. */
 
 import { killEtcd } from "../../../../lab/cli/fault/actions.ts";
 import type { Member } from "../../../../lab/cli/fault/members.ts";
 import type { Cluster } from "../harness/cluster.ts";
-import { line } from "../harness/scenario.ts";
+import { scenario } from "../harness/scenario.ts";
 import { now } from "../writer/clock.ts";
 
 type Whom = (roles: Awaited<ReturnType<Cluster["roles"]>>) => Member[];
@@ -21,7 +21,7 @@ export function processLines(): void {
     ["process-all", "kill -9 of every etcd", ({ all }) => all],
   ];
   for (const [name, what, whom] of lines) {
-    line({
+    scenario({
       name,
       what,
       then: "systemd starts it again; where a leader or a quorum is missing, another is elected",

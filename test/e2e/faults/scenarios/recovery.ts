@@ -1,4 +1,4 @@
-/** Shared code for the lines that end in a new generation. */
+/** Shared code for the scenarios that end in a new generation. */
 
 import { destroyVolumes } from "../../../../lab/cli/fault/actions.ts";
 import type { Member } from "../../../../lab/cli/fault/members.ts";

@@ -1,11 +1,11 @@
-/** Fault lines for interrupted changes of size. */
+/** Fault scenarios for interrupted changes of size. */
 
 import assert from "node:assert/strict";
 import { z } from "zod";
 import { machineOf, type Member } from "../../../../lab/cli/fault/members.ts";
 import { inside, waitFor } from "../../lab/support.ts";
 import { aroundEach } from "../harness/deaths.ts";
-import { line, type Stage } from "../harness/scenario.ts";
+import { scenario, type Stage } from "../harness/scenario.ts";
 import { dieAt, hasDied, memberNow, untilAnnounced } from "../harness/machine.ts";
 import { now } from "../writer/clock.ts";
 import { destroyAllBut, recoverySeconds } from "./recovery.ts";
@@ -32,7 +32,7 @@ export function resizeLines(): void {
 }
 
 function killedAgainAndAgain(): void {
-  line({
+  scenario({
     name: "resize-killed",
     what: "the leader leaves the cluster and joins it again, and the process that does it dies around every step",
     then: "what was begun goes on where it stopped, on whatever member it is started again",
@@ -68,7 +68,7 @@ function killedAgainAndAgain(): void {
  */
 function thenEverythingElse(point: (typeof fatal)[number]): void {
   const grows = point.startsWith("resize:enter");
-  line({
+  scenario({
     name: `resize-majority-${point.split(":").slice(1).join("-")}`,
     what: `the leader ${grows ? "joins the cluster again" : "leaves the cluster"}, the process that does it dies at \`${point}\`, and the machines and volumes of all but the member it ran on are destroyed`,
     then: "the roll is called among those of the record; the next generation serves, and the resize goes on in it",

@@ -1,4 +1,4 @@
-/** Fault lines for interrupted roll calls. */
+/** Fault scenarios for interrupted roll calls. */
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -6,7 +6,7 @@ import { destroyVolumes, stopEtcd } from "../../../../lab/cli/fault/actions.ts";
 import { machineOf } from "../../../../lab/cli/fault/members.ts";
 import { waitFor } from "../../lab/support.ts";
 import { aroundEach, Deaths } from "../harness/deaths.ts";
-import { line } from "../harness/scenario.ts";
+import { scenario } from "../harness/scenario.ts";
 import { backUp, dieAt, hasDied } from "../harness/machine.ts";
 import { now } from "../writer/clock.ts";
 import { destroyAllBut, ownRevision, recoverySeconds } from "./recovery.ts";
@@ -46,7 +46,7 @@ const interruptedSeconds = 480;
 /** Interrupted roll calls: wherever they are interrupted, one generation serves in the end. */
 export function rollCallLines(): void {
   for (const [half, effects] of Object.entries({ early, late })) {
-    line({
+    scenario({
       name: `rollcall-killed-${half}`,
       then: "one generation serves in the end",
       what: `two machines and volumes are destroyed, and agents die before and after steps of the ${half === "early" ? "roll call" : "way into the next generation"}`,
@@ -94,7 +94,7 @@ export function rollCallLines(): void {
 
 /** The last disk is lost during its upload, so only what was already in the bucket is left. */
 function survivorsDiskIsLost(): void {
-  line({
+  scenario({
     name: "rollcall-disk-lost",
     then: "the roll is called anew, and the next generation begins with the newest backup and the log behind it",
     what: "two machines and volumes are destroyed, and in the roll call the survivor's too, just before it uploads its log",
@@ -127,7 +127,7 @@ function survivorsDiskIsLost(): void {
 
 /** The quorum comes back during the roll call: no member's data may be set aside for that. */
 function quorumComesBack(): void {
-  line({
+  scenario({
     name: "rollcall-quorum-returns",
     then: "the roll call is closed, and the same generation goes on",
     what: "two members stand still long enough for a roll call, and go on in the middle of it",

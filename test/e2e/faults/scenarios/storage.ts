@@ -1,4 +1,4 @@
-/** Fault lines for S3 and for the database's quota. */
+/** Fault scenarios for S3 and for the database's quota. */
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -6,7 +6,7 @@ import { cutS3, killMachines, refuseS3 } from "../../../../lab/cli/fault/actions
 import { labMachines } from "../../../../lab/cli/fault/members.ts";
 import { fill } from "../../../../lab/cli/fault/nospace.ts";
 import { waitFor } from "../../lab/support.ts";
-import { line, type Line } from "../harness/scenario.ts";
+import { scenario, type Line } from "../harness/scenario.ts";
 import { announced, memberNow, untilAnnounced, launchSeconds } from "../harness/machine.ts";
 import { now } from "../writer/clock.ts";
 
@@ -15,10 +15,10 @@ const s3Seconds = Number(process.env["FAULT_S3_SECONDS"] ?? 120);
 
 /** S3 that cannot be reached, a record that was deleted, a database that is full. */
 export function storageLines(): void {
-  line(s3Line("s3-unreachable", "packets to S3 are lost, for every member", "cut"));
-  line(s3Line("s3-refuses", "S3 answers 503 to every machine", "refuse"));
+  scenario(s3Line("s3-unreachable", "packets to S3 are lost, for every member", "cut"));
+  scenario(s3Line("s3-refuses", "S3 answers 503 to every machine", "refuse"));
   recordDeleted();
-  line({
+  scenario({
     name: "nospace",
     what: "the database is filled up to its quota under load",
     then: "etcd refuses writes; the agents compact, defragment one after the other and disarm",
@@ -88,7 +88,7 @@ function s3Line(name: string, what: string, how: "cut" | "refuse"): Line {
 
 /** Data on every disk and no record: no member forms a cluster, and none starts on a machine that has not read the record. */
 function recordDeleted(): void {
-  line({
+  scenario({
     name: "record-deleted",
     what: "the cluster record is deleted by force, then every machine dies; later the record is brought back",
     then: "the replacements wait, by name, and form nothing; with the record they go on as they were",
@@ -105,14 +105,14 @@ function recordDeleted(): void {
             const { machine } = await memberNow(cluster, name);
             return machine !== undefined && !old.has(machine.instanceId) ? true : undefined;
           });
-          const said = await untilAnnounced(
+          const output = await untilAnnounced(
             cluster,
             name,
             "waiting for the record",
             launchSeconds,
             ({ wait }) => wait === "record",
           );
-          note(`${name} says`, said.reason ?? "");
+          note(`${name} says`, output.reason ?? "");
         }
         // Long enough for a member to form a cluster, if it were going to.
         await sleep(15_000);

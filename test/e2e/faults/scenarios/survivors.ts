@@ -1,4 +1,4 @@
-/** Fault lines for recovery from difficult survivors. */
+/** Fault scenarios for recovery from difficult survivors. */
 
 import assert from "node:assert/strict";
 import { z } from "zod";
@@ -6,7 +6,7 @@ import { cutS3, destroyVolumes } from "../../../../lab/cli/fault/actions.ts";
 import { listed } from "../../../../lab/cli/fault/byHand.ts";
 import { machineOf, type Member } from "../../../../lab/cli/fault/members.ts";
 import { waitFor } from "../../lab/support.ts";
-import { line, type Made, type Stage } from "../harness/scenario.ts";
+import { scenario, type Made, type Stage } from "../harness/scenario.ts";
 import {
   backUp,
   dieAt,
@@ -36,14 +36,14 @@ const fewRestarts = 5;
 
 /** The survivor's agent keeps running, and shows the operator what it waits for. */
 async function named({ cluster, note }: Stage, name: string): Promise<void> {
-  const said = await untilAnnounced(
+  const output = await untilAnnounced(
     cluster,
     name,
     "in a wait that has a name",
     60,
     ({ state, wait }) => state === "waiting" && (wait === "quorum" || wait === "rollCall"),
   );
-  note(`${name} waits`, `${said.wait ?? ""}: ${said.reason ?? ""}`);
+  note(`${name} waits`, `${output.wait ?? ""}: ${output.reason ?? ""}`);
   const shown = await cluster.statusText();
   assert.match(shown, /waits for|roll call|quorum/, shown);
 }
@@ -90,7 +90,7 @@ async function attested({ cluster }: Stage, name: string): Promise<z.infer<typeo
 /** A member that came back without its data has no vote yet, and is all that is left. */
 function learner(): void {
   let restarts = 0;
-  line({
+  scenario({
     name: "survivor-learner",
     what: "a member is back without its data and still a learner; the two others and their volumes are destroyed",
     then: "the roll is called; the next generation begins with the learner's log",
@@ -133,7 +133,7 @@ function learner(): void {
 /** The only survivor has its own removal in its log. */
 function removed(): void {
   let restarts = 0;
-  line({
+  scenario({
     name: "survivor-removed",
     what: "a member is taken out of etcd's list by hand, and at once the two others and their volumes are destroyed",
     then: "the roll is called; the next generation begins with the removed member's log",
@@ -187,7 +187,7 @@ const stranger = "c0ffee0000000001";
  */
 function foreignAlarm(from: "survivor" | "backup"): void {
   const source = from === "survivor" ? "the survivor's log" : "the newest backup";
-  line({
+  scenario({
     name: `alarm-foreign-${from}`,
     what: `a CORRUPT alarm of an id that is no member's is in ${source}, and ${from === "survivor" ? "the two other machines and volumes" : "all machines and volumes"} are destroyed`,
     then: `the next generation begins with ${source}, alarm included; its leader takes the alarm back`,
@@ -211,7 +211,7 @@ function foreignAlarm(from: "survivor" | "backup"): void {
       return made;
     },
     check: async (stage) => {
-      const said = await Promise.all(
+      const output = await Promise.all(
         (await stage.cluster.members()).map(async (member) => {
           const { stdout } = await on(member, [
             "journalctl",
@@ -222,7 +222,7 @@ function foreignAlarm(from: "survivor" | "backup"): void {
           return stdout.split("\n").find((each) => each.includes(`of ${stranger}`));
         }),
       );
-      const report = said.find((each) => each !== undefined);
+      const report = output.find((each) => each !== undefined);
       assert.ok(report, "no agent disarmed the alarm: it was not in the next generation");
       stage.note("said", report);
     },

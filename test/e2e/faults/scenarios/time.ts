@@ -1,4 +1,4 @@
-/** Fault lines for clocks and expired certificates. */
+/** Fault scenarios for clocks and expired certificates. */
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -7,13 +7,13 @@ import { advanceClocks } from "../../../../lab/cli/fault/clock.ts";
 import { folderIn, type Member } from "../../../../lab/cli/fault/members.ts";
 import { make, must, waitFor } from "../../lab/support.ts";
 import { faultsStack, writeConfig } from "../harness/cluster.ts";
-import { line } from "../harness/scenario.ts";
+import { scenario } from "../harness/scenario.ts";
 import { untilAnnounced } from "../harness/machine.ts";
 import { now } from "../writer/clock.ts";
 
 /** A wrong clock, and certificates that were not renewed in time. */
 export function timeLines(): void {
-  line({
+  scenario({
     name: "clock-ahead",
     what: "the clock of the leader's agent is a day ahead, and then jumps back",
     then: "etcd is not affected; backups and metrics continue, meanwhile and afterwards",
@@ -28,7 +28,7 @@ export function timeLines(): void {
       return { at };
     },
   });
-  line({
+  scenario({
     name: "certificates-expired",
     what: "the certificates of all members have expired, and every etcd restarts; then `pulumi up` renews them",
     then: "the members wait and say why; with the new certificates they continue as they were",
@@ -41,14 +41,14 @@ export function timeLines(): void {
       const putBack = await expireCertificates(members, cluster.environment);
       try {
         for (const { name } of members) {
-          const said = await untilAnnounced(
+          const output = await untilAnnounced(
             cluster,
             name,
             "naming its certificate",
             90,
             ({ reason = "" }) => /certificate expired on .*`pulumi up`/.test(reason),
           );
-          note(`${name} says`, said.reason ?? "");
+          note(`${name} says`, output.reason ?? "");
         }
         // In Pulumi's state they have a year left, so they are made due.
         writeConfig(faultsStack, {

@@ -1,4 +1,4 @@
-/** Fault lines for failed uploads during recovery. */
+/** Fault scenarios for failed uploads during recovery. */
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -11,7 +11,7 @@ import {
 } from "../../../../lab/cli/fault/actions.ts";
 import type { Member } from "../../../../lab/cli/fault/members.ts";
 import { control, waitFor } from "../../lab/support.ts";
-import { line, type Made, type Stage } from "../harness/scenario.ts";
+import { scenario, type Made, type Stage } from "../harness/scenario.ts";
 import { memberNow, on } from "../harness/machine.ts";
 import { destroyAllBut, recoverySeconds } from "./recovery.ts";
 
@@ -37,7 +37,7 @@ export function uploadLines(): void {
     await on(survivor, ["systemctl", "kill", "--signal=KILL", "agent-boot.service"]);
     await cutUploads();
   });
-  line({
+  scenario({
     name: "rollcall-upload-unanswered",
     what: "two machines and volumes are destroyed; S3 stores the survivor's data, but every answer to that upload is lost",
     then: "the survivor finds its data in the bucket and checks the hash, instead of uploading it again",
@@ -65,7 +65,7 @@ async function loseMajority(stage: Stage): Promise<{ survivor: Member; made: Mad
 }
 
 function halfWay(how: string, what: string, interrupt: (survivor: Member) => Promise<void>): void {
-  line({
+  scenario({
     name: `rollcall-upload-${how}`,
     what: `two machines and volumes are destroyed; when half of the survivor's attestation is in the bucket, and again when half of the source is, ${what}`,
     then: "nothing of the half is ever seen; it is sent again, and one generation serves",

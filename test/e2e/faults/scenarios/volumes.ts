@@ -1,4 +1,4 @@
-/** Fault lines for lost volumes. */
+/** Fault scenarios for lost volumes. */
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -14,7 +14,7 @@ import {
 import { machineOf } from "../../../../lab/cli/fault/members.ts";
 import { inside } from "../../lab/support.ts";
 import type { Cluster } from "../harness/cluster.ts";
-import { line } from "../harness/scenario.ts";
+import { scenario } from "../harness/scenario.ts";
 import { backUp, launchSeconds, memberNow, untilAnnounced } from "../harness/machine.ts";
 import { now } from "../writer/clock.ts";
 import { destroyAllBut, recoverySeconds } from "./recovery.ts";
@@ -52,7 +52,7 @@ async function refusesRestore(
 }
 
 function oneVolume(role: "leader" | "follower"): void {
-  line({
+  scenario({
     name: `volume-${role}`,
     what: `the machine of ${role === "leader" ? "the leader" : "a follower"} and its volume are destroyed`,
     then: "the replacement is certain after a while that there is no volume, makes one, and re-joins as a learner with a new id",
@@ -78,7 +78,7 @@ function oneVolume(role: "leader" | "follower"): void {
 }
 
 function torn(): void {
-  line({
+  scenario({
     name: "volume-torn",
     what: "EC2 takes the leader's volume out of its living machine by force",
     then: "the agent attaches and mounts it again, and the same member goes on, without a reboot",
@@ -99,7 +99,7 @@ function torn(): void {
 
 function failed(): void {
   let volumeId = "";
-  line({
+  scenario({
     name: "volume-failed",
     what: "the hardware of a follower's volume fails, and its machine lives",
     then: "the agent detaches it, makes another one after a while, and re-joins as a learner with a new id",
@@ -125,7 +125,7 @@ function failed(): void {
 }
 
 function majority(survivorRole: "leader" | "follower"): void {
-  line({
+  scenario({
     name: `majority-survivor-${survivorRole}`,
     then: "the roll is called; the next generation begins with the survivor's log",
     what: `two machines and their volumes are destroyed; the survivor is ${survivorRole === "leader" ? "the leader" : "a follower"}`,
@@ -145,7 +145,7 @@ function majority(survivorRole: "leader" | "follower"): void {
 }
 
 function laggingSurvivor(): void {
-  line({
+  scenario({
     name: "majority-survivor-lagging",
     then: "the roll is called; the next generation begins with the backup and the log behind it, which are newer",
     what: "two machines and their volumes are destroyed; the survivor was cut off and lags behind the newest backup",

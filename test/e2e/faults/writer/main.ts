@@ -157,8 +157,8 @@ if (import.meta.main) {
   orders.on("close", () => process.exit(0));
   orders.on("line", (line) => {
     const { id, order } = z.object({ id: z.int(), order: orderSchema }).parse(JSON.parse(line));
-    const say = (said: object): void => {
-      process.stdout.write(`${JSON.stringify({ id, ...said })}\n`);
+    const say = (message: object): void => {
+      process.stdout.write(`${JSON.stringify({ id, ...message })}\n`);
     };
     obey(order).then(
       (answer) => {

@@ -44,7 +44,7 @@ export class WriterProcess {
   readonly journal: Tail;
   readonly #folder: string;
   readonly #child: ChildProcessByStdio<Writable, Readable, null>;
-  readonly #answers = new Map<number, (said: Said) => void>();
+  readonly #answers = new Map<number, (output: Said) => void>();
   #orders = 0;
   #gone = false;
 
@@ -73,9 +73,9 @@ export class WriterProcess {
       for (const [id, answer] of this.#answers) answer({ id, error });
     });
     createInterface({ input: this.#child.stdout }).on("line", (line) => {
-      const said = JSON.parse(line) as Said;
-      this.#answers.get(said.id)?.(said);
-      this.#answers.delete(said.id);
+      const output = JSON.parse(line) as Said;
+      this.#answers.get(output.id)?.(output);
+      this.#answers.delete(output.id);
     });
     this.journal = new Tail(join(this.#folder, "journal"));
   }
@@ -132,13 +132,13 @@ export class WriterProcess {
   async #ask<T>(order: Order): Promise<T> {
     if (this.#gone) throw new Error("the writer has ended");
     const id = (this.#orders += 1);
-    const said = await new Promise<Said>((resolve) => {
+    const output = await new Promise<Said>((resolve) => {
       this.#answers.set(id, resolve);
       this.#child.stdin.write(`${JSON.stringify({ id, order })}\n`);
     });
-    if (said.error !== undefined) {
-      throw new Error(`the writer, told to ${order.order}: ${said.error}`);
+    if (output.error !== undefined) {
+      throw new Error(`the writer, told to ${order.order}: ${output.error}`);
     }
-    return said.answer as T;
+    return output.answer as T;
   }
 }

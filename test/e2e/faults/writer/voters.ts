@@ -58,8 +58,8 @@ export class VoterWatch {
     await this.#listFrom(answered);
     const voters = this.#list.filter(({ isLearner }) => !isLearner);
     const up = voters.filter(({ id }) => answered.some((status) => status.id === id));
-    const tardy = answers.flatMap(([address, said]) =>
-      typeof said === "string" && isLate(said) ? [address] : [],
+    const tardy = answers.flatMap(([address, output]) =>
+      typeof output === "string" && isLate(output) ? [address] : [],
     );
     const term = Math.max(0, ...answered.map((status) => status.term));
     const leader = answered.find((status) => status.term === term && status.leader === status.id);
@@ -83,8 +83,8 @@ export class VoterWatch {
       leader: this.#list.filter(({ id }) => id === leader?.id).map(nameOf)[0],
       term,
       why: answers
-        .flatMap(([address, said]) =>
-          typeof said === "string" && !gone.includes(address) ? [`${address}: ${said}`] : [],
+        .flatMap(([address, output]) =>
+          typeof output === "string" && !gone.includes(address) ? [`${address}: ${output}`] : [],
         )
         .join("; "),
     };

@@ -79,13 +79,13 @@ export function caRolls(): void {
     const stack = await rolls.lab();
     await bringTo(stack, towards("2"));
     const now = stack.settings[setting];
-    for (const [wrong, said] of [
+    for (const [wrong, output] of [
       ["2+1", /never trusted again/],
       ["3", /2\+3 comes next/],
       ["3+2", /2\+3 comes next/],
     ] as const) {
       stack.set({ [setting]: wrong });
-      assert.match(await stack.refusedPreview(), said);
+      assert.match(await stack.refusedPreview(), output);
     }
     stack.set({ [setting]: now });
     assert.deepEqual(await stack.left(), []);

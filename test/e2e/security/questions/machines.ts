@@ -4,12 +4,12 @@ import { Asker, never, otherKey, tagsOf, type Context, type Question } from "./q
 
 const { member, bastion } = Asker;
 
-const wished = (member: string, cluster = "{cluster}"): Context => ({
+const requested = (member: string, cluster = "{cluster}"): Context => ({
   "aws:RequestTag/etcd-cluster:cluster": cluster,
   "aws:RequestTag/etcd-cluster:member": member,
 });
 const replacement: Context = {
-  ...wished("{self}"),
+  ...requested("{self}"),
   "ec2:AvailabilityZone": "{zone}",
   "ec2:VolumeType": "gp3",
   "ec2:Encrypted": "true",
@@ -35,45 +35,45 @@ export const machines: readonly Question[] = [
   ),
   ...never(member, [
     ...Object.entries({
-      "for another member": wished("{other}"),
-      "for another cluster": wished("{self}", "other"),
+      "for another member": requested("{other}"),
+      "for another cluster": requested("{self}", "other"),
       "in another zone": { "ec2:AvailabilityZone": "{region}z" },
       "of another type": { "ec2:VolumeType": "io2" },
       "that is not encrypted": { "ec2:Encrypted": "false" },
       "with another key": { "ec2:KmsKeyId": `arn:aws:kms:{region}:{account}:key/${otherKey}` },
       "that is larger than its own": { "ec2:VolumeSize": "21" },
     }).map(
-      ([what, wish]) =>
+      ([what, request]) =>
         [
           `create a volume ${what}`,
           "ec2:CreateVolume volume/{volume}",
-          { ...replacement, ...wish },
+          { ...replacement, ...request },
         ] as const,
     ),
     [
       "create a volume from a snapshot",
       "ec2:CreateVolume arn:aws:ec2:{region}::snapshot/snap-0123456789abcdef0",
     ],
-    ["tag a volume that exists", "ec2:CreateTags volume/{volume}", wished("{self}")],
+    ["tag a volume that exists", "ec2:CreateTags volume/{volume}", requested("{self}")],
     [
       "tag a machine",
       "ec2:CreateTags instance/{instance}",
-      { ...wished("{self}"), "ec2:CreateAction": "RunInstances" },
+      { ...requested("{self}"), "ec2:CreateAction": "RunInstances" },
     ],
     [
       "tag a machine as a new volume's",
       "ec2:CreateTags instance/{instance}",
-      { ...wished("{self}"), "ec2:CreateAction": "CreateVolume" },
+      { ...requested("{self}"), "ec2:CreateAction": "CreateVolume" },
     ],
     [
       "tag a new volume as another member's",
       "ec2:CreateTags volume/{volume}",
-      { ...wished("{other}"), "ec2:CreateAction": "CreateVolume" },
+      { ...requested("{other}"), "ec2:CreateAction": "CreateVolume" },
     ],
     [
       "tag a new volume as another cluster's",
       "ec2:CreateTags volume/{volume}",
-      { ...wished("{self}", "other"), "ec2:CreateAction": "CreateVolume" },
+      { ...requested("{self}", "other"), "ec2:CreateAction": "CreateVolume" },
     ],
     ["take a tag away", "ec2:DeleteTags volume/{volume}", tagsOf("{self}")],
     ["delete its own volume", "ec2:DeleteVolume volume/{volume}", tagsOf("{self}")],

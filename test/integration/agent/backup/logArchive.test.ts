@@ -1,5 +1,5 @@
 /**
- * Tests with real etcds that a backup and the journal restore keys, leases, users and the revision exactly. `make test-etcd` runs it with
+ * Tests with real etcds that a backup and the log archive restore keys, leases, users and the revision exactly. `make test-etcd` runs it with
  * every minor.
  */
 
@@ -21,7 +21,7 @@ import {
   statusOf,
   type Backup,
   type Base,
-  type JournalObject,
+  type ArchiveObject,
 } from "../../../support/agent/archiveSupport.ts";
 import { eventually } from "../../../support/agent/upkeepCluster.ts";
 
@@ -36,7 +36,7 @@ await forEachMinor((version, programs) => {
   const etcd = new EtcdProcesses(folder, programs, "127.88.3.1");
   const s3 = new FakeS3();
   const bucket = new agent.Bucket({ s3: () => Promise.resolve(s3.client) }, "bucket");
-  const said: string[] = [];
+  const output: string[] = [];
   const ending = new AbortController();
   const keeping: Promise<void>[] = [];
   before(async () => s3.start());
@@ -52,7 +52,7 @@ await forEachMinor((version, programs) => {
     const attempt = async (): Promise<void> => {
       while (!ending.signal.aborted) {
         await agent
-          .keepJournal({
+          .archiveLog({
             member: member.name,
             generation,
             bucket,
@@ -60,26 +60,26 @@ await forEachMinor((version, programs) => {
             roster: [member.name],
             logFolder: join(member.data, "member", "wal"),
             status: async () => statusOf(etcd, member),
-            say: (line) => said.push(line),
+            say: (line) => output.push(line),
             signal: ending.signal,
           })
-          .catch((error: unknown) => said.push(String(error)));
+          .catch((error: unknown) => output.push(String(error)));
         await sleep(100);
       }
     };
     keeping.push(attempt());
   };
 
-  const journal = (generation: number): JournalObject[] =>
+  const journal = (generation: number): ArchiveObject[] =>
     [...s3.objects.keys()]
-      .flatMap((key) => agent.parseJournalKey(key) ?? [])
+      .flatMap((key) => agent.parseArchiveKey(key) ?? [])
       .filter(({ rank }) => rank.generation === generation);
 
   /** Waits until the bucket has an entry; returns the milliseconds that took. */
   const inBucket = async (generation: number, index: bigint): Promise<number> => {
     const from = performance.now();
     while (!journal(generation).some(({ rank }) => BigInt(rank.index) >= index)) {
-      assert.ok(performance.now() - from < 30_000, `entry ${index}: ${said.join("; ")}`);
+      assert.ok(performance.now() - from < 30_000, `entry ${index}: ${output.join("; ")}`);
       await sleep(5);
     }
     return performance.now() - from;
@@ -102,7 +102,7 @@ await forEachMinor((version, programs) => {
   };
 
   const recover = async (backup: Base, etcdFolder = programs) => {
-    const { recovered, ...found } = await agent.recoverFromJournal(bucket, backup, backup.rank, {
+    const { recovered, ...found } = await agent.recoverFromArchive(bucket, backup, backup.rank, {
       folder,
       etcdFolder,
       log: () => undefined,
@@ -203,7 +203,7 @@ await forEachMinor((version, programs) => {
     await etcd.put(any, "last", "1");
     const leader = await etcd.leading(members);
     // Each new leader has packed what the one before it had only put into the recent copy.
-    const endOf = (objects: JournalObject[]): number =>
+    const endOf = (objects: ArchiveObject[]): number =>
       objects
         .sort((a, b) => a.first - b.first)
         .reduce(
@@ -341,7 +341,7 @@ await forEachMinor((version, programs) => {
     s3.refuse = (key) => key.startsWith("journal/") && refusals-- > 0;
     const end = new AbortController();
     const lines: string[] = [];
-    const keeping = agent.keepJournal({
+    const keeping = agent.archiveLog({
       member: "m4",
       generation: 6,
       bucket,
@@ -373,7 +373,7 @@ await forEachMinor((version, programs) => {
       for (const { key } of lasting()) s3.objects.delete(key);
       let asked = 0;
       const end = new AbortController();
-      const running = agent.keepJournal({
+      const running = agent.archiveLog({
         member: "m4",
         generation: 13,
         bucket,
@@ -381,7 +381,7 @@ await forEachMinor((version, programs) => {
         roster: ["m4"],
         logFolder: join(only.data, "member", "wal"),
         status: () => Promise.resolve(++asked === unanswered ? undefined : status),
-        say: (line) => said.push(line),
+        say: (line) => output.push(line),
         signal: AbortSignal.any([end.signal, t.signal]),
       });
       await eventually(() => {
@@ -426,7 +426,7 @@ await forEachMinor((version, programs) => {
     let looks = 0;
     let reached = 0;
     const told: string[] = [];
-    const keeping = agent.keepJournal({
+    const keeping = agent.archiveLog({
       member: "m4",
       generation: 12,
       roster: ["m4", "m5", "m6"],
@@ -496,7 +496,7 @@ await forEachMinor((version, programs) => {
       rmSync(member.data, { recursive: true });
       const word = { member: "m5", generation, term: Number(raftTerm), leader: "m5" };
       s3.objects.set(agent.leaderKey(word), Buffer.alloc(0));
-      const [birth, ...others] = await agent.withJournal(bucket, [], new Set(), about);
+      const [birth, ...others] = await agent.withArchivedLog(bucket, [], new Set(), about);
       assert.ok(birth !== undefined && others.length === 0);
       const recovered = await recover(birth);
       assert.ok(recovered.end.index >= raftAppliedIndex, `ends at ${recovered.end.index}`);

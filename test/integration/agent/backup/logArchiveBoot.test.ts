@@ -1,11 +1,11 @@
-/** Tests that the bundled agent uploads the journal while its member leads. */
+/** Tests that the bundled agent uploads the log archive while its member leads. */
 
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { BootedAgent } from "../../../support/agent/bootedAgent.ts";
-import { agent as library, type JournalObject } from "../../../support/agent/archiveSupport.ts";
+import { agent as library, type ArchiveObject } from "../../../support/agent/archiveSupport.ts";
 import { eventually, UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 
 const cluster = new UpkeepCluster("127.92.0", 1, 2 ** 28, { journalSeconds: 1 });
@@ -27,9 +27,9 @@ describe("etcd-agent boot, with a journal", { timeout: 240_000 }, () => {
     await cluster.stop();
   });
 
-  const pieces = (): JournalObject[] =>
+  const pieces = (): ArchiveObject[] =>
     [...cluster.cloud.objects.keys()]
-      .flatMap((key) => library.parseJournalKey(key) ?? [])
+      .flatMap((key) => library.parseArchiveKey(key) ?? [])
       .sort((a, b) => a.first - b.first);
 
   /** Waits until a value that was written is in the bucket. */

@@ -41,7 +41,7 @@ it("the log does not count as current until a backup covers the gap", async (t) 
   let reachedAt = 0;
   let gapSince: number | undefined;
   const upload = async (): Promise<void> =>
-    agent.keepJournal({
+    agent.archiveLog({
       member: "m1",
       generation: 1,
       roster: ["m1"],
@@ -55,7 +55,7 @@ it("the log does not count as current until a backup covers the gap", async (t) 
       gap: (since) => Promise.resolve(void (gapSince = since)),
     });
   const seconds = () =>
-    s3.puts.flatMap((key) => agent.parseJournalKey(key) ?? []).filter(({ isRecent }) => isRecent);
+    s3.puts.flatMap((key) => agent.parseArchiveKey(key) ?? []).filter(({ isRecent }) => isRecent);
   const writeAndWait = async (): Promise<void> => {
     await etcd.put(m1, "key", "value");
     const { raftAppliedIndex } = await statusAtLast(etcd, m1);

@@ -60,7 +60,7 @@ it("a log is applied in portions", { timeout: 280_000 }, async (t) => {
   }, 100);
   const bucket = new agent.Bucket({ s3: () => Promise.resolve(s3.client) }, "bucket");
   const { recovered } = await agent
-    .recoverFromJournal(
+    .recoverFromArchive(
       bucket,
       { ...backup, journal },
       backup.rank,

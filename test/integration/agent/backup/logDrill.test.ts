@@ -1,4 +1,4 @@
-/** Tests the restore drill of the journal, with the bundled agent and a real etcd. */
+/** Tests the restore drill of the log archive, with the bundled agent and a real etcd. */
 
 import assert from "node:assert/strict";
 import { readdirSync, writeFileSync } from "node:fs";

@@ -83,7 +83,7 @@ async function asked<Answer>(
       const index = first + place;
       const bytes = onePut(term, index);
       const object = { member: "m1", rank: rank(index), first: index, committedAt: timeOf(index) };
-      return [agent.journalKey({ ...object, sha256: sha256Of(bytes), isRecent: true }), bytes];
+      return [agent.archiveKey({ ...object, sha256: sha256Of(bytes), isRecent: true }), bytes];
     },
   };
   await s3.start();

@@ -1,5 +1,5 @@
 /**
- * Tests point-in-time restores with real etcds. The journal has random requests, many without effect, a change of leader, and an upgrade if
+ * Tests point-in-time restores with real etcds. The log archive has random requests, many without effect, a change of leader, and an upgrade if
  * the next minor is tested too. What is restored has to equal what clients saw at that revision. MOMENTS (5) says how many revisions and
  * times are tried.
  */
@@ -20,7 +20,7 @@ import {
   statusAtLast,
   statusOf,
   type Backup,
-  type JournalObject,
+  type ArchiveObject,
 } from "../../../support/agent/archiveSupport.ts";
 
 type Bucket = InstanceType<typeof agent.Bucket>;
@@ -62,7 +62,7 @@ interface Library extends Pick<typeof agent, "Bucket"> {
   findMoment(
     bucket: Bucket,
     cluster: Cluster,
-    wish: { readonly beforeRevision: number } | { readonly at: number },
+    options: { readonly beforeRevision: number } | { readonly at: number },
     workshop: Workshop,
   ): Promise<Moment>;
   windowUpTo(bucket: Bucket, cluster: Cluster, backup: Backup, upTo: number): Promise<object>;
@@ -86,7 +86,7 @@ interface Library extends Pick<typeof agent, "Bucket"> {
     revision: number,
     keeps: (key: string) => boolean,
   ): Promise<readonly Omit<Revision, "first" | "last">[]>;
-  recoverFromJournal(
+  recoverFromArchive(
     bucket: Bucket,
     backup: Backup,
     upTo: Backup["rank"],
@@ -151,7 +151,7 @@ await forEachMinor((version, programs) => {
   const times = new Map<number, { readonly sent: number; readonly answered: number }>();
   const backups: Backup[] = [];
   /** An object whose entries the next leader has uploaded too. */
-  let overtaken: JournalObject | undefined;
+  let overtaken: ArchiveObject | undefined;
   const ending = new AbortController();
 
   /** What every member's agent does: names the leader, and uploads its log while it leads. */
@@ -169,7 +169,7 @@ await forEachMinor((version, programs) => {
         const word = { member: name, generation, term: Number(raftTerm), leader: member.name };
         s3.objects.set(agent.leaderKey(word), Buffer.alloc(0));
       }
-      await agent.keepJournal({
+      await agent.archiveLog({
         member: member.name,
         generation,
         roster,
@@ -186,9 +186,9 @@ await forEachMinor((version, programs) => {
       await sleep(100);
     }
   };
-  const journal = (generation = 1): JournalObject[] =>
+  const journal = (generation = 1): ArchiveObject[] =>
     [...s3.objects.keys()]
-      .flatMap((key) => agent.parseJournalKey(key) ?? [])
+      .flatMap((key) => agent.parseArchiveKey(key) ?? [])
       .filter(({ rank }) => rank.generation === generation)
       .sort((a, b) => a.first - b.first);
   const stored = async (isThere: () => boolean): Promise<void> => {
@@ -302,7 +302,7 @@ await forEachMinor((version, programs) => {
     const handOverDuringUpload = async (through: Member): Promise<void> => {
       await uploaded(await etcd.leading(members));
       s3.refuse = (key) => {
-        const object = agent.parseJournalKey(key);
+        const object = agent.parseArchiveKey(key);
         if (object?.isRecent === true) overtaken ??= object;
         return key === overtaken?.key;
       };
@@ -352,7 +352,7 @@ await forEachMinor((version, programs) => {
   const restored = async ({ copy, upTo }: Moment): Promise<Seen & { revision: number }> => {
     const backup = agent.parseBackupKey(copy);
     assert.ok(backup !== undefined);
-    const { recovered } = await library.recoverFromJournal(bucket, backup, backup.rank, workshop, {
+    const { recovered } = await library.recoverFromArchive(bucket, backup, backup.rank, workshop, {
       upTo,
     });
     assert.ok(recovered !== undefined);
@@ -379,9 +379,9 @@ await forEachMinor((version, programs) => {
       const terms = new Set(journal().map(({ rank }) => rank.term));
       assert.ok(terms.size >= 3, "the leader has changed");
       const revision = oldest + pick(newest - oldest + 2);
-      const wish = { beforeRevision: revision };
+      const options = { beforeRevision: revision };
       const from = performance.now();
-      const moment = await library.findMoment(bucket, cluster, wish, workshop);
+      const moment = await library.findMoment(bucket, cluster, options, workshop);
       const found = performance.now();
       assert.equal(moment.revision, revision - 1);
       const expected = seen.get(revision - 1);

@@ -7,7 +7,7 @@ import { UpkeepCluster, type Access } from "../../../support/agent/upkeepCluster
 
 const cluster = new UpkeepCluster("127.84.0", 3, 2 ** 28);
 
-const wish: Access = {
+const request: Access = {
   enabled: true,
   users: [
     { name: "patroni", permissions: [{ prefix: "/service/", access: "readwrite" }] },
@@ -81,7 +81,7 @@ void describe("access control", { timeout: 300_000 }, () => {
   });
 
   void it("turned on while it runs, by the leader, once", async () => {
-    cluster.desire(wish);
+    cluster.desire(request);
     const leader = await cluster.leader();
     const follower = cluster.members.find(({ name }) => name !== leader)?.name ?? "";
     assert.deepEqual((await cluster.upkeep(follower)).problems, {});

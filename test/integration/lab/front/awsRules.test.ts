@@ -48,11 +48,11 @@ describe("what AWS does and moto does not", () => {
     const first = await makeInterface(aws, site.subnetB, site.groupId);
     const second = await makeInterface(aws, site.subnetB, site.groupId);
     assert.deepEqual([first.address, second.address], ["10.42.1.4", "10.42.1.5"]);
-    const wish = (PrivateIpAddress: string) =>
+    const request = (PrivateIpAddress: string) =>
       aws.ec2.createNetworkInterface({ SubnetId: site.subnetB, PrivateIpAddress });
-    await assert.rejects(wish("10.42.1.5"), named("InvalidIPAddress.InUse"));
-    await assert.rejects(wish("10.42.1.3"), named("InvalidParameterValue", /reserved/));
-    await assert.rejects(wish("10.42.9.9"), named("InvalidParameterValue", /does not fall/));
+    await assert.rejects(request("10.42.1.5"), named("InvalidIPAddress.InUse"));
+    await assert.rejects(request("10.42.1.3"), named("InvalidParameterValue", /reserved/));
+    await assert.rejects(request("10.42.9.9"), named("InvalidParameterValue", /does not fall/));
   });
 
   test("interfaces and a balancer made at the same moment have addresses of their own", async () => {

@@ -43,7 +43,7 @@ const type = {
 
 let lab: TestLab;
 let provider: ProviderClient;
-const said: string[] = [];
+const output: string[] = [];
 
 /** A versioned bucket that encrypts with a key of its own; returns the key's ARN. */
 async function makeBucket(bucket: string, place: Values): Promise<string> {
@@ -100,7 +100,7 @@ void describe("replication", { timeout: 120_000 }, () => {
     (await copy().listObjectsV2({ Bucket: to, Prefix: Key })).KeyCount === 1;
 
   before(async () => {
-    lab = await startTestLab(new PaperReality(), (line) => said.push(line));
+    lab = await startTestLab(new PaperReality(), (line) => output.push(line));
     process.env["AWS_ENDPOINT_URL"] = lab.lab.endpoint;
     provider = await ProviderClient.start(aws, { region });
     const place = { region: secondRegion };
@@ -200,7 +200,7 @@ void describe("replication", { timeout: 120_000 }, () => {
     await put("backups/m1/after", "1");
     await found("backups/m1/after");
     assert.equal(await isThere(Key), true);
-    assert.deepEqual(said, []);
+    assert.deepEqual(output, []);
   });
 
   for (const [sid, action] of [
@@ -211,10 +211,10 @@ void describe("replication", { timeout: 120_000 }, () => {
   ] as const) {
     void test(`without ${action} nothing arrives, and the log says why`, async () => {
       rolePolicy = await provider.update(type.rolePolicy, rolePolicy, policyWithout(sid));
-      said.length = 0;
+      output.length = 0;
       const key = `backups/without/${sid}`;
       await put(key, "1");
-      const line = await eventually(() => said[0]);
+      const line = await eventually(() => output[0]);
       assert.ok(line.startsWith(`S3 did not copy ${from}/${key} to ${to}: `), line);
       assert.match(line, new RegExp(`not authorized to perform: ${action} `));
       assert.equal(await isThere(key), false);

@@ -1,16 +1,16 @@
 /** Tests listings of a log that has more objects than one listing may return. */
 
 import { mostKeys } from "../../../../scripts/agent/adapters/aws/listing.ts";
-import { journalBehind } from "../../../../scripts/agent/backup/archiveStore.ts";
+import { archiveAfter } from "../../../../scripts/agent/backup/archiveStore.ts";
 import { unbrokenLog } from "../../../../scripts/agent/cluster/logArchive.ts";
-import { journalKey } from "../../../../scripts/agent/cluster/archiveKey.ts";
+import { archiveKey } from "../../../../scripts/agent/cluster/archiveKey.ts";
 import { leaderKey } from "../../../../scripts/agent/cluster/leaders.ts";
 import { listLeadersLog } from "../../../../scripts/agent/recovery/history.ts";
 import { listedBucket } from "../listedBucket.ts";
 
 const at = (index: number) => ({ generation: 1, term: 2, index });
 const piece = (first: number, last: number, isRecent: boolean): string =>
-  journalKey({
+  archiveKey({
     member: "m1",
     rank: at(last),
     first,
@@ -29,7 +29,7 @@ describe("a write a second, and no backup for two and a half days", () => {
   ]);
 
   it("a recovery finds the last seconds, which are in no lasting object yet", async () => {
-    expect(unbrokenLog(at(0), await journalBehind(bucket, at(0))).end).toEqual(at(seconds));
+    expect(unbrokenLog(at(0), await archiveAfter(bucket, at(0))).end).toEqual(at(seconds));
   });
 
   it("a listing of all seconds says that it is truncated", async () => {

@@ -1,4 +1,4 @@
-/** Tests when the journal's packs are uploaded. */
+/** Tests when the log archive's packs are uploaded. */
 
 import { entriesOf } from "../../../../scripts/agent/adapters/datadir/wal/entries.ts";
 import { Frames } from "../../../../scripts/agent/adapters/datadir/wal/frame.ts";

@@ -1,9 +1,9 @@
-/** Tests that the journal's upload stops with etcd. */
+/** Tests that the log archive's upload stops with etcd. */
 
 import { join } from "node:path";
 
 import { readLog } from "../../../../scripts/agent/adapters/datadir/wal/log.ts";
-import { keepJournal } from "../../../../scripts/agent/backup/archiveUpload.ts";
+import { archiveLog } from "../../../../scripts/agent/backup/archiveUpload.ts";
 import { leaderKey } from "../../../../scripts/agent/cluster/leaders.ts";
 import { listedBucket } from "../listedBucket.ts";
 import { Scratch } from "../walFixture.ts";
@@ -20,7 +20,7 @@ it("the upload ends soon after etcd, however rarely it looks: the attestation wa
   const leader = { member: "m1", generation: 1, term: Number(term), leader: "m1" };
   let isStopped = false;
   const began = performance.now();
-  await keepJournal({
+  await archiveLog({
     member: "m1",
     generation: 1,
     roster: ["m1"],

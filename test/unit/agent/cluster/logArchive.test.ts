@@ -1,4 +1,4 @@
-/** Tests finding the longest unbroken log in the journal. */
+/** Tests finding the longest unbroken log in the log archive. */
 
 import { unbrokenLog } from "../../../../scripts/agent/cluster/logArchive.ts";
 import {
@@ -7,10 +7,10 @@ import {
   parseLeaderKey,
 } from "../../../../scripts/agent/cluster/leaders.ts";
 import {
-  journalKey,
-  journalPosition,
-  parseJournalKey,
-  type JournalObject,
+  archiveKey,
+  archivePosition,
+  parseArchiveKey,
+  type ArchiveObject,
 } from "../../../../scripts/agent/cluster/archiveKey.ts";
 
 /** Entries from one to another, of a term. */
@@ -23,7 +23,7 @@ function piece(first: number, last: number, changes: { term?: number; member?: s
     committedAt: Date.UTC(2026, 0, 2, 12, 0, 0, 7),
     sha256: "a".repeat(64),
   };
-  return { key: journalKey(parts), ...parts };
+  return { key: archiveKey(parts), ...parts };
 }
 
 const good = `journal/m1/g000001-t0000000002-i0000000000000057-n00000016-20260102T120000007Z-${"a".repeat(64)}.log`;
@@ -31,11 +31,11 @@ const good = `journal/m1/g000001-t0000000002-i0000000000000057-n00000016-2026010
 describe("the key of a piece of the log", () => {
   it("contains every field, and is parsed back exactly", () => {
     expect(piece(42, 57).key).toBe(good);
-    expect(parseJournalKey(good)).toEqual(piece(42, 57));
+    expect(parseArchiveKey(good)).toEqual(piece(42, 57));
     const recent = { ...piece(42, 57), isRecent: true };
-    const key = journalKey(recent);
+    const key = archiveKey(recent);
     expect(key).toBe(good.replace("m1/", "m1/recent/"));
-    expect(parseJournalKey(key)).toEqual({ ...recent, key });
+    expect(parseArchiveKey(key)).toEqual({ ...recent, key });
   });
 
   it.each([
@@ -50,11 +50,11 @@ describe("the key of a piece of the log", () => {
     ["a number that is not exact", good.replace("i0000000000000057", "i9999999999999999")],
     ["half a hash", good.replace("a".repeat(64), "a".repeat(32))],
   ])("with %s is none", (_, key) => {
-    expect(parseJournalKey(key)).toBeUndefined();
+    expect(parseArchiveKey(key)).toBeUndefined();
   });
 
   it("sorts behind a position exactly when it reaches beyond it", () => {
-    const position = journalPosition("m1", { generation: 1, term: 2, index: 50 });
+    const position = archivePosition("m1", { generation: 1, term: 2, index: 50 });
     const beyond = [piece(1, 51), piece(51, 60), piece(60, 61, { term: 10 })];
     const before = [piece(1, 49), piece(48, 49, { term: 1 })];
     expect(beyond.filter(({ key }) => key > position)).toEqual(beyond);
@@ -64,10 +64,10 @@ describe("the key of a piece of the log", () => {
 
 describe("the longest unbroken log", () => {
   const after = { generation: 1, term: 2, index: 10 };
-  const ranges = (objects: readonly JournalObject[]) =>
+  const ranges = (objects: readonly ArchiveObject[]) =>
     objects.map(({ first, rank }) => [first, rank.index]);
 
-  it.each<[string, JournalObject[], number[][], number]>([
+  it.each<[string, ArchiveObject[], number[][], number]>([
     ["nothing", [], [], 10],
     ["what lies before the position", [piece(1, 10)], [], 10],
     ["one behind the other", [piece(16, 20), piece(11, 15)], [[11, 15], [16, 20]], 20], // prettier-ignore

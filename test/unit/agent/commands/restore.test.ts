@@ -3,7 +3,7 @@
 import { storage } from "../../../../components/contract/storage.ts";
 import type { Machine } from "../../../../scripts/agent/adapters/machine/desiredState.ts";
 import { begin, type RestoreAnswer } from "../../../../scripts/agent/commands/restore.ts";
-import { Memory, type Context } from "../../../../scripts/agent/recovery/context.ts";
+import { ProcessState, type Context } from "../../../../scripts/agent/recovery/context.ts";
 import { FakeStore } from "../fakeStore.ts";
 import { facts, present, record } from "../facts.ts";
 
@@ -25,7 +25,7 @@ async function restore(store: FakeStore): Promise<RestoreAnswer> {
     machine: { bucket: store } as unknown as Machine,
     desired: {} as Context["desired"],
     facts: facts({ record: present(called) }),
-    memory: new Memory(),
+    processState: new ProcessState(),
     status: undefined,
   };
   return begin(context, called, answer, false);

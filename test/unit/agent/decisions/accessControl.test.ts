@@ -116,19 +116,19 @@ const facts: fc.Arbitrary<AccessFacts> = fc
 describe("access control", () => {
   test("leads from any state to the desired one, and then does nothing", () => {
     fc.assert(
-      fc.property(facts, desired, (found, wish) => {
-        const done = after(found, accessActions(found, wish));
-        expect(done.enabled).toBe(wish.enabled);
-        const rest = accessActions(done, wish);
+      fc.property(facts, desired, (found, request) => {
+        const done = after(found, accessActions(found, request));
+        expect(done.enabled).toBe(request.enabled);
+        const rest = accessActions(done, request);
         // Turned off, it can be looked at who is known.
-        const known = wish.enabled ? done : after(done, rest);
-        expect(accessActions(known, wish)).toEqual([]);
-        expect(rest.length === 0 || (found.enabled && !wish.enabled)).toBe(true);
+        const known = request.enabled ? done : after(done, rest);
+        expect(accessActions(known, request)).toEqual([]);
+        expect(rest.length === 0 || (found.enabled && !request.enabled)).toBe(true);
         for (const each of administrators) {
           expect(known.users.get(each)).toContain("root");
         }
-        if (!wish.enabled) return;
-        for (const user of wish.users) {
+        if (!request.enabled) return;
+        for (const user of request.users) {
           expect(done.users.get(user.name)).toContain(roleOf(user.name));
           expect(new Set(done.roles.get(roleOf(user.name)))).toEqual(
             new Set(
@@ -146,8 +146,8 @@ describe("access control", () => {
 
   test("administrators get their rights before it is turned on, and never lose them", () => {
     fc.assert(
-      fc.property(facts, desired, (found, wish) => {
-        const actions = accessActions(found, wish);
+      fc.property(facts, desired, (found, request) => {
+        const actions = accessActions(found, request);
         const at = actions.findIndex(({ kind }) => kind === "enable");
         expect(at === -1 || at === actions.length - 1).toBe(true);
         for (const action of actions) {

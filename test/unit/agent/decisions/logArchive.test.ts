@@ -1,6 +1,6 @@
-/** Tests how a backup with its journal ranks among the copies of a roll call. */
+/** Tests how a backup with its log archive ranks among the copies of a roll call. */
 
-import { journalKey } from "../../../../scripts/agent/cluster/archiveKey.ts";
+import { archiveKey } from "../../../../scripts/agent/cluster/archiveKey.ts";
 import type { BackupFact, Facts } from "../../../../scripts/agent/decisions/facts.ts";
 import { afterAttesting, judgeRoll } from "../../../../scripts/agent/decisions/quorumLoss.ts";
 import { attestation, facts, holding, record, roll } from "../facts.ts";
@@ -10,7 +10,7 @@ const at = (index: number) => ({ generation: 1, term: 2, index });
 
 function piece(digit: string, first: number, last: number) {
   const parts = { member: "m1", first, rank: at(last), committedAt: 0, sha256: sha(digit) };
-  return { key: journalKey(parts), ...parts };
+  return { key: archiveKey(parts), ...parts };
 }
 
 const pieces = [piece("a", 11, 20), piece("b", 21, 30)];

@@ -1,4 +1,4 @@
-/** Tests the verdict of a drill of the journal. */
+/** Tests the verdict of a drill of the log archive. */
 
 import {
   drillDue,

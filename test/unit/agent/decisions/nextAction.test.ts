@@ -510,8 +510,8 @@ describe("invariants over all combinations", () => {
   const all: [Facts, Action][] = disks.flatMap((disk) =>
     records.flatMap((view) =>
       lives.flatMap((each) =>
-        rolls.map((said): [Facts, Action] => {
-          const combination = facts({ disk, record: view, live: each, roll: said });
+        rolls.map((output): [Facts, Action] => {
+          const combination = facts({ disk, record: view, live: each, roll: output });
           return [combination, nextAction(combination)];
         }),
       ),
@@ -600,9 +600,9 @@ describe("invariants over all combinations", () => {
   });
 
   it("calls the roll or proposes only when every member of the roster is accounted for", () => {
-    for (const [{ record: view, roll: said }, { kind }] of leadingTo("callRoll", "propose")) {
+    for (const [{ record: view, roll: output }, { kind }] of leadingTo("callRoll", "propose")) {
       const roster = view.kind === "present" ? view.record.roster : [];
-      const heard = kind === "callRoll" ? said.reports : said.attestations;
+      const heard = kind === "callRoll" ? output.reports : output.attestations;
       expect(roster.every(({ name }) => heard.some(({ member }) => member === name))).toBe(true);
     }
   });

@@ -1,7 +1,10 @@
 /** Tests the steps of growing and shrinking. */
 
-import type { ResizeFacts, View } from "../../../../scripts/agent/decisions/resize.ts";
-import { resizeStep } from "../../../../scripts/agent/decisions/resize.ts";
+import {
+  type ResizeFacts,
+  type View,
+  resizeStep,
+} from "../../../../scripts/agent/decisions/resize.ts";
 import {
   withDropped,
   withEntered,
@@ -127,7 +130,7 @@ describe("growing", () => {
 });
 
 describe("shrinking", () => {
-  const wish = { record: leaving, desired: desired.slice(0, 2) };
+  const request = { record: leaving, desired: desired.slice(0, 2) };
   it("marks the member as leaving first; an unhealthy member may be the one that leaves", () => {
     expect(step({ desired: desired.slice(0, 2) })).toEqual({ kind: "leave", name: "m3" });
     expect(
@@ -137,18 +140,18 @@ describe("shrinking", () => {
   });
 
   it("hands leadership over, to a voter that stays, then removes", () => {
-    expect(step({ ...wish, leader: ids.m3 })).toEqual({
+    expect(step({ ...request, leader: ids.m3 })).toEqual({
       kind: "handOver",
       from: ids.m3,
       to: ids.m1,
     });
-    expect(step(wish)).toEqual({ kind: "remove", id: ids.m3, name: "m3" });
+    expect(step(request)).toEqual({ kind: "remove", id: ids.m3, name: "m3" });
   });
 
   it("drops the name only when every remaining voter confirms the removal", () => {
     const views = (m2: View | undefined) =>
       new Map([["m1", seen(without3)], ...(m2 === undefined ? [] : [["m2", m2] as const])]);
-    const after = { ...wish, members: without3 };
+    const after = { ...request, members: without3 };
     expect(step({ ...after, views: views(undefined) }).kind).toBe("wait");
     expect(step({ ...after, views: views({ failure: "deadline" }) })).toEqual({
       kind: "wait",
@@ -166,7 +169,7 @@ describe("shrinking", () => {
   });
 
   it("finishes a removal that has begun, even if it is no longer wanted", () => {
-    expect(step({ ...wish, desired })).toMatchObject({ kind: "remove" });
+    expect(step({ ...request, desired })).toMatchObject({ kind: "remove" });
   });
 
   it("removes a learner whose name has left the roster", () => {

@@ -1,7 +1,7 @@
 /** Tests that a generation begins above every revision that was handed out before it. */
 
 import { backupKey } from "../../../../scripts/agent/cluster/backupKey.ts";
-import type { JournalObject } from "../../../../scripts/agent/cluster/archiveKey.ts";
+import type { ArchiveObject } from "../../../../scripts/agent/cluster/archiveKey.ts";
 import type { ClusterRecord } from "../../../../scripts/agent/cluster/record.ts";
 import type { BackupFact } from "../../../../scripts/agent/decisions/facts.ts";
 import { revisionBump, type Evidence } from "../../../../scripts/agent/decisions/revisionBump.ts";
@@ -73,7 +73,7 @@ describe("a clock that is behind what is known", () => {
       const evidence = { backups: [newest], attestations: [attested] };
       expect(first(second, now - day, evidence)).toBe(byNow + 600 + margin);
     }
-    const journal = [{ rank: { generation: 2, term: 2, index: 900 } } as JournalObject];
+    const journal = [{ rank: { generation: 2, term: 2, index: 900 } } as ArchiveObject];
     expect(first(second, now - day, { backups: [{ ...newest, journal }] })).toBe(
       byNow + 800 + margin,
     );

@@ -269,12 +269,12 @@ describe("changes that need no turn", () => {
   });
 
   test("a larger quota is allowed during NOSPACE, and during no other alarm", () => {
-    const cure = { ...change, moreQuota: true };
+    const clearNospace = { ...change, moreQuota: true };
     const full = voicesWith("m2", { alarms: [{ memberId: "a2", kind: "Nospace" }] });
     const corrupt = voicesWith("m2", { alarms: [{ memberId: "a2", kind: "Corrupt" }] });
     expect(turn(facts({ voices: full })).kind).toBe("refuse");
-    expect(turn(facts({ voices: full, change: cure })).kind).toBe("apply");
-    expect(turn(facts({ voices: corrupt, change: cure })).kind).toBe("refuse");
+    expect(turn(facts({ voices: full, change: clearNospace })).kind).toBe("apply");
+    expect(turn(facts({ voices: corrupt, change: clearNospace })).kind).toBe("refuse");
   });
 });
 

@@ -10,7 +10,7 @@ import { olderThanReached } from "../../../../scripts/agent/adapters/volume/corr
 import type { MemberStatus } from "../../../../scripts/agent/cluster/memberList.ts";
 import type { Report } from "../../../../scripts/agent/cluster/memberReports.ts";
 import { CommitReporter } from "../../../../scripts/agent/member/commitIndex.ts";
-import { Memory, type Context } from "../../../../scripts/agent/recovery/context.ts";
+import { ProcessState, type Context } from "../../../../scripts/agent/recovery/context.ts";
 import { report } from "../../../../scripts/agent/recovery/rollCall.ts";
 import { clusterUid, facts, instances, record, report as reported, volumes } from "../facts.ts";
 import { FakeStore } from "../fakeStore.ts";
@@ -39,10 +39,10 @@ describe("an older copy of the volume", () => {
 
 describe("the reported commit index", () => {
   let store: FakeStore;
-  let memory: Memory;
+  let processState: ProcessState;
   let keeper: CommitReporter;
   let now: number;
-  let said: string;
+  let output: string;
   const self = { member: "m1", volumeId: volumes.m1, instanceId: instances.m1 };
   const note = async (index: number, id = "a1"): Promise<void> =>
     keeper.note({ self, record: record(), reached: { id, index } });
@@ -50,13 +50,13 @@ describe("the reported commit index", () => {
 
   beforeEach(() => {
     store = new FakeStore();
-    memory = new Memory();
-    keeper = new CommitReporter(store, memory);
+    processState = new ProcessState();
+    keeper = new CommitReporter(store, processState);
     now = 1000;
-    said = "";
+    output = "";
     jest.spyOn(performance, "now").mockImplementation(() => now);
     jest.spyOn(process.stderr, "write").mockImplementation((text) => {
-      said += String(text);
+      output += String(text);
       return true;
     });
   });
@@ -89,7 +89,7 @@ describe("the reported commit index", () => {
 
   it("is known to the next process", async () => {
     await note(100);
-    keeper = new CommitReporter(store, new Memory());
+    keeper = new CommitReporter(store, new ProcessState());
     await note(100);
     expect(store.puts).toBe(1);
   });
@@ -99,7 +99,7 @@ describe("the reported commit index", () => {
       throw new Error("503 SlowDown");
     };
     await note(100);
-    expect(said).toContain("cannot report to the bucket how far the log has come: 503 SlowDown");
+    expect(output).toContain("cannot report to the bucket how far the log has come: 503 SlowDown");
     store.before = undefined;
     now += 60_000;
     await note(100);
@@ -112,7 +112,7 @@ describe("the reported commit index", () => {
       await note(100);
       const context = {
         facts: facts(),
-        memory: new Memory(),
+        processState: new ProcessState(),
         machine: { bucket: store },
         status: undefined,
       } as unknown as Context;

@@ -1,17 +1,17 @@
 /** Tests finding the log entry for a point in time. */
 
 import type { Backup } from "../../../../scripts/agent/cluster/backupKey.ts";
-import type { JournalObject } from "../../../../scripts/agent/cluster/archiveKey.ts";
+import type { ArchiveObject } from "../../../../scripts/agent/cluster/archiveKey.ts";
 import { lastEntryAt } from "../../../../scripts/agent/recovery/moment.ts";
 
 const at = (term: number, index: number) => ({ generation: 1, term, index });
 
-function piece(term: number, first: number, last: number, committedAt: number): JournalObject {
+function piece(term: number, first: number, last: number, committedAt: number): ArchiveObject {
   const key = `${term}-${first}-${last}`;
   return { key, member: `m${term}`, rank: at(term, last), first, committedAt, sha256: "" };
 }
 
-const backup = (journal: readonly JournalObject[]): Backup & { journal: typeof journal } => ({
+const backup = (journal: readonly ArchiveObject[]): Backup & { journal: typeof journal } => ({
   key: "backup",
   rank: at(1, 10),
   revision: 5,

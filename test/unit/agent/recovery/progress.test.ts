@@ -2,7 +2,7 @@
 
 import { putAttestation } from "../../../../scripts/agent/adapters/aws/reportStore.ts";
 import type { Machine } from "../../../../scripts/agent/adapters/machine/desiredState.ts";
-import { Memory, type Context } from "../../../../scripts/agent/recovery/context.ts";
+import { ProcessState, type Context } from "../../../../scripts/agent/recovery/context.ts";
 import { RollObserver } from "../../../../scripts/agent/recovery/observe.ts";
 import { atWork } from "../../../../scripts/agent/recovery/rollCall.ts";
 import { FakeStore } from "../fakeStore.ts";
@@ -13,12 +13,12 @@ const minuteMs = 60_000;
 
 describe("a roll call stalls", () => {
   const store = new FakeStore();
-  const observer = new RollObserver(store, new Memory(), () => Promise.resolve([]));
+  const observer = new RollObserver(store, new ProcessState(), () => Promise.resolve([]));
   const context: Context = {
     machine: { bucket: store } as unknown as Machine,
     desired: {} as Context["desired"],
     facts: facts({ record: present(called) }),
-    memory: new Memory(),
+    processState: new ProcessState(),
     status: undefined,
   };
 

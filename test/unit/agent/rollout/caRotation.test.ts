@@ -35,12 +35,12 @@ describe("a member's next authorities", () => {
     ["2", "2+1", "an authority that was dropped is never trusted again"],
     ["2", "1", "an authority that was dropped is never trusted again"],
     ["2", "3+2", "2+3 comes next"],
-  ])("not from %s to %s", (from, to, said) => {
+  ])("not from %s to %s", (from, to, output) => {
     const attempt = () => {
       refuseAuthorities(wanted(from), wanted(to));
     };
     expect(attempt).toThrow(Refusal);
     expect(attempt).toThrow(`m1: certificateAuthorities`);
-    expect(attempt).toThrow(said);
+    expect(attempt).toThrow(output);
   });
 });

@@ -108,7 +108,7 @@ describe("etcd's own counts", () => {
 });
 
 /** `name {dimensions} = value`, the metrics' own dimensions without the cluster. */
-function said(changes: Partial<MetricFacts> = {}): string[] {
+function output(changes: Partial<MetricFacts> = {}): string[] {
   return metricData({ ...facts, ...changes }).map(({ MetricName, Dimensions, Value }) => {
     const [cluster, ...rest] = Dimensions ?? [];
     expect(cluster).toEqual({ Name: "Cluster", Value: "etcd" });
@@ -118,7 +118,7 @@ function said(changes: Partial<MetricFacts> = {}): string[] {
 
 describe("metrics for CloudWatch", () => {
   test("of the member, and of the cluster what alarms ask of it as a whole", () => {
-    expect(said()).toEqual([
+    expect(output()).toEqual([
       "healthy {m1} = 1",
       "hasLeader {m1} = 1",
       "isLeader {m1} = 0",
@@ -163,7 +163,7 @@ describe("metrics for CloudWatch", () => {
   });
 
   test("unknown values are not sent, but the fact that they are unknown is", () => {
-    const lines = said({ fsyncP99: undefined, backupAgeSeconds: undefined });
+    const lines = output({ fsyncP99: undefined, backupAgeSeconds: undefined });
     expect(lines.filter((line) => /^(fsyncP99|backupAge)/.test(line))).toEqual([]);
     expect(lines.filter((line) => line.startsWith("unknown"))).toEqual([
       "unknown {m1} = 2",
@@ -172,13 +172,13 @@ describe("metrics for CloudWatch", () => {
   });
 
   test("an unhealthy member is reported as unhealthy, not as one with unknown values", () => {
-    const lines = said({ healthy: false, dbBytes: undefined, memberCount: undefined });
+    const lines = output({ healthy: false, dbBytes: undefined, memberCount: undefined });
     expect(lines).toContain("unknown {m1} = 0");
     expect(lines).toContain("healthy {m1} = 0");
   });
 
   test("a wait has its name", () => {
-    const waits = said({ wait: "rollCall" }).filter((line) => line.startsWith("waiting"));
+    const waits = output({ wait: "rollCall" }).filter((line) => line.startsWith("waiting"));
     expect(waits).toEqual(["waiting {m1} = 1", "waiting {} = 1", "waiting {m1,rollCall} = 1"]);
   });
 });
@@ -191,14 +191,14 @@ test("the journal is as old as its gap, even for a new leader that uploads", () 
     newestAt: undefined,
     ownAt: undefined,
   };
-  const age = (journalGapSince: number | undefined): number | undefined => {
+  const age = (archiveGapSince: number | undefined): number | undefined => {
     const view = {
       machine: {},
       config: { ...config(), backup: { ...config().backup, journalSeconds: 1 } },
       own: { status: { id: "a", leader: "a", errors: [] } },
       members: [],
-      journaledAt: now - 1000,
-      journalGapSince,
+      archivedAt: now - 1000,
+      archiveGapSince,
       now,
     };
     return metricFacts(view as unknown as UpkeepView, earlier, undefined).journalAgeSeconds;

@@ -1,4 +1,4 @@
-/** Reads a leader's committed entries in pieces, for the journal. */
+/** Reads a leader's committed entries in pieces, for the log archive. */
 
 import { WrongContent } from "../../aws/objectStore.ts";
 import { reasonOf } from "../../os/log.ts";

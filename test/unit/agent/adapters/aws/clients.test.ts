@@ -10,7 +10,7 @@ interface Handler {
 }
 
 /** Milliseconds that a client waits for an answer; its handler says so once it has been used. */
-async function patienceOf(client: S3Client): Promise<number | undefined> {
+async function timeoutOf(client: S3Client): Promise<number | undefined> {
   const handler = client.config.requestHandler as unknown as Handler;
   const nowhere = { protocol: "http:", hostname: "127.0.0.1", port: 1, headers: {}, path: "/" };
   await expect(handler.handle(nowhere)).rejects.toThrow("ECONNREFUSED");
@@ -19,6 +19,6 @@ async function patienceOf(client: S3Client): Promise<number | undefined> {
 
 it("S3 may take minutes to complete an upload, and seconds for anything else", async () => {
   const clients = awsClients("eu-central-1");
-  expect(await patienceOf(await clients.s3())).toBe(8000);
-  expect(await patienceOf(await clients.uploads())).toBe(600_000);
+  expect(await timeoutOf(await clients.s3())).toBe(8000);
+  expect(await timeoutOf(await clients.uploads())).toBe(600_000);
 });

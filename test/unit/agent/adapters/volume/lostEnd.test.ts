@@ -66,8 +66,8 @@ it.each(minors)("a log of etcd %s that lost its end: the database reveals it", a
     if (damage === undefined && index < applied) break;
   }
   const { index } = await agent.readLog(data);
-  const said = `the write-ahead log ends at entry ${index}, but the database has entries up to ${applied}`;
-  expect(await agent.damageOf(new agent.Log())).toBe(said);
+  const output = `the write-ahead log ends at entry ${index}, but the database has entries up to ${applied}`;
+  expect(await agent.damageOf(new agent.Log())).toBe(output);
   // Without the database nothing can be said; etcd will not start without it.
   const database = join(data, "member", "snap", "db");
   const kept = readFileSync(database);
