@@ -63,6 +63,12 @@ export function overlaps(a: Cidr, b: Cidr): boolean {
   return contains(a, b.first) || contains(b, a.first);
 }
 
+/** The same for a block as text; false if that is not a block. */
+export function overlapsText(cidr: Cidr, text: string): boolean {
+  const other = parseCidr(text);
+  return other !== undefined && overlaps(cidr, other);
+}
+
 /** Whether one block lies within another. */
 export function encloses(outer: Cidr, inner: Cidr): boolean {
   return outer.prefix <= inner.prefix && contains(outer, inner.first);

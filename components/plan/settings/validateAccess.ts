@@ -1,6 +1,13 @@
 /** Checks who may reach the cluster, and through which bastion. */
 
-import { formatCidr, overlaps, parseAddress, parseCidr, type Cidr } from "../network/ipv4.ts";
+import {
+  formatCidr,
+  overlaps,
+  parseAddress,
+  parseCidr,
+  type Cidr,
+  overlapsText,
+} from "../network/ipv4.ts";
 import { isCertificateName } from "../names.ts";
 import type { ResolvedOptions } from "./options.ts";
 import type { Problem } from "../../contract/problems.ts";

@@ -1,6 +1,6 @@
 /** The limits of the network's settings. */
 
-import { overlaps, parseAddress, parseCidr, type Cidr } from "../network/ipv4.ts";
+import { parseAddress, parseCidr, overlapsText } from "../network/ipv4.ts";
 import {
   blockOfAddress,
   maxZones,
@@ -212,11 +212,6 @@ function hostedZone({ hostedZone: value }: ResolvedOptions): Problem[] {
           remedy: "write it like Z0123456789ABCDEFGHIJ, or none for no names",
         },
       ];
-}
-
-function overlapsText(cidr: Cidr, text: string): boolean {
-  const other = parseCidr(text);
-  return other !== undefined && overlaps(cidr, other);
 }
 
 function memberAddresses(options: ResolvedOptions): Problem[] {

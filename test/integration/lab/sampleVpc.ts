@@ -7,6 +7,7 @@ import type { Vpc } from "../../../lab/world.ts";
 
 /** Texts the network is made of. `node --test --test-update-snapshots` writes the files under golden/ anew. */
 export const golden = (name: string) => join(import.meta.dirname, "golden", name);
+/** Compares with a golden file as plain text. */
 export const asIs = { serializers: [(value: unknown) => String(value)] };
 
 /** A VPC with one of everything. */
