@@ -8,7 +8,7 @@ import { z } from "zod";
 import { memberNamePattern } from "./memberName.ts";
 
 /** A name, an id or a version from a machine. It is neither an option nor a special character to a shell into which it is pasted. */
-export const word = z.string().regex(/^\w[\w./-]{0,199}$/);
+const word = z.string().regex(/^\w[\w./-]{0,199}$/);
 
 const count = z.union([z.number(), z.string().regex(/^\d+$/).transform(Number)]);
 const etcdId = z.string().regex(/^[0-9a-f]{1,16}$/);

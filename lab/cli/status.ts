@@ -13,7 +13,7 @@ export class AlreadyReported extends Error {}
  *
  * @throws AlreadySaid when the script fails: it has said why
  */
-export async function operator(
+async function operator(
   name: string,
   args: readonly string[],
   environment: Record<string, string>,

@@ -32,7 +32,7 @@ export interface Result {
 }
 
 /** Format of the file; another number means that programs that read it have to change. */
-export const format = 1;
+const format = 1;
 
 /** Whether all steps were taken and succeeded. */
 export function hasPassed({ outcomes, left }: Result): boolean {

@@ -87,6 +87,7 @@ async function quickSteps(): Promise<Step[]> {
     types: ["npm", "run", "--silent", "typecheck"],
     eslint: ["eslint", "."],
     structure: ["npm", "run", "--silent", "structure"],
+    knip: ["knip", "--no-config-hints"],
     prettier: ["prettier", "--check", "--log-level=warn", "."],
     shellcheck: ["shellcheck", ...(await shellScripts())],
   };

@@ -22,7 +22,7 @@ const needed: readonly (keyof Rates)[] = [
 ];
 
 /** Shrinks a scenario to the fewest faults and steps that still violate the same invariant. */
-export function shrink(found: Scenario, invariant: number, rules: Rules): Scenario {
+function shrink(found: Scenario, invariant: number, rules: Rules): Scenario {
   const fails = (scenario: Scenario): boolean =>
     run(scenario, rules).violation?.invariant === invariant;
   let smallest = found;

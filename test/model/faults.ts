@@ -30,7 +30,7 @@ export function launch(world: World, member: Member): void {
 }
 
 /** One step of raft: a leader syncs, or sends to another member. */
-export function raft(world: World, lossy: number): void {
+function raft(world: World, lossy: number): void {
   const leaders = world.running().filter((each) => each.leads);
   const leader = world.random.pick(leaders);
   if (leader === undefined) {

@@ -55,7 +55,7 @@ export function changeMembers(
 }
 
 /** The leader, which a request reaches through this member. */
-export function leading(network: Network, etcd: Etcd): Etcd {
+function leading(network: Network, etcd: Etcd): Etcd {
   if (isLearner(etcd)) {
     throw refused("rpc not supported for learner");
   }

@@ -46,7 +46,7 @@ function release(folder: string, file: string, sums: string): Release {
 }
 
 /** The published files of each program, by version. */
-export const releases = {
+const releases = {
   node: (architecture: Architecture, version: string) =>
     release(
       `https://nodejs.org/dist/v${version}`,

@@ -6,7 +6,7 @@ import { resolveOptions } from "../settings/options.ts";
 import { prometheusRules } from "./prometheusRules.ts";
 
 /** Comments around the list in docs/operations.md. */
-export const marks = {
+const marks = {
   begin: "<!-- alarms: written by scripts/build/alarms.mjs -->",
   end: "<!-- /alarms -->",
 } as const;
@@ -71,7 +71,7 @@ function linked(text: string): string {
 }
 
 /** One runbook per alarm. */
-export function alarmDocs(basis: AlarmBasis = documented): string {
+function alarmDocs(basis: AlarmBasis = documented): string {
   return alarms(basis)
     .flatMap((row) => [
       `#### ${row.key}`,
@@ -85,7 +85,11 @@ export function alarmDocs(basis: AlarmBasis = documented): string {
     .trimEnd();
 }
 
-/** Prometheus's rules, for the same example. */
+/**
+ * Prometheus's rules, for the same example.
+ *
+ * @public loaded by scripts/build/alarms.mjs
+ */
 export function exampleRules(): string {
   return prometheusRules(documented);
 }

@@ -129,7 +129,7 @@ export function folderIn(member: Member, folder: string): string {
 }
 
 /** Whether the member's etcd is the leader. Only programs inside its machine may call it. */
-export async function leads(member: Member): Promise<boolean> {
+async function leads(member: Member): Promise<boolean> {
   const pid = member.machine?.pid;
   if (pid === undefined) return false;
   const { stdout } = await execa(

@@ -38,7 +38,7 @@ export interface Line {
 const callsPerMinute = { s3Writes: 4, s3Reads: 12, metrics: 1, kms: 1 } as const;
 
 /** What a member sends and receives through NAT in a month, and what the machines' files take in the bucket. Not measured. */
-export const assumed = { natGB: 1, artifactsGB: 0.1, dnsQueries: 1_000_000 } as const;
+const assumed = { natGB: 1, artifactsGB: 0.1, dnsQueries: 1_000_000 } as const;
 
 const minutesPerMonth = hoursPerMonth * 60;
 /** Included in the price of gp3. */

@@ -27,7 +27,7 @@ const mark = (name: string): readonly [string, string] => [
 const money = (usd: number): string => usd.toFixed(2);
 
 /** The sum of all lines. */
-export function total(lines: readonly Line[]): number {
+function total(lines: readonly Line[]): number {
   return lines.reduce((sum, { usd }) => sum + usd, 0);
 }
 

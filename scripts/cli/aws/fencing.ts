@@ -31,7 +31,7 @@ export function judgeFencing(facts: FencingFacts): string | undefined {
 }
 
 /** The member's group, and the cluster that its tag names; or what is wrong with it. */
-export async function groupOf({
+async function groupOf({
   groupName,
 }: Member): Promise<{ group: AutoScalingGroup; cluster: string } | string> {
   const groups = await new AutoScaling({}).describeAutoScalingGroups({

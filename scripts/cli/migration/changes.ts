@@ -10,7 +10,7 @@ export interface Change {
 }
 
 /** What etcd allows by default: 128 operations, of which one is the mark's, and 1.5 MiB. */
-export const most = { operations: 127, bytes: 2 ** 20 };
+const most = { operations: 127, bytes: 2 ** 20 };
 
 const sizeOf = ({ key, value }: Change): number => key.length + (value?.length ?? 0) + 32;
 const sum = (changes: Iterable<Change>): number => {

@@ -39,7 +39,7 @@ export interface Change {
 const smallGap = 1000;
 
 /** The time of day, in UTC like the machines' logs. */
-export const clock = (time: number): string => new Date(time).toISOString().slice(11, 19);
+const clock = (time: number): string => new Date(time).toISOString().slice(11, 19);
 
 /** How many revisions each member is behind the newest one. */
 function gaps(members: readonly Seen[]): Map<string, number> {

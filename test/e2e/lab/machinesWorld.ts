@@ -3,7 +3,7 @@ import { createServer, type Server } from "node:http";
 import type { Interface, Machine, Rule, World } from "../../../lab/world.ts";
 
 /** The tests' own range and public addresses, apart from those of a lab that may run beside. */
-export const range = "10.97.0.0/16";
+const range = "10.97.0.0/16";
 
 /** Allows a protocol and ports from or to a range. */
 export function allow(ports: [number, number] | undefined, peer: Rule["peer"]): Rule {

@@ -85,7 +85,7 @@ export async function createRecord(store: ObjectStore, config: MemberConfig): Pr
  * Changes the record. After a conflict, the change is made again from the new record. `change` returns undefined when nothing is left to
  * change.
  */
-export async function changeRecord(
+async function changeRecord(
   store: ObjectStore,
   change: (record: ClusterRecord) => RecordContent | undefined,
 ): Promise<ClusterRecord> {

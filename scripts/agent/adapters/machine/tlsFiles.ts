@@ -100,6 +100,8 @@ export function serialsOf(pems: readonly string[]): string[] {
  * not match for a moment. Instead a new folder is written beside the old one, and the link in etcd's settings is switched to it. (A
  * handshake may still read one file before and the other after the switch. That matters only when the key changes, and then the client
  * retries.) Returns whether anything has changed.
+ *
+ * @public bundled by the tests of certificates
  */
 export async function installFiles(
   contents: PkiContents,

@@ -54,7 +54,7 @@ function allDependencies(): Record<string, string> {
  * A folder outside the checkout with node_modules for all projects, in which `etcd-cluster` comes from the packed component and everything
  * else from npm's cache or the registry. EXAMPLES_FOLDER names one to share: it is filled once.
  */
-export async function outside(): Promise<string> {
+async function outside(): Promise<string> {
   const shared = process.env["EXAMPLES_FOLDER"];
   const folder = shared ?? mkdtempSync(join(tmpdir(), "etcd-examples-"));
   if (shared === undefined) {

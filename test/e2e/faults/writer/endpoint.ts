@@ -234,7 +234,7 @@ export class Endpoint {
 }
 
 /** An id as etcdctl prints it. */
-export function hex(decimal: string): string {
+function hex(decimal: string): string {
   return BigInt(decimal).toString(16);
 }
 

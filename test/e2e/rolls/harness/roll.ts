@@ -40,7 +40,7 @@ export interface Roll {
 }
 
 /** etcd's own default, which the program leaves as it is; milliseconds. */
-export const electionTimeoutMs = 1000;
+const electionTimeoutMs = 1000;
 
 /** All rolls, in one lab. */
 export const rolls = new Suite<RollStack, RollResult>({

@@ -53,7 +53,7 @@ function answers(): string {
 }
 
 /** The generated parts of the page, by their names. */
-export const parts: Readonly<Record<string, () => string>> = {
+const parts: Readonly<Record<string, () => string>> = {
   resources: () => table(resourceControls),
   machines: () => table(machineControls),
   answers,
