@@ -63,7 +63,7 @@ export async function keepWritable(machine: Machine): Promise<never> {
 class Clearer {
   readonly #machine: Machine;
   /** What members held when a defragmentation left them full. */
-  readonly #timeoutMessage = new Map<string, Contents>();
+  readonly #stillFull = new Map<string, Contents>();
   readonly #defragmented = new Set<string>();
   #hasStoppedBackup = false;
   #config: MemberConfig | undefined;
@@ -159,7 +159,7 @@ class Clearer {
         throw new Error(`${name} has not finished compacting: ${reasonOf(error)}`);
       },
     );
-    if (mayHelp(contents, this.#timeoutMessage.get(name))) {
+    if (mayHelp(contents, this.#stillFull.get(name))) {
       if (name === this.#machine.member) {
         await this.#stopSnapshot();
         await mustHaveRoomBesideUpkeep(contents);
@@ -167,14 +167,14 @@ class Clearer {
       const { after } = await defragment(member, tls);
       this.#defragmented.add(name);
       contents = { ...contents, dbBytes: after.dbSizeBytes, inUseBytes: after.dbInUseBytes };
-      this.#timeoutMessage.set(name, contents);
+      this.#stillFull.set(name, contents);
     }
     if (!hasRoom(contents.dbBytes, quotaBytes)) {
       throw new Error(
         `the quota of ${inMebibytes(quotaBytes)} is used up by live data, even after defragmentation: ${name} has ${inMebibytes(contents.dbBytes)}. Remedy: delete keys, or raise backendQuotaGiB`,
       );
     }
-    this.#timeoutMessage.delete(name);
+    this.#stillFull.delete(name);
   }
 }
 
