@@ -242,7 +242,7 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
       ? new command.local.Command(name, run, options)
       : new command.remote.Command(
           name,
-          { connection: gateConnection(ssh.jumpHost), ...run },
+          { connection: jumpHostConnection(ssh.jumpHost), ...run },
           options,
         );
   }
@@ -331,7 +331,7 @@ function summary(
     }));
 }
 
-function gateConnection(jumpHost: JumpHost) {
+function jumpHostConnection(jumpHost: JumpHost) {
   return { ...jumpHost, ...dialling };
 }
 
@@ -343,6 +343,6 @@ function memberConnection(identity: MemberIdentity, ssh: SshAccess) {
     privateKey: ssh.privateKey,
     hostKey: identity.hostKey,
     ...dialling,
-    ...(ssh.jumpHost === undefined ? {} : { proxy: gateConnection(ssh.jumpHost) }),
+    ...(ssh.jumpHost === undefined ? {} : { proxy: jumpHostConnection(ssh.jumpHost) }),
   };
 }

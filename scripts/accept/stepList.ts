@@ -32,7 +32,7 @@ export const steps = {
     proves: "what AWS reports matches the program",
     minutes: 2,
   },
-  probes: {
+  doubts: {
     does: "ask AWS what its documentation leaves open",
     proves: "the answers are among those below",
     minutes: 4,

@@ -90,7 +90,7 @@ export function* putRecord(
 }
 
 /** Changes the record, derived again after each conflict. */
-export function* changeRecord(
+function* changeRecord(
   world: World,
   member: Member,
   change: (record: ClusterRecord) => RecordContent | undefined,

@@ -59,7 +59,7 @@ export const acts: Readonly<Record<Exclude<StepName, "destroy" | "left">, Act>> 
     const hitch = await settle(context);
     return changed ? `differs from the program: ${changed}` : (hitch ?? retried(refreshed));
   },
-  probes: plain(runProbes),
+  doubts: plain(runProbes),
   balancer: plain(tryBalancer),
   machine: plain(loseMachine),
   volume: plain(loseVolume),

@@ -35,10 +35,10 @@ export function momentRequest(given: AgentOptions<"moment">): MomentRequest {
 }
 
 /** Finds a moment in the log, and what a restore to it would lose. */
-export async function moment(options: MomentRequest): Promise<MomentAnswer> {
+export async function moment(request: MomentRequest): Promise<MomentAnswer> {
   const { cluster } = await thisMachine();
   const found = await withArchive((bucket, record, workshop) =>
-    findMoment(bucket, record, options, workshop),
+    findMoment(bucket, record, request, workshop),
   );
   return { cluster, ...found };
 }

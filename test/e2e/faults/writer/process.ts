@@ -16,7 +16,7 @@ import { loadPercent } from "./load.ts";
 const program = fileURLToPath(new URL("main.ts", import.meta.url));
 
 /** The writer's answer to a numbered order. */
-interface Said {
+interface Reply {
   readonly id: number;
   readonly answer?: unknown;
   readonly error?: string;
@@ -44,7 +44,7 @@ export class WriterProcess {
   readonly journal: Tail;
   readonly #folder: string;
   readonly #child: ChildProcessByStdio<Writable, Readable, null>;
-  readonly #answers = new Map<number, (output: Said) => void>();
+  readonly #answers = new Map<number, (output: Reply) => void>();
   #orders = 0;
   #gone = false;
 
@@ -73,7 +73,7 @@ export class WriterProcess {
       for (const [id, answer] of this.#answers) answer({ id, error });
     });
     createInterface({ input: this.#child.stdout }).on("line", (line) => {
-      const output = JSON.parse(line) as Said;
+      const output = JSON.parse(line) as Reply;
       this.#answers.get(output.id)?.(output);
       this.#answers.delete(output.id);
     });
@@ -132,7 +132,7 @@ export class WriterProcess {
   async #ask<T>(order: Order): Promise<T> {
     if (this.#gone) throw new Error("the writer has ended");
     const id = (this.#orders += 1);
-    const output = await new Promise<Said>((resolve) => {
+    const output = await new Promise<Reply>((resolve) => {
       this.#answers.set(id, resolve);
       this.#child.stdin.write(`${JSON.stringify({ id, order })}\n`);
     });
