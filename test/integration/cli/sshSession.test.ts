@@ -101,8 +101,8 @@ echo '${message}' >&2; exit 255`,
         new URL("../../../scripts/cli/remote/sshSession.ts", import.meta.url),
       );
       const script = `
-        import { Way } from ${JSON.stringify(lib)};
-        console.log(new Way(${JSON.stringify(stack)}).folder);
+        import { SshSession } from ${JSON.stringify(lib)};
+        console.log(new SshSession(${JSON.stringify(stack)}).folder);
         if (${JSON.stringify(ending)} === "throw") throw new Error("on purpose");
         if (${JSON.stringify(ending)} === "SIGTERM") { process.kill(process.pid, "SIGTERM"); setTimeout(() => {}, 5000); }`;
       const result = await execa(process.execPath, ["--input-type=module", "-e", script], {

@@ -100,7 +100,7 @@ const modules = {
   readRecord: "adapters/aws/recordStore",
   readAttestations: "adapters/aws/reportStore",
   backupFacts: "backup/store",
-  withArchivedLog: "backup/journalStore",
+  withArchivedLog: "backup/archiveStore",
   inspectFolder: "adapters/volume/filesystem",
   readDatabase: "adapters/datadir/database",
   readLog: "adapters/datadir/wal/log",

@@ -1,4 +1,4 @@
-/** Makes the program's etcd settings available to native tests. */
+/** Makes the program's etcd settings available to integration tests. */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
