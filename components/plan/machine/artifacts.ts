@@ -45,8 +45,12 @@ function release(folder: string, file: string, sums: string): Release {
   return { file, url: `${folder}/${file}`, sumsUrl: `${folder}/${sums}` };
 }
 
-/** The published files of each program, by version. */
-const releases = {
+/**
+ * The published files of each program, by version.
+ *
+ * @public loaded by scripts/build/releases.mjs
+ */
+export const releases = {
   node: (architecture: Architecture, version: string) =>
     release(
       `https://nodejs.org/dist/v${version}`,

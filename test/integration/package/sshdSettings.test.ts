@@ -11,7 +11,7 @@ import { test } from "node:test";
 
 import { startSshd } from "../../support/lab/providerSshd.ts";
 
-const scripts = join(import.meta.dirname, "../../../scripts/machine");
+const scripts = join(import.meta.dirname, "../../../scripts");
 const between = (file: string, first: string, last: string): string => {
   const text = readFileSync(join(scripts, file), "utf8");
   const [, rest = ""] = text.split(first);
@@ -20,7 +20,7 @@ const between = (file: string, first: string, last: string): string => {
   return settings.replace(/^HostKey .*\n/, "");
 };
 const settings = {
-  bastion: between("bastion.sh", "<< 'CONF'\n", "CONF\n"),
+  bastion: between("machine/bastion.sh", "<< 'CONF'\n", "CONF\n"),
   member: between("agent/adapters/machine/sshd.ts", "const sshdSettings = `", "`;"),
 };
 
