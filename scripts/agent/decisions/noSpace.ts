@@ -49,14 +49,13 @@ const changedShare = 0.01;
 
 /**
  * Whether to defragment a full member, which serves no requests meanwhile.
- * @param timeoutMessage what it held after a defragmentation that left it full
+ * @param stillFull what it held after a defragmentation that left it full
  */
-export function mayHelp(now: Contents, timeoutMessage: Contents | undefined): boolean {
+export function mayHelp(now: Contents, stillFull: Contents | undefined): boolean {
   return (
-    timeoutMessage === undefined ||
+    stillFull === undefined ||
     (["dbBytes", "inUseBytes", "keys"] as const).some(
-      (figure) =>
-        Math.abs(now[figure] - timeoutMessage[figure]) > changedShare * timeoutMessage[figure],
+      (figure) => Math.abs(now[figure] - stillFull[figure]) > changedShare * stillFull[figure],
     )
   );
 }

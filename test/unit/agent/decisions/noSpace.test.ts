@@ -57,10 +57,10 @@ describe("the members to defragment", () => {
 });
 
 describe("a defragmentation", () => {
-  const timeoutMessage: Contents = { dbBytes: 1000, inUseBytes: 1000, keys: 1000 };
+  const stillFull: Contents = { dbBytes: 1000, inUseBytes: 1000, keys: 1000 };
 
   it("is tried once, even if all pages are in use", () => {
-    expect(mayHelp(timeoutMessage, undefined)).toBe(true);
+    expect(mayHelp(stillFull, undefined)).toBe(true);
   });
 
   it.each<[string, Partial<Contents>, boolean]>([
@@ -70,7 +70,7 @@ describe("a defragmentation", () => {
     ["small keys were deleted, which freed no page", { keys: 989 }, true],
     ["the file has grown", { dbBytes: 1011 }, true],
   ])("after one in vain, when %s", (_, changes, again) => {
-    expect(mayHelp({ ...timeoutMessage, ...changes }, timeoutMessage)).toBe(again);
+    expect(mayHelp({ ...stillFull, ...changes }, stillFull)).toBe(again);
   });
 });
 
