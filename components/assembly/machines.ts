@@ -11,7 +11,6 @@ import { EtcdNodeGroup } from "../resources/etcdNodeGroup.ts";
 import { machineUser, type JumpHost } from "../resources/jumpHost.ts";
 import { machineScript } from "../artifacts/machineFiles.ts";
 import { architectureOf } from "../plan/machine/artifacts.ts";
-import { furtherTags } from "../resources/tags.ts";
 import type { ClusterContext } from "./context.ts";
 import type { Foundation } from "./foundation.ts";
 

@@ -10,7 +10,7 @@ import { execa } from "execa";
 import { remoteCommand, sshConfig, SshSession } from "../../../scripts/cli/remote/sshSession.ts";
 import { stackSchema } from "../../../scripts/cli/stack/outputs.ts";
 import { outputs } from "../../support/operatorStack.ts";
-import { member, stack } from "./outcomes.ts";
+import { stack } from "./outcomes.ts";
 
 describe("remoteCommand", () => {
   const nasty = [

@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { readTargets, renderProxy } from "../../../lab/network/proxy.ts";
 import { renderServerStates } from "../../../lab/network/serverStates.ts";
 import { asIs, golden, sampleVpc } from "./sampleVpc.ts";

@@ -1,8 +1,6 @@
 /** A VPC for the tests of the lab's network. */
 
-import assert from "node:assert/strict";
 import { join } from "node:path";
-import fc from "fast-check";
 import type { Vpc } from "../../../lab/world.ts";
 
 /** Texts the network is made of. `node --test --test-update-snapshots` writes the files under golden/ anew. */

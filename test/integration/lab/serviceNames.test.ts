@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { servedNames } from "../../../lab/network/authority.ts";
 import { renderNames } from "../../../lab/network/names.ts";
 import { asIs, golden, sampleVpc } from "./sampleVpc.ts";

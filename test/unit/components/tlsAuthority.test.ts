@@ -3,7 +3,6 @@
 import type { IssuedCertificate } from "../../../components/index.ts";
 import { recordCluster } from "../../support/cluster.ts";
 import { resolve } from "../../support/recordingMocks.ts";
-import { cluster } from "./parts.ts";
 
 jest.mock("../../../components/artifacts/machineFiles.ts", () => {
   const real = jest.requireActual<object>("../../../components/artifacts/machineFiles.ts");

@@ -1,7 +1,5 @@
 /** Tests the remote commands. */
 
-import fc from "fast-check";
-
 import { bring, verify, waitForSsh } from "../../../components/plan/machine/commands.ts";
 
 const hostKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIExample";

@@ -1,7 +1,5 @@
 /** Tests etcd's generated settings. */
 
-import fc from "fast-check";
-
 import { etcdMinor, etcdVersionProblem } from "../../../components/contract/etcdVersions.ts";
 import { etcdEnvironment } from "../../../components/plan/machine/etcdEnvironment.ts";
 import { resolveOptions, type ClusterOptions } from "../../../components/plan/settings/options.ts";

@@ -1,7 +1,5 @@
 /** Tests the generated firewall rules. */
 
-import fc from "fast-check";
-
 import { firewall } from "../../../components/plan/network/firewall.ts";
 import { expectGolden } from "../../support/golden.ts";
 

@@ -1,7 +1,5 @@
 /** Tests reading the answer of `verify`. */
 
-import fc from "fast-check";
-
 import { parseHealth } from "../../../components/plan/machine/health.ts";
 import { mockVerify } from "../../support/awsMocks.ts";
 

@@ -1,7 +1,5 @@
 /** Tests the generated policies. */
 
-import fc from "fast-check";
-
 import { canonicalJson } from "../../../components/contract/canonicalJson.ts";
 import { copyRolePolicy, copyTrustPolicy } from "../../../components/plan/policies/copyPolicies.ts";
 import {

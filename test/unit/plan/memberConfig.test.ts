@@ -2,8 +2,6 @@
 
 import { createHash } from "node:crypto";
 
-import fc from "fast-check";
-
 import {
   memberConfigSchema,
   parseMemberConfig,

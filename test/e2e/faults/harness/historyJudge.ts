@@ -56,7 +56,7 @@ export class HistoryJudge {
       writeFileSync(join(folder, name), content, { mode: 0o600 });
       return join(folder, name);
     };
-    const [first = program, ...others] = [
+    const [first, ...others] = [
       ...wrapper,
       program,
       "-out",

@@ -1,6 +1,5 @@
 /** A lab's AWS API for the tests of one file. */
 
-import assert from "node:assert/strict";
 import { after, before } from "node:test";
 import { makeSite, type Site } from "../../../support/lab/frontFixtures.ts";
 import {
