@@ -171,12 +171,12 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
    * cluster's size, a resize would change every document for nothing.
    */
   private firstMembers(present: pulumi.Output<FirstMember[]>): pulumi.Output<FirstMember[]> {
-    const lastRun = new pulumi.Stash(
+    const stash = new pulumi.Stash(
       `${this.base}-first-members`,
       { input: present },
       { parent: this, ignoreChanges: ["input"] },
     );
-    return lastRun.output as pulumi.Output<FirstMember[]>;
+    return stash.output as pulumi.Output<FirstMember[]>;
   }
 
   /** Runs before any other remote command, so that a refused address or a missing bastion is reported once and at once. */

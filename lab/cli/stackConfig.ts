@@ -79,8 +79,8 @@ function runningEtcd(name: StackName): string | undefined {
   const file = stateFile(name);
   const state = existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as State) : {};
   const { resources = [] } = state.checkpoint?.latest ?? {};
-  const remembered = (lastRun: string): string | undefined =>
-    resources.find(({ type }) => type === `etcd-cluster:index:${lastRun}`)?.outputs?.etcdVersion;
+  const remembered = (component: string): string | undefined =>
+    resources.find(({ type }) => type === `etcd-cluster:index:${component}`)?.outputs?.etcdVersion;
   return remembered("Transition") ?? remembered("Begun");
 }
 

@@ -11,7 +11,7 @@ export class AlreadyReported extends Error {}
 /**
  * Runs one of the operator's scripts in the lab's environment and returns what it printed.
  *
- * @throws AlreadySaid when the script fails: it has said why
+ * @throws AlreadyReported when the script fails: it has said why
  */
 async function operator(
   name: string,

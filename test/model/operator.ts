@@ -165,7 +165,7 @@ export function* restore(world: World): Program {
       }
       ({ record, etag } = again);
     }
-    for (let timeoutMs = 0; timeoutMs < 60; timeoutMs += 1) {
+    for (let attempts = 0; attempts < 60; attempts += 1) {
       yield "restore: waits for attestations";
       if (attestations(world, record).length === record.roster.length) {
         break;

@@ -265,7 +265,7 @@ export function scenarioOf(seed: number, steps: number, wanted?: Profile): Scena
       s3: some(0.5, 2),
       lateS3: 10,
       backup: some(0.5, 2),
-      // Only where it is asked for (journal.test.ts).
+      // Only where it is asked for (logArchive.test.ts).
       journal: 0,
       badBackup: some(0.2, 0.3),
       badSource: profile === "disks" || profile === "cut" ? some(0.4, 0.7) : 0,

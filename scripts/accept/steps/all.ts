@@ -1,4 +1,4 @@
-/** What each step of steps.ts does. All but the last two, which are the clean-up. */
+/** What each step of stepList.ts does. All but the last two, which are the clean-up. */
 
 import { changes, versions } from "../settings.ts";
 import type { StepName } from "../stepList.ts";

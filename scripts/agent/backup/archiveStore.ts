@@ -36,6 +36,8 @@ export interface ArchiveListing {
   readonly objects: readonly ArchiveObject[];
   /** Whether a member has too many keys to list. Its first ones are here, which continue from the position. */
   readonly isTruncated: boolean;
+  /** Whether the generation may have later objects than these, truncated or not needed. */
+  readonly hasMore: boolean;
 }
 
 /** Which part of the log to list. */
@@ -53,10 +55,11 @@ export async function listArchive(
   { members, copy, isPast }: ArchiveRange,
 ): Promise<ArchiveListing> {
   const isRecent = copy === "recent";
+  const isLater = (key: string): boolean =>
+    (parseArchiveKey(key)?.rank.generation ?? 0) > after.generation;
   const endsListing = (key: string): boolean => {
     const object = parseArchiveKey(key);
-    if (object === undefined) return false;
-    return object.rank.generation > after.generation || isPast?.(object) === true;
+    return object !== undefined && (isLater(key) || isPast?.(object) === true);
   };
   const listings = await Promise.all(
     members.map(async (member) => {
@@ -73,7 +76,13 @@ export async function listArchive(
       const object = parseArchiveKey(key);
       return object?.rank.generation === after.generation ? [{ ...object, bytes }] : [];
     });
-  return { objects, isTruncated: listings.some(({ isTruncated }) => isTruncated) };
+  return {
+    objects,
+    isTruncated: listings.some(({ isTruncated }) => isTruncated),
+    hasMore: listings.some(
+      ({ hasMore, objects: listed }) => hasMore && !isLater(listed.at(-1)?.key ?? ""),
+    ),
+  };
 }
 
 /**

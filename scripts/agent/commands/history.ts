@@ -3,6 +3,7 @@
 import type { AgentOptions } from "../../../components/contract/agentApi.ts";
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
 import { mustReadRecord } from "../adapters/aws/recordStore.ts";
+import { throughEndpoint } from "../adapters/etcd/client.ts";
 import { approvedState, thisMachine } from "../adapters/machine/desiredState.ts";
 import { quotaOf } from "../adapters/machine/etcdEnvironment.ts";
 import { withLock } from "../adapters/os/lock.ts";
@@ -18,7 +19,16 @@ import { findMoment, type Moment, type MomentRequest } from "../recovery/moment.
 
 /** Lists who changed which key when. */
 export async function history(request: HistoryRequest): Promise<HistoryAnswer> {
-  return withArchive((bucket, cluster, workshop) => keyChanges(bucket, cluster, request, workshop));
+  const { config } = await approvedState(await thisMachine());
+  // As long as the alarm journal-old allows.
+  const dueAt = Date.now() - 1000 * ((config.backup.journalSeconds ?? 0) + 60);
+  const live = await throughEndpoint(config.address, 2000, (etcd) => etcd.status()).then(
+    ({ revision }) => ({ revision: Number(revision), dueAt }),
+    () => undefined,
+  );
+  return withArchive((bucket, cluster, workshop) =>
+    keyChanges(bucket, cluster, { ...request, live }, workshop),
+  );
 }
 
 /** What `moment` prints. */

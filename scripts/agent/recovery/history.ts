@@ -51,8 +51,8 @@ export interface LogWindow {
   readonly backup: Backup & { readonly journal: readonly ArchiveObject[] };
   /** The last entry to read, if the log reaches that far. */
   readonly upTo: number;
-  /** Whether the log after `backup.journal` could not be listed. */
-  readonly isTruncated: boolean;
+  /** Whether objects after `backup.journal` were left unlisted. */
+  readonly hasMore: boolean;
 }
 
 /** Lists the log from a backup up to an entry. */
@@ -63,8 +63,8 @@ export async function windowUpTo(
   upTo: number,
 ): Promise<LogWindow> {
   const isPast = ({ first }: ArchiveObject): boolean => first > upTo;
-  const { objects, isTruncated } = await listLeadersLog(bucket, cluster, backup.rank, isPast);
-  return { backup: { ...backup, journal: objects }, upTo, isTruncated };
+  const { objects, hasMore } = await listLeadersLog(bucket, cluster, backup.rank, isPast);
+  return { backup: { ...backup, journal: objects }, upTo, hasMore };
 }
 
 /** What changed after a backup. */
@@ -74,7 +74,7 @@ export interface History {
   readonly revisions: readonly PlacedRevision[];
   /** The last entry that was read. */
   readonly end: Rank;
-  /** Whether the bucket is known to have later entries, or objects that could not be listed. */
+  /** Whether the bucket is known to have later entries, or objects that were not listed. */
   readonly isPartial: boolean;
 }
 
@@ -86,7 +86,7 @@ export interface History {
  */
 export async function readHistory(
   bucket: Bucket,
-  { backup, upTo, isTruncated }: LogWindow,
+  { backup, upTo, hasMore }: LogWindow,
   workshop: Workshop,
   keeps?: (key: string) => boolean,
 ): Promise<History> {
@@ -95,7 +95,7 @@ export async function readHistory(
   let place = 0;
   const listed = unbrokenLog(backup.rank, backup.journal);
   const isPartial = (end: Rank): boolean =>
-    isTruncated || listed.gap !== undefined || listed.end.index > end.index;
+    hasMore || listed.gap !== undefined || listed.end.index > end.index;
   const { end, recovered } = await recoverFromArchive(bucket, backup, backup.rank, workshop, {
     upTo: Math.min(upTo, listed.end.index),
     acceptsShortLog: true,

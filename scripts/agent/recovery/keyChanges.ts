@@ -21,6 +21,8 @@ export interface HistoryRequest {
   readonly prefix: string;
   /** Whether to include the values. */
   readonly values: boolean;
+  /** The live cluster's revision, and a time: if the log ends before both, its upload is behind. */
+  readonly live?: { readonly revision: number; readonly dueAt: number } | undefined;
 }
 
 /** A change of a key, as `history` prints it. */
@@ -48,7 +50,7 @@ export interface HistoryAnswer {
   readonly omitted: number;
   /** Periods for which the bucket lacks the log, or a backup for it to start from. Oldest first. */
   readonly missing: readonly MissingPeriod[];
-  /** When the last entry that was read was known to be committed; absent if none was read. */
+  /** The time of the last entry that was read, or else of the newest backup; absent without a backup. */
   readonly until?: number;
 }
 
@@ -62,7 +64,7 @@ export async function keyChanges(
   request: HistoryRequest,
   workshop: Workshop,
 ): Promise<HistoryAnswer> {
-  const { since, values } = request;
+  const { since, values, live } = request;
   const prefix = Buffer.from(request.prefix).toString("latin1");
   const keeps = (key: string): boolean => values && key.startsWith(prefix);
   const backups = (await listBackups(bucket, cluster.generation)).reverse();
@@ -85,22 +87,23 @@ export async function keyChanges(
       const window = await windowUpTo(bucket, cluster, backup, end?.rank.index ?? Infinity);
       const { objects, gap } = unbrokenLog(backup.rank, window.backup.journal);
       if (objects.length > 0) return readHistory(bucket, window, workshop, keeps);
-      const isPartial = window.isTruncated || gap !== undefined;
+      const isPartial = window.hasMore || gap !== undefined;
       return { backup: window.backup, revisions: [], end: backup.rank, isPartial };
     });
     const revisions = history?.revisions.filter(({ revision }) => revision > start.revision) ?? [];
     const all = changes.concat(revisions.flatMap((each) => printed(each, prefix, since)));
     changes = newestOf(all);
     omitted += all.length - changes.length;
-    const readUntil = history && lastCommitTime(history);
-    until = readUntil ?? until;
+    until = Math.max(start.takenAt, (history && lastCommitTime(history)) ?? 0);
+    const lastRevision = revisions.at(-1)?.revision ?? start.revision;
+    const isBehind = live !== undefined && lastRevision < live.revision && until < live.dueAt;
     // Between two generations, the first writes of the later one are in no backup's log.
     const isWhole =
       next === undefined
-        ? history?.isPartial === false && start.rank.generation === cluster.generation
-        : end !== undefined && revisions.at(-1)?.revision === end.revision;
+        ? history?.isPartial === false && !isBehind && start.rank.generation === cluster.generation
+        : lastRevision === end?.revision;
     if (!isWhole) {
-      missing.push(periodBefore(next, Math.max(since, start.takenAt, readUntil ?? 0)));
+      missing.push(periodBefore(next, Math.max(since, until)));
     }
   }
   return { changes, omitted, missing: joined(missing), ...(until === undefined ? {} : { until }) };

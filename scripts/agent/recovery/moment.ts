@@ -121,10 +121,15 @@ async function findTime(search: Search, named: Backup, at: number): Promise<Foun
   }
   const isPast = ({ committedAt }: ArchiveObject): boolean =>
     committedAt > at + 1000 * lookAhead.objects;
-  const { objects, isTruncated } = await listLeadersLog(bucket, cluster, named.rank, isPast);
+  const { objects, isTruncated, hasMore } = await listLeadersLog(
+    bucket,
+    cluster,
+    named.rank,
+    isPast,
+  );
   const backup = { ...named, journal: objects };
   const upTo = lastEntryAt(backup, at, backups, isTruncated);
-  const history = await readHistory(bucket, readingAhead({ backup, upTo, isTruncated }), workshop);
+  const history = await readHistory(bucket, readingAhead({ backup, upTo, hasMore }), workshop);
   if (history.end.index < upTo) throw missingLog(history.end, at);
   return { history, upTo };
 }
@@ -140,8 +145,8 @@ async function findRevision(search: Search, backup: Backup, revision: number): P
   for (let entries = Math.ceil(1.25 * (revision - backup.revision)); ; entries *= 2) {
     const upTo = Math.min(index + entries, limit);
     const isPast = ({ first }: ArchiveObject): boolean => first > upTo + lookAhead.objects;
-    const { objects, isTruncated } = await listLeadersLog(bucket, cluster, backup.rank, isPast);
-    const window = readingAhead({ backup: { ...backup, journal: objects }, upTo, isTruncated });
+    const { objects, hasMore } = await listLeadersLog(bucket, cluster, backup.rank, isPast);
+    const window = readingAhead({ backup: { ...backup, journal: objects }, upTo, hasMore });
     const history = await readHistory(bucket, window, workshop);
     const isFound = (history.revisions.at(-1)?.revision ?? 0) >= revision;
     if (isFound || !history.isPartial || history.end.index < upTo || upTo === limit) {

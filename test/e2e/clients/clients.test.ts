@@ -14,7 +14,7 @@ import { Program } from "./program.ts";
 import { World } from "./world.ts";
 
 /** The longest that a client may be without an answer, in seconds: an election, and an attempt or two at members that cannot answer. */
-const timeoutMs = 15;
+const timeoutSeconds = 15;
 
 const orders = "/shop/orders/";
 
@@ -46,7 +46,7 @@ const writes: Body = async (home, command, context) => {
       const seconds = program.longestGap(since);
       const said = program.problems.slice(0, 300);
       context.diagnostic(`${fault}: ${seconds.toFixed(1)} s without an answer. ${said}`);
-      assert.ok(seconds < timeoutMs, `${seconds} s without an answer`);
+      assert.ok(seconds < timeoutSeconds, `${seconds} s without an answer`);
     } finally {
       await program.stop();
     }
@@ -104,7 +104,7 @@ const resolves: Body = async (home, command, context) => {
   const resolver = new Resolver({ timeout: 1000, tries: 1 });
   resolver.setServers(["127.0.0.1:1053"]);
   const answers = async (): Promise<void> => {
-    const end = performance.now() + 1000 * timeoutMs;
+    const end = performance.now() + 1000 * timeoutSeconds;
     for (let seen: unknown; ;) {
       program.mustRun();
       seen = await resolver.resolve4("db.shop.internal").catch(String);

@@ -73,7 +73,7 @@ export function membersOf(world: World, list: Configuration): readonly ListedMem
 function* changed(world: World, etcd: Etcd, kind: Change, id: string): Steps<void> {
   yield `asks for: ${kind} ${id}`;
   const entry = changeMembers(world, etcd, kind, id);
-  for (let timeoutMs = 0; timeoutMs < 12; timeoutMs += 1) {
+  for (let attempts = 0; attempts < 12; attempts += 1) {
     yield "waits for etcd to apply it";
     if (etcd.commit > 0 && etcd.wal.entries.lastIndexOf(entry, etcd.commit - 1) >= 0) {
       return;

@@ -7,7 +7,7 @@ import { assembled } from "../logArchive.ts";
 import { read } from "../store.ts";
 import { WrongContent } from "./bucket.ts";
 
-/** Stands for `backup/journalSource.ts`. test/integration/agent/backup/logArchive.test.ts has the real one. */
+/** Stands for `backup/archiveSource.ts`. test/integration/agent/backup/logArchive.test.ts has the real one. */
 export async function assemble(
   _bucket: unknown,
   backup: BackupFact,

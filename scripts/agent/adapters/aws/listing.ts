@@ -21,6 +21,8 @@ export interface Listing {
   readonly objects: readonly ListedObject[];
   /** Whether the range has more than `mostKeys` objects, so that the last ones are missing here. */
   readonly isTruncated: boolean;
+  /** Whether keys beyond the range were left unlisted. */
+  readonly hasMore: boolean;
 }
 
 /**
@@ -55,8 +57,8 @@ export async function listObjects(
     token = page.NextContinuationToken;
     const last = objects.at(-1);
     if (token === undefined || (last !== undefined && isPast?.(last.key) === true)) {
-      return { objects, isTruncated: false };
+      return { objects, isTruncated: false, hasMore: token !== undefined };
     }
   }
-  return { objects, isTruncated: true };
+  return { objects, isTruncated: true, hasMore: true };
 }

@@ -38,7 +38,7 @@ export interface Stage {
 }
 
 /** One fault, while the writer runs. */
-export interface Line {
+export interface Scenario {
   /** What FAULT= names. */
   readonly name: string;
   readonly what: string;
@@ -84,7 +84,7 @@ export const faults = new Suite<Cluster, Result>({
 });
 
 /** Registers a scenario: the writer writes, the fault happens, everything comes back, everything is counted. */
-export function scenario(definition: Line): void {
+export function scenario(definition: Scenario): void {
   faults.step(definition.name, async (context) => {
     const lab = await faults.lab();
     const reason = await definition.unless?.(lab);
@@ -106,7 +106,7 @@ export function scenario(definition: Line): void {
  * @param measured gets the figures before they are judged
  */
 export async function underWriter(
-  definition: Line,
+  definition: Scenario,
   lab: Cluster,
   context: TestContext,
   measured: (figures: Result) => void,
@@ -116,7 +116,7 @@ export async function underWriter(
   let history: HistoryJudge | undefined;
   const startJudge = async (): Promise<HistoryJudge> => (history ??= await lab.historyJudge());
   try {
-    return await runLine(definition, { cluster: lab, writer, context }, startJudge, measured);
+    return await runScenario(definition, { cluster: lab, writer, context }, startJudge, measured);
   } catch (error) {
     // The runner shows errors only at its end, which may be hours away.
     context.diagnostic(String(error));
@@ -156,8 +156,8 @@ function lastWords(writer: WriterProcess): string {
   return JSON.stringify({ puts: latest(reasons), looks: latest(looks) }, undefined, 1);
 }
 
-async function runLine(
-  definition: Line,
+async function runScenario(
+  definition: Scenario,
   around: Omit<Stage, "note">,
   startJudge: () => Promise<HistoryJudge>,
   measured: (figures: Result) => void,

@@ -6,7 +6,7 @@ import { cutS3, killMachines, refuseS3 } from "../../../../lab/cli/fault/actions
 import { labMachines } from "../../../../lab/cli/fault/members.ts";
 import { fill } from "../../../../lab/cli/fault/nospace.ts";
 import { waitFor } from "../../lab/support.ts";
-import { scenario, type Line } from "../harness/scenario.ts";
+import { scenario, type Scenario } from "../harness/scenario.ts";
 import { announced, memberNow, untilAnnounced, launchSeconds } from "../harness/machine.ts";
 import { now } from "../writer/clock.ts";
 
@@ -41,7 +41,7 @@ export function storageLines(): void {
 }
 
 /** etcd does not notice the S3 outage, and backups catch up afterwards. */
-function s3Line(name: string, what: string, how: "cut" | "refuse"): Line {
+function s3Line(name: string, what: string, how: "cut" | "refuse"): Scenario {
   return {
     name,
     what: `${what}, for ${s3Seconds} s`,

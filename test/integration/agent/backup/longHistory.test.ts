@@ -65,6 +65,7 @@ async function asked<Answer>(
   [first, last]: readonly [number, number],
   ask: Ask<Promise<Answer>>,
   question: object,
+  committed = timeOf,
 ): Promise<{ answer: Answer; requests: number; roomFor: number[] }> {
   const s3 = new FakeS3();
   const { term } = real.backup.rank;
@@ -82,7 +83,12 @@ async function asked<Answer>(
     at: (place) => {
       const index = first + place;
       const bytes = onePut(term, index);
-      const object = { member: "m1", rank: rank(index), first: index, committedAt: timeOf(index) };
+      const object = {
+        member: "m1",
+        rank: rank(index),
+        first: index,
+        committedAt: committed(index),
+      };
       return [agent.archiveKey({ ...object, sha256: sha256Of(bytes), isRecent: true }), bytes];
     },
   };
@@ -160,3 +166,22 @@ for (const question of [{ at: timeOf(start + 60) }, { beforeRevision: 63 }]) {
     assert.deepEqual(old.roomFor, [sizes.reduce((sum, bytes) => sum + bytes)]);
   });
 }
+
+it("a loss is not given as exact when the reading ends with a page of the listing", async () => {
+  const everyTwoSeconds = (index: number): number => timeOf(2 * index - start);
+  const question = { at: everyTwoSeconds(start + 500) };
+  const { answer } = await asked(
+    [start + 1, start + 1800],
+    library.findMoment,
+    question,
+    everyTwoSeconds,
+  );
+  assert.deepEqual(answer.lost, {
+    revisions: 500,
+    keys: 500,
+    since: everyTwoSeconds(start + 501),
+    generations: 0,
+    isMore: true,
+    entries: 1300,
+  });
+});

@@ -39,7 +39,11 @@ describe("a write a second, and no backup for two and a half days", () => {
 
   it("a listing ends with the page that passes what is needed", async () => {
     const listing = await listLeadersLog(bucket, cluster, at(0), ({ first }) => first > 1500);
-    expect([listing.objects.length, listing.isTruncated]).toEqual([2000, false]);
+    expect([listing.objects.length, listing.isTruncated, listing.hasMore]).toEqual([
+      2000,
+      false,
+      true,
+    ]);
   });
 });
 
