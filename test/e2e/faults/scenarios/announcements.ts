@@ -33,7 +33,7 @@ function sameIds(_: unknown, { before, back }: Outcome): void {
 }
 
 /** Machine shutdowns that are known in advance, to AWS or to the operator who causes them. */
-export function announcementLines(): void {
+export function announcementScenarios(): void {
   scenario({
     name: "ended-leader",
     what: "a person terminates the leader's machine in EC2",

@@ -12,7 +12,7 @@ const data = "/var/lib/etcd/data";
 const marker = `${data}/etcd-cluster.json`;
 
 /** Damaged files, and wrong disks. */
-export function damageLines(): void {
+export function damageScenarios(): void {
   for (const how of Object.values(Damage)) oneDamaged(how);
   twoDamaged();
   for (const role of ["clusterUid", "member", "volumeId"] as const) wrongDisk(role);

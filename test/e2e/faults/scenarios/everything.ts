@@ -10,7 +10,7 @@ import type { Verdict } from "../writer/judge.ts";
 import { acknowledgedSince, destroyAllBut, recoverySeconds } from "./recovery.ts";
 
 /** Only the bucket is left, or only a member that the others cannot reach. */
-export function everythingLines(): void {
+export function everythingScenarios(): void {
   everything();
   corruptBackup();
   silentMember();

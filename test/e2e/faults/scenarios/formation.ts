@@ -32,7 +32,7 @@ const lateSeconds = 60;
 const refusedSeconds = 30;
 
 /** The first formation of a cluster: the stack is destroyed and rebuilt in the same lab, and disturbed meanwhile. */
-export function formationLines(): void {
+export function formationScenarios(): void {
   formation("formation", "nothing is disturbed", () => Promise.resolve({}));
   formation("formation-late", `one member comes ${lateSeconds} s after the others`, async () => {
     const address = await firstAddressIn("c");

@@ -17,9 +17,9 @@ import { stallDrill } from "../harness/stalledDrill.ts";
 import { now } from "../writer/clock.ts";
 
 /** A fault that `make fault` has, as a scenario; the kinds' table says what to expect. */
-type KindLine = readonly [name: string, what: string, fault: Fault];
+type KindScenario = readonly [name: string, what: string, fault: Fault];
 
-const lines: readonly KindLine[] = [
+const lines: readonly KindScenario[] = [
   [
     "disk-errors",
     "every write to the leader's data volume fails for 20 s",
@@ -55,7 +55,7 @@ const lines: readonly KindLine[] = [
     "packets between the leader and the others take 100 ms longer for 60 s, and a fifth is lost",
     { kind: "slow", how: "100,20", member: "leader", seconds: 60 },
   ],
-  ...(["metadata", "dns", "api", "s3"] as const).map((how): KindLine => {
+  ...(["metadata", "dns", "api", "s3"] as const).map((how): KindScenario => {
     const service = { metadata: "the metadata service", dns: "DNS", api: "EC2 and SSM", s3: "S3" };
     return [
       `boot-without-${how}`,
@@ -86,7 +86,7 @@ const lines: readonly KindLine[] = [
 ];
 
 /** Faults after which every member keeps its id and its data. */
-export function kindLines(): void {
+export function kindScenarios(): void {
   for (const [name, what, fault] of lines) {
     const { expect: then, blocksWrites } = effectOf(kinds[fault.kind]?.variants ?? {}, fault.how);
     scenario({

@@ -19,8 +19,8 @@ async function memberOf(cluster: Cluster, name: string): Promise<Member> {
 }
 
 /** Machines that die with their volumes intact. */
-export function machineLines(): void {
-  for (const name of ["m1", "m2", "m3"]) replacementLine(name);
+export function machineScenarios(): void {
+  for (const name of ["m1", "m2", "m3"]) replacementScenario(name);
   scenario({
     name: "machine-all",
     what: "every machine dies at once; the volumes stay",
@@ -71,7 +71,7 @@ export function machineLines(): void {
   });
 }
 
-function replacementLine(name: string): void {
+function replacementScenario(name: string): void {
   scenario({
     name: `machine-${name}`,
     what: `the machine of ${name} dies`,

@@ -74,7 +74,7 @@ async function dropping(...pairs: readonly [Member, Member][]): Promise<() => Pr
 }
 
 /** Temporary partitions, with all machines running. */
-export function partitionLines(): void {
+export function partitionScenarios(): void {
   for (const { name, what, member, cut } of cuts) {
     let backAt = 0;
     scenario({

@@ -9,7 +9,7 @@ import { now } from "../writer/clock.ts";
 type Whom = (roles: Awaited<ReturnType<Cluster["roles"]>>) => Member[];
 
 /** kill -9 of etcd: the disks are intact, so no write may be lost, and systemd alone brings it back. */
-export function processLines(): void {
+export function processScenarios(): void {
   const lines: readonly (readonly [string, string, Whom])[] = [
     ["process-follower", "kill -9 of a follower's etcd", ({ followers }) => followers.slice(0, 1)],
     ["process-leader", "kill -9 of the leader's etcd", ({ leader }) => [leader]],

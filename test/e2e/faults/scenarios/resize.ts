@@ -26,7 +26,7 @@ const fatal = [
 ] as const;
 
 /** A member leaves and comes back, and the process that does it is killed before and after every step. */
-export function resizeLines(): void {
+export function resizeScenarios(): void {
   killedAgainAndAgain();
   for (const point of fatal) thenEverythingElse(point);
 }

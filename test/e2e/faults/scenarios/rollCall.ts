@@ -44,7 +44,7 @@ const late = {
 const interruptedSeconds = 480;
 
 /** Interrupted roll calls: wherever they are interrupted, one generation serves in the end. */
-export function rollCallLines(): void {
+export function rollCallScenarios(): void {
   for (const [half, effects] of Object.entries({ early, late })) {
     scenario({
       name: `rollcall-killed-${half}`,

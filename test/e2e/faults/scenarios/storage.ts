@@ -14,9 +14,9 @@ import { now } from "../writer/clock.ts";
 const s3Seconds = Number(process.env["FAULT_S3_SECONDS"] ?? 120);
 
 /** S3 that cannot be reached, a record that was deleted, a database that is full. */
-export function storageLines(): void {
-  scenario(s3Line("s3-unreachable", "packets to S3 are lost, for every member", "cut"));
-  scenario(s3Line("s3-refuses", "S3 answers 503 to every machine", "refuse"));
+export function storageScenarios(): void {
+  scenario(s3Scenario("s3-unreachable", "packets to S3 are lost, for every member", "cut"));
+  scenario(s3Scenario("s3-refuses", "S3 answers 503 to every machine", "refuse"));
   recordDeleted();
   scenario({
     name: "nospace",
@@ -41,7 +41,7 @@ export function storageLines(): void {
 }
 
 /** etcd does not notice the S3 outage, and backups catch up afterwards. */
-function s3Line(name: string, what: string, how: "cut" | "refuse"): Scenario {
+function s3Scenario(name: string, what: string, how: "cut" | "refuse"): Scenario {
   return {
     name,
     what: `${what}, for ${s3Seconds} s`,

@@ -24,7 +24,7 @@ import { now } from "../writer/clock.ts";
 import { destroyAllBut, recoverySeconds } from "./recovery.ts";
 
 /** Survivors whose data etcd cannot continue from by itself, and data that carries an alarm. */
-export function survivorLines(): void {
+export function survivorScenarios(): void {
   learner();
   removed();
   foreignAlarm("survivor");

@@ -12,7 +12,7 @@ import { untilAnnounced } from "../harness/machine.ts";
 import { now } from "../writer/clock.ts";
 
 /** A wrong clock, and certificates that were not renewed in time. */
-export function timeLines(): void {
+export function timeScenarios(): void {
   scenario({
     name: "clock-ahead",
     what: "the clock of the leader's agent is a day ahead, and then jumps back",

@@ -22,7 +22,7 @@ const cutSeconds = 15;
 const uploads = { attestation: "control/attestations/", source: "control/sources/" } as const;
 
 /** Uploads of a roll call that end half-way, or get no answer. */
-export function uploadLines(): void {
+export function uploadScenarios(): void {
   halfWay(
     "network",
     `the network between the survivor and S3 is gone for ${cutSeconds} s`,

@@ -20,7 +20,7 @@ import { now } from "../writer/clock.ts";
 import { destroyAllBut, recoverySeconds } from "./recovery.ts";
 
 /** Disks that are destroyed with their machines, on one member or on a majority. */
-export function volumeLines(): void {
+export function volumeScenarios(): void {
   for (const role of ["follower", "leader"] as const) oneVolume(role);
   torn();
   failed();

@@ -1,0 +1,205 @@
+/** Tests what clients and operators can do with the cluster. */
+
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { copyFileSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { EC2 } from "@aws-sdk/client-ec2";
+import { ElasticLoadBalancingV2 } from "@aws-sdk/client-elastic-load-balancing-v2";
+import { adminCredentials, frontEndpoint, labState } from "../../../../lab/paths.ts";
+import { builtEtcd, ensureEtcd } from "../../../../lab/toolchain/artifacts.ts";
+import { EtcdProcesses } from "../../../support/etcd/etcdProcesses.ts";
+import { control, inside, make, memberNamed, must, waitFor } from "../support.ts";
+import { environment, etcdctl, type LabMachine, members, pki, probe } from "./shared.ts";
+
+/** Adds these tests, in their order. */
+export function clientsTests(): void {
+  test("etcdctl sees three healthy, named members", async () => {
+    const health = await etcdctl("endpoint", "health", "--cluster", "--write-out=json");
+    assert.equal(health.code, 0, health.stderr);
+    const endpoints = JSON.parse(health.stdout) as { endpoint: string; health: boolean }[];
+    assert.deepEqual(
+      endpoints.map(({ endpoint, health: ok }) => [endpoint, ok]).sort(),
+      members.map(({ address }) => [`https://${address}:2379`, true]).sort(),
+    );
+    const list = await etcdctl("member", "list", "--write-out=json");
+    const parsed = JSON.parse(list.stdout) as { members: { name: string; isLearner?: boolean }[] };
+    assert.deepEqual(parsed.members.map(({ name }) => name).sort(), ["m1", "m2", "m3"]);
+    assert.ok(parsed.members.every(({ isLearner }) => isLearner !== true));
+  });
+
+  test("a snapshot becomes a file of this machine", async () => {
+    const file = join(labState, "snapshot.db");
+    const saved = await etcdctl("snapshot", "save", file);
+    assert.equal(saved.code, 0, saved.stderr);
+    // etcd ends it with the hash of all that comes before.
+    const bytes = readFileSync(file);
+    const hash = createHash("sha256").update(bytes.subarray(0, -32)).digest();
+    assert.deepEqual(bytes.subarray(-32), hash);
+    assert.equal(statSync(file).mode & 0o777, 0o600);
+    rmSync(file);
+  });
+
+  test("an etcd that serves moves in, and out again", async () => {
+    const programs = builtEtcd("3.6.17") ?? "";
+    const etcd = new EtcdProcesses(join(labState, "moving"), programs, "127.92.2.1");
+    try {
+      const [other] = await etcd.form(["other"]);
+      assert.ok(other);
+      await etcd.put(other, "lab/moved", "in");
+      // The README's. The new etcd has to be empty.
+      assert.equal((await etcdctl("del", "greeting")).stdout.trim(), "1");
+      const moved = await make("import", { FROM: other.clientUrl, ARGS: "--switch" }, 120);
+      assert.equal(moved.code, 0, moved.stderr);
+      assert.equal((await etcdctl("get", "lab/moved", "--print-value-only")).stdout.trim(), "in");
+
+      await etcdctl("put", "lab/moved", "out");
+      await etcd.etcdctl(other, "alarm", "disarm");
+      await etcd.etcdctl(other, "del", "lab/moved");
+      const back = await make("export", { TO: other.clientUrl, ARGS: "--switch" }, 120);
+      assert.equal(back.code, 0, back.stderr);
+      assert.equal(await etcd.etcdctl(other, "get", "lab/moved", "--print-value-only"), "out");
+      assert.match((await etcdctl("put", "lab/moved", "late")).stderr, /corrupt cluster/);
+      await etcdctl("alarm", "disarm");
+      assert.equal((await etcdctl("del", "lab/moved")).stdout.trim(), "1");
+    } finally {
+      await etcd.end();
+      rmSync(etcd.folder, { recursive: true, force: true });
+    }
+  });
+
+  test("put and get work through the load balancer, for machines in the clients' security group", async () => {
+    const outputs = JSON.parse(
+      (await must("pulumi", ["stack", "output", "--json", "--show-secrets"], { env: environment }))
+        .stdout,
+    ) as Record<
+      | "loadBalancerEndpoint"
+      | "caCertificate"
+      | "clientCertificate"
+      | "clientKey"
+      | "clientSecurityGroup",
+      string
+    >;
+    assert.match(outputs.loadBalancerEndpoint, /^https:\/\/.*\.amazonaws\.com:2379$/);
+    // The bastion plays the client: it is a machine of the VPC and bears the clients' group, for its operators.
+    const machines = (await control("GET", "machines")) as LabMachine[];
+    const client = machines.find(({ publicAddress }) => publicAddress !== undefined);
+    assert.ok(client);
+    const { leaderPid: pid, interfaceIds } = client;
+    const folder = join(client.rootFolder, "root");
+    const etcd = join(await ensureEtcd("3.6.17", () => undefined), "etcd-v3.6.17-linux-amd64");
+    copyFileSync(join(etcd, "etcdctl"), join(folder, "etcdctl"));
+    writeFileSync(join(folder, "ca.crt"), outputs.caCertificate);
+    writeFileSync(join(folder, "client.crt"), outputs.clientCertificate);
+    writeFileSync(join(folder, "client.key"), outputs.clientKey, { mode: 0o600 });
+    const asClient = (...args: string[]) =>
+      inside(pid, [
+        "/root/etcdctl",
+        `--endpoints=${outputs.loadBalancerEndpoint}`,
+        "--command-timeout=4s",
+        "--cacert=/root/ca.crt",
+        "--cert=/root/client.crt",
+        "--key=/root/client.key",
+        ...args,
+      ]);
+    const ec2 = new EC2({
+      region: "eu-central-1",
+      endpoint: frontEndpoint,
+      credentials: adminCredentials,
+    });
+    const described = await ec2.describeNetworkInterfaces({
+      NetworkInterfaceIds: [...interfaceIds],
+    });
+    const groups = (described.NetworkInterfaces?.[0]?.Groups ?? []).map(
+      ({ GroupId }) => GroupId ?? "",
+    );
+    const bear = (ids: string[]) =>
+      ec2.modifyNetworkInterfaceAttribute({ NetworkInterfaceId: interfaceIds[0], Groups: ids });
+    assert.ok(groups.includes(outputs.clientSecurityGroup), groups.join(" "));
+    await bear(groups.filter((id) => id !== outputs.clientSecurityGroup));
+    try {
+      await waitFor("the balancer to be closed to a machine outside the group", 30, async () =>
+        (await asClient("put", "lab/balanced", "no")).code === 0 ? undefined : true,
+      );
+    } finally {
+      await bear(groups);
+    }
+    try {
+      await waitFor("a put through the balancer", 30, async () =>
+        (await asClient("put", "lab/balanced", "yes")).stdout.trim() === "OK" ? true : undefined,
+      );
+      const get = await asClient("get", "lab/balanced", "--print-value-only");
+      assert.equal(get.stdout.trim(), "yes", get.stderr);
+    } finally {
+      for (const name of ["ca.crt", "client.crt", "client.key"]) rmSync(join(folder, name));
+    }
+  });
+
+  test("a member that is about to stop fails the balancer's check, and still serves its clients", async () => {
+    const { address, lab } = memberNamed(members, "m1");
+    const untilTarget = (wanted: string) =>
+      waitFor(`the balancer to find m1 ${wanted}`, 60, async () => {
+        const balancing = new ElasticLoadBalancingV2({
+          region: "eu-central-1",
+          endpoint: frontEndpoint,
+          credentials: adminCredentials,
+        });
+        const { TargetGroups: [group] = [] } = await balancing.describeTargetGroups({});
+        const { TargetHealthDescriptions = [] } = await balancing.describeTargetHealth({
+          TargetGroupArn: group?.TargetGroupArn,
+        });
+        const target = TargetHealthDescriptions.find(({ Target }) => Target?.Id === address);
+        assert.equal(target?.TargetHealth?.State, wanted);
+        return true;
+      });
+    await untilTarget("healthy");
+    const started = await inside(lab.pid, ["systemctl", "start", "etcd-leaving.service"]);
+    assert.equal(started.code, 0, started.stderr);
+    await untilTarget("unhealthy");
+    assert.equal((await etcdctl("endpoint", "health", "--cluster")).code, 0);
+    await inside(lab.pid, ["systemctl", "stop", "etcd-leaving.service"]);
+    await untilTarget("healthy");
+  });
+
+  test("a client without a certificate, or with one of another authority, is refused on 2379 and 2380", async () => {
+    const member = memberNamed(members, "m1");
+    const address = memberNamed(members, "m2").address;
+    const folder = join(member.lab.rootFolder, "tmp");
+    await must("openssl", [
+      "req",
+      "-x509",
+      "-newkey",
+      "ec",
+      "-pkeyopt",
+      "ec_paramgen_curve:P-256",
+      "-nodes",
+      "-subj",
+      "/CN=intruder",
+      "-days",
+      "1",
+      "-keyout",
+      join(folder, "intruder.key"),
+      "-out",
+      join(folder, "intruder.crt"),
+    ]);
+    const intruder = ["--cert", "/tmp/intruder.crt", "--key", "/tmp/intruder.key"];
+    const ours = ["--cert", `${pki}/agent.crt`, "--key", `${pki}/agent.key`];
+    // The control: the same call with the right certificate is answered.
+    const allowed = await probe(member, `https://${address}:2379/version`, ["--insecure", ...ours]);
+    assert.match(allowed.stdout, /"etcdserver":"3\.\d+\.\d+"/, allowed.stderr);
+    for (const port of [2379, 2380]) {
+      for (const certificate of [[], intruder]) {
+        const refused = await probe(member, `https://${address}:${port}/version`, [
+          "--insecure",
+          ...certificate,
+        ]);
+        assert.notEqual(refused.code, 0, `${port} answered: ${refused.stdout}`);
+        assert.match(refused.stderr, /alert|certificate|SSL|TLS/i);
+      }
+    }
+    // The client authority's certificate opens no peer port.
+    const crossed = await probe(member, `https://${address}:2380/version`, ["--insecure", ...ours]);
+    assert.notEqual(crossed.code, 0, `2380 answered a client certificate: ${crossed.stdout}`);
+  });
+}

@@ -1,0 +1,37 @@
+/** Tests the lab's size, and `make down`. */
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { inventory } from "../../../../lab/machines/inventory.ts";
+import { make } from "../support.ts";
+import { last, paste } from "./shared.ts";
+
+/** Adds these tests, in their order. */
+export function downTests(): void {
+  test("lab, engine and three members together stay under 4 GiB", (t) => {
+    const pids = inventory().processes;
+    let kibibytes = 0;
+    for (const { pid } of pids) {
+      try {
+        const rollup = readFileSync(`/proc/${pid}/smaps_rollup`, "utf8");
+        kibibytes += Number(/^Pss:\s+(\d+)/m.exec(rollup)?.[1] ?? 0);
+      } catch {
+        // The process ended meanwhile.
+      }
+    }
+    t.diagnostic(`${(kibibytes / 1024).toFixed(0)} MiB in ${pids.length} processes`);
+    assert.ok(kibibytes > 200 * 1024, "the lab's processes were not found");
+    assert.ok(kibibytes < 4 * 1024 * 1024);
+  });
+
+  test("make down leaves nothing, and a second one has nothing to do", async (t) => {
+    assert.equal(last.trim(), "make down");
+    t.diagnostic(`make down: ${(await paste([last], 120)).toFixed(1)} s`);
+    const left = inventory();
+    for (const [kind, things] of Object.entries(left))
+      assert.deepEqual(things, [], `${kind} left behind`);
+    const again = await make("down", {}, 60);
+    assert.equal(again.code, 0, again.stdout + again.stderr);
+  });
+}
