@@ -5,5 +5,5 @@ runtime:
   name: nodejs
   options:
     packagemanager: npm
-    # Node strips the types itself.
-    typescript: false
+    typescript: true
+    tsconfig: tsconfig.json

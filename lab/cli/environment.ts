@@ -73,11 +73,11 @@ if [ "\${1:-}" != config ]; then
   if [ -n "$PULUMI_OPTION_CONFIG_FILE" ]; then export PULUMI_OPTION_CONFIG_FILE; else unset PULUMI_OPTION_CONFIG_FILE; fi
 fi
 case "$(pwd -P)/" in
-${quoted(repository)}/*)
-  export NODE_OPTIONS="--conditions=etcd-cluster-source\${NODE_OPTIONS:+ $NODE_OPTIONS}"
-  # The sources are ES modules, which an example's ts-node has to leave to Node.
-  export TS_NODE_IGNORE='(?:^|/)node_modules/,(?:^|/)components/'
-  ;;
+${quoted(repository)}/*) export NODE_OPTIONS="--conditions=etcd-cluster-source\${NODE_OPTIONS:+ $NODE_OPTIONS}" ;;
+esac
+# An example is CommonJS, so its ts-node has to leave the component's sources, which are ES modules, to Node.
+case "$(pwd -P)/" in
+${quoted(repository)}/examples/*) export TS_NODE_IGNORE='(?:^|/)node_modules/,(?:^|/)components/' ;;
 esac
 exec ${quoted(join(engine, "pulumi"))} "$@"
 `,

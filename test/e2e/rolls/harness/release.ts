@@ -18,6 +18,7 @@ export interface Differences {
 const copied = [
   "Pulumi.yaml",
   "package.json",
+  "tsconfig.json",
   "index.ts",
   "config.ts",
   "components",
