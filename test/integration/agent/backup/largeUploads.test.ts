@@ -30,6 +30,7 @@ interface Program {
 const program = bundled([
   "scripts/agent/adapters/aws/s3",
   "components/plan/policies/iamDocuments",
+  "components/plan/policies/resourcePolicies",
 ]) as Program;
 const name = "large-uploads";
 const folder = mkdtempSync(join(tmpdir(), "etcd-large-"));

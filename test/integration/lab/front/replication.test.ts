@@ -25,6 +25,7 @@ interface Program {
 const program = bundled([
   "components/plan/policies/copyPolicies",
   "components/plan/policies/iamDocuments",
+  "components/plan/policies/resourcePolicies",
 ]) as Program;
 const secondRegion = "eu-west-1";
 const [from, to] = ["etcd-original", "etcd-copy"];
