@@ -202,7 +202,9 @@ export class EtcdProcesses {
   }
 
   async #status(member: Member): Promise<{ id: string; leader: string; applied: bigint }> {
-    const answer = (await this.call(member, "maintenance/status", {})) as {
+    // One that is on its way up may never answer.
+    const late = AbortSignal.timeout(5000);
+    const answer = (await this.call(member, "maintenance/status", {}, late)) as {
       header: { member_id: string };
       leader?: string;
       raftAppliedIndex?: string;

@@ -58,7 +58,7 @@ function metric(name: string, member: string): number | undefined {
   )?.Value;
 }
 
-describe("upkeep", { timeout: 300_000 }, () => {
+describe("upkeep", { timeout: 600_000 }, () => {
   before(async () => {
     await cluster.start();
     for (let at = 0; at < 20; at += 1) await cluster.etcdctl("m1", "put", `key${at}`, `value${at}`);

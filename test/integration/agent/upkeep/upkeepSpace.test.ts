@@ -55,6 +55,20 @@ async function fill(through: string, keyOf: (at: number) => string): Promise<voi
   assert.fail("etcd has no quota");
 }
 
+/** Fills the database until this member's own file is full. */
+async function fillWithHistory(name: string): Promise<void> {
+  // The same key again and again: nothing but history.
+  await fill(name, () => "history");
+  // The members' files differ a little, and another may have been full first.
+  await eventually(async () => {
+    await cluster.etcdctl(name, "alarm", "disarm");
+    await fill(name, () => "history");
+    const text = await cluster.etcdctl(name, "endpoint", "status", "-w", "json");
+    const [{ Status }] = JSON.parse(text) as [{ Status: { dbSize: number } }];
+    assert.ok(Status.dbSize + value.length >= quotaBytes);
+  });
+}
+
 /** Fills the database with keys that are all wanted, and waits until the leader's agent has found that out. */
 async function fillWithLiveData(): Promise<void> {
   startAgents();
@@ -137,16 +151,7 @@ describe("NOSPACE", { timeout: 600_000 + 1000 * quotaMiB }, () => {
   it("ends without a silent member, and again when that one answers", async (context) => {
     const leader = await cluster.leader();
     const [silent = "", other = ""] = names.filter((name) => name !== leader);
-    // The same key again and again: nothing but history.
-    await fill(silent, () => "history");
-    // The members' files differ a little, and another may have been full first.
-    await eventually(async () => {
-      await cluster.etcdctl(silent, "alarm", "disarm");
-      await fill(silent, () => "history");
-      const text = await cluster.etcdctl(silent, "endpoint", "status", "-w", "json");
-      const [{ Status }] = JSON.parse(text) as [{ Status: { dbSize: number } }];
-      assert.ok(Status.dbSize + value.length >= quotaBytes);
-    });
+    await fillWithHistory(silent);
     process.kill(cluster.pidOf(silent), "SIGSTOP");
     try {
       startAgents();
@@ -188,9 +193,11 @@ describe("NOSPACE", { timeout: 600_000 + 1000 * quotaMiB }, () => {
     await restart("m2", larger);
     await untilProblem(/used up by live data, even after defragmentation: m3 has/);
     assert.match(await cluster.etcdctl("m1", "alarm", "list"), /NOSPACE/);
+    // A round that began before a restart may have defragmented that member.
+    const [m1, m2] = await defragmentations();
     await restart("m3", larger);
     await writesAreBack(context, "the last restart");
-    assert.deepEqual(await defragmentations(), [0, 0, 0]);
+    assert.deepEqual(await defragmentations(), [m1, m2, 0]);
   });
 
   it("ends although the leader is taking a snapshot, for which its defragmentation would wait", async (context) => {
@@ -206,7 +213,7 @@ describe("NOSPACE", { timeout: 600_000 + 1000 * quotaMiB }, () => {
   it("ends when a member that has failed to defragment can do it", async (context) => {
     // etcd would end if it looked for old snapshots while their folder is gone.
     await restart("m2", "--max-snapshots=0");
-    await fill("m1", () => "history");
+    await fillWithHistory("m2");
     // Defragmentation writes its copy into this folder.
     const folder = join(cluster.root("m2"), "var/lib/etcd/data/member/snap");
     renameSync(folder, `${folder}.away`);
