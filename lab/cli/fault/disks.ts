@@ -53,7 +53,11 @@ export function fillDisks(
       `sync -f "$1"
        free=$(($(stat -f -c '%a * %S' "$1") >> 20))
        [ "$free" -lt 17 ] || fallocate --length $((free - 16))M "$1/most"
-       dd if=/dev/zero of="$1/rest" bs=4k status=none 2>/dev/null || :`,
+       # Writing back frees blocks that ext4 had reserved for it.
+       for pass in 1 2 3; do
+         sync -f "$1"
+         dd if=/dev/zero of="$1/rest" bs=4k oflag=append conv=notrunc status=none 2>/dev/null || :
+       done`,
       'rm -f "$1/most" "$1/rest"',
       folderIn(member, Full[disk]),
     ),
