@@ -38,7 +38,7 @@ export interface FirewallOptions {
   readonly clientCidrs: readonly string[];
   /** True if AWS is reached through VPC endpoints, and nothing else outside can be reached. */
   readonly closed: boolean;
-  /** Whether the VPC is somebody else's, who decides on its DNS and time servers. */
+  /** Whether the VPC is an existing one, which may have DNS and time servers of its own. */
   readonly existingVpc?: boolean;
   /** Whether there is a bastion; without one, administrators reach the members directly. */
   readonly bastion?: { readonly create: boolean };
