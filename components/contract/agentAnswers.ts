@@ -95,6 +95,30 @@ export const restoreAnswer = z.object({
   begun: z.number().optional(),
 });
 
+/** The answer of `survey`: what one machine knows before a restore. */
+export const surveyAnswer = z.object({
+  cluster: word,
+  generation: z.int(),
+  roster: z.array(word),
+  hasQuorum: z.boolean(),
+  /** Whether the generation has begun from a source, and a majority has not restored that yet. */
+  isRestoring: z.boolean(),
+  /** Members whose etcd accepts connections from this machine. */
+  sees: z.array(word),
+  /** Whether this machine has its volume, and so can answer a roll call. */
+  canAttest: z.boolean(),
+});
+
+/** The answer of `prepare`. Without a source, the running generation began with the very data that was asked for. */
+export const prepareAnswer = z.object({
+  source: z
+    .object({ sha256: z.string().regex(/^[0-9a-f]{64}$/), revision: z.int(), bytes: z.int() })
+    .optional(),
+});
+
+/** The answer of `switch`: the generation that was begun, unless the members were only stopped. */
+export const switchAnswer = z.object({ begun: z.int().optional() });
+
 /** The answer of `moment`: where it is in the log, and what a restore to it loses. */
 export const momentAnswer = z.object({
   cluster: word,

@@ -18,11 +18,17 @@ const member = `${memberNamePattern}=[0-9.]{7,15}=vol-[0-9a-f]{8,17}`;
 /** Why a backup is taken; stored with it, for operators. */
 export const reasonPattern = /^[a-z][A-Za-z]{0,31}$/;
 
+const memberList = new RegExp(`^${memberNamePattern}(,${memberNamePattern})*$`);
+
+const uuid = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
+
+const sha256 = /^[0-9a-f]{64}$/;
+
 /** Of some answers only the exit code is read. */
 const unread = z.unknown();
 
 const rollout = {
-  required: { config: /^[0-9a-f]{64}$/, "timeout-seconds": seconds },
+  required: { config: sha256, "timeout-seconds": seconds },
   optional: {},
   answer: unread,
 };
@@ -50,10 +56,26 @@ export const agentCommands = {
       "up-to": number,
       revision: number,
       confirm: /^[a-z][a-z0-9-]{0,23}$/,
-      fenced: new RegExp(`^${memberNamePattern}(,${memberNamePattern})*$`),
+      fenced: memberList,
       "timeout-seconds": seconds,
     },
     answer: answers.restoreAnswer,
+  },
+  survey: { required: {}, optional: {}, answer: answers.surveyAnswer },
+  prepare: {
+    required: {},
+    optional: { copy: copyName, "up-to": number, revision: number, uid: uuid, again: /^yes$/ },
+    answer: answers.prepareAnswer,
+  },
+  "request-restore": {
+    required: { generation: number, token: uuid },
+    optional: {},
+    answer: unread,
+  },
+  switch: {
+    required: { token: uuid, "timeout-seconds": seconds },
+    optional: { source: sha256, fenced: memberList },
+    answer: answers.switchAnswer,
   },
   moment: {
     required: {},
@@ -66,7 +88,7 @@ export const agentCommands = {
     answer: answers.historyAnswer,
   },
   import: {
-    required: { uid: /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/ },
+    required: { uid: uuid },
     optional: { key: copyName },
     answer: answers.importAnswer,
   },

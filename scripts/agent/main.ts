@@ -1,6 +1,6 @@
 /**
- * etcd-agent, the program that runs beside etcd on every member's machine. Every command but `boot` ends within its time limit, prints one
- * line of JSON on stdout, and reports progress on stderr. No command prints a secret.
+ * etcd-agent, the program that runs beside etcd on every member's machine. Every command but `boot` and `request-restore` ends within its
+ * time limit, prints one line of JSON on stdout, and reports progress on stderr. No command prints a secret.
  *
  * Each command's code is loaded only when needed, because `boot` runs for as long as the machine does and has to stay small.
  */
@@ -17,6 +17,10 @@ etcd-agent verify --timeout-seconds N
 etcd-agent replace --timeout-seconds N
 etcd-agent resize --members m1=ADDRESS=VOLUME,... --timeout-seconds N
 etcd-agent restore [--copy NAME [--up-to ENTRY --revision N]] [--fenced m2,m3] [--timeout-seconds N] [--confirm CLUSTER]
+etcd-agent survey
+etcd-agent prepare --copy NAME [--up-to ENTRY --revision N] | --uid UUID [--copy NAME] [--again yes]
+etcd-agent request-restore --generation N --token UUID
+etcd-agent switch --token UUID --timeout-seconds N [--source SHA256] [--fenced m2,m3]
 etcd-agent moment --before-revision N | --at MILLISECONDS
 etcd-agent import --uid UUID [--key NAME]
 etcd-agent history --since-seconds N [--prefix KEY] [--values yes]
@@ -33,6 +37,8 @@ const retryingS3 = [
   "replace",
   "resize",
   "restore",
+  "prepare",
+  "switch",
   "moment",
   "history",
   "import",

@@ -23,7 +23,7 @@ const rosterEntry = z.strictObject({
 export const mostEpochs = 2 ** 52;
 
 /** Data from which a generation began, kept under `control/sources/`. */
-const namedSource = z.strictObject({
+export const namedSourceSchema = z.strictObject({
   key: z.string().regex(/^control\/sources\/[0-9a-f]{64}$/),
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
   /** Its log position, in the generation that it was taken from. */
@@ -31,7 +31,7 @@ const namedSource = z.strictObject({
 });
 
 /** Data from which a generation began. */
-export type NamedSource = z.infer<typeof namedSource>;
+export type NamedSource = z.infer<typeof namedSourceSchema>;
 
 /**
  * Schema of the record. Unknown fields are refused, and while there is a quorum, a record that is refused is replaced by the last correct
@@ -57,14 +57,14 @@ export const clusterRecordSchema = z.strictObject({
   /** What the generation's data began with. */
   source: z.discriminatedUnion("kind", [
     z.strictObject({ kind: z.literal("new") }),
-    namedSource.extend({
+    namedSourceSchema.extend({
       kind: z.literal("snapshot"),
       /** Added to the revision at the restore, so that no watcher ever sees revisions go backwards. */
       bump: z.int().min(0),
     }),
   ]),
   /** Sources of earlier generations, oldest first, in case the current one becomes unreadable. */
-  earlierSources: z.array(namedSource),
+  earlierSources: z.array(namedSourceSchema),
   /** Lets a writer recognise its own put. */
   nonce: z.uuid(),
 });

@@ -8,6 +8,7 @@ import type {
 } from "../../../components/contract/agentApi.ts";
 import { leavingSeconds } from "../../../components/contract/balancerCheck.ts";
 import { bounded, until } from "../adapters/os/retry.ts";
+import type { Cut } from "../decisions/facts.ts";
 import { optionsOf, UsageError } from "./options.ts";
 
 /** Seconds for replaying the log of several hours, more than once. */
@@ -71,6 +72,16 @@ function rollout(name: "repair" | "converge" | "bootstrap"): Handler {
   });
 }
 
+/** Where a restore to a moment ends; undefined for a whole copy. */
+function cutOf(options: AgentOptions<"restore"> | AgentOptions<"prepare">): Cut | undefined {
+  const { copy, "up-to": upTo, revision } = options;
+  if (upTo === undefined && revision === undefined) return undefined;
+  if (upTo === undefined || revision === undefined || copy === undefined) {
+    throw new UsageError("--up-to and --revision belong together, with --copy");
+  }
+  return { index: Number(upTo), revision: Number(revision) };
+}
+
 /** The commands by their names. */
 export const handlers: Readonly<Record<AgentCommand, Handler>> = {
   repair: rollout("repair"),
@@ -94,20 +105,40 @@ export const handlers: Readonly<Record<AgentCommand, Handler>> = {
   }),
   restore: handler("restore", async (options) => {
     const limit = Number(options["timeout-seconds"] ?? 120);
-    const { copy, "up-to": upTo, revision } = options;
-    const isCut = upTo !== undefined && revision !== undefined;
-    if ((upTo === undefined) !== (revision === undefined) || (isCut && copy === undefined)) {
-      throw new UsageError("--up-to and --revision belong together, with --copy");
-    }
+    const cut = cutOf(options);
     const { operatorRestore } = await import("./restore.ts");
     const restored = operatorRestore({
-      copy,
-      ...(isCut ? { cut: { index: Number(upTo), revision: Number(revision) } } : {}),
+      copy: options.copy,
+      cut,
       confirm: options.confirm,
       fenced: options.fenced?.split(",") ?? [],
       timeoutSeconds: limit,
     });
     return bounded(limit + restoreGraceSeconds, "restore", restored);
+  }),
+  survey: handler("survey", async () => {
+    const { survey } = await import("./switch.ts");
+    return bounded(2 * graceSeconds, "survey", survey());
+  }),
+  prepare: handler("prepare", async (options) => {
+    const { copy, uid } = options;
+    const again = options.again === "yes";
+    const { prepare } = await import("./prepare.ts");
+    if (uid !== undefined) {
+      return bounded(replaySeconds, "prepare", prepare({ uid, key: copy, again }));
+    }
+    if (copy === undefined) throw new UsageError("--copy or --uid is missing");
+    return bounded(replaySeconds, "prepare", prepare({ copy, cut: cutOf(options), again }));
+  }),
+  "request-restore": handler("request-restore", async ({ generation, token }) => {
+    const { requestRestore } = await import("./switch.ts");
+    return requestRestore(Number(generation), token);
+  }),
+  switch: handler("switch", async ({ token, source, fenced, "timeout-seconds": seconds }) => {
+    const { switchGeneration } = await import("./switch.ts");
+    const timeoutSeconds = Number(seconds);
+    const request = { token, source, fenced: fenced?.split(",") ?? [], timeoutSeconds };
+    return bounded(timeoutSeconds + 4 * graceSeconds, "switch", switchGeneration(request));
   }),
   moment: handler("moment", async (options) => {
     const { momentRequest, moment } = await import("./history.ts");

@@ -17,6 +17,9 @@ import type { Cluster } from "../recovery/history.ts";
 import { keyChanges, type HistoryAnswer, type HistoryRequest } from "../recovery/keyChanges.ts";
 import { findMoment, type Moment, type MomentRequest } from "../recovery/moment.ts";
 
+/** Seconds to wait for another replay, which goes on when the operator's command is killed. */
+const queueSeconds = 900;
+
 /** Lists who changed which key when. */
 export async function history(request: HistoryRequest): Promise<HistoryAnswer> {
   const { config } = await approvedState(await thisMachine());
@@ -95,5 +98,5 @@ export async function replayed<T>(
     withWorkFolder("history", (folder) =>
       action({ folder, etcdFolder: paths.etcdFolder, log: say, checkRoom }),
     );
-  return withLock(replay, 5, paths.historyLock);
+  return withLock(replay, queueSeconds, paths.historyLock);
 }

@@ -1,14 +1,12 @@
 /** The command `import`: makes a backup of this cluster from what an operator has copied of another cluster's bucket. */
 
 import { storage } from "../../../components/contract/storage.ts";
-import { mustReadRecord } from "../adapters/aws/recordStore.ts";
 import { readDatabase } from "../adapters/datadir/database.ts";
 import { approvedState, thisMachine } from "../adapters/machine/desiredState.ts";
 import { quotaOf } from "../adapters/machine/etcdEnvironment.ts";
-import { Refusal } from "../adapters/os/retry.ts";
 import { backupOf } from "../backup/take.ts";
 import type { Workshop } from "../recovery/fromArchive.ts";
-import { newestCopy } from "../recovery/newestCopy.ts";
+import { importedCopy } from "../recovery/newestCopy.ts";
 import { replayed } from "./history.ts";
 
 /** What `import` prints. */
@@ -30,12 +28,8 @@ export async function importCopy(clusterUid: string, only?: string): Promise<Imp
   const { config } = await approvedState(machine);
   const { bucket, member } = machine;
   const theirs = bucket.within(storage.imported(clusterUid));
-  const { record } = await mustReadRecord(theirs);
-  if (record.clusterUid !== clusterUid) {
-    throw new Refusal(`what was copied is of cluster ${record.clusterUid}, not ${clusterUid}`);
-  }
   const convert = async (workshop: Workshop): Promise<ImportAnswer> => {
-    const { file, sha256 } = await newestCopy(theirs, record, workshop, only);
+    const { file, sha256 } = await importedCopy(bucket, clusterUid, workshop, only);
     const backup = backupOf(member, { generation: 1 }, await readDatabase(file), sha256);
     // One that exists has the same hash in its name, and is checked when it is restored.
     await bucket.upload(backup.key, file, { sha256 });

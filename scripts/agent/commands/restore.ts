@@ -8,25 +8,18 @@ import { thisMachine, type Machine } from "../adapters/machine/desiredState.ts";
 import { withLock } from "../adapters/os/lock.ts";
 import { say } from "../adapters/os/log.ts";
 import { Refusal } from "../adapters/os/retry.ts";
-import { withArchivedLog } from "../backup/archiveStore.ts";
-import { backupFacts } from "../backup/store.ts";
 import type { Attestation } from "../cluster/memberReports.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
 import { withRollCalled } from "../cluster/recordChanges.ts";
-import type { Cut } from "../decisions/facts.ts";
-import { copies, type Copy } from "../decisions/restoreSources.ts";
+import type { Copy } from "../decisions/restoreSources.ts";
 import { putRecord, type Context } from "../recovery/context.ts";
-import { leadersLog } from "../recovery/history.ts";
+import { listCopies, type CopyChoice } from "../recovery/copies.ts";
 import { propose } from "../recovery/newGeneration.ts";
 import { Gatherer } from "../member/observe.ts";
 import { confirmedByOthers } from "../member/peers.ts";
 
 /** The operator's choices. */
-export interface RestoreRequest {
-  /** Name of the copy to begin with; without it, the newest. */
-  readonly copy: string | undefined;
-  /** With a backup as the copy: also restores the log after it, up to this entry. */
-  readonly cut?: Cut;
+export interface RestoreRequest extends CopyChoice {
   /** The cluster's name, as typed by the operator; without it nothing is changed. */
   readonly confirm: string | undefined;
   /**
@@ -167,21 +160,14 @@ export async function begin(
 }
 
 async function describe(
-  { machine, facts, processState }: Context,
+  context: Context,
   record: ClusterRecord,
   request: RestoreRequest,
 ): Promise<RestoreAnswer> {
+  const { machine } = context;
   const attestations =
     record.phase === "rollCall" ? await readAttestations(machine.bucket, record, record.epoch) : [];
-  const known = await backupFacts(machine.bucket, record.generation);
-  const backups = await withArchivedLog(machine.bucket, known, processState.unreadable, record);
-  const all = copies(record, { ...facts.roll, attestations, backups });
-  const named = request.copy === undefined ? all[0] : all.find(({ name }) => name === request.copy);
-  if (request.copy !== undefined && named === undefined) {
-    throw new Refusal(`there is no copy ${request.copy}`);
-  }
-  const chosen =
-    named && request.cut ? await cutAt(machine.bucket, record, named, request.cut) : named;
+  const { candidates, chosen } = await listCopies(context, record, attestations, request);
   return {
     cluster: machine.cluster,
     generation: record.generation,
@@ -194,21 +180,7 @@ async function describe(
         (name) =>
           !request.fenced.includes(name) && !attestations.some(({ member }) => member === name),
       ),
-    candidates: all,
+    candidates,
     chosen,
   };
-}
-
-/** The copy with the log after it, up to an entry. */
-async function cutAt(
-  bucket: Machine["bucket"],
-  record: ClusterRecord,
-  copy: Copy,
-  cut: Cut,
-): Promise<Copy> {
-  if (copy.source.kind !== "backup") throw new Refusal(`${copy.name} is not a backup`);
-  const { rank } = copy;
-  const journal = await leadersLog(bucket, record, rank, cut.index);
-  const backup = { ...copy.source.backup, journal };
-  return { ...copy, source: { kind: "backup", backup, cut } };
 }

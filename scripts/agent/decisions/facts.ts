@@ -33,6 +33,9 @@ export interface Self {
   readonly recovery: "automatic" | "manual";
   /** Seconds without a quorum after which a running member reports that. */
   readonly quorumLossSeconds: number;
+  /** An operator has told this machine, by SSH, to stop for a restore that ends this generation. Abandoned: the command has ended. */
+  readonly restoreRequest?:
+    { readonly generation: number; readonly isAbandoned: boolean } | undefined;
 }
 
 /** The state of etcd now, on this machine and elsewhere. */

@@ -6,6 +6,7 @@
 import { formatRefusal, type ClusterRecord } from "../cluster/record.ts";
 import type { Disk, Marker } from "../cluster/volumeMarker.ts";
 import type { Action, Facts } from "./facts.ts";
+import { isRequested } from "./operatorRestore.ts";
 import { contradiction } from "./recordBelief.ts";
 import { afterAttesting, hasReported, withoutQuorum } from "./quorumLoss.ts";
 
@@ -232,7 +233,7 @@ function inRollCall(facts: Facts, disk: Data, record: ClusterRecord): Action {
       `the cluster record to move past epoch ${held}: etcd is stopped here for that roll call`,
     );
   }
-  if (live.running && live.quorum) {
+  if (live.running && live.quorum && !isRequested(self.restoreRequest, record)) {
     return { kind: "closeRoll", record, because: "there is a quorum" };
   }
   if (held !== record.epoch || live.running) {
@@ -313,7 +314,7 @@ function planBlankWithRecord(facts: Facts, disk: Blank, record: ClusterRecord): 
 /** etcd may be starting here. Attesting stops it and checks again. */
 function blankInRollCall(facts: Facts, record: ClusterRecord): Action {
   const { live, roll, self } = facts;
-  if (live.quorum) {
+  if (live.quorum && !isRequested(self.restoreRequest, record)) {
     return { kind: "closeRoll", record, because: "there is a quorum" };
   }
   const mine = roll.attestations.find(({ member }) => member === self.member);

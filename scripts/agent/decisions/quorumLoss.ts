@@ -7,6 +7,7 @@ import { compareRanks } from "../cluster/logPosition.ts";
 import { isIntact, type Attestation, type Report } from "../cluster/memberReports.ts";
 import { quorumOf, type ClusterRecord } from "../cluster/record.ts";
 import type { Action, Facts } from "./facts.ts";
+import { isRequested } from "./operatorRestore.ts";
 import { copies, type Copy } from "./restoreSources.ts";
 
 /** A roll call is closed after this many seconds without news, because the member that has to act may have lost its data since. */
@@ -106,6 +107,12 @@ export function afterAttesting(facts: Facts, record: ClusterRecord, mine: Attest
   if (stale) {
     const because = `the data of ${self.member} has changed since it attested`;
     return { kind: "closeRoll", record, because };
+  }
+  if (isRequested(self.restoreRequest, record)) {
+    return wait("operator", "the operator's restore, for which etcd is stopped here");
+  }
+  if (self.restoreRequest?.generation === record.generation && canGoOn(record, roll.attestations)) {
+    return { kind: "closeRoll", record, because: "the operator's restore was abandoned" };
   }
   const stalled = roll.stalledSeconds > stallSeconds;
   const missing = record.roster

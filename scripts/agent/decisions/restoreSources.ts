@@ -26,7 +26,10 @@ export interface Copy {
  * A compromised member can write anything into the bucket. So a copy of a later generation than the record's is ignored, and a source
  * counts as unreadable only if a majority reports that, or this agent found it out itself.
  */
-export function copies(record: ClusterRecord, roll: Facts["roll"]): Copy[] {
+export function copies(
+  record: ClusterRecord,
+  roll: Pick<Facts["roll"], "attestations" | "backups" | "unreadable">,
+): Copy[] {
   const readable = (sha256: string): boolean =>
     !roll.unreadable.includes(sha256) &&
     roll.attestations.filter(({ unreadable }) => unreadable === sha256).length <

@@ -10,11 +10,12 @@ import {
   type Desired,
   type Machine,
 } from "../adapters/machine/desiredState.ts";
+import { dropRestoreRequest } from "../adapters/machine/restoreRequest.ts";
 import { installedRelease } from "../adapters/machine/selfUpdate.ts";
-import { openSsh } from "../adapters/machine/sshd.ts";
+import { openSsh, sayOnConsole } from "../adapters/machine/sshd.ts";
 import { readIfThere } from "../adapters/os/files.ts";
 import { withLock } from "../adapters/os/lock.ts";
-import { reasonOf, say } from "../adapters/os/log.ts";
+import { reasonOf } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { dropIntent } from "../adapters/volume/filesystem.ts";
 import type { Action } from "../decisions/facts.ts";
@@ -126,6 +127,7 @@ class Agent {
     if (action.kind === "idle") {
       await announceIdle(gathered);
       await this.#sayReached(gathered, noted);
+      if (facts.self.restoreRequest?.isAbandoned === true) await dropRestoreRequest();
     }
     await runAction(action, {
       machine: this.#machine,
@@ -166,6 +168,9 @@ class Agent {
   }
 
   #after(action: Action, { facts }: Gathered): Pace {
+    const isWaiting = action.kind === "idle" || action.kind === "wait";
+    // Writes stop when a majority has stopped, and resume only after the last member has.
+    if (isWaiting && facts.self.restoreRequest?.isAbandoned === false) return "soon";
     switch (action.kind) {
       case "idle":
         return facts.live.quorum || facts.record.kind !== "present" ? "calm" : "alert";
@@ -199,7 +204,7 @@ class Agent {
       this.#sshIsOpen = true;
     } catch (error) {
       // After a reboot the key is there and sshd runs. etcd must not wait for SSH.
-      say(`cannot fetch the SSH host key: ${reasonOf(error)}`);
+      await sayOnConsole(`cannot fetch the SSH host key: ${reasonOf(error)}`);
     }
   }
 }

@@ -5,6 +5,7 @@ import type { MemberConfig } from "../../../components/contract/memberConfig.ts"
 import { instanceId as askInstanceId } from "../adapters/aws/imds.ts";
 import { readRecord } from "../adapters/aws/recordStore.ts";
 import { approvedState, type Desired, type Machine } from "../adapters/machine/desiredState.ts";
+import { readRestoreRequest } from "../adapters/machine/restoreRequest.ts";
 import { installPki } from "../adapters/machine/tlsFiles.ts";
 import { readIfThere, writeDurably } from "../adapters/os/files.ts";
 import { reasonOf, say } from "../adapters/os/log.ts";
@@ -105,6 +106,9 @@ export class Gatherer {
   /** The facts of one round. */
   async gather({ desired, service, alive }: Basis): Promise<Gathered> {
     const { config } = desired;
+    const restoreRequest = await readRestoreRequest();
+    // The roll is about to be called.
+    if (restoreRequest !== undefined) this.forget();
     const keys = alive ? Promise.resolve() : this.#keys(desired);
     // If one fails first, the other's failure must still be handled.
     const ends = this.#restarts.recent(service) >= restartsBeforeLooking;
@@ -131,7 +135,7 @@ export class Gatherer {
       // What matters now, for example whether the others agree, has not been read.
       return this.gather(await this.basis());
     }
-    const self = await this.#self(config, volumeId);
+    const self = { ...(await this.#self(config, volumeId)), restoreRequest };
     const roll = await this.#rolls.look(self, record, live.facts);
     const good = await this.#good.look(disk, record, live.facts);
     return {

@@ -2,6 +2,8 @@
 
 import { join } from "node:path";
 
+import { storage } from "../../../components/contract/storage.ts";
+import { mustReadRecord } from "../adapters/aws/recordStore.ts";
 import { WrongContent } from "../adapters/aws/objectStore.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { Refusal } from "../adapters/os/retry.ts";
@@ -17,6 +19,21 @@ import { recoverFromArchive, type Workshop } from "./fromArchive.ts";
 export interface Snapshot {
   readonly file: string;
   readonly sha256: string;
+}
+
+/** The same as `newestCopy`, from what an operator has copied into a bucket from another cluster's. */
+export async function importedCopy(
+  bucket: Bucket,
+  clusterUid: string,
+  workshop: Workshop,
+  only?: string,
+): Promise<Snapshot> {
+  const theirs = bucket.within(storage.imported(clusterUid));
+  const { record } = await mustReadRecord(theirs);
+  if (record.clusterUid !== clusterUid) {
+    throw new Refusal(`what was copied is of cluster ${record.clusterUid}, not ${clusterUid}`);
+  }
+  return newestCopy(theirs, record, workshop, only);
 }
 
 /**
@@ -38,7 +55,7 @@ export async function newestCopy(
       only === undefined
         ? await withWholeLog(bucket, known, unreadable, record)
         : known.filter(({ key }) => key === only);
-    const roll = { ...noRoll, backups, unreadable: [...unreadable] };
+    const roll = { attestations: [], backups, unreadable: [...unreadable] };
     const [best] = copies(record, roll).filter(({ name }) => only === undefined || name === only);
     if (best === undefined) throw new Refusal("there is no copy of the data that can be restored");
     const before = unreadable.size;
@@ -72,8 +89,6 @@ async function withWholeLog(
     ),
   );
 }
-
-const noRoll = { reports: [], attestations: [], previous: [], stalledSeconds: 0 };
 
 /** Undefined if a part of it is damaged, which is then in `unreadable`. */
 async function fetched(

@@ -1,10 +1,11 @@
 /** Starts the machine's SSH server. */
 
-import { rename, rm } from "node:fs/promises";
+import { appendFile, constants, rename, rm } from "node:fs/promises";
 
 import type { AwsClients } from "../aws/clients.ts";
 import { secret } from "../aws/parameterStore.ts";
 import { readIfThere, writeDurably } from "../os/files.ts";
+import { say } from "../os/log.ts";
 import { must, run } from "../os/process.ts";
 
 const hostKeyFile = "/etc/ssh/ssh_host_ed25519_key";
@@ -52,4 +53,13 @@ export async function openSsh(clients: AwsClients, parameter: string): Promise<v
   if (!runs || fresh) {
     await must("systemctl", ["reload-or-restart", "ssh.service"]);
   }
+}
+
+/** Logs why sshd does not run yet, also on the machine's console, which `etcd-cluster status` reads through EC2. boot.sh has the same prefix. */
+export async function sayOnConsole(message: string): Promise<void> {
+  say(message);
+  const line = `== boot: ${message.replaceAll("\n", " ")}\n`;
+  await appendFile("/dev/console", line, { flag: constants.O_WRONLY | constants.O_NOCTTY }).catch(
+    () => undefined,
+  );
 }

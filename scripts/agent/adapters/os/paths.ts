@@ -50,6 +50,9 @@ export const paths = {
   dieAt: `${root}/run/etcd-cluster/die-at`,
   /** Exists while this machine shuts down to be replaced, and contains the reason; a reboot removes it. */
   leave: `${root}/run/etcd-cluster/leave`,
+  /** An operator's request to stop etcd for a restore, and the source that was prepared for it. */
+  restoreRequest: `${root}/run/etcd-cluster/restore-request.json`,
+  prepared: `${root}/run/etcd-cluster/prepared.json`,
   /** AWS's notices about this machine, in words. */
   notice: `${root}/run/etcd-cluster/notice`,
   /** Id of the volume that this machine uses for the member, which may be another than the configured one. */

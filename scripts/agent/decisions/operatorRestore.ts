@@ -1,0 +1,46 @@
+/** Decides the steps of an operator's restore, the only thing for which a member with a quorum stops. */
+
+import type { Attestation } from "../cluster/memberReports.ts";
+import type { ClusterRecord } from "../cluster/record.ts";
+import type { Self } from "./facts.ts";
+
+type Request = Self["restoreRequest"];
+
+/** Whether an operator is restoring this generation now, and has told this machine so. */
+export function isRequested(request: Request, { generation }: ClusterRecord): boolean {
+  return request?.generation === generation && !request.isAbandoned;
+}
+
+/** What the operator's command does next. */
+export type SwitchStep =
+  | { readonly kind: "callRoll" }
+  | { readonly kind: "wait"; readonly members: readonly string[] }
+  | { readonly kind: "begin" }
+  | { readonly kind: "refuse"; readonly reason: string };
+
+/**
+ * The next generation begins when every member of the roster has stopped and attested, or is fenced.
+ *
+ * @param attestations those of the record's epoch
+ */
+export function switchStep(
+  record: ClusterRecord,
+  attestations: readonly Pick<Attestation, "member">[],
+  fenced: readonly string[],
+  request: Request,
+): SwitchStep {
+  if (!isRequested(request, record)) {
+    const reason =
+      request?.isAbandoned === false
+        ? `generation ${record.generation} has begun since the restore was planned`
+        : "the operator's command is no longer connected to this machine";
+    return { kind: "refuse", reason };
+  }
+  if (record.phase === "open") return { kind: "callRoll" };
+  const members = record.roster
+    .map(({ name }) => name)
+    .filter(
+      (name) => !fenced.includes(name) && !attestations.some(({ member }) => member === name),
+    );
+  return members.length === 0 ? { kind: "begin" } : { kind: "wait", members };
+}
