@@ -31,6 +31,7 @@ export default {
     ]),
     ...inOrder("scripts/cli", [
       "commands/",
+      "recovery/",
       "migration/",
       "stateRepair/",
       "status/",
@@ -42,9 +43,9 @@ export default {
     {
       name: "commands-stand-alone",
       comment:
-        "Only its entry point imports a command. Move what two commands need into one of the other folders of scripts/cli.",
+        "Only an entry point imports a command. Move what two commands need into one of the other folders of scripts/cli.",
       severity: "error",
-      from: { pathNot: "^scripts/operator/" },
+      from: { pathNot: "^scripts/(bin|operator)/" },
       to: { path: "^scripts/cli/commands/" },
     },
     {
@@ -52,7 +53,7 @@ export default {
       comment:
         "The operator's commands work on clusters of other releases, so they rely only on components/contract.",
       severity: "error",
-      from: { path: "^scripts/(cli|operator)/" },
+      from: { path: "^scripts/(bin|cli|operator)/" },
       to: { path: ["^components/(?!contract/)", "^scripts/agent/"] },
     },
     {
@@ -147,7 +148,7 @@ export default {
       name: "users-machines-know-no-lab",
       comment: "What a person runs against AWS works without the lab and the tests.",
       severity: "error",
-      from: { path: "^scripts/(cli|operator|accept)/" },
+      from: { path: "^scripts/(bin|cli|operator|accept)/" },
       to: { path: ["^lab/", "^test/"] },
     },
     {

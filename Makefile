@@ -8,6 +8,8 @@ export STACK ACCEPT_RUNS ACCEPT_KILLS ARGS CLIENT FROM TO JSON WATCH MEMBER KIND
 $(foreach name,$(.VARIABLES),$(if $(filter command,$(origin $(name))),$(eval override $(name) := $$(value $(name)))$(eval export $(name))))
 NODE := node_modules/.bin/node --disable-warning=ExperimentalWarning
 LAB := $(NODE) lab/cli/main.ts
+# With ARGS=--help, no other variable is needed.
+HELP := $(filter --help,$(value ARGS))
 SUITES := $(shell awk '/^[a-z]/ {print "test-" $$1}' test/suites.tsv)
 
 # npm's own record of what it installed: older than the lockfile means that there is something to install.
@@ -47,10 +49,10 @@ etcdctl: node_modules/.package-lock.json ## etcdctl on a member: make etcdctl AR
 	@$(LAB) operator etcdctl --
 
 ssh: node_modules/.package-lock.json ## a shell on a member through the bastion: make ssh MEMBER=m1
-	@$(LAB) operator ssh --member "$${MEMBER:?which one? for example MEMBER=m1}"
+	@$(LAB) operator ssh --member "$${MEMBER:$(if $(HELP),-,?)which one? for example MEMBER=m1}"
 
 logs: node_modules/.package-lock.json ## a member's journal: make logs MEMBER=m1
-	@$(LAB) operator logs --member "$${MEMBER:?which one? for example MEMBER=m1}"
+	@$(LAB) operator logs --member "$${MEMBER:$(if $(HELP),-,?)which one? for example MEMBER=m1}"
 
 alarms: node_modules/.package-lock.json ## the alarms, and what to do about those that are raised
 	@$(LAB) operator alarms
@@ -59,10 +61,10 @@ backup: node_modules/.package-lock.json ## take a backup now, on the leader, and
 	@$(LAB) operator backup $${JSON:+--json} $${MEMBER:+--member "$$MEMBER"}
 
 import: node_modules/.package-lock.json ## move a running etcd into this cluster: make import FROM=https://…, or FROM=snapshot.db; see docs/moving.md
-	@$(LAB) operator move --from "$${FROM:?which one? for example FROM=https://10.0.0.4:2379}"
+	@$(LAB) operator move --from "$${FROM:$(if $(HELP),-,?)which one? for example FROM=https://10.0.0.4:2379}"
 
 export: node_modules/.package-lock.json ## move this cluster's keys into another etcd: make export TO=https://…; see docs/moving.md
-	@$(LAB) operator move --to "$${TO:?which one? for example TO=https://10.0.0.4:2379}"
+	@$(LAB) operator move --to "$${TO:$(if $(HELP),-,?)which one? for example TO=https://10.0.0.4:2379}"
 
 fault: node_modules/.package-lock.json ## break something on purpose: make fault KIND=machine MEMBER=leader; alone it lists the kinds
 	@$(LAB) fault
@@ -77,7 +79,7 @@ delete-kept: node_modules/.package-lock.json ## list what a destroyed cluster le
 	@$(LAB) operator delete-kept
 
 fence: node_modules/.package-lock.json ## take members' machines away: make fence MEMBER=m2,m3 ARGS="--confirm NAME"; ARGS=--release gives them back
-	@$(LAB) operator fence --members "$${MEMBER:?which ones? for example MEMBER=m2,m3}"
+	@$(LAB) operator fence --members "$${MEMBER:$(if $(HELP),-,?)which ones? for example MEMBER=m2,m3}"
 
 restore: node_modules/.package-lock.json ## list the copies of the data; ARGS="--confirm NAME" restores the cluster from one, see docs/operations.md
 	@$(LAB) operator restore
@@ -86,7 +88,7 @@ history: node_modules/.package-lock.json ## who changed which key when, from the
 	@$(LAB) operator history
 
 replace: node_modules/.package-lock.json ## give a member another machine, if all other members are healthy: make replace MEMBER=m1
-	@$(LAB) operator replace --member "$${MEMBER:?which one? for example MEMBER=m1}"
+	@$(LAB) operator replace --member "$${MEMBER:$(if $(HELP),-,?)which one? for example MEMBER=m1}"
 
 accept: node_modules/.package-lock.json ## test this project on the AWS account of this shell: asks first, costs about a dollar, removes everything; see docs/acceptance.md
 	@$(LAB) accept

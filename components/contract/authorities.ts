@@ -75,6 +75,10 @@ function valueAt(at: number): string {
   return values[at % 3] ?? "";
 }
 
+/** The cause and the way out when Pulumi's state is from before a rotation. */
+export const olderState =
+  "Pulumi's state is older than the cluster, and no setting helps: import the newest state (`pulumi stack import`). If that is lost, so are the newer authority's keys: create another cluster, and run `etcd-cluster restore --from <this cluster's bucket>` there";
+
 /**
  * What is wrong with a change from one valid value to another. Every step but the last can be undone, because a dropped authority is never
  * trusted again.
@@ -86,6 +90,9 @@ export function authoritiesStepProblem(from: string, to: string): Problem | unde
     return undefined;
   }
   const next = valueAt(before + 1);
+  const usual = dropped
+    ? `set it to ${from}, or to ${next} to begin a replacement`
+    : `set it to ${next}, or to ${valueAt(before - 1)} to go back`;
   return {
     path: "certificateAuthorities",
     value: to,
@@ -93,8 +100,12 @@ export function authoritiesStepProblem(from: string, to: string): Problem | unde
       after < before
         ? `the cluster is at ${from}; an authority that was dropped is never trusted again, and only the last step can be undone`
         : `the cluster is at ${from}, and every step has to reach all members and clients before the next one: ${next} comes next`,
-    remedy: dropped
-      ? `set it to ${from}, or to ${next} to begin a replacement`
-      : `set it to ${next}, or to ${valueAt(before - 1)} to go back`,
+    remedy: after > before ? `${usual}. If the cluster is at ${to} already, ${olderState}` : usual,
   };
+}
+
+/** Whether a change goes back further than a rotation allows. The program refuses that, unless its state is older than the cluster. */
+export function goesBackTooFar(from: string, to: string): boolean {
+  const isBack = position(authoritiesOf(to)) < position(authoritiesOf(from));
+  return isBack && authoritiesStepProblem(from, to) !== undefined;
 }

@@ -117,7 +117,7 @@ export function keepVolumes(
   if (names.length > 0 && names.length >= Math.min(living.length, 2)) {
     stop(
       `A run has begun to replace the volumes of ${names.join(" and ")}, which hold the data of a running cluster. The members still use the old ones.\n` +
-        '    Remedy: undo what caused it, run `make recover ARGS="--apply --take-back"`, then `pulumi up`.',
+        "    Remedy: undo what caused it, run `etcd-cluster state repair --take-back`, then `pulumi up`.",
     );
   }
 }

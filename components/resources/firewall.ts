@@ -3,6 +3,7 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "../engine/aws.ts";
+import { withoutHandMadeRules } from "../guards/handMadeRules.ts";
 import {
   firewall,
   securityGroups,
@@ -61,11 +62,21 @@ export class Firewall extends pulumi.ComponentResource {
       clients: group("clients"),
     };
     const closed = args.endpointSecurityGroupId !== undefined;
-    this.rules = firewall({ ...args, closed }).map((rule) => this.rule(name, rule, args));
+    const planned = firewall({ ...args, closed });
+    const checked = withoutHandMadeRules(this.groupIds, planned, args, this);
+    this.rules = planned.map((rule) => {
+      const isConfigured = rule.direction === "ingress" && rule.peer.kind === "cidr";
+      return this.rule(name, rule, (isConfigured ? checked : this.groupIds)[rule.group], args);
+    });
     this.registerOutputs({ groupIds: this.groupIds });
   }
 
-  private rule(name: string, rule: FirewallRule, args: FirewallArgs): pulumi.Resource {
+  private rule(
+    name: string,
+    rule: FirewallRule,
+    securityGroupId: pulumi.Output<string>,
+    args: FirewallArgs,
+  ): pulumi.Resource {
     const rules = {
       ingress: aws.vpc.SecurityGroupIngressRule,
       egress: aws.vpc.SecurityGroupEgressRule,
@@ -73,7 +84,7 @@ export class Firewall extends pulumi.ComponentResource {
     return new rules[rule.direction](
       `${name}-${rule.name}`,
       {
-        securityGroupId: this.groupIds[rule.group],
+        securityGroupId,
         description: rule.description,
         ipProtocol: rule.protocol ?? "tcp",
         fromPort: rule.port,

@@ -53,12 +53,17 @@ async function installProviders(home: string, engine: string, log: Log): Promise
 }
 
 /**
- * A `pulumi` that first updates the merged config, and then becomes the real one. `pulumi config` is left alone, because it is meant for
- * the tracked file. Programs in this checkout get the component's sources; elsewhere the condition would lead to files that the packed
+ * Installs the package's `etcd-cluster`, and a `pulumi` that first updates the merged config, and then becomes the real one. `pulumi config` is left alone, because it is meant for
+ * the tracked file, and so is `pulumi stack export`, which reads no config. Programs in this checkout get the component's sources; elsewhere the condition would lead to files that the packed
  * component does not have.
  */
 export function installWrapper(bin: string, engine: string): void {
   mkdirSync(bin, { recursive: true });
+  const command = join(repository, "components", "bin", "etcd-cluster.mjs");
+  writeExecutable(
+    join(bin, "etcd-cluster"),
+    `#!/bin/sh\nexec ${quoted(join(engine, "node"))} ${quoted(command)} "$@"\n`,
+  );
   const merge = join(repository, "lab", "cli", "stackConfig.ts");
   writeExecutable(
     join(bin, "pulumi"),
@@ -68,7 +73,7 @@ export NODE_COMPILE_CACHE=${quoted(compileCache)}
 # The engine writes its whole state after every step, and would spend much of its time collecting garbage.
 export GOGC="\${GOGC:-400}"
 # The stack's tracked file stays untouched: what the lab adds is merged into another one.
-if [ "\${1:-}" != config ]; then
+if [ "\${1:-}" != config ] && [ "\${1:-} \${2:-}" != "stack export" ]; then
   PULUMI_OPTION_CONFIG_FILE=$(${quoted(join(engine, "node"))} --disable-warning=ExperimentalWarning ${quoted(merge)} "$@") || exit
   if [ -n "$PULUMI_OPTION_CONFIG_FILE" ]; then export PULUMI_OPTION_CONFIG_FILE; else unset PULUMI_OPTION_CONFIG_FILE; fi
 fi

@@ -16,7 +16,11 @@ const program = process.env["PROGRAM"] ?? "";
 
 /** Runs one of the operators' scripts, with what was typed after `make`. */
 async function operate(...args: string[]): Promise<void> {
-  const { runOperator } = await import("./operator.ts");
+  const { runOperator, wantsHelp } = await import("./operator.ts");
+  if (wantsHelp()) {
+    process.exitCode = await runOperator(args.slice(0, 1), {});
+    return;
+  }
   process.exitCode =
     program === ""
       ? await runOperator(args, await labEnvironment())
@@ -55,6 +59,7 @@ const commands: Record<string, () => Promise<void>> = {
     process.stdout.write(`${exportsOf(await ensureEnvironment(stack, log))}\n`);
   },
   status: async () => {
+    if ((await import("./operator.ts")).wantsHelp()) return operate("status");
     if (process.env["WATCH"]) return operate("watch");
     if (program !== "") return operate("status", ...(process.env["JSON"] ? ["--json"] : []));
     const environment = await labEnvironment();

@@ -40,6 +40,11 @@ export function splitArguments(line: string): string[] {
   return words;
 }
 
+/** Whether ARGS asks for the script's usage, which needs no lab and no other variable. */
+export function wantsHelp(): boolean {
+  return process.env["ARGS"]?.trim() === "--help";
+}
+
 /** Replaces this process by the acceptance run, so that signals and a closed output reach the run itself, which has to clean up. */
 export function execAccept(): void {
   const script = join(repository, "scripts", "accept", "accept.ts");

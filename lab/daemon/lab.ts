@@ -7,6 +7,7 @@ import { serveArchive } from "../archive/serve.ts";
 import { ArchiveStore } from "../archive/store.ts";
 import { hostUpstream } from "../archive/upstream.ts";
 import { assemble, type Assembly } from "../front/assemble.ts";
+import { consoleOf } from "../machines/console.ts";
 import { modelFolder, Moto } from "../front/moto.ts";
 import { close, listen, type Handler } from "../front/server.ts";
 import { Announcements } from "./announcements.ts";
@@ -65,6 +66,7 @@ export class Lab {
       changed: (call) => {
         this.loop.changed(call);
       },
+      consoleOf: async (id) => consoleOf(this.loop.observed.machines[id]?.leaderPid),
       targetHealth: (arn) => this.loop.observed.targets[arn],
       log: options.log,
     });

@@ -18,6 +18,7 @@ import { Records } from "./records.ts";
 import { Regions } from "./regions.ts";
 import { Replication } from "./replication.ts";
 import { alarmStateRules } from "./rules/alarmStates.ts";
+import { consoleRules } from "./rules/console.ts";
 import { rules } from "./rules/index.ts";
 import { replicationRules } from "./rules/replication.ts";
 import { targetRules } from "./rules/targets.ts";
@@ -50,6 +51,7 @@ export interface AssemblyOptions {
   readonly saveGroups?: (groups: readonly Group[]) => void;
   readonly changed?: (call: Call) => void;
   readonly targetHealth?: (targetGroupArn: string) => Readonly<Record<string, string>> | undefined;
+  readonly consoleOf?: (instanceId: string) => Promise<string>;
   readonly log: (line: string) => void;
 }
 
@@ -97,6 +99,7 @@ export function assemble(options: AssemblyOptions): Assembly {
       ...autoscalingRules(engine),
       ...alarmStateRules(),
       ...targetRules(),
+      ...consoleRules(options.consoleOf ?? (() => Promise.resolve(""))),
       ...replicationRules(replication),
     },
     context: {

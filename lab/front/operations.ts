@@ -24,7 +24,8 @@ const operations: Readonly<Record<Service, string>> = {
     DescribeSecurityGroups DescribeSubnets DescribeTags DescribeVolumes
     DescribeVolumesModifications DescribeVpcAttribute DescribeVpcEndpointServices
     DescribeVpcEndpoints DescribeVpcs DetachInternetGateway DetachVolume DisassociateAddress
-    DisassociateRouteTable GetManagedPrefixListEntries ImportKeyPair ModifyInstanceAttribute
+    DisassociateRouteTable GetConsoleOutput
+    GetManagedPrefixListEntries ImportKeyPair ModifyInstanceAttribute
     ModifyInstanceMetadataOptions ModifyLaunchTemplate ModifyNetworkInterfaceAttribute
     ModifySecurityGroupRules ModifySubnetAttribute ModifyVolume ModifyVpcAttribute
     ModifyVpcEndpoint RebootInstances ReleaseAddress ReplaceRoute ReplaceRouteTableAssociation

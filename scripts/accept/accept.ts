@@ -1,27 +1,7 @@
-/** `make accept`: builds, breaks and destroys a cluster in an AWS account, and writes a report. */
+/** The script behind `make accept`, with the flags that it has always had. */
 
-import { randomBytes } from "node:crypto";
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { createInterface } from "node:readline/promises";
-import { EC2 } from "@aws-sdk/client-ec2";
-import { z } from "zod";
-import { printable } from "../cli/terminal/untrustedText.ts";
-import { main, options } from "../cli/terminal/errors.ts";
-import { progress } from "../cli/terminal/progress.ts";
-import { pulumi } from "../cli/stack/outputs.ts";
-import { Interruption } from "./steps/interruption.ts";
-import { look } from "./steps/look.ts";
-import { ownAddress } from "./steps/ownAddress.ts";
-import { cleanPastRuns } from "./steps/pastRuns.ts";
-import { thisProcess } from "./steps/process.ts";
-import { Run } from "./steps/run.ts";
-import { project } from "./steps/stack.ts";
-import { estimatedUsd } from "./estimate.ts";
-import { lacksPassphrase, preflightProblems, unknowns, zonesFor, type Facts } from "./preflight.ts";
-import { hasPassed, jsonOf, markdownOf } from "./report.ts";
-import { firstSettings, nameOf, sizes, types } from "./settings.ts";
-import { minutesOfAll, stepNames, steps } from "./stepList.ts";
+import { script } from "../cli/terminal/script.ts";
+import { accept } from "./command.ts";
 
 const usage = `accept.ts [--yes] [--admin-cidr 203.0.113.7/32] [--anyway] | --clean [--run accept-0123abcd]
 Proves this project on the AWS account of this shell: builds a cluster of its own, breaks, changes and destroys it, and writes what it has
@@ -29,121 +9,10 @@ seen into acceptance.md and acceptance.json. It asks once; --yes answers. --admi
 the internet, if that cannot be found out. --anyway begins although something is in the way. --clean only removes what killed runs have left,
 --run also one that was begun on another machine.`;
 
-/** Errors may contain text from a machine. */
-const say = (line: string): void => {
-  progress.clear();
-  process.stdout.write(`${printable(line)}\n`);
-};
+const flag = { type: "boolean", default: false } as const;
+const list = { type: "string", multiple: true } as const;
+const flags = { yes: flag, anyway: flag, clean: flag, "admin-cidr": list, run: list };
 
-/** AWS itself, or an emulation of it. */
-const isAws = process.env["AWS_ENDPOINT_URL"] === undefined;
-
-/** Versions for the report. */
-async function versionsHere(): Promise<Record<string, string>> {
-  const { version } = JSON.parse(readFileSync(join(project, "package.json"), "utf8")) as {
-    version: string;
-  };
-  const engine = await pulumi("version");
-  return {
-    "etcd-cluster": version,
-    Pulumi: engine.trim().replace(/^v/, ""),
-    Node: process.versions.node,
-  };
-}
-
-/** Pulumi runs without a terminal here, so it needs a backend, and a passphrase where the backend requires one. */
-async function checkPulumi(): Promise<void> {
-  const { url } = z.object({ url: z.string() }).parse(JSON.parse(await pulumi("whoami", "--json")));
-  if (lacksPassphrase(url, process.env)) {
-    throw new Error(
-      `Pulumi keeps this shell's stacks in ${url}, where secrets need a passphrase: export PULUMI_CONFIG_PASSPHRASE=… (any you like for a first run, and the same for --clean)`,
-    );
-  }
-}
-
-/** Prints what will happen and what it costs, and asks for confirmation. */
-async function agreed({ region, account }: Facts, cluster: string, yes: boolean): Promise<boolean> {
-  say(`This builds the cluster ${cluster} in ${region} of the account ${account}, and removes it again: a VPC of its own with ${sizes.first}, later ${sizes.last} machines (${types.member}), a balancer, a NAT gateway, a bucket, a key.
-It takes about ${minutesOfAll} minutes and costs about ${estimatedUsd().toFixed(2)} USD by the prices of docs/costs.md. Nothing else in the account is touched.
-`);
-  for (const name of stepNames) say(`  ${steps[name].does}`);
-  say("\nCtrl-C at any time removes everything.");
-  if (yes) return true;
-  if (!process.stdin.isTTY) throw new Error("there is no terminal for the confirmation: use --yes");
-  const terminal = createInterface({ input: process.stdin, output: process.stdout });
-  const answer = await terminal.question("Go on? (yes) ").finally(() => {
-    terminal.close();
-  });
-  return answer.trim() === "yes";
-}
-
-/** Checks the account; fails if something would stop the run. */
-async function factsHere(anyway: boolean): Promise<Facts> {
-  const facts = await look(new EC2({}));
-  for (const unknown of unknowns(facts)) say(`cannot be checked in advance: ${unknown}`);
-  const found = preflightProblems(facts);
-  if (found.length === 0) return facts;
-  const text = found.join("\n  ");
-  if (!anyway) throw new Error(`nothing was created, because of these problems:\n  ${text}`);
-  say(`problems:\n  ${text}`);
-  return facts;
-}
-
-async function accept(): Promise<number> {
-  const { values } = options(usage, {
-    yes: { type: "boolean", default: false },
-    "admin-cidr": { type: "string", multiple: true, default: [] },
-    anyway: { type: "boolean", default: false },
-    clean: { type: "boolean", default: false },
-    run: { type: "string", multiple: true, default: [] },
-    help: { type: "boolean" },
-  } as const);
-  if (values.help === true) {
-    say(usage);
-    return 0;
-  }
-  const folder = process.cwd();
-  // Where Pulumi finds the program.
-  process.chdir(project);
-  const interruption = new Interruption(say);
-  const place = { log: join(folder, "acceptance.log"), interruption, say };
-  await checkPulumi();
-  if (values.clean) {
-    interruption.hasBegun = true;
-    return (await cleanPastRuns(place, values.run)) ? 0 : 1;
-  }
-
-  const cluster = nameOf(randomBytes(4));
-  const facts = await factsHere(values.anyway);
-  const given = values["admin-cidr"];
-  const adminCidrs = given.length > 0 ? given : await ownAddress(isAws);
-  const versions = await versionsHere();
-  if (!(await agreed(facts, cluster, values.yes))) return 1;
-  interruption.hasBegun = true;
-  writeFileSync(place.log, "", { mode: 0o600 });
-  await cleanPastRuns(place, []);
-
-  const { region, account } = facts;
-  const run = new Run({ ...place, cluster, region, account });
-  const day = new Date().toISOString().slice(0, 10);
-  const owner = thisProcess();
-  const zones = zonesFor(facts);
-  await run.create(firstSettings({ cluster, region, account, owner, zones, adminCidrs }));
-  const wentWell = await run.proceed();
-  const left = await run.finish(!wentWell);
-  const { answers, outcomes, unanswered } = run.notes;
-  const result = { day, region, isAws, versions, outcomes, answers, unanswered, left };
-  writeFileSync(join(folder, "acceptance.md"), markdownOf(result));
-  writeFileSync(join(folder, "acceptance.json"), jsonOf(result));
-  say(
-    `\n${hasPassed(result) ? "passed" : "not passed"}: acceptance.md has the report. Please send it to the project; acceptance.log stays here`,
-  );
-  return hasPassed(result) ? 0 : 1;
-}
-
-// After `make accept | tee out` and Ctrl-C the output is closed, but the clean-up still has to run.
-const ignore = (): void => undefined;
-process.stderr.on("error", ignore);
-// A refused call must not end a run of half an hour.
-process.env["AWS_MAX_ATTEMPTS"] ??= "10";
-await main("accept", accept, ignore);
+await script("accept", usage, flags, ({ "admin-cidr": adminCidr = [], run = [], ...rest }) =>
+  accept({ ...rest, adminCidr, run }),
+);

@@ -18,7 +18,7 @@ const commands: Readonly<Record<string, string>> = {
   "aws:cloudwatch/dashboard:Dashboard": "cloudwatch delete-dashboards --dashboard-names",
 };
 
-/** What scripts/operator/delete-kept.ts deletes, once everything else in EC2 is gone. */
+/** What `etcd-cluster purge` deletes, once everything else in EC2 is gone. */
 const kept = ["vol-", "aws:s3/bucket:Bucket", "aws:kms/alias:Alias", "aws:kms/key:Key"];
 
 /** The type of a thing in EC2, by its id. */
@@ -39,10 +39,7 @@ export function remedies(left: readonly Left[], cluster: string, region: string)
     ),
     ...others.map((each) => `in AWS's console: ${kindOf(each)} ${each.id}`),
     ...(left.some(({ type }) => kept.includes(type))
-      ? [
-          // Not through make, whose target uses the lab.
-          `node_modules/.bin/node scripts/operator/delete-kept.ts --cluster ${cluster} --region ${region} --apply`,
-        ]
+      ? [`etcd-cluster purge ${cluster} --region ${region} --confirm ${cluster}`]
       : []),
   ];
 }

@@ -58,7 +58,7 @@ export function whyLeftAlone(run: PastRun, here: Here, isNamed: boolean): string
   if (owner.host !== here.host) {
     return isNamed
       ? undefined
-      : `it was started on ${owner.host} and may still run there. If not: make accept ARGS="--clean --run ${cluster}"`;
+      : `it was started on ${owner.host} and may still run there. If not: etcd-cluster accept --clean --run ${cluster}`;
   }
   return here.startOf(owner.pid) === owner.started
     ? `it still runs, as process ${owner.pid}`

@@ -106,7 +106,7 @@ export function markdownOf(result: Result): string {
       .map(([what, version]) => `${what} ${version}`)
       .join(", ")}.`,
     "",
-    "`make accept` built a cluster of its own in this account, broke and changed it, and destroyed it. The project is developed against an emulated AWS, “the lab”. Each line says whether AWS was as the lab is, harder or kinder. There are no account numbers, addresses, ids or secrets in here: please send it to the project, whatever it says.",
+    "`etcd-cluster accept` built a cluster of its own in this account, broke and changed it, and destroyed it. The project is developed against an emulated AWS, “the lab”. Each line says whether AWS was as the lab is, harder or kinder. There are no account numbers, addresses, ids or secrets in here: please send it to the project, whatever it says.",
     "",
     "## What was done",
     "",

@@ -6,6 +6,7 @@ import { createRequire } from "node:module";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { transformFileSync } from "@swc/core";
+import { build } from "esbuild";
 
 const repository = resolve(dirname(fileURLToPath(import.meta.url)), "..", "..");
 const components = join(repository, "components");
@@ -40,16 +41,43 @@ function compile() {
   }
 }
 
+/** The checkout's own Pulumi program, for `etcd-cluster accept`. It uses the compiled component beside it. */
+async function compileStackProgram() {
+  const beside = ({ path }) => ({
+    path: path.replace("./components/", "./").replace(/\.ts$/, ".js"),
+    external: true,
+  });
+  await build({
+    absWorkingDir: repository,
+    entryPoints: ["index.ts"],
+    outfile: join(dist, "stackProgram.js"),
+    bundle: true,
+    packages: "external",
+    platform: "node",
+    format: "cjs",
+    define: { "import.meta.url": "__filename" },
+    logLevel: "warning",
+    plugins: [
+      {
+        name: "component",
+        setup: (each) => each.onResolve({ filter: /^\.\/components\// }, beside),
+      },
+    ],
+  });
+}
+
 try {
   mkdirSync(dist, { recursive: true });
-  // Removes old output, whose source may be gone. The agent stays: a `pulumi up` may be reading it.
+  // Removes old output, whose source may be gone. The bundles stay: they may be in use.
   for (const name of readdirSync(dist)) {
-    if (!name.startsWith("agent.tar.gz")) rmSync(join(dist, name), { recursive: true });
+    if (!/^(agent\.tar\.gz|cli)/.test(name)) rmSync(join(dist, name), { recursive: true });
   }
   node(join(repository, "scripts", "build", "agent.mjs"));
+  node(join(repository, "scripts", "build", "cli.mjs"));
   const tsc = createRequire(import.meta.url).resolve("typescript/lib/tsc.js");
   node(tsc, "-p", components);
   compile();
+  await compileStackProgram();
   for (const name of ["boot.sh", "bastion.sh", "wait.py", "reach.mjs"]) {
     copyFileSync(join(repository, "scripts/machine", name), join(dist, name));
   }

@@ -1,6 +1,17 @@
-/** Entry point of the command `adopt-volumes`. */
+/** The script `adopt-volumes`, with the flags that it has always had. */
 
 import { adopt } from "../cli/commands/adoptVolumes.ts";
-import { main } from "../cli/terminal/errors.ts";
+import { byFlag } from "../cli/terminal/confirmation.ts";
+import { script } from "../cli/terminal/script.ts";
 
-await main("adopt-volumes", adopt);
+const usage = `adopt-volumes.ts [--apply]
+A member that lost its data volume creates another one, which Pulumi does not know of. This reads from every member which volume it uses, puts
+that volume into the state in place of the lost one, and refreshes it, so that the next \`pulumi up\` keeps it and does not create a third.
+For a member that does not answer it asks EC2: the member must have only one volume, and a machine must have it attached.
+Without --apply it only prints what it would do.`;
+
+const flags = { apply: { type: "boolean", default: false } } as const;
+
+await script("adopt-volumes", usage, flags, ({ apply }) =>
+  adopt(byFlag(apply, "nothing was changed; --apply adopts them\n")),
+);

@@ -1,6 +1,9 @@
-/** Entry point of the command `alarms`. */
+/** The script `alarms`, with the flags that it has always had. */
 
 import { alarms } from "../cli/commands/alarms.ts";
-import { main } from "../cli/terminal/errors.ts";
+import { script } from "../cli/terminal/script.ts";
 
-await main("alarms", alarms);
+const usage = `alarms.ts
+Lists the cluster's alarms in CloudWatch, and below them what to do about those that are raised.`;
+
+await script("alarms", usage, {}, () => alarms());

@@ -1,6 +1,15 @@
-/** Entry point of the command `backup`. */
+/** The script `backup`, with the flags that it has always had. */
 
 import { backup } from "../cli/commands/backup.ts";
-import { main } from "../cli/terminal/errors.ts";
+import { script } from "../cli/terminal/script.ts";
 
-await main("backup", backup);
+const usage = `backup.ts [--member m1] [--reason asked] [--json]
+Takes a backup now, on the leader unless a member is named, and prints its key. The backup is verified before and after the upload.`;
+
+const flags = {
+  member: { type: "string" },
+  reason: { type: "string", default: "asked" },
+  json: { type: "boolean" },
+} as const;
+
+await script("backup", usage, flags, backup);

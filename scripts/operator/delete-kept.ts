@@ -1,6 +1,23 @@
-/** Entry point of the command `delete-kept`. */
+/** The script `delete-kept`, with the flags that it has always had. */
 
-import { run } from "../cli/commands/deleteKept.ts";
-import { main } from "../cli/terminal/errors.ts";
+import { purge } from "../cli/commands/deleteKept.ts";
+import { byFlag } from "../cli/terminal/confirmation.ts";
+import { UsageError } from "../cli/terminal/errors.ts";
+import { script } from "../cli/terminal/script.ts";
 
-await main("delete-kept", run);
+const usage = `delete-kept.ts --cluster NAME [--region REGION] [--apply]
+Permanently deletes what deletionProtection kept of a destroyed cluster in this account and region: its members' volumes, its bucket with
+every backup, and its key. Without --apply it only lists them. It refuses while anything else of that cluster exists, or another volume
+needs the key. The region defaults to the shell's (AWS_REGION).`;
+
+const flags = {
+  cluster: { type: "string" },
+  region: { type: "string" },
+  apply: { type: "boolean", default: false },
+} as const;
+
+await script("delete-kept", usage, flags, async ({ cluster, region, apply }) => {
+  if (cluster === undefined) throw new UsageError(`--cluster is missing\nusage: ${usage}`);
+  const dryRun = "\nnothing was changed; --apply deletes them, with all data and backups\n";
+  return purge(cluster, region, byFlag(apply, dryRun));
+});

@@ -1,6 +1,10 @@
-/** Entry point of the command `denied`. */
+/** The script `denied`, with the flags that it has always had. */
 
 import { denied } from "../cli/commands/denied.ts";
-import { main } from "../cli/terminal/errors.ts";
+import { script } from "../cli/terminal/script.ts";
 
-await main("denied", denied);
+const usage = `denied.ts < OUTPUT
+Lists what the account's policies have denied in the output of \`pulumi up\`: each action once, with the statement that is missing or that
+denies it. EC2 encodes that statement; it is decoded if your credentials allow it (sts:DecodeAuthorizationMessage).`;
+
+await script("denied", usage, {}, () => denied());

@@ -1,6 +1,23 @@
-/** Entry point of the command `etcdctl`. */
+/** The script `etcdctl`, with the flags that it has always had. */
 
 import { etcdctl } from "../cli/commands/etcdctl.ts";
-import { main } from "../cli/terminal/errors.ts";
+import { splitOwn, UsageError } from "../cli/terminal/errors.ts";
+import { script } from "../cli/terminal/script.ts";
 
-await main("etcdctl", etcdctl);
+const usage = `etcdctl.ts [--member m1] [--] ETCDCTL-ARGUMENTS
+Runs etcdctl on a member (the first one that can be reached, unless you name one) with the operators' certificate, against all members
+unless the arguments name endpoints. Input and output are this terminal's, and \`snapshot save FILE\` writes the file here.
+On a terminal, control characters are shown by their numbers; a file or pipe gets them unchanged.`;
+
+const { own, rest } = splitOwn(process.argv.slice(2), ["--member"], ["--help"]);
+
+await script(
+  "etcdctl",
+  usage,
+  { member: { type: "string" } },
+  async ({ member }) => {
+    if (rest.length === 0) throw new UsageError(`etcdctl's arguments are missing\nusage: ${usage}`);
+    return etcdctl(rest, member);
+  },
+  own,
+);

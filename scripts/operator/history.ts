@@ -1,6 +1,16 @@
-/** Entry point of the command `history`. */
+/** The script `history`, with the flags that it has always had. */
 
 import { history } from "../cli/commands/history.ts";
-import { main } from "../cli/terminal/errors.ts";
+import { script } from "../cli/terminal/script.ts";
 
-await main("history", history);
+const usage = `history.ts [--prefix /app] [--since 1h] [--values]
+Lists who changed which key when, oldest first, from the log in the bucket (backup.journalSeconds). A member replays that log beside its
+etcd, which gets no load from it. Times are by the leader's clock, accurate to backup.journalSeconds. Users are known if access control is on.`;
+
+const flags = {
+  prefix: { type: "string", default: "" },
+  since: { type: "string", default: "1h" },
+  values: { type: "boolean", default: false },
+} as const;
+
+await script("history", usage, flags, history);

@@ -1,6 +1,25 @@
-/** Entry point of the command `import-backup`. */
+/** The script `import-backup`, with the flags that it has always had. */
 
 import { importBackup } from "../cli/commands/importBackup.ts";
-import { main } from "../cli/terminal/errors.ts";
+import { byName } from "../cli/terminal/confirmation.ts";
+import { UsageError } from "../cli/terminal/errors.ts";
+import { script } from "../cli/terminal/script.ts";
 
-await main("import-backup", importBackup);
+const usage = `import-backup.ts --from BUCKET [--key backups/m1/….db] [--uid UUID --confirm CLUSTER]
+Makes a backup of this stack's cluster from another cluster's bucket, or from that bucket's copy in another region: from the newest backup and
+the log after it, or from one backup (--key). restore.ts then restores it. This cluster must be new, and enough of its members fenced that it
+has no quorum. Without --uid (the other cluster's clusterUid) and --confirm (this cluster's name) it changes nothing, and prints what it would
+do and the options for it. The other cluster's bucket is only read.`;
+
+const text = { type: "string" } as const;
+const flags = { from: text, uid: text, key: text, confirm: text };
+
+const hint = (cluster: string, uid: string): string =>
+  `nothing was changed; to import this into ${cluster}: --uid ${uid} --confirm ${cluster}`;
+
+await script("import-backup", usage, flags, async ({ from, uid, key, confirm }) => {
+  if (from === undefined || (confirm !== undefined && uid === undefined)) {
+    throw new UsageError(`${from === undefined ? "--from" : "--uid"} is missing\nusage: ${usage}`);
+  }
+  return importBackup({ from, key, uid }, byName(confirm, false), hint);
+});

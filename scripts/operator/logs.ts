@@ -1,6 +1,20 @@
-/** Entry point of the command `logs`. */
+/** The script `logs`, with the flags that it has always had. */
 
 import { logs } from "../cli/commands/logs.ts";
-import { main } from "../cli/terminal/errors.ts";
+import { UsageError } from "../cli/terminal/errors.ts";
+import { script } from "../cli/terminal/script.ts";
 
-await main("logs", logs);
+const usage = `logs.ts --member m1 [--lines N] [--since WHEN] [--follow]
+Shows a member's journal: etcd, the agent, the volume, the first boot.`;
+
+const flags = {
+  member: { type: "string" },
+  lines: { type: "string", default: "300" },
+  since: { type: "string" },
+  follow: { type: "boolean", default: false },
+} as const;
+
+await script("logs", usage, flags, async ({ member, ...rest }) => {
+  if (member === undefined) throw new UsageError(`--member is missing\nusage: ${usage}`);
+  return logs(member, rest);
+});

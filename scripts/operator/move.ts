@@ -1,6 +1,32 @@
-/** Entry point of the command `move`. */
+/** The script `move`, with the flags that it has always had. */
 
 import { moveAll } from "../cli/commands/move.ts";
-import { main } from "../cli/terminal/errors.ts";
+import { byFlag } from "../cli/terminal/confirmation.ts";
+import { UsageError } from "../cli/terminal/errors.ts";
+import { script } from "../cli/terminal/script.ts";
 
-await main("move", moveAll);
+const usage = `move.ts --from URL[,URL] | --from FILE | --to URL[,URL] [--switch] [--revisions-go-back]
+Moves all keys of another etcd into this stack's cluster, or with --to all of this cluster's into another one, while clients keep using the
+old one. The new one has to be empty. It follows the old one until you press Enter, or with --switch until it has caught up; then the old one
+becomes read-only, and you give your clients the new endpoints. Ctrl-C before that leaves the old one as it was; run this again to continue.
+The other etcd has to be reachable from here. It is asked with etcdctl's variables: ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY (files),
+ETCDCTL_USER and ETCDCTL_PASSWORD.
+FILE was written by \`etcdctl snapshot save\`; that needs etcd and etcdutl on this machine.
+For a backup of another cluster of this project, with its revisions: import-backup.ts.`;
+
+const flags = {
+  from: { type: "string" },
+  to: { type: "string" },
+  switch: { type: "boolean" },
+  "revisions-go-back": { type: "boolean" },
+} as const;
+
+await script("move", usage, flags, async ({ from, to, ...rest }) => {
+  const there = from ?? to;
+  if (there === undefined || (from !== undefined && to !== undefined)) {
+    throw new UsageError(`one of --from and --to is needed\nusage: ${usage}`);
+  }
+  const direction = from === undefined ? "out" : "in";
+  const revisionsGoBack = rest["revisions-go-back"];
+  return moveAll({ direction, there, switch: rest.switch, revisionsGoBack }, byFlag(true));
+});

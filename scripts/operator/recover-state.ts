@@ -1,6 +1,22 @@
-/** Entry point of the command `recover-state`. */
+/** The script `recover-state`, with the flags that it has always had. */
 
 import { recover } from "../cli/commands/recoverState.ts";
-import { main } from "../cli/terminal/errors.ts";
+import { script } from "../cli/terminal/script.ts";
 
-await main("recover-state", recover);
+const usage = `recover-state.ts [--dry-run | --apply] [--take-back]
+Cleans up after a \`pulumi up\` that was killed: releases its lock, finds in AWS what it had started to create, and adopts that into the
+state (or deletes it, if it is only an attachment), so that the next \`pulumi up\` creates nothing twice.
+--take-back also undoes replacements that the run had started: the state has the old resources again, and the next \`pulumi up\`, with the
+previous settings, deletes the new ones. A resource that was still being created is only named; delete it yourself.
+Without --apply it only prints what it would do. Run it in the shell in which you run \`pulumi up\`; it refuses while Pulumi runs.`;
+
+const flag = { type: "boolean", default: false } as const;
+const flags = { apply: flag, "dry-run": flag, "take-back": flag };
+
+await script("recover-state", usage, flags, (values) =>
+  recover({
+    apply: values.apply && !values["dry-run"],
+    takesBack: values["take-back"],
+    how: "--apply",
+  }),
+);

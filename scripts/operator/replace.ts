@@ -1,6 +1,21 @@
-/** Entry point of the command `replace`. */
+/** The script `replace`, with the flags that it has always had. */
 
 import { replace } from "../cli/commands/replace.ts";
-import { main } from "../cli/terminal/errors.ts";
+import { byFlag } from "../cli/terminal/confirmation.ts";
+import { secondsOf, UsageError } from "../cli/terminal/errors.ts";
+import { script } from "../cli/terminal/script.ts";
 
-await main("replace", replace);
+const usage = `replace.ts --member m2 [--timeout-seconds 900]
+Replaces a member's machine, if all other members are healthy and there is no alarm and no learner. The old machine hands leadership over,
+stops etcd, detaches the volume and terminates itself. Its group launches another one, which is the same member with the same data. Waits
+until that member is verified.`;
+
+const flags = {
+  member: { type: "string" },
+  "timeout-seconds": { type: "string", default: "900" },
+} as const;
+
+await script("replace", usage, flags, async ({ member, "timeout-seconds": seconds }) => {
+  if (member === undefined) throw new UsageError(`--member is missing\nusage: ${usage}`);
+  return replace(member, secondsOf(seconds), byFlag(true));
+});

@@ -1,6 +1,22 @@
-/** Entry point of the command `ssh`. */
+/** The script `ssh`, with the flags that it has always had. */
 
 import { ssh } from "../cli/commands/ssh.ts";
-import { main } from "../cli/terminal/errors.ts";
+import { splitOwn, UsageError } from "../cli/terminal/errors.ts";
+import { script } from "../cli/terminal/script.ts";
 
-await main("ssh", ssh);
+const usage = `ssh.ts --member m1 [COMMAND ARGUMENTS]
+Opens a shell on a member's machine (or on the bastion: --member bastion), or runs one command there. No remote shell interprets the
+arguments. Output reaches your terminal unchanged.`;
+
+const { own, rest } = splitOwn(process.argv.slice(2), ["--member"], ["--help"]);
+
+await script(
+  "ssh",
+  usage,
+  { member: { type: "string" } },
+  async ({ member }) => {
+    if (member === undefined) throw new UsageError(`--member is missing\nusage: ${usage}`);
+    return ssh(member, rest);
+  },
+  own,
+);

@@ -1,6 +1,11 @@
-/** Entry point of the command `status`. */
+/** The script `status`, with the flags that it has always had. */
 
-import { status } from "../cli/commands/status.ts";
-import { main } from "../cli/terminal/errors.ts";
+import { plainStatus } from "../cli/commands/status.ts";
+import { script } from "../cli/terminal/script.ts";
 
-await main("status", status);
+const usage = `status.ts [--json]
+Shows one row per member: its machine, what etcd reports there, and what the agent is waiting for.`;
+
+const flags = { json: { type: "boolean", default: false } } as const;
+
+await script("status", usage, flags, ({ json }) => plainStatus(json));

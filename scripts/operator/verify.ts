@@ -1,6 +1,15 @@
-/** Entry point of the command `verify`. */
+/** The script `verify`, with the flags that it has always had. */
 
 import { verify } from "../cli/commands/verify.ts";
-import { main } from "../cli/terminal/errors.ts";
+import { secondsOf } from "../cli/terminal/errors.ts";
+import { script } from "../cli/terminal/script.ts";
 
-await main("verify", verify);
+const usage = `verify.ts [--timeout-seconds 20]
+Checks every member at once: member list, one cluster, one leader, no learner, no alarm, a linearizable read and a
+write, raft progress, equal data. Fails if any check fails, and says which and why.`;
+
+const flags = { "timeout-seconds": { type: "string", default: "20" } } as const;
+
+await script("verify", usage, flags, async ({ "timeout-seconds": seconds }) =>
+  (await verify(secondsOf(seconds))) === 0 ? 0 : 1,
+);

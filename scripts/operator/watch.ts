@@ -1,6 +1,9 @@
-/** Entry point of the command `watch`. */
+/** The script `watch`, with the flags that it has always had. */
 
 import { watch } from "../cli/commands/watch.ts";
-import { main } from "../cli/terminal/errors.ts";
+import { script } from "../cli/terminal/script.ts";
 
-await main("watch", watch);
+const usage = `watch.ts
+Shows members, alarms, backups and what changes, until Ctrl-C. Without a terminal it prints one line for each change, with its time.`;
+
+await script("watch", usage, {}, () => watch(true));

@@ -134,6 +134,7 @@ export const answers: Answers = {
       ? { id: "ami-0debian13arm64000", architecture: "arm64" }
       : { id: "ami-0debian13amd64000", architecture: "x86_64" },
   "aws:ebs/getEbsVolumes:getEbsVolumes": () => ({ ids: [] }),
+  "aws:vpc/getSecurityGroupRules:getSecurityGroupRules": () => ({ ids: [] }),
   "aws:ec2/getInstanceTypeOfferings:getInstanceTypeOfferings": ({ filters }) => {
     const [{ values: types = [] } = {}] = filters as { values?: string[] }[];
     const zones = ["a", "b", "c", "d"].map((letter) => `eu-central-1${letter}`);

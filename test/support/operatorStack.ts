@@ -26,7 +26,6 @@ export const outputs = {
   memberHostKeys: { m1: hostKey("m1"), m2: hostKey("m2") },
   sshPrivateKey:
     "-----BEGIN OPENSSH PRIVATE KEY-----\nnot a key\n-----END OPENSSH PRIVATE KEY-----",
-  etcdVersion: "3.6.17",
 };
 
 const urn = (type: string, name: string) => `urn:pulumi:dev::etcd-cluster::${type}::${name}`;
@@ -46,33 +45,39 @@ const ssh = (name: string, key: string) =>
     privateKeyOpenssh: secret(outputs.sshPrivateKey),
   });
 
-/** The same stack as `pulumi stack export --show-secrets` prints it. */
-export const exported = {
-  deployment: {
-    resources: [
-      { urn: urn("pulumi:pulumi:Stack", "dev"), type: "pulumi:pulumi:Stack" },
-      ssh("etcd-operator", "operator"),
-      resource("tls:index/privateKey:PrivateKey", "etcd-tls-operator", {
-        privateKeyOpenssh: secret("wrong"),
+/** The state of a stack that has no cluster of its own, and exports these values. */
+export const exporting = (values: object) => ({
+  deployment: { resources: [resource("pulumi:pulumi:Stack", "dev", { ...values })] },
+});
+
+/**
+ * The resources of a cluster in `pulumi stack export --show-secrets`, its component first.
+ *
+ * @param base the component's name
+ * @param net the second number of its addresses
+ */
+export function clusterResources(base = "etcd", cluster = "dev", net = 42) {
+  const top = resource("etcd-cluster:index:EtcdCluster", base, {});
+  const inside = [
+    ssh(`${base}-operator`, "operator"),
+    resource("tls:index/privateKey:PrivateKey", `${base}-tls-operator`, {
+      privateKeyOpenssh: secret("wrong"),
+    }),
+    ssh(`${base}-bastion-ssh-host`, "bastion"),
+    resource("aws:ec2/eip:Eip", `${base}-bastion`, { publicIp: `203.0.113.${net - 35}` }),
+    ...["m2", "m1"].flatMap((name, index) => [
+      resource(
+        "aws:ebs/volume:Volume",
+        `${base}-${name}`,
+        { availabilityZone: "eu-central-1a" },
+        `vol-0${index}`,
+      ),
+      resource("aws:ec2/networkInterface:NetworkInterface", `${base}-${name}`, {
+        privateIp: `10.${net}.0.1${index}`,
       }),
-      ssh("etcd-bastion-ssh-host", "bastion"),
-      resource("aws:ec2/eip:Eip", "etcd-bastion", { publicIp: "203.0.113.7" }),
-      ...["m2", "m1"].flatMap((name, index) => [
-        resource(
-          "aws:ebs/volume:Volume",
-          `etcd-${name}`,
-          { availabilityZone: "eu-central-1a" },
-          `vol-0${index}`,
-        ),
-        resource("aws:ec2/networkInterface:NetworkInterface", `etcd-${name}`, {
-          privateIp: `10.42.0.1${index}`,
-        }),
-        resource("aws:autoscaling/group:Group", `etcd-${name}`, { name: `dev-${name}` }),
-        ssh(`etcd-${name}-ssh-host`, name),
-        resource("aws:s3/bucketObjectv2:BucketObjectv2", `etcd-${name}-config`, {
-          content: JSON.stringify({ artifacts: { etcd: { version: "3.6.17" } } }),
-        }),
-      ]),
-    ],
-  },
-};
+      resource("aws:autoscaling/group:Group", `${base}-${name}`, { name: `${cluster}-${name}` }),
+      ssh(`${base}-${name}-ssh-host`, name),
+    ]),
+  ];
+  return [top, ...inside.map((each) => ({ ...each, parent: top.urn }))];
+}

@@ -29,7 +29,7 @@ function quorumAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
       meaning:
         "The cluster has no leader: etcd accepts no writes and answers only serializable (possibly stale) reads.",
       action:
-        "`make status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, recovery starts once every member has reported: after `recovery.quorumLossSeconds`, or `recovery.volumeLossSeconds` if volumes were lost.",
+        "`etcd-cluster status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, recovery starts once every member has reported: after `recovery.quorumLossSeconds`, or `recovery.volumeLossSeconds` if volumes were lost.",
       metric: "hasLeader",
       scope: "cluster",
       statistic: "Maximum",
@@ -85,7 +85,7 @@ function quorumAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
       severity: Severity.warning,
       meaning: `etcd's member list has more or fewer than the configured ${size} members.`,
       action:
-        'If a change of `size` was interrupted, run `pulumi up` again; it continues where it stopped. If the list has a member that does not belong to the cluster, remove it with `make etcdctl ARGS="member remove <id>"`.',
+        "If a change of `size` was interrupted, run `pulumi up` again; it continues where it stopped. If the list has a member that does not belong to the cluster, remove it with `etcd-cluster etcdctl -- member remove <id>`.",
       metric: "memberCount",
       scope: "cluster",
       statistic: "Maximum",
@@ -104,7 +104,7 @@ function quorumAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
       meaning:
         "A member reports another cluster id: there are two clusters, and clients may be writing to either.",
       action:
-        "Stop the clients. `make status JSON=1` shows each member's `clusterId`. The right cluster is the one with the `generation` of the cluster record (`aws s3 cp s3://<bucket>/control/cluster.json -`); `/var/lib/etcd/data/etcd-cluster.json` on each member names the generation there. Terminate the other cluster's machines with `make fence`, which keeps their volumes.",
+        "Stop the clients. `etcd-cluster status --json` shows each member's `clusterId`. The right cluster is the one with the `generation` of the cluster record (`aws s3 cp s3://<bucket>/control/cluster.json -`); `/var/lib/etcd/data/etcd-cluster.json` on each member names the generation there. Terminate the other cluster's machines with `etcd-cluster fence`, which keeps their volumes.",
       metric: "clusterIdMismatch",
       scope: "cluster",
       statistic: "Maximum",
@@ -127,7 +127,7 @@ function memberAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
       severity: Severity.warning,
       meaning: "The member sends no metrics, or does not answer a linearizable read.",
       action:
-        "`make status` and `make logs MEMBER=<name>`. A dead machine is replaced by its auto scaling group; if the new one does not start, `make status` says why (docs/operations.md#no-machine-starts).",
+        "`etcd-cluster status` and `etcd-cluster logs <name>`. A dead machine is replaced by its auto scaling group; if the new one does not start, `etcd-cluster status` says why (docs/operations.md#no-machine-starts).",
       metric: "healthy",
       scope: "eachMember",
       statistic: "Maximum",
@@ -149,7 +149,7 @@ function memberAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
             meaning:
               "Backups under this member's name cannot have come from its agent: an attacker may have its machine or its role. The other members ignore them.",
             action:
-              "Run `make logs` for any other member to find the suspicious object. If it was put there by hand, delete it. Otherwise evict the member (docs/operations.md#evict-a-compromised-member). If all members have this alarm, an old cluster record was put back.",
+              "Run `etcd-cluster logs` for any other member to find the suspicious object. If it was put there by hand, delete it. Otherwise evict the member (docs/operations.md#evict-a-compromised-member). If all members have this alarm, an old cluster record was put back.",
             metric: "distrusted",
             scope: "eachMember",
             statistic: "Maximum",
@@ -168,7 +168,7 @@ function memberAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
       severity: Severity.warning,
       meaning: "A member's agent has been waiting, refusing or failing for 15 minutes.",
       action:
-        "`make status` shows which member, and why. Look the name of a wait up in docs/membership.md#waits-and-what-ends-them, and a refusal in docs/membership.md#what-a-refusal-needs. `failing` is an error that the agent keeps retrying: `make logs MEMBER=<name>` shows it.",
+        "`etcd-cluster status` shows which member, and why. Look the name of a wait up in docs/membership.md#waits-and-what-ends-them, and a refusal in docs/membership.md#what-a-refusal-needs. `failing` is an error that the agent keeps retrying: `etcd-cluster logs <name>` shows it.",
       metric: "waiting",
       scope: "cluster",
       statistic: "Maximum",
@@ -185,7 +185,7 @@ function memberAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
       severity: Severity.warning,
       meaning: "A healthy member cannot measure everything that the other alarms need.",
       action:
-        "The dashboard shows which member; `make logs MEMBER=<name>` shows why: it cannot reach the bucket, or etcd's metrics listener on port 2381 does not answer.",
+        "The dashboard shows which member; `etcd-cluster logs <name>` shows why: it cannot reach the bucket, or etcd's metrics listener on port 2381 does not answer.",
       metric: "unknown",
       scope: "cluster",
       statistic: "Maximum",
@@ -203,7 +203,7 @@ function memberAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
       meaning:
         "etcd has raised its CORRUPT alarm and accepts no writes: the members' data differs.",
       action:
-        "After `make export` this alarm is expected: leave it. Otherwise, do not take a backup or move the leader, and follow docs/operations.md#repair-a-corrupt-member.",
+        "After `etcd-cluster migrate out` this alarm is expected: leave it. Otherwise, do not take a backup or move the leader, and follow docs/operations.md#repair-a-corrupt-member.",
       metric: "corrupt",
       scope: "cluster",
       statistic: "Maximum",

@@ -234,7 +234,7 @@ export function dashboard(basis: DashboardBasis): { readonly widgets: readonly W
   return {
     widgets: [
       text(
-        `# etcd cluster ${clusterName}\nWhat every alarm means and what to do: \`docs/operations.md\`. What a member is waiting for, and why: \`make status\`, \`make logs MEMBER=m1\`.`,
+        `# etcd cluster ${clusterName}\nWhat every alarm means and what to do: \`docs/operations.md\`. What a member is waiting for, and why: \`etcd-cluster status\`, \`etcd-cluster logs m1\`.`,
         0,
         2,
       ),

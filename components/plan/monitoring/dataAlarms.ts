@@ -31,7 +31,7 @@ export function diskAlarms({ clusterName, backendQuotaGiB }: AlarmBasis): Alarm[
       meaning:
         "etcd has raised its NOSPACE alarm and accepts no writes. Compacting and defragmenting did not help.",
       action:
-        'The leader\'s agent checks every five seconds: it compacts, defragments, and disarms the alarm as soon as every member that answers has room; `make status` says why the alarm stays. If live data fills the quota, delete keys (`make etcdctl ARGS="del --prefix <prefix>"`), or raise `backendQuotaGiB` (8 at most, and a third of `volumeSizeGiB` at most) and run `pulumi up`.',
+        "The leader's agent checks every five seconds: it compacts, defragments, and disarms the alarm as soon as every member that answers has room; `etcd-cluster status` says why the alarm stays. If live data fills the quota, delete keys (`etcd-cluster etcdctl -- del --prefix <prefix>`), or raise `backendQuotaGiB` (8 at most, and a third of `volumeSizeGiB` at most) and run `pulumi up`.",
       metric: "noSpace",
       scope: "cluster",
       statistic: "Maximum",
@@ -99,7 +99,7 @@ export function copyAlarms({ clusterName, monitoring, backup }: AlarmBasis): Ala
             meaning:
               "Writes no longer reach the bucket. If all volumes were lost now, every write since the newest backup could be lost.",
             action:
-              "`make status` names the leader, and `make logs MEMBER=<leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. After a gap in the log the leader takes a backup, and the alarm stands until that exists. If it cannot keep up, look at its network and for a client that writes too much.",
+              "`etcd-cluster status` names the leader, and `etcd-cluster logs <leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. After a gap in the log the leader takes a backup, and the alarm stands until that exists. If it cannot keep up, look at its network and for a client that writes too much.",
             metric: "journalAge",
             scope: "cluster",
             statistic: "Maximum",
@@ -118,7 +118,7 @@ export function copyAlarms({ clusterName, monitoring, backup }: AlarmBasis): Ala
       meaning:
         "The newest backup is too old. If all volumes were lost now, later writes could be recovered only from the journal, if it is on and complete.",
       action:
-        '`make status` names the leader, and `make logs MEMBER=<leader>` shows what failed: usually access to the bucket, the role or the key. Until it is fixed, save a snapshot yourself: `make etcdctl ARGS="snapshot save <file>"`.',
+        "`etcd-cluster status` names the leader, and `etcd-cluster logs <leader>` shows what failed: usually access to the bucket, the role or the key. Until it is fixed, save a snapshot yourself: `etcd-cluster etcdctl -- snapshot save <file>`.",
       metric: "backupAge",
       scope: "cluster",
       statistic: "Maximum",
@@ -135,7 +135,7 @@ export function copyAlarms({ clusterName, monitoring, backup }: AlarmBasis): Ala
       severity: Severity.critical,
       meaning: "The newest backup, or the log after it, failed its restore drill.",
       action:
-        "`make status` shows the backup that failed, and the newest good one. Run `make backup`: the drill is repeated after an hour if there is a newer backup. If that fails too, save a snapshot by hand and compare the members (`make verify`).",
+        "`etcd-cluster status` shows the backup that failed, and the newest good one. Run `etcd-cluster backup create`: the drill is repeated after an hour if there is a newer backup. If that fails too, save a snapshot by hand and compare the members (`etcd-cluster verify`).",
       metric: "drillOk",
       scope: "cluster",
       statistic: "Minimum",
@@ -153,7 +153,7 @@ export function copyAlarms({ clusterName, monitoring, backup }: AlarmBasis): Ala
       meaning:
         "No backup has passed a restore drill for too long, so it is not known whether a usable one exists.",
       action:
-        "`make logs MEMBER=<follower>`: every follower runs drills, and logs why one did not run (no room on the volume, no access to the bucket, no backup).",
+        "`etcd-cluster logs <follower>`: every follower runs drills, and logs why one did not run (no room on the volume, no access to the bucket, no backup).",
       metric: "drillAge",
       scope: "cluster",
       statistic: "Maximum",

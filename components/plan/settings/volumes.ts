@@ -39,6 +39,6 @@ export function volumeProblems(
       value: lost,
       rule: `it no longer exists; ${member} has created ${made.join(" and ")} in its place, which is not in Pulumi's state yet`,
       remedy:
-        "run `make adopt ARGS=--apply`, or without make, in the folder of your Pulumi project, `node <etcd-cluster's checkout>/scripts/operator/adopt-volumes.ts --apply`; then `pulumi up`",
+        "run `npx --no -- etcd-cluster state adopt-volumes` in the folder of your Pulumi project; then `pulumi up`",
     }));
 }

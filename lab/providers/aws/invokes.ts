@@ -211,6 +211,39 @@ const ebsVolumes = defineInvoke({
   },
 });
 
+const securityGroupRules = defineInvoke({
+  token: "aws:vpc/getSecurityGroupRules:getSecurityGroupRules",
+  fields: { filters },
+  call: async (inputs, aws: Aws) => {
+    const { SecurityGroupRules = [] } = await aws.ec2.describeSecurityGroupRules({
+      Filters: inputs.filters?.map(({ name, values }) => ({ Name: name, Values: [...values] })),
+    });
+    const ids = SecurityGroupRules.flatMap(({ SecurityGroupRuleId }) => SecurityGroupRuleId ?? []);
+    return { id: aws.region, ids, region: aws.region };
+  },
+});
+
+const securityGroupRule = defineInvoke({
+  token: "aws:vpc/getSecurityGroupRule:getSecurityGroupRule",
+  fields: { securityGroupRuleId: text({ required: true }) },
+  call: async ({ securityGroupRuleId: id }, aws: Aws) => {
+    const answer = await aws.ec2.describeSecurityGroupRules({ SecurityGroupRuleIds: [id] });
+    const rule = answer.SecurityGroupRules?.[0];
+    if (rule === undefined) throw new Error("no matching EC2 Security Group Rule found");
+    return {
+      id,
+      securityGroupRuleId: id,
+      securityGroupId: rule.GroupId ?? "",
+      isEgress: rule.IsEgress ?? false,
+      ipProtocol: rule.IpProtocol ?? "",
+      fromPort: rule.FromPort ?? 0,
+      toPort: rule.ToPort ?? 0,
+      cidrIpv4: rule.CidrIpv4 ?? "",
+      region: aws.region,
+    };
+  },
+});
+
 const instanceTypeOfferings = defineInvoke({
   token: "aws:ec2/getInstanceTypeOfferings:getInstanceTypeOfferings",
   fields: { locationType: text(), filters },
@@ -276,6 +309,8 @@ export const invokes: readonly AnyInvoke<Aws>[] = [
   availabilityZones,
   ami,
   ebsVolumes,
+  securityGroupRules,
+  securityGroupRule,
   instanceTypeOfferings,
   vpc,
   getPrefixList,

@@ -10,7 +10,7 @@ import { stopwatch, until } from "./clock.ts";
 import { asError, type Context } from "./context.ts";
 import { callerOf } from "./look.ts";
 import { leftOf, namedIn, removeStrays } from "./search.ts";
-import { project } from "./stack.ts";
+import { programFolder } from "../../cli/stack/pulumi.ts";
 
 /** Seconds for AWS to end machines, release their volumes, and forget deleted resources. */
 const timeoutSeconds = 600;
@@ -37,7 +37,7 @@ export async function cleanUp(context: Context, killed: boolean): Promise<Cleane
   await checkAccount(context);
   if (killed) {
     await endEngines(stack.cluster);
-    await stack.operator("recover-state", "--apply").catch((error: unknown) => {
+    await stack.operator("state", "repair", "--confirm", stack.cluster).catch((error: unknown) => {
       signal.throwIfAborted();
       say(
         `resources that were being created are searched only by tag and name: ${asError(error).message}`,
@@ -98,7 +98,7 @@ async function checkAccount({ region, account, signal, say }: Context): Promise<
 async function endEngines(cluster: string): Promise<void> {
   if (process.platform !== "linux") return;
   const engines = (): number[] =>
-    pulumiProcesses(project)
+    pulumiProcesses(programFolder())
       .filter(({ kind, pid }) => kind === "engine" && stackOf(pid) === cluster)
       .map(({ pid }) => pid);
   for (const [name, seconds] of [

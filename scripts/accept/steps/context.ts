@@ -43,7 +43,7 @@ const statusSchema = z.object({
   ),
 });
 
-/** A member in the output of `make status`. */
+/** A member in the output of `etcd-cluster status`. */
 export type Member = z.infer<typeof statusSchema>["members"][number];
 
 /** All members. */

@@ -3,7 +3,7 @@
 import { z } from "zod";
 import { electedAfter } from "../elections.ts";
 import { until } from "./clock.ts";
-import { membersOf, rolesIn, verify, type Context } from "./context.ts";
+import { rolesIn, verify, type Context } from "./context.ts";
 import type { Stack } from "./stack.ts";
 
 const prefix = "acceptance/";
@@ -59,18 +59,10 @@ const backupSchema = z.object({ key: z.string() });
 
 /** Takes a backup, writes more, and restores the cluster from the backup, as docs/operations.md describes. */
 export async function restoreBackup({ stack }: Context): Promise<void> {
-  const { key } = backupSchema.parse(JSON.parse(await stack.operator("backup", "--json")));
+  const { key } = backupSchema.parse(
+    JSON.parse(await stack.operator("backup", "create", "--json")),
+  );
   // Not a witness key, because the restore must remove it.
   await stack.etcdctl("put", `${prefix}after-the-backup`, "");
-  const away = (await membersOf(stack)).slice(1).map(({ name }) => name);
-  const confirm = ["--confirm", stack.cluster];
-  const members = ["--members", away.join()];
-  await stack.operator("fence", ...members, ...confirm, "--timeout-seconds", "1800");
-  try {
-    await stack.operator("restore", ...confirm, "--fenced", away.join(), "--copy", key);
-  } finally {
-    // Also after a failure, so that the remaining steps have a cluster.
-    await stack.operator("fence", ...members, "--release");
-  }
-  await verify(stack);
+  await stack.operator("restore", "--copy", key, "--confirm", stack.cluster);
 }

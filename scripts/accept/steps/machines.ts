@@ -116,6 +116,6 @@ export async function loseVolume(context: Context): Promise<void> {
   await verify(stack);
   context.answer("volumeReplaced", past());
   context.answer("keyForVolumes", "yes");
-  await stack.operator("adopt-volumes", "--apply");
+  await stack.operator("state", "adopt-volumes", "--confirm", stack.cluster);
   await stack.up();
 }

@@ -1,24 +1,15 @@
 /** Finds this machine's public address. */
 
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
-import { parse } from "yaml";
 import { z } from "zod";
-import { project } from "./stack.ts";
 
-const fileSchema = z.object({
-  config: z.object({ "etcd-cluster:adminCidrs": z.array(z.string()) }),
-});
+/** Reserved for benchmarks and never routed on the internet; in the lab it is the link between the host and the VPC. */
+const labLink = "198.18.0.0/15";
 
 /**
- * The address from which the bastion will see this machine. AWS reports it; an emulation of AWS is on this machine or near it, and the
- * tracked dev stack's setting is right there.
+ * The address from which the bastion will see this machine. AWS reports it; an emulation of AWS is taken for the lab.
  */
 export async function ownAddress(isAws: boolean): Promise<string[]> {
-  if (!isAws) {
-    const file: unknown = parse(readFileSync(join(project, "Pulumi.dev.yaml"), "utf8"));
-    return fileSchema.parse(file).config["etcd-cluster:adminCidrs"];
-  }
+  if (!isAws) return [labLink];
   try {
     const answer = await fetch("https://checkip.amazonaws.com", {
       signal: AbortSignal.timeout(10_000),
@@ -26,7 +17,7 @@ export async function ownAddress(isAws: boolean): Promise<string[]> {
     return [`${z.ipv4().parse((await answer.text()).trim())}/32`];
   } catch (error) {
     throw new Error(
-      "checkip.amazonaws.com does not return this machine's public address; set it with: make accept ARGS='--admin-cidr 203.0.113.7/32'",
+      "checkip.amazonaws.com does not return this machine's public address; set it with: etcd-cluster accept --admin-cidr 203.0.113.7/32",
       { cause: error },
     );
   }

@@ -8,7 +8,7 @@ import { asError } from "./context.ts";
 import { callerOf } from "./look.ts";
 import { startOf, thisHost } from "./process.ts";
 import { Run, type Place } from "./run.ts";
-import { project } from "./stack.ts";
+import { programFolder } from "../../cli/stack/pulumi.ts";
 
 /**
  * Removes what killed runs have left, and names the runs that it leaves alone. Returns whether none are left.
@@ -20,11 +20,11 @@ export async function cleanPastRuns(
   named: readonly string[],
 ): Promise<boolean> {
   let all = true;
-  for (const file of readdirSync(project)) {
+  for (const file of readdirSync(programFolder())) {
     const cluster = runOf(file);
     if (cluster === undefined) continue;
     try {
-      const past = pastRunIn(cluster, readFileSync(join(project, file), "utf8"));
+      const past = pastRunIn(cluster, readFileSync(join(programFolder(), file), "utf8"));
       const { account } = await callerOf(past.region);
       const here = { account, host: thisHost(), startOf };
       const reason = whyLeftAlone(past, here, named.includes(cluster));

@@ -142,14 +142,14 @@ export class Run {
       return words;
     } catch (error) {
       this.#end("left", { seconds: past(), failure: asError(error).message });
-      say("it is not known what is left: make accept ARGS=--clean continues");
+      say("it is not known what is left: etcd-cluster accept --clean continues");
       return ["not known: the clean-up did not finish"];
     }
   }
 
   #tell(left: readonly Left[]): void {
     const { say, stack, region } = this.#context;
-    say("\nThese resources may cost money. make accept ARGS=--clean tries again.");
+    say("\nThese resources may cost money. etcd-cluster accept --clean tries again.");
     if (left.length > 0) say("By hand:");
     for (const remedy of remedies(left, stack.cluster, region)) say(`  ${remedy}`);
   }

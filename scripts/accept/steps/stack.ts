@@ -1,16 +1,15 @@
-/** Runs Pulumi and the operator's scripts on a run's stack. */
+/** Runs Pulumi and `etcd-cluster` on a run's stack. */
 
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { parse, stringify } from "yaml";
 import { changedBy, reasonIn } from "../pulumiOutput.ts";
 import { fileOf, type Settings } from "../settings.ts";
 import { run, type Ending } from "./children.ts";
-
-/** The folder of the program. */
-export const project = join(dirname(fileURLToPath(import.meta.url)), "..", "..", "..");
+import { programFolder } from "../../cli/stack/pulumi.ts";
+import { binary } from "../../cli/terminal/installation.ts";
+import { exitCodes } from "../../cli/terminal/output.ts";
 
 /** Attempts for one command. Some failures on AWS are over when it runs again a little later. */
 const attempts = { most: 3, apartMs: 20_000 } as const;
@@ -23,7 +22,7 @@ export interface Applied {
   readonly changed: readonly string[];
 }
 
-/** The stack of a run: Pulumi and the operator's scripts, as an operator would use them. */
+/** The stack of a run: Pulumi and `etcd-cluster`, as an operator would use them. */
 export class Stack {
   readonly cluster: string;
   readonly #file: string;
@@ -33,7 +32,7 @@ export class Stack {
 
   constructor(cluster: string, region: string, log: string, signal: AbortSignal) {
     this.cluster = cluster;
-    this.#file = join(project, fileOf(cluster));
+    this.#file = join(programFolder(), fileOf(cluster));
     this.#log = log;
     this.#signal = signal;
     this.#environment = {
@@ -66,7 +65,7 @@ export class Stack {
       ? (parse(readFileSync(this.#file, "utf8")) as { config?: Settings })
       : {};
     // A half-written file would not name its owner.
-    const next = join(project, fileOf(`${this.cluster}.new`));
+    const next = join(programFolder(), fileOf(`${this.cluster}.new`));
     const text = stringify({ ...before, config: { ...before.config, ...change } });
     writeFileSync(next, text, { mode: 0o600 });
     renameSync(next, this.#file);
@@ -117,16 +116,16 @@ export class Stack {
     return JSON.parse((await this.#must(["pulumi", "stack", "output", "--json"])).stdout);
   }
 
-  /** Runs one of the operator's scripts; returns its output. */
-  async operator(name: string, ...args: readonly string[]): Promise<string> {
-    const script = join(project, "scripts", "operator", `${name}.ts`);
-    const { stdout } = await this.#must([process.execPath, script, ...args]);
-    return stdout;
+  /** Runs a command of `etcd-cluster`; returns its output. */
+  async operator(...args: readonly string[]): Promise<string> {
+    // The status of a cluster in trouble is an answer too.
+    const also = args[0] === "status" ? exitCodes.unhealthy : 0;
+    return (await this.#must([process.execPath, binary, ...args], also)).stdout;
   }
 
   /** Runs a command on a member's machine, or on the `bastion`, as root; returns its output. */
   async on(host: string, ...argv: readonly string[]): Promise<string> {
-    return (await this.operator("ssh", "--member", host, "sudo", "-n", ...argv)).trim();
+    return (await this.operator("ssh", host, "--", "sudo", "-n", ...argv)).trim();
   }
 
   /** etcdctl, against all members. */
@@ -134,21 +133,16 @@ export class Stack {
     return (await this.operator("etcdctl", "--", ...args)).trim();
   }
 
-  async #must(argv: readonly string[]): Promise<Ending> {
+  async #must(argv: readonly string[], also = 0): Promise<Ending> {
     const ending = await this.#run(argv, 2400);
-    if (ending.code === 0) return ending;
-    const words = argv.map((word) => word.replace(`${project}/`, ""));
-    throw new Error(
-      `${words
-        .slice(argv[0] === process.execPath ? 1 : 0)
-        .join(" ")
-        .slice(0, 200)}:\n${reasonIn(ending.all)}`,
-    );
+    if (ending.code === 0 || ending.code === also) return ending;
+    const words = argv[0] === process.execPath ? ["etcd-cluster", ...argv.slice(2)] : argv;
+    throw new Error(`${words.join(" ").slice(0, 200)}:\n${reasonIn(ending.all)}`);
   }
 
   #run(argv: readonly string[], timeoutSeconds: number): Promise<Ending> {
     return run(argv, {
-      folder: project,
+      folder: programFolder(),
       environment: this.#environment,
       signal: this.#signal,
       log: this.#log,

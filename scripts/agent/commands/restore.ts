@@ -23,7 +23,7 @@ export interface RestoreRequest extends CopyChoice {
   /** The cluster's name, as typed by the operator; without it nothing is changed. */
   readonly confirm: string | undefined;
   /**
-   * Members that cannot answer. `make restore` has checked, with the operator's credentials, that they are fenced: no machine, volume
+   * Members that cannot answer. `etcd-cluster restore` has checked, with the operator's credentials, that they are fenced: no machine, volume
    * detached.
    */
   readonly fenced: readonly string[];
@@ -153,7 +153,7 @@ export async function begin(
   }
   if (outcome === "lost") {
     throw new Error(
-      `${chosen.name} may not have been restored: another member changed the cluster record meanwhile. Run \`make restore\` again to see what there is now`,
+      `${chosen.name} may not have been restored: another member changed the cluster record meanwhile. Run \`etcd-cluster restore\` again to see what there is now`,
     );
   }
   return { ...answer, begun: record.generation + 1 };

@@ -5,7 +5,7 @@ import { type AgentState, announced } from "../adapters/machine/agentState.ts";
 import { volumeInUse } from "../adapters/volume/device.ts";
 import { throughEndpoint, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { readIfThere } from "../adapters/os/files.ts";
-import { approvedState, thisMachine } from "../adapters/machine/desiredState.ts";
+import { lastApproved, thisMachine } from "../adapters/machine/desiredState.ts";
 import { instanceId } from "../adapters/aws/imds.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { reasonOf } from "../adapters/os/log.ts";
@@ -39,7 +39,7 @@ interface MachineStatus extends Declared {
  */
 export async function status(): Promise<MachineStatus> {
   const machine = await thisMachine();
-  const { config } = await approvedState(machine);
+  const { config } = await lastApproved(machine);
   const [instance, agent, notice, service, applied, volume, upkeep, etcd] = await Promise.all([
     instanceId().catch(() => undefined),
     announced(),

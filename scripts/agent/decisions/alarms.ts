@@ -12,7 +12,7 @@ import { quorumOf } from "../cluster/record.ts";
 /** The id under which etcd raises CORRUPT when members differ and it cannot tell which of them is wrong. */
 const anyMember = "0";
 
-/** The id under which `make export` raises CORRUPT, to stop all writes here for good (scripts/cli/migration/stop.ts). It spells "moved". */
+/** The id under which `etcd-cluster migrate out` raises CORRUPT, to stop all writes here for good (scripts/cli/migration/stop.ts). It spells "moved". */
 const movedAway = "6d6f766564";
 
 /** The voters whose keys equal those of a majority, and those whose keys differ. */
@@ -38,7 +38,7 @@ export function comparedKeys(
 /**
  * Why the agent may disarm an alarm; undefined when it must stay. It may if the alarm names an id that is not a member (left in a snapshot,
  * or by a removed member), or if CORRUPT names members whose keys equal the majority's. An alarm without a member's id stands for all
- * voters. The alarm that `make export` raised is never disarmed: all keys have moved to another etcd, and writes here would be lost.
+ * voters. The alarm that `etcd-cluster migrate out` raised is never disarmed: all keys have moved to another etcd, and writes here would be lost.
  */
 export function whyDisarm(
   { memberId, kind }: Alarm,

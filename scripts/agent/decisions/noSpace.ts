@@ -90,5 +90,5 @@ export function whyNotLower(
   const least = hasRoom(dbBytes, next) ? next : next + quotaStepBytes;
   const inUse = inUseBytes === undefined ? "" : `, of which ${inMebibytes(inUseBytes)} are in use`;
   const first = hasRoom(inUseBytes ?? dbBytes, quotaBytes) ? "" : "delete keys, compact and ";
-  return `backendQuotaGiB is ${quotaBytes / 2 ** 30} (${inMebibytes(quotaBytes)}), but the database of ${name} has ${inMebibytes(dbBytes)}${inUse}: etcd accepts no writes once a database reaches its quota. Remedy: set backendQuotaGiB to ${least / 2 ** 30} or more, or first ${first}defragment (\`make etcdctl ARGS="defrag --cluster"\`)`;
+  return `backendQuotaGiB is ${quotaBytes / 2 ** 30} (${inMebibytes(quotaBytes)}), but the database of ${name} has ${inMebibytes(dbBytes)}${inUse}: etcd accepts no writes once a database reaches its quota. Remedy: set backendQuotaGiB to ${least / 2 ** 30} or more, or first ${first}defragment (\`etcd-cluster etcdctl -- defrag --cluster\`)`;
 }

@@ -133,7 +133,7 @@ export function afterAttesting(facts: Facts, record: ClusterRecord, mine: Attest
         : wait("noSource", verdict.needs);
     case "source":
       if (self.recovery === "manual") {
-        return wait("operator", "an operator to run `make restore`: recovery is manual");
+        return wait("operator", "an operator to run `etcd-cluster restore`: recovery is manual");
       }
       return begin(facts, record, verdict.copy, stalled);
   }
@@ -194,7 +194,7 @@ export function judgeRoll(record: ClusterRecord, roll: Facts["roll"]): Verdict {
     ? {
         kind: "nothing",
         needs:
-          "an operator to bring back a backup or a volume and run `make restore`: the cluster may have acknowledged writes, and no copy of them is left",
+          "an operator to bring back a backup or a volume and run `etcd-cluster restore`: the cluster may have acknowledged writes, and no copy of them is left",
       }
     : { kind: "source", copy: "new" };
 }

@@ -112,7 +112,7 @@ class Listener {
   }
 }
 
-/** For `make status`, and for people on the machine. */
+/** For `etcd-cluster status`, and for people on the machine. */
 async function tell(because: string): Promise<void> {
   if (because === "") {
     await rm(paths.notice, { force: true });

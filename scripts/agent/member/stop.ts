@@ -18,7 +18,8 @@ export async function hold(epoch: number): Promise<void> {
   if (epoch > before) {
     await step("hold:held", () => writeDurably(paths.held, `${epoch}\n`));
   }
-  await step("hold:stop", stopEtcd);
+  // A leader would try for 7 s to hand over to members that have stopped too.
+  await step("hold:stop", () => stopEtcd(1500));
 }
 
 /** Removes `held` if it is from an earlier epoch. */

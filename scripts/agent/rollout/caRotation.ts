@@ -3,7 +3,11 @@
 import { readFile } from "node:fs/promises";
 import { connect, type DetailedPeerCertificate } from "node:tls";
 
-import { authoritiesStepProblem } from "../../../components/contract/authorities.ts";
+import {
+  authoritiesStepProblem,
+  goesBackTooFar,
+  olderState,
+} from "../../../components/contract/authorities.ts";
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
 import { ports } from "../../../components/contract/ports.ts";
 import { describeProblem } from "../../../components/contract/problems.ts";
@@ -17,10 +21,13 @@ const handshakeMs = 5000;
 
 /** Refuses a step that skips one, or that goes back to a dropped authority. */
 export function refuseAuthorities(old: MemberConfig, desired: MemberConfig): void {
-  const problem = authoritiesStepProblem(
-    old.certificates.authorities,
-    desired.certificates.authorities,
-  );
+  const [from, to] = [old.certificates.authorities, desired.certificates.authorities];
+  if (goesBackTooFar(from, to)) {
+    throw new Refusal(
+      `${desired.member}: its certificate authorities are at ${from}, and Pulumi wants ${to}. ${olderState}`,
+    );
+  }
+  const problem = authoritiesStepProblem(from, to);
   if (problem !== undefined) {
     throw new Refusal(`${desired.member}: ${describeProblem(problem)}`);
   }

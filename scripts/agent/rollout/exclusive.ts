@@ -45,7 +45,7 @@ class OthersTurn extends Error {
     super(
       memberNames.includes(holder)
         ? `${holder} is being changed`
-        : `the key ${key}, the agents' lock, was written by another client of etcd: find out which, and delete the key (\`make etcdctl ARGS="del ${key}"\`)`,
+        : `the key ${key}, the agents' lock, was written by another client of etcd: find out which, and delete the key (\`etcd-cluster etcdctl -- del ${key}\`)`,
     );
   }
 }

@@ -116,7 +116,7 @@ export async function replace(timeoutSeconds: number): Promise<Bootstrapped> {
   const approved = (await readIfThere(paths.approved))?.trim();
   if (approved === undefined) {
     throw new Error(
-      "this machine has no desired state yet; `make status` shows what its agent is waiting for",
+      "this machine has no desired state yet; `etcd-cluster status` shows what its agent is waiting for",
     );
   }
   return bootstrap("replace", approved, timeoutSeconds);
@@ -202,7 +202,7 @@ async function untilItsTurn(
     deadline ??= performance.now() + 1000 * Math.min(unhealthySeconds, left());
     if (performance.now() >= deadline) {
       throw new Refusal(
-        `${machine.member}: refused, nothing was changed: it waited for ${outcome.needs}. Remedy: \`make status\` shows which member is not healthy and why; repair it and run \`pulumi up\` again, which continues here`,
+        `${machine.member}: refused, nothing was changed: it waited for ${outcome.needs}. Remedy: \`etcd-cluster status\` shows which member is not healthy and why; repair it and run \`pulumi up\` again, which continues here`,
       );
     }
     await sleep(1000);

@@ -1,5 +1,5 @@
 /**
- * Checks that a member that does not answer is certainly off. This uses the operator's own credentials, because no machine may declare
+ * Fences members, and checks that they are certainly off. This uses the operator's own credentials, because no machine may declare
  * another one dead.
  */
 
@@ -7,6 +7,7 @@ import { AutoScaling, type AutoScalingGroup } from "@aws-sdk/client-auto-scaling
 import { EC2 } from "@aws-sdk/client-ec2";
 import { identityTags } from "../../../components/contract/tags.ts";
 import type { Member } from "../stack/outputs.ts";
+import { untilDone, type Look } from "../terminal/waiting.ts";
 
 /** The state of a member's resources in AWS. */
 export interface FencingFacts {
@@ -22,7 +23,7 @@ export interface FencingFacts {
 /** Why the member may still be running; undefined when it is fenced. */
 export function judgeFencing(facts: FencingFacts): string | undefined {
   if (facts.wanted !== 0)
-    return `its group has the desired capacity ${facts.wanted}; \`make fence\` sets it to 0`;
+    return `its group has the desired capacity ${facts.wanted}; \`etcd-cluster fence\` sets it to 0`;
   if (facts.machines.length > 0) return `its group still has ${facts.machines.join(", ")}`;
   const alive = facts.instances.find(({ state }) => state !== "terminated");
   if (alive !== undefined) return `${alive.id} is ${alive.state}, not terminated`;
@@ -87,4 +88,43 @@ export async function fencingProblem(member: Member): Promise<string | undefined
       })),
     ),
   });
+}
+
+/** Sets the number of machines in a member's auto scaling group; does not wait for it. */
+async function setMachines(member: Member, count: 0 | 1): Promise<void> {
+  await new AutoScaling({}).updateAutoScalingGroup({
+    AutoScalingGroupName: member.groupName,
+    MinSize: count,
+    DesiredCapacity: count,
+  });
+}
+
+/** Why members are not fenced yet, by member; empty when all are. */
+export async function standing(members: readonly Member[]): Promise<string[]> {
+  const problems = await Promise.all(
+    members.map(async (member) => {
+      const problem = await fencingProblem(member);
+      return problem === undefined ? [] : [`${member.name}: ${problem}`];
+    }),
+  );
+  return problems.flat();
+}
+
+/** Gives members machines again; does not wait for them. */
+export async function release(members: readonly Member[]): Promise<void> {
+  await Promise.all(members.map((member) => setMachines(member, 1)));
+}
+
+/** Terminates members' machines, and waits until their volumes are detached. */
+export async function fenceAll(members: readonly Member[], seconds: number): Promise<void> {
+  await Promise.all(members.map((member) => setMachines(member, 0)));
+  const look = async (): Promise<Look<true>> => {
+    const left = await standing(members);
+    return left.length === 0 ? { done: true } : { still: left.join("; ") };
+  };
+  await untilDone(
+    look,
+    seconds,
+    (still, elapsed) => `not fenced after ${elapsed}: ${still}. Run this again to continue`,
+  );
 }

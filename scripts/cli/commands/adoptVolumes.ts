@@ -12,17 +12,13 @@ import {
   type StateResource,
 } from "../stack/deployment.ts";
 import { clusterOf } from "../aws/fencing.ts";
-import { options } from "../terminal/errors.ts";
 import { useRegionOf } from "../stack/region.ts";
 import { answerOf, SshSession } from "../remote/sshSession.ts";
-import { pulumi, stackFrom, type Stack } from "../stack/outputs.ts";
-import { outputsFromState } from "../stack/stateOutputs.ts";
-
-const usage = `adopt-volumes.ts [--apply]
-A member that lost its data volume creates another one, which Pulumi does not know of. This reads from every member which volume it uses, puts
-that volume into the state in place of the lost one, and refreshes it, so that the next \`pulumi up\` keeps it and does not create a third.
-For a member that does not answer it asks EC2: the member must have only one volume, and a machine must have it attached.
-Without --apply it only prints what it would do.`;
+import { stackFrom, type Stack, clusterName, clustersNamed } from "../stack/outputs.ts";
+import { pulumi, selection } from "../stack/pulumi.ts";
+import { outputsFromState, type ClusterState } from "../stack/stateOutputs.ts";
+import { exitCodes } from "../terminal/output.ts";
+import type { Confirmation } from "../terminal/confirmation.ts";
 
 const statusSchema = z.object({
   volumeId: statusAnswer.shape.volumeId.unwrap().regex(/^vol-[0-9a-f]{8,17}$/),
@@ -43,22 +39,8 @@ export interface Adoption {
   readonly used: string;
 }
 
-/** The clusters of a stack: for each, the part of the state that is inside its component. */
-export function clustersOf(checkpoint: Checkpoint): Checkpoint[] {
-  const resources = resourcesOf(checkpoint);
-  const parents = new Map(resources.map(({ urn, parent }) => [urn, parent]));
-  const isInside = (urn: unknown, cluster: string): boolean =>
-    urn === cluster || (typeof urn === "string" && isInside(parents.get(urn), cluster));
-  return resources
-    .filter(({ type }) => type === "etcd-cluster:index:EtcdCluster")
-    .map((cluster) => ({
-      deployment: { resources: resources.filter(({ urn }) => isInside(urn, cluster.urn)) },
-    }));
-}
-
 /** The differences between one cluster's state and the volumes that its members use. */
-export function adoptions(cluster: Checkpoint, used: ReadonlyMap<string, string>): Adoption[] {
-  const resources = resourcesOf(cluster);
+export function adoptions(resources: ClusterState, used: ReadonlyMap<string, string>): Adoption[] {
   return [...used].flatMap(([member, volumeId]) => {
     const ofMember = (wanted: string) =>
       resources.find(({ type, urn }) => type === wanted && urn.endsWith(`-${member}`));
@@ -123,18 +105,6 @@ function remembering(resource: StateResource, changes: readonly Adoption[]): Sta
     : { ...resource, outputs: { ...resource.outputs, members } };
 }
 
-/** How to reach a cluster's members, from its state alone: a program may have several clusters, or no outputs. */
-function stackOf(cluster: Checkpoint): Stack {
-  // A refresh may have dropped the volumes that name the members.
-  const [members] = resourcesOf(cluster)
-    .map(({ outputs }) => remembered(outputs))
-    .filter(({ length }) => length > 0);
-  return stackFrom({
-    ...outputsFromState(cluster),
-    ...(members === undefined ? {} : { members }),
-  });
-}
-
 /** The volumes of the members that answer; one that does not must not block the others. */
 async function usedVolumes(stack: Stack): Promise<Map<string, string>> {
   const session = new SshSession(stack);
@@ -181,20 +151,13 @@ function onlyVolume(member: string, volumes: readonly Volume[]): string | undefi
   return first?.State === "in-use" && others.length === 0 ? first.VolumeId : undefined;
 }
 
-/** Runs the command `adopt-volumes`; returns its exit code. */
-export async function adopt(): Promise<number> {
-  const { values } = options(usage, {
-    apply: { type: "boolean", default: false },
-    help: { type: "boolean" },
-  } as const);
-  if (values.help === true) {
-    process.stdout.write(`${usage}\n`);
-    return 0;
-  }
+/** Runs the command `state adopt-volumes`; returns its exit code. */
+export async function adopt(confirmation: Confirmation): Promise<number> {
+  const names = new Set<string>();
   const changes: Adoption[] = [];
   let all = true;
-  for (const cluster of clustersOf(await exportState({ secrets: true }))) {
-    const stack = stackOf(cluster);
+  for (const cluster of clustersNamed(await exportState({ secrets: true }), selection().cluster)) {
+    const stack = stackFrom(outputsFromState(cluster));
     useRegionOf(stack.members[0]?.zone ?? "");
     const used = await usedVolumes(stack);
     const volumes = await volumesOf(stack);
@@ -214,6 +177,7 @@ export async function adopt(): Promise<number> {
       const known = lost.length === 0 ? "none" : lost.join(" and ");
       process.stdout.write(`${member} uses ${now}; the state has ${known}\n`);
       changes.push(change);
+      names.add(clusterName(stack));
     }
     all &&= used.size === stack.members.length;
   }
@@ -221,10 +185,7 @@ export async function adopt(): Promise<number> {
     process.stdout.write("there is nothing to adopt\n");
     return all ? 0 : 1;
   }
-  if (!values.apply) {
-    process.stdout.write("nothing was changed; --apply adopts them\n");
-    return 0;
-  }
+  if (!(await confirmation.ask([...names].join(), "adopt them"))) return exitCodes.notConfirmed;
   // Asking the members took time, so the state is exported again before it is changed.
   await importState(adopted(await exportState(), changes));
   const targets = changes.flatMap(({ urn }) => ["--target", urn]);

@@ -3,12 +3,9 @@
 import type { MetricAlarm } from "@aws-sdk/client-cloudwatch";
 import { alarmsOf } from "../aws/alarms.ts";
 import { clusterOf } from "../aws/fencing.ts";
-import { options } from "../terminal/errors.ts";
 import { readStack } from "../stack/outputs.ts";
 import { ago, table } from "../terminal/table.ts";
-
-const usage = `alarms.ts
-Lists the cluster's alarms in CloudWatch, and below them what to do about those that are raised.`;
+import { exitCodes, print, printJson } from "../terminal/output.ts";
 
 /** The table, the raised alarms first, and what to do about them. */
 export function describe(cluster: string, alarms: readonly MetricAlarm[], now: number): string {
@@ -34,12 +31,7 @@ export function describe(cluster: string, alarms: readonly MetricAlarm[], now: n
 }
 
 /** Runs the command `alarms`; returns its exit code. */
-export async function alarms(): Promise<number> {
-  const { values } = options(usage, { help: { type: "boolean" } } as const);
-  if (values.help === true) {
-    process.stdout.write(`${usage}\n`);
-    return 0;
-  }
+export async function alarms(json = false): Promise<number> {
   const cluster = await clusterOf((await readStack()).members);
   const all = await alarmsOf(cluster);
   if (all.length === 0) {
@@ -47,6 +39,15 @@ export async function alarms(): Promise<number> {
       `${cluster} has no alarms: monitoring.enabled is false, or \`pulumi up\` has not finished`,
     );
   }
-  process.stdout.write(`${describe(cluster, all, Date.now())}\n`);
-  return 0;
+  const listed = all.map(
+    ({ AlarmName = "", StateValue, StateUpdatedTimestamp, AlarmDescription }) => ({
+      name: AlarmName.replace(`${cluster}-`, ""),
+      state: StateValue,
+      since: StateUpdatedTimestamp,
+      description: AlarmDescription,
+    }),
+  );
+  if (json) printJson({ cluster, alarms: listed });
+  else print(describe(cluster, all, Date.now()));
+  return listed.some(({ state }) => state === "ALARM") ? exitCodes.unhealthy : exitCodes.ok;
 }

@@ -1,26 +1,12 @@
 /** Takes a backup now. */
 
-import { backupAnswer } from "../../../components/contract/agentAnswers.ts";
-import type { AgentAnswer } from "../../../components/contract/agentApi.ts";
-import { storage } from "../../../components/contract/storage.ts";
+import { reasonPattern } from "../../../components/contract/agentApi.ts";
 import { askAgent } from "../status/members.ts";
-import { options } from "../terminal/errors.ts";
-import { answerOf, SshSession, type RemoteOutcome } from "../remote/sshSession.ts";
+import { UsageError } from "../terminal/errors.ts";
+import { SshSession } from "../remote/sshSession.ts";
 import { memberNamed, readStack, type Stack } from "../stack/outputs.ts";
-
-const usage = `backup.ts [--member m1] [--reason asked] [--json]
-Takes a backup now, on the leader unless a member is named, and prints its key. The backup is verified before and after the upload.`;
-
-/** Seconds for the largest database; the agent's own limit is lower. */
-const timeoutSeconds = 1900;
-
-/** Reads a member's answer, which must be about a backup of its own. */
-export function readBackup(member: string, outcome: RemoteOutcome): AgentAnswer<"backup"> {
-  const taken = answerOf(outcome, backupAnswer);
-  if (typeof taken === "string") throw new Error(`${member}: ${taken}`);
-  if (taken.member === member && taken.key.startsWith(storage.backups(member))) return taken;
-  throw new Error(`${member} reports a backup that is not its own: ${taken.key}`);
-}
+import { exitCodes, print } from "../terminal/output.ts";
+import { takeBackup } from "../remote/agentCalls.ts";
 
 /** The leader, as the members report it. */
 async function leaderOf(session: SshSession, stack: Stack): Promise<string> {
@@ -38,26 +24,25 @@ async function leaderOf(session: SshSession, stack: Stack): Promise<string> {
   return leader;
 }
 
-/** Runs the command `backup`; returns its exit code. */
-export async function backup(): Promise<number> {
-  const { values } = options(usage, {
-    member: { type: "string" },
-    reason: { type: "string", default: "asked" },
-    json: { type: "boolean", default: false },
-    help: { type: "boolean" },
-  } as const);
-  if (values.help === true) {
-    process.stdout.write(`${usage}\n`);
-    return 0;
+/** The options of `backup create`. */
+export interface BackupOptions {
+  readonly member?: string | undefined;
+  readonly reason: string;
+  readonly json?: boolean | undefined;
+}
+
+/** Runs the command `backup create`; returns its exit code. */
+export async function backup({ member, reason, json }: BackupOptions): Promise<number> {
+  if (!reasonPattern.test(reason)) {
+    throw new UsageError(
+      `--reason ${reason}: expected one word of at most 32 letters that begins in lower case, such as beforeUpgrade`,
+    );
   }
   const stack = await readStack();
   const session = new SshSession(stack);
-  const member =
-    values.member === undefined
-      ? await leaderOf(session, stack)
-      : memberNamed(stack, values.member).name;
-  const outcome = await session.agent(member, "backup", { reason: values.reason }, timeoutSeconds);
-  const taken = readBackup(member, outcome);
-  process.stdout.write(values.json ? `${JSON.stringify(taken)}\n` : `${taken.key}\n`);
-  return 0;
+  const name =
+    member === undefined ? await leaderOf(session, stack) : memberNamed(stack, member).name;
+  const taken = await takeBackup(session, name, reason);
+  print(json === true ? JSON.stringify(taken) : taken.key);
+  return exitCodes.ok;
 }

@@ -6,12 +6,10 @@ import { paginateListBuckets, S3 } from "@aws-sdk/client-s3";
 import { identityTags } from "../../../components/contract/tags.ts";
 import { keysOf } from "../stateRepair/find.ts";
 import { taggedThings } from "../aws/inventory.ts";
-import { options, UsageError } from "../terminal/errors.ts";
-
-const usage = `delete-kept.ts --cluster NAME [--region REGION] [--apply]
-Permanently deletes what deletionProtection kept of a destroyed cluster in this account and region: its members' volumes, its bucket with
-every backup, and its key. Without --apply it only lists them. It refuses while anything else of that cluster exists, or another volume
-needs the key. The region defaults to the shell's (AWS_REGION).`;
+import { UsageError } from "../terminal/errors.ts";
+import { exitCodes } from "../terminal/output.ts";
+import type { Confirmation } from "../terminal/confirmation.ts";
+import { progress } from "../terminal/progress.ts";
 
 /** Days until AWS deletes the key; until then `aws kms cancel-key-deletion` restores it. AWS accepts 7 to 30. */
 const keyDays = 7;
@@ -136,22 +134,17 @@ async function deleteKept({ volumes, buckets, aliases, keys }: Kept): Promise<vo
   }
 }
 
-/** Runs the command `delete-kept`; returns its exit code. */
-export async function run(): Promise<number> {
-  const { values } = options(usage, {
-    cluster: { type: "string" },
-    region: { type: "string" },
-    apply: { type: "boolean", default: false },
-    help: { type: "boolean" },
-  } as const);
-  if (values.help === true) {
-    process.stdout.write(`${usage}\n`);
-    return 0;
-  }
-  const { cluster, apply } = values;
-  if (cluster === undefined) throw new UsageError(`--cluster is missing\nusage: ${usage}`);
-  if (values.region !== undefined) process.env["AWS_REGION"] = values.region;
-  const region = await new EC2().config.region();
+/** Runs the command `purge`; returns its exit code. The region defaults to the shell's. */
+export async function purge(
+  cluster: string,
+  inRegion: string | undefined,
+  confirmation: Confirmation,
+): Promise<number> {
+  confirmation.check(cluster);
+  if (inRegion !== undefined) process.env["AWS_REGION"] = inRegion;
+  const region = await new EC2().config.region().catch(() => {
+    throw new UsageError("this shell has no AWS region: name the cluster's with --region");
+  });
   const kept = await keptOf(cluster, region);
   const all = Object.values(kept).flat() as string[];
   if (all.length === 0) {
@@ -159,13 +152,10 @@ export async function run(): Promise<number> {
     return 0;
   }
   process.stdout.write(`${all.join("\n")}\n`);
-  if (!apply) {
-    process.stdout.write(
-      "\nnothing was changed; --apply deletes them, with all data and backups\n",
-    );
-    return 0;
+  if (!(await confirmation.ask(cluster, "delete them, with all data and backups"))) {
+    return exitCodes.notConfirmed;
   }
-  await deleteKept(kept);
+  await progress.during("deleting", async () => deleteKept(kept));
   process.stdout.write(
     `\ndeleted; AWS deletes the key in ${keyDays} days. The name ${cluster} can be used again\n`,
   );

@@ -4,11 +4,8 @@ import { text } from "node:stream/consumers";
 import { STS } from "@aws-sdk/client-sts";
 import { z } from "zod";
 import { denialsIn, describeDenial } from "../../../components/contract/denial.ts";
-import { options } from "../terminal/errors.ts";
-
-const usage = `denied.ts < OUTPUT
-Lists what the account's policies have denied in the output of \`pulumi up\`: each action once, with the statement that is missing or that
-denies it. EC2 encodes that statement; it is decoded if your credentials allow it (sts:DecodeAuthorizationMessage).`;
+import { exitCodes, print, printJson } from "../terminal/output.ts";
+import { readFile } from "node:fs/promises";
 
 const list = <T extends z.ZodType>(item: T) => z.object({ items: z.array(item) });
 const values = list(z.object({ value: z.string() }));
@@ -46,18 +43,19 @@ async function decoded(encoded: string): Promise<string[]> {
   }
 }
 
-/** Runs the command `denied`; returns its exit code. */
-export async function denied(): Promise<number> {
-  const { values: given } = options(usage, { help: { type: "boolean" } } as const);
-  if (given.help === true) {
-    process.stdout.write(`${usage}\n`);
-    return 0;
-  }
-  const found = denialsIn(await text(process.stdin));
-  for (const denial of found) {
+/** Runs the command `explain-denied` on a file, or on standard input; returns its exit code. */
+export async function denied(file?: string, json = false): Promise<number> {
+  const output = file === undefined ? await text(process.stdin) : await readFile(file, "utf8");
+  const denials: string[][] = [];
+  for (const denial of denialsIn(output)) {
     const more = denial.encoded === undefined ? [] : await decoded(denial.encoded);
-    process.stdout.write(`${[describeDenial(denial), ...more].join("\n")}\n`);
+    denials.push([describeDenial(denial), ...more]);
   }
-  if (found.length === 0) process.stdout.write("no policy has denied anything in this output\n");
-  return 0;
+  const listed = denials.map(([description, ...more]) => ({
+    description,
+    statements: more.map((line) => line.trim()),
+  }));
+  if (json) printJson({ denials: listed });
+  else print(denials.flat().join("\n") || "no policy has denied anything in this output");
+  return exitCodes.ok;
 }

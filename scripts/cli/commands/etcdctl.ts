@@ -8,14 +8,11 @@ import {
   volumeMount,
 } from "../../../components/contract/machinePaths.ts";
 import { ports } from "../../../components/contract/ports.ts";
-import { options, splitOwn, UsageError } from "../terminal/errors.ts";
-import { remoteCommand, SshSession } from "../remote/sshSession.ts";
-import { memberNamed, readStack } from "../stack/outputs.ts";
-
-const usage = `etcdctl.ts [--member m1] [--] ETCDCTL-ARGUMENTS
-Runs etcdctl on a member (the first one that can be reached, unless you name one) with that member's agent certificate, against all members
-unless the arguments name endpoints. Input and output are this terminal's, and \`snapshot save FILE\` writes the file here.
-On a terminal, control characters are shown by their numbers; a file or pipe gets them unchanged.`;
+import { UsageError } from "../terminal/errors.ts";
+import { remoteCommand, SshSession, sshFailed } from "../remote/sshSession.ts";
+import { memberNamed, readStack, clientTlsOf, type ClientTls } from "../stack/outputs.ts";
+import { tell } from "../terminal/output.ts";
+import { X509Certificate } from "node:crypto";
 
 /** The arguments before `--`. Those after it are keys and values, whatever they look like. */
 function beforeDashes(args: readonly string[]): readonly string[] {
@@ -73,42 +70,76 @@ export function snapshotCommand(
   return ["flock", "--timeout", "900", lock, "sh", "-c", saving, "sh", volume, ...etcdctl];
 }
 
-/** Runs the command `etcdctl`; returns its exit code. */
-export async function etcdctl(): Promise<number> {
-  const { own, rest } = splitOwn(process.argv.slice(2), ["--member"], ["--help"]);
-  const { values } = options(
-    usage,
-    { member: { type: "string" }, help: { type: "boolean" } } as const,
-    own,
-  );
-  if (values.help === true || rest.length === 0) {
-    process.stdout.write(`${usage}\n`);
-    return values.help === true ? 0 : 2;
+/** The variable that carries the operators' certificate and key to a member. */
+const carrier = "LC_ETCD_CLIENT";
+
+/** Runs etcdctl with the carrier's files in place of the agent's. They are in its memory only, and in no argument. */
+const asOperator = `import base64, json, os, sys
+words, packed = sys.argv[1:], os.environ.pop("${carrier}", None)
+if packed is None:
+    print("this machine's sshd does not accept ${carrier}: using its agent's certificate", file=sys.stderr)
+for word, text in json.loads(base64.urlsafe_b64decode((packed or "e30") + "==")).items():
+    file = os.memfd_create("client", 0)
+    os.write(file, text.encode())
+    words[words.index(word)] = "%s=/proc/self/fd/%d" % (word.split("=")[0], file)
+os.execv(words[0], words)`;
+
+/** The command and its variables, so that etcd's log names the operator. Without a valid certificate of theirs, the agent's is used. */
+export function operatorCommand(
+  etcdctl: readonly string[],
+  tls: ClientTls | undefined,
+): { command: readonly string[]; variables: Record<string, string> } {
+  const [certificate, key] = [`--cert=${pkiFiles.agentCertificate}`, `--key=${pkiFiles.agentKey}`];
+  const isDefault = [certificate, key].every((word) => beforeDashes(etcdctl).includes(word));
+  if (tls === undefined || !isDefault) return { command: etcdctl, variables: {} };
+  if (Date.parse(new X509Certificate(tls.certificate).validTo) < Date.now()) {
+    tell("the operators' certificate has expired, and `pulumi up` renews it: using the agent's");
+    return { command: etcdctl, variables: {} };
   }
+  const files = JSON.stringify({ [certificate]: tls.certificate, [key]: tls.key });
+  return {
+    command: ["python3", "-c", asOperator, ...etcdctl],
+    variables: { [carrier]: Buffer.from(files).toString("base64url") },
+  };
+}
+
+/** Runs the command `etcdctl`, on the first member that can be reached unless one is named; returns etcdctl's exit code. */
+export async function etcdctl(
+  rest: readonly string[],
+  member: string | undefined,
+): Promise<number> {
   // Node has replaced such bytes by U+FFFD, so etcd would get another key or value than was typed.
   const damaged = rest.findIndex((word) => word.includes("\uFFFD"));
   if (damaged >= 0) {
     throw new UsageError(
-      `argument ${damaged + 1} is not UTF-8, or contains U+FFFD: give a binary value on standard input (put KEY < FILE), and use a binary key from a shell on a member (make ssh)`,
+      `argument ${damaged + 1} is not UTF-8, or contains U+FFFD: give a binary value on standard input (put KEY < FILE), and use a binary key from a shell on a member (etcd-cluster ssh)`,
     );
   }
   const stack = await readStack();
   const session = new SshSession(stack);
   const candidates =
-    values.member === undefined
+    member === undefined
       ? stack.members.map(({ name }) => name)
-      : [memberNamed(stack, values.member).name];
-  const host = await session.reachable(candidates);
-  const program = `${etcdFolder(stack.etcdVersion)}/etcdctl`;
+      : [memberNamed(stack, member).name];
+  const program = `${etcdFolder("current")}/etcdctl`;
   const snapshot = snapshotOf(rest);
   if (snapshot === undefined) {
     const args = completed(
       rest,
       stack.members.map(({ address }) => address),
     );
+    const { command, variables } = operatorCommand([program, ...args], clientTlsOf(stack));
     const output = process.stdout.isTTY ? "printable" : "raw";
-    return session.interactive(host, remoteCommand([program, ...args], { root: true }), output);
+    for (const host of candidates) {
+      const remote = remoteCommand(command, { root: true });
+      const code = await session.interactive(host, remote, output, variables);
+      if (code !== sshFailed || session.hasLoggedIn(host)) return code;
+    }
+    throw new Error(
+      `no machine can be reached by SSH (${candidates.join(", ")}); \`etcd-cluster status\` says more`,
+    );
   }
+  const host = await session.reachable(candidates);
   const args = completed(snapshot.rest, [memberNamed(stack, host).address]);
   const command = remoteCommand(snapshotCommand([program, ...args]), { root: true });
   const part = `${snapshot.file}.part`;

@@ -3,14 +3,10 @@
 import type { AgentAnswer } from "../../../components/contract/agentApi.ts";
 import { askBesideEtcd, durationOf } from "../remote/agentCalls.ts";
 import { memberBesideLeader } from "../status/members.ts";
-import { options } from "../terminal/errors.ts";
 import { SshSession } from "../remote/sshSession.ts";
 import { readStack } from "../stack/outputs.ts";
 import { table } from "../terminal/table.ts";
-
-const usage = `history.ts [--prefix /app] [--since 1h] [--values]
-Lists who changed which key when, oldest first, from the log in the bucket (backup.journalSeconds). A member replays that log beside its
-etcd, which gets no load from it. Times are by the leader's clock, accurate to backup.journalSeconds. Users are known if access control is on.`;
+import { print, printJson } from "../terminal/output.ts";
 
 type History = AgentAnswer<"history">;
 
@@ -41,18 +37,16 @@ export function describeCoverage({ missing = [], until }: History): string[] {
   ];
 }
 
+/** The options of `history`. */
+export interface HistoryOptions {
+  readonly prefix: string;
+  readonly since: string;
+  readonly values: boolean;
+  readonly json?: boolean | undefined;
+}
+
 /** Runs the command `history`; returns its exit code. */
-export async function history(): Promise<number> {
-  const { values } = options(usage, {
-    prefix: { type: "string", default: "" },
-    since: { type: "string", default: "1h" },
-    values: { type: "boolean", default: false },
-    help: { type: "boolean" },
-  } as const);
-  if (values.help === true) {
-    process.stdout.write(`${usage}\n`);
-    return 0;
-  }
+export async function history(values: HistoryOptions): Promise<number> {
   const seconds = durationOf(values.since);
   const stack = await readStack();
   const session = new SshSession(stack);
@@ -62,7 +56,8 @@ export async function history(): Promise<number> {
     prefix: values.prefix,
     values: values.values ? "yes" : undefined,
   });
-  process.stdout.write(`${describe(found, values.values)}\n`);
+  if (values.json === true) printJson(found);
+  else print(describe(found, values.values));
   for (const line of describeCoverage(found)) process.stderr.write(`${line}\n`);
   return 0;
 }

@@ -1,11 +1,8 @@
 /** Shows a member's systemd journal. */
 
-import { options, UsageError } from "../terminal/errors.ts";
+import { UsageError } from "../terminal/errors.ts";
 import { remoteCommand, SshSession } from "../remote/sshSession.ts";
 import { memberNamed, readStack } from "../stack/outputs.ts";
-
-const usage = `logs.ts --member m1 [--lines N] [--since WHEN] [--follow]
-Shows a member's journal: etcd, the agent, the volume, the first boot.`;
 
 /** The systemd units in a member's journal. */
 const units = [
@@ -16,24 +13,20 @@ const units = [
   "cloud-final.service",
 ] as const;
 
+/** The options of `logs`. */
+export interface LogOptions {
+  readonly lines: string;
+  readonly since?: string | undefined;
+  readonly follow: boolean;
+}
+
 /** Runs the command `logs`; returns its exit code. */
-export async function logs(): Promise<number> {
-  const { values } = options(usage, {
-    member: { type: "string" },
-    lines: { type: "string", default: "300" },
-    since: { type: "string" },
-    follow: { type: "boolean", default: false },
-    help: { type: "boolean" },
-  } as const);
-  if (values.help === true || values.member === undefined) {
-    process.stdout.write(`${usage}\n`);
-    return values.help === true ? 0 : 2;
-  }
+export async function logs(member: string, values: LogOptions): Promise<number> {
   if (!/^([1-9]\d{0,6}|all)$/.test(values.lines)) {
     throw new UsageError(`--lines ${values.lines} is neither a number nor "all"`);
   }
   const stack = await readStack();
-  const { name } = memberNamed(stack, values.member);
+  const { name } = memberNamed(stack, member);
   const command = [
     // Colours are control characters.
     "env",
@@ -43,7 +36,9 @@ export async function logs(): Promise<number> {
     "--output=short-iso",
     `--lines=${values.lines}`,
     ...units.map((unit) => `--unit=${unit}`),
-    ...(values.since === undefined ? [] : [`--since=${values.since}`]),
+    ...(values.since === undefined
+      ? []
+      : [`--since=${values.since.replace(/^(?=\d+[smhd]$)/, "-")}`]),
     ...(values.follow ? ["--follow"] : []),
   ];
   return new SshSession(stack).interactive(

@@ -1,26 +1,18 @@
 /** Moves all keys from another etcd into this cluster, or the other way. */
 
 import { readFileSync } from "node:fs";
-import { z } from "zod";
-import { ports } from "../../../components/contract/ports.ts";
 import { ChangingLine } from "../terminal/line.ts";
 import { printable } from "../terminal/untrustedText.ts";
-import { options, UsageError } from "../terminal/errors.ts";
+import { UsageError } from "../terminal/errors.ts";
 import { Etcd, type Access } from "../migration/etcd.ts";
 import { factsOf, introduction, blocker } from "../migration/facts.ts";
 import { move, prove, type Report } from "../migration/move.ts";
 import { withSnapshot } from "../migration/snapshot.ts";
 import { SshSession } from "../remote/sshSession.ts";
-import { pulumi, readStack } from "../stack/outputs.ts";
-
-const usage = `move.ts --from URL[,URL] | --from FILE | --to URL[,URL] [--switch] [--revisions-go-back]
-Moves all keys of another etcd into this stack's cluster, or with --to all of this cluster's into another one, while clients keep using the
-old one. The new one has to be empty. It follows the old one until you press Enter, or with --switch until it has caught up; then the old one
-becomes read-only, and you give your clients the new endpoints. Ctrl-C before that leaves the old one as it was; run this again to continue.
-The other etcd has to be reachable from here. It is asked with etcdctl's variables: ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY (files),
-ETCDCTL_USER and ETCDCTL_PASSWORD.
-FILE was written by \`etcdctl snapshot save\`; that needs etcd and etcdutl on this machine.
-For a backup of another cluster of this project, with its revisions: import-backup.ts.`;
+import { readStack, clusterName, mustHaveClientTls, type Stack } from "../stack/outputs.ts";
+import { exitCodes, tell } from "../terminal/output.ts";
+import type { Confirmation } from "../terminal/confirmation.ts";
+import { openEndpoints } from "../remote/tunnel.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -57,28 +49,15 @@ function userOf(environment: Environment): Pick<Access, "auth"> {
   return username === "" ? {} : { auth: { username, password } };
 }
 
-const credentialsSchema = z.object({
-  caCertificate: z.string(),
-  clientCertificate: z.string(),
-  clientKey: z.string(),
-});
-
 /** This stack's cluster, through the bastion. */
-async function ownCluster(): Promise<Access> {
-  const outputs: unknown = JSON.parse(await pulumi("stack", "output", "--json", "--show-secrets"));
-  const { success, data } = credentialsSchema.safeParse(outputs);
-  if (!success) {
-    throw new Error(
-      "the stack's outputs have no client certificate: export caCertificate, clientCertificate and clientKey of the EtcdCluster from your program, and run `pulumi up`",
-    );
-  }
-  const local = await new SshSession(await readStack()).forward(ports.client);
+async function ownCluster(stack: Stack): Promise<Access> {
+  const { ca, certificate, key } = mustHaveClientTls(stack);
   return {
-    endpoints: local.map((port) => `https://localhost:${port}`),
+    endpoints: await openEndpoints(new SshSession(stack), stack),
     credentials: {
-      rootCertificate: Buffer.from(data.caCertificate),
-      certChain: Buffer.from(data.clientCertificate),
-      privateKey: Buffer.from(data.clientKey),
+      rootCertificate: Buffer.from(ca),
+      certChain: Buffer.from(certificate),
+      privateKey: Buffer.from(key),
     },
   };
 }
@@ -103,36 +82,43 @@ function reportOn(line: ChangingLine): Report {
 
 /** Whether Enter was pressed since. */
 function enter(): () => boolean {
-  if (!process.stdin.isTTY) {
-    throw new UsageError("there is no terminal to press Enter in: add --switch");
-  }
   let isPressed = false;
   process.stdin.once("data", () => {
     isPressed = true;
     process.stdin.pause();
   });
-  process.stdin.unref();
+  // A question may have paused it.
+  process.stdin.resume().unref();
   return () => isPressed;
 }
 
-/** Runs the command `move`; returns its exit code. */
-export async function moveAll(): Promise<number> {
-  const { values } = options(usage, {
-    from: { type: "string" },
-    to: { type: "string" },
-    switch: { type: "boolean" },
-    "revisions-go-back": { type: "boolean" },
-    help: { type: "boolean" },
-  } as const);
-  if (values.help === true) {
-    process.stdout.write(`${usage}\n`);
-    return 0;
+/** The options of `migrate in` and `migrate out`. */
+export interface MoveOptions {
+  readonly direction: "in" | "out";
+  /** The other etcd's endpoints, or a snapshot's file. */
+  readonly there: string;
+  readonly switch?: boolean | undefined;
+  readonly revisionsGoBack?: boolean | undefined;
+}
+
+/** Runs the command `migrate`; returns its exit code. */
+export async function moveAll(values: MoveOptions, confirmation: Confirmation): Promise<number> {
+  const { direction, there } = values;
+  const isSnapshot = direction === "in" && !/^https?:/.test(there);
+  const access = isSnapshot ? undefined : accessOf(there, process.env);
+  const waits = !isSnapshot && values.switch !== true;
+  if (waits && !process.stdin.isTTY) {
+    throw new UsageError("there is no terminal to press Enter in: add --switch");
   }
-  const there = values.from ?? values.to;
-  if (there === undefined || (values.from !== undefined && values.to !== undefined)) {
-    throw new UsageError(`one of --from and --to is needed\nusage: ${usage}`);
+  const stack = await readStack();
+  if (direction === "out") {
+    const cluster = clusterName(stack);
+    confirmation.check(cluster);
+    tell(
+      `copies every key of ${cluster} to ${there}; after the switch, ${cluster} accepts no writes`,
+    );
+    if (!(await confirmation.ask(cluster, "move out"))) return exitCodes.notConfirmed;
   }
-  const isSnapshot = values.from !== undefined && !/^https?:/.test(values.from);
   const ended = new AbortController();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.on(signal, () => {
@@ -143,14 +129,14 @@ export async function moveAll(): Promise<number> {
     const line = reportOn(new ChangingLine(process.stderr));
     const both = [
       new Etcd(other, ended.signal),
-      new Etcd(await ownCluster(), ended.signal),
+      new Etcd(await ownCluster(stack), ended.signal),
     ] as const;
-    const [from, to] = values.from === undefined ? [both[1], both[0]] : both;
+    const [from, to] = direction === "out" ? [both[1], both[0]] : both;
     try {
       const facts = await factsOf(from, to);
       line.say(introduction(facts, isSnapshot));
       const problem = blocker(facts);
-      if (problem !== undefined && values["revisions-go-back"] !== true) throw new Error(problem);
+      if (problem !== undefined && values.revisionsGoBack !== true) throw new Error(problem);
       const hint = isWanted() ? "" : ". Press Enter to switch";
       const request = { from, to, isWanted, hint, report: line };
       const moved = await move(request).catch((error: unknown) => {
@@ -166,11 +152,10 @@ export async function moveAll(): Promise<number> {
       for (const each of both) each.close();
     }
   };
-  if (isSnapshot) {
+  if (access === undefined) {
     await withSnapshot(there, userOf(process.env), async (other) => run(other, () => true));
   } else {
-    const other = accessOf(there, process.env);
-    await run(other, values.switch === true ? () => true : enter());
+    await run(access, waits ? enter() : () => true);
   }
   return 0;
 }

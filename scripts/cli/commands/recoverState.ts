@@ -20,18 +20,13 @@ import { backendFolder, brokenSideFiles, removeSideFiles } from "../stateRepair/
 import { finders, input, keysOf, wantedTags, type Search } from "../stateRepair/find.ts";
 import { isMadeByCluster, taggedThings, type Tagged } from "../aws/inventory.ts";
 import { printable } from "../terminal/untrustedText.ts";
-import { options } from "../terminal/errors.ts";
 import { endPlugins, pulumiProcesses } from "../stateRepair/processes.ts";
 import { useRegionOf } from "../stack/region.ts";
 import { removers, type Removal } from "../stateRepair/remove.ts";
-import { pulumi } from "../stack/outputs.ts";
-
-const usage = `recover-state.ts [--dry-run | --apply] [--take-back]
-Cleans up after a \`pulumi up\` that was killed: releases its lock, finds in AWS what it had started to create, and adopts that into the
-state (or deletes it, if it is only an attachment), so that the next \`pulumi up\` creates nothing twice.
---take-back also undoes replacements that the run had started: the state has the old resources again, and the next \`pulumi up\`, with the
-previous settings, deletes the new ones. A resource that was still being created is only named; delete it yourself.
-Without --apply it only prints what it would do. Run it in the shell in which you run \`pulumi up\`; it refuses while Pulumi runs.`;
+import { programFolder, pulumi, selection } from "../stack/pulumi.ts";
+import { exitCodes } from "../terminal/output.ts";
+import type { Confirmation } from "../terminal/confirmation.ts";
+import { basename } from "node:path";
 
 /** Names in AWS may have been chosen by a machine. */
 const say = (line: string): void => {
@@ -144,7 +139,7 @@ function settleBackend(apply: boolean): boolean {
 
 /** Refuses while an engine runs. Ends plugins that outlived theirs, or names them in a dry run. */
 async function settleProcesses(apply: boolean): Promise<void> {
-  const folder = realpathSync(process.cwd());
+  const folder = realpathSync(programFolder());
   const found = pulumiProcesses(folder).filter(({ pid }) => pid !== process.pid);
   const engine = found.find(({ kind }) => kind === "engine");
   if (engine !== undefined) {
@@ -176,22 +171,38 @@ async function unclaimed(
   ];
 }
 
-/** Runs the command `recover-state`; returns its exit code. */
-export async function recover(): Promise<number> {
-  const { values } = options(usage, {
-    apply: { type: "boolean", default: false },
-    "dry-run": { type: "boolean", default: false },
-    "take-back": { type: "boolean", default: false },
-    help: { type: "boolean" },
-  } as const);
-  if (values.help === true) {
-    say(usage);
-    return 0;
+/** Runs the command `state repair`: a dry run, and after the confirmation the repair. Returns its exit code. */
+export async function repairState(takesBack: boolean, confirmation: Confirmation): Promise<number> {
+  const checkpoint = await exportState().catch(() => ({ deployment: {} }));
+  const [known] = await clustersOf(checkpoint);
+  // A run that was killed early leaves no cluster's name.
+  const name = selection().cluster ?? known ?? basename(programFolder());
+  confirmation.check(name);
+  if (confirmation.isInteractive || !confirmation.isPossible) {
+    await recover({ apply: false, takesBack, how: "a confirmation" });
+    say(
+      "the repair also releases the stack's lock: make sure that nobody runs Pulumi on it elsewhere",
+    );
   }
-  const apply = values.apply && !values["dry-run"];
+  if (!(await confirmation.ask(name, "repair the state"))) return exitCodes.notConfirmed;
+  return recover({ apply: true, takesBack, how: "--confirm" });
+}
+
+/** One pass over the state. */
+export interface Pass {
+  /** Without it nothing is changed. */
+  readonly apply: boolean;
+  /** Whether to undo replacements that had started. */
+  readonly takesBack: boolean;
+  /** What makes a dry run real, for its messages. */
+  readonly how: string;
+}
+
+/** Repairs the state, or says what that would do; returns the exit code. */
+export async function recover({ apply, takesBack, how }: Pass): Promise<number> {
   await settleProcesses(apply);
   if (!settleBackend(apply)) {
-    say("the state cannot be read until then; --apply removes it and continues");
+    say(`the state cannot be read until then; ${how} removes it and continues`);
     return 1;
   }
   if (apply) {
@@ -228,7 +239,7 @@ export async function recover(): Promise<number> {
       ...claimed.filter(({ type }) => type === resource.type),
     ]);
     const search = { wanted: resource, tagged, known };
-    const finding = await examine(client, search, inState, taken, values["take-back"]);
+    const finding = await examine(client, search, inState, taken, takesBack);
     if (finding.settlement?.kind === "adopt") {
       const { id } = finding.settlement;
       known.add(id);
@@ -256,22 +267,22 @@ export async function recover(): Promise<number> {
       await pulumi("refresh", "--yes", "--skip-preview", ...targets);
     }
   }
-  await takeBack(apply && values["take-back"]);
+  await takeBack(apply && takesBack, how);
   // The removals still are in `tagged`, which was read before.
   for (const { what } of removals) known.add(what);
   const strangers = await unclaimed(clusters, tagged, known);
   for (const each of strangers) say(`  ${each}: has the cluster's tag, but is not in the state`);
-  return conclude({ apply, adopted, removals, operations, open, strangers });
+  return conclude({ apply, how, adopted, removals, operations, open, strangers });
 }
 
 /** Last, because everything else may have changed the state. */
-async function takeBack(apply: boolean): Promise<void> {
+async function takeBack(apply: boolean, how: string): Promise<void> {
   const checkpoint = await exportState();
   const olds = halfReplaced(checkpoint);
   if (olds.length === 0) return;
   for (const { urn, id = "" } of olds) say(`  ${shortName(urn)}: ${id} was to be replaced`);
   if (!apply) {
-    say(`${olds.length} replacements had started; --apply --take-back undoes them`);
+    say(`${olds.length} replacements had started; ${how} with --take-back undoes them`);
     return;
   }
   await importState(takenBack(checkpoint, olds));
@@ -280,13 +291,14 @@ async function takeBack(apply: boolean): Promise<void> {
 
 function conclude(result: {
   readonly apply: boolean;
+  readonly how: string;
   readonly adopted: readonly string[];
   readonly removals: readonly Removal[];
   readonly operations: readonly unknown[];
   readonly open: readonly Finding[];
   readonly strangers: readonly string[];
 }): number {
-  const { apply, adopted, removals, operations, open, strangers } = result;
+  const { apply, how, adopted, removals, operations, open, strangers } = result;
   const orphans = adopted.length + removals.length + open.length + strangers.length;
   const begun = `${operations.length} operations had started`;
   if (open.length > 0) {
@@ -301,7 +313,7 @@ function conclude(result: {
     );
   } else {
     say(
-      `${begun}: would adopt ${adopted.length} orphans, remove ${removals.length}, leave ${strangers.length} for you to check (--apply does it)`,
+      `${begun}: would adopt ${adopted.length} orphans, remove ${removals.length}, leave ${strangers.length} for you to check (${how} does it)`,
     );
   }
   return 0;

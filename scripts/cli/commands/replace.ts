@@ -3,15 +3,11 @@
 import { replaceAnswer } from "../../../components/contract/agentAnswers.ts";
 import { askToVerify } from "../remote/verification.ts";
 import { askAgent } from "../status/members.ts";
-import { options, secondsOf, UsageError } from "../terminal/errors.ts";
 import { answerOf, SshSession } from "../remote/sshSession.ts";
-import { memberNamed, readStack, type Member } from "../stack/outputs.ts";
+import { memberNamed, readStack, type Member, clusterName } from "../stack/outputs.ts";
 import { untilDone, type Look } from "../terminal/waiting.ts";
-
-const usage = `replace.ts --member m2 [--timeout-seconds 900]
-Replaces a member's machine, if all other members are healthy and there is no alarm and no learner. The old machine hands leadership over,
-stops etcd, detaches the volume and terminates itself. Its group launches another one, which is the same member with the same data. Waits
-until that member is verified.`;
+import { exitCodes, tell } from "../terminal/output.ts";
+import type { Confirmation } from "../terminal/confirmation.ts";
 
 /** Seconds for a turn to be granted or refused. */
 const turnSeconds = 90;
@@ -44,21 +40,19 @@ async function look(session: SshSession, member: Member, old: string): Promise<L
 }
 
 /** Runs the command `replace`; returns its exit code. */
-export async function replace(): Promise<number> {
-  const { values } = options(usage, {
-    member: { type: "string" },
-    "timeout-seconds": { type: "string", default: "900" },
-    help: { type: "boolean" },
-  } as const);
-  if (values.help === true) {
-    process.stdout.write(`${usage}\n`);
-    return 0;
-  }
-  const seconds = secondsOf(values["timeout-seconds"]);
-  if (values.member === undefined) throw new UsageError(`--member is missing\nusage: ${usage}`);
+export async function replace(
+  wanted: string,
+  seconds: number,
+  confirmation: Confirmation,
+): Promise<number> {
   const stack = await readStack();
-  const member = memberNamed(stack, values.member);
+  const member = memberNamed(stack, wanted);
   const { name, groupName } = member;
+  confirmation.check(clusterName(stack));
+  tell(
+    `${name} hands leadership over, stops etcd and terminates its machine; the next machine takes over its volume and address`,
+  );
+  if (!(await confirmation.ask(clusterName(stack), "replace it"))) return exitCodes.notConfirmed;
   const session = new SshSession(stack);
   const old = await askToGo(session, member);
   process.stderr.write(`${name}: ${old} hands over and terminates\n`);
@@ -66,7 +60,7 @@ export async function replace(): Promise<number> {
     () => look(session, member, old),
     seconds,
     (still, past) =>
-      `not verified after ${past}: ${still}. See the activities of its group (${groupName}), and make logs MEMBER=${name}`,
+      `not verified after ${past}: ${still}. See the activities of its group (${groupName}), and \`etcd-cluster logs ${name}\``,
   );
   process.stdout.write(`${name}: verified on ${done} after ${elapsed}\n`);
   return 0;

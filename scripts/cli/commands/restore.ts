@@ -1,173 +1,159 @@
-/** Restores the cluster from a copy of its data, as the next generation. */
+/** Restores the cluster from a copy of its data, as its next generation. */
 
-import { restoreAnswer } from "../../../components/contract/agentAnswers.ts";
-import type { AgentAnswer, AgentOptions } from "../../../components/contract/agentApi.ts";
-import { fencingProblem } from "../aws/fencing.ts";
-import { askBesideEtcd, timeOf } from "../remote/agentCalls.ts";
-import { memberBesideLeader } from "../status/members.ts";
-import { oneLine } from "../terminal/untrustedText.ts";
-import { options, secondsOf, UsageError } from "../terminal/errors.ts";
+import { surveyAnswer } from "../../../components/contract/agentAnswers.ts";
+import { fenceAll, fencingProblem, release } from "../aws/fencing.ts";
+import { planRestore, stepsOf, type Plan, type Surveyed } from "../recovery/plan.ts";
+import { findSource, namesSource, type SourceOptions } from "../recovery/source.ts";
+import { switchGeneration } from "../recovery/switch.ts";
+import { restoreWithoutQuorum } from "../recovery/withoutQuorum.ts";
 import { answerOf, SshSession } from "../remote/sshSession.ts";
-import { memberNamed, readStack, type Stack } from "../stack/outputs.ts";
-import { table } from "../terminal/table.ts";
+import { askToVerify, disagreement } from "../remote/verification.ts";
+import { clusterName, membersNamed, readStack, type Member, type Stack } from "../stack/outputs.ts";
+import { memberBesideLeader } from "../status/members.ts";
+import { byName, type Confirmation } from "../terminal/confirmation.ts";
+import { exitCodes, print, printJson, tell } from "../terminal/output.ts";
 
-const usage = `restore.ts [--copy NAME | --before-revision N | --at TIME] [--fenced m2,m3] [--timeout-seconds 120] [--confirm CLUSTER]
-Restores the cluster, as its next generation, from the newest copy of its data or the one that --copy names. Without --confirm
-and the cluster's name it changes nothing: it prints the copies and what each member has reported.
---before-revision 4711 and --at 2026-12-17T15:03:10Z go back to a moment; that needs backup.journalSeconds. They first print what is lost.
-Every member in the roster must have stopped etcd and reported its data, or be fenced. --fenced names members that cannot
-answer; each must have its group at zero, its machine terminated and its volume detached.`;
-
-/** The agent's answer. */
-export type Answer = AgentAnswer<"restore">;
-
-/** The answer as text. */
-export function describe(answer: Answer): string {
-  const { cluster, generation, phase, epoch, attested, unaccounted, candidates, chosen } = answer;
-  const lines = [`cluster ${cluster}, generation ${generation}, ${phase}, epoch ${epoch}`, ""];
-  if (attested.length > 0) {
-    const rows = attested.map(({ member, data, setAside }) => [
-      member,
-      data === undefined ? "blank" : `${data.term}/${data.index}`,
-      data?.damage ?? (data === undefined ? "-" : "intact"),
-      String(setAside.length),
-    ]);
-    lines.push(table(["MEMBER", "TERM/INDEX", "DATA", "SET ASIDE"], rows), "");
-  }
-  if (candidates.length === 0) lines.push("there is no copy of the data");
-  else {
-    const rows = candidates.map(({ name, rank, damage }) => [
-      name === chosen?.name ? "->" : "",
-      String(rank.generation),
-      String(rank.term),
-      String(rank.index),
-      name,
-      damage ?? "",
-    ]);
-    lines.push(table(["", "GENERATION", "TERM", "INDEX", "COPY", "DAMAGE"], rows));
-  }
-  if (unaccounted.length > 0) {
-    const who = unaccounted.join(", ");
-    lines.push(
-      "",
-      `${who}: ${phase === "open" ? "will have to report its data" : "has not reported its data yet"}; fence a member that cannot answer`,
-    );
-  }
-  return lines.join("\n");
+/** The options of `restore`. */
+export interface RestoreOptions extends SourceOptions {
+  readonly fence?: readonly string[] | undefined;
+  readonly confirm?: string | undefined;
+  readonly json?: boolean | undefined;
+  /** For fencing, and again for the members to come back. */
+  readonly timeoutSeconds: number;
 }
 
-type Moment = AgentAnswer<"moment">;
-
-/** The moment as text. */
-export function describeMoment({ copy, upTo, revision, generation, lost }: Moment): string {
-  const since =
-    lost.since === undefined ? "" : `, the first at ${new Date(lost.since).toISOString()}`;
-  const last = generation + lost.generations;
-  const atLeast = lost.isMore ? "at least " : "";
-  return [
-    `goes back to revision ${revision} of generation ${generation}: ${copy}, and the log after it up to entry ${upTo}`,
-    `lost: ${atLeast}${lost.revisions} revisions, which changed ${atLeast}${lost.keys} keys${since}`,
-    ...(lost.isMore && lost.entries !== undefined
-      ? [
-          `not all of the later log was read: it has ${lost.entries} entries, each one revision at most`,
-        ]
-      : []),
-    ...(lost.generations === 0 ? [] : [`lost: everything since, up to generation ${last}`]),
-  ].join("\n");
+/** One run of the command. */
+interface Run {
+  readonly stack: Stack;
+  readonly session: SshSession;
+  readonly options: RestoreOptions;
 }
 
-/** Turns `--before-revision` and `--at` into options of the agent; undefined without them. */
-export function momentOptions(given: {
-  readonly copy?: string | undefined;
-  readonly "before-revision"?: string | undefined;
-  readonly at?: string | undefined;
-}): AgentOptions<"moment"> | undefined {
-  const { copy, "before-revision": revision, at } = given;
-  if ([copy, revision, at].filter((each) => each !== undefined).length > 1) {
-    throw new UsageError("only one of --copy, --before-revision and --at can be the source");
-  }
-  if (revision !== undefined) {
-    if (!/^[1-9]\d{0,14}$/.test(revision)) {
-      throw new UsageError(`--before-revision ${revision}: expected a revision, such as 4711`);
-    }
-    return { "before-revision": revision };
-  }
-  return at === undefined ? undefined : { at: String(timeOf(at)) };
-}
+/** What an agent of an earlier release answers. */
+const tooOld = "its agent is of an earlier release";
 
-/** Calls the agent on a member; its progress goes to this terminal. */
-async function ask(
-  session: SshSession,
-  host: string,
-  request: AgentOptions<"restore", string | number>,
-  timeoutSeconds: number,
-): Promise<Answer> {
-  const outcome = await session.agent(host, "restore", request, timeoutSeconds);
-  const answer = answerOf(outcome, restoreAnswer);
-  if (typeof answer === "string") throw new Error(`${host}: ${answer}`);
-  for (const line of outcome.stderr.split("\n").filter((each) => each !== "")) {
-    process.stderr.write(`${host}: ${oneLine(line)}\n`);
-  }
-  return answer;
-}
-
-async function fencedMembers(stack: Stack, names: readonly string[]): Promise<void> {
-  for (const name of names) {
-    const problem = await fencingProblem(memberNamed(stack, name));
-    if (problem !== undefined) throw new Error(`${name} is not fenced: ${problem}`);
-  }
+async function surveyOf(session: SshSession, member: Member): Promise<Surveyed> {
+  const { name } = member;
+  const outcome = await session.agent(name, "survey", {}, 45);
+  const survey = outcome.stderr.includes("survey is not a command")
+    ? tooOld
+    : answerOf(outcome, surveyAnswer);
+  const isFenced = typeof survey === "string" && (await fencingProblem(member)) === undefined;
+  return { name, survey, isFenced };
 }
 
 /** Runs the command `restore`; returns its exit code. */
-export async function restore(): Promise<number> {
-  const { values } = options(usage, {
-    copy: { type: "string" },
-    "before-revision": { type: "string" },
-    at: { type: "string" },
-    fenced: { type: "string" },
-    confirm: { type: "string" },
-    "timeout-seconds": { type: "string", default: "120" },
-    help: { type: "boolean" },
-  } as const);
-  if (values.help === true) {
-    process.stdout.write(`${usage}\n`);
-    return 0;
-  }
-  const { fenced, confirm } = values;
-  const seconds = secondsOf(values["timeout-seconds"]);
-  const wanted = momentOptions(values);
-  let source: AgentOptions<"restore", string | number> = { copy: values.copy };
+export async function restore(options: RestoreOptions): Promise<number> {
+  const hasSource = namesSource(options);
   const stack = await readStack();
-  const off = fenced?.split(",") ?? [];
-  await fencedMembers(stack, off);
+  const confirmation = byName(options.confirm);
+  confirmation.check(clusterName(stack));
+  const named = membersNamed(stack, options.fence ?? []).map(({ name }) => name);
   const session = new SshSession(stack);
-  const members = stack.members.filter(({ name }) => !off.includes(name));
-  if (wanted !== undefined) {
-    const asked = await memberBesideLeader(session, members);
-    const moment = await askBesideEtcd(session, asked, "moment", wanted);
-    process.stdout.write(`${describeMoment(moment)}\n`);
-    if (confirm === undefined) {
-      const how = `stop the clients, fence all members but one, and add --confirm ${moment.cluster}`;
-      process.stdout.write(`\nnothing was changed; to restore: ${how}\n`);
-      return 0;
-    }
-    const { copy, upTo, revision } = moment;
-    source = { copy, "up-to": upTo, revision };
+  const members = await Promise.all(stack.members.map(async (each) => surveyOf(session, each)));
+  if (members.some(({ survey }) => survey === tooOld)) return withOlderAgents(members, options);
+  const plan = planRestore(members, named);
+  const run = { stack, session, options };
+  if (!hasSource && plan.isRestoring && options.again !== true) {
+    tell(`generation ${plan.generation} has begun already; waiting for its members`);
+    return finish(run, { ...plan, proposed: [] }, plan.generation);
   }
-  const host = await session.reachable(members.map(({ name }) => name));
-  const common = { ...source, fenced };
-  const before = await ask(session, host, common, 60);
-  process.stdout.write(`${describe(before)}\n`);
-  if (confirm === undefined) {
-    process.stdout.write(`\nnothing was changed; to restore: --confirm ${before.cluster}\n`);
-    return 0;
+  if (!hasSource && plan.hasQuorum) {
+    throw new Error(
+      `${clusterName(stack)} serves, so say what to go back to: --at TIME or --before-revision N (see \`etcd-cluster history\`), --copy KEY (see \`etcd-cluster backup list\`), or --from BUCKET`,
+    );
   }
-  // Only the member that has a copy on its volume can upload it.
-  const holder = before.chosen?.holder ?? host;
-  const requested = { ...common, confirm, "timeout-seconds": seconds };
-  const after = await ask(session, holder, requested, seconds + 1800);
-  process.stdout.write(
-    `\n${describe(after)}\n\ngeneration ${String(after.begun)} is starting; \`make status\` shows its progress\n`,
+  process.once("SIGINT", () => {
+    tell(
+      "\ninterrupted: the members go on as they were, or with the restored data if the switch was made. Run the same command again to continue",
+    );
+    process.exit(130);
+  });
+  return carryOut(run, plan, confirmation);
+}
+
+async function carryOut(run: Run, plan: Plan, confirmation: Confirmation): Promise<number> {
+  const { stack, session, options } = run;
+  const cluster = clusterName(stack);
+  const worker = await memberBesideLeader(session, membersNamed(stack, plan.present));
+  tell(`finding the data, on ${worker}`);
+  const { description, prepare } = await findSource(session, stack, worker, options);
+  const isPrepared = prepare !== undefined && confirmation.isPossible;
+  if (isPrepared) tell("preparing the data; the cluster is not disturbed");
+  const source = isPrepared ? (await prepare()).source : undefined;
+  if (isPrepared && source === undefined) {
+    tell(
+      `generation ${plan.generation} began with this very data, so it is not restored twice; --again discards the writes since`,
+    );
+    return finish(run, { ...plan, proposed: [] }, plan.generation);
+  }
+  const steps = stepsOf(plan).map((each, at) => `  ${at + 1}. ${each}`);
+  (options.json === true ? tell : print)([`${cluster} ${description}`, "", ...steps].join("\n"));
+  if (plan.obstacles.length > 0) throw new Error(plan.obstacles.join("\n"));
+  if (plan.proposed.length > 0 && !confirmation.isInteractive) {
+    tell(
+      `\nnothing was changed; only members that you name are fenced. To restore: --fence ${[...plan.named, ...plan.proposed].join()} --confirm ${cluster}`,
+    );
+    return exitCodes.notConfirmed;
+  }
+  if (!(await confirmation.ask(cluster, "restore"))) return exitCodes.notConfirmed;
+  await fenceAll(
+    membersNamed(stack, [...plan.named, ...plan.proposed, ...plan.fenced]),
+    options.timeoutSeconds,
   );
-  return 0;
+  const request = { cluster, plan, worker, source: source?.sha256, copy: options.copy };
+  const generation = await switchGeneration(session, request);
+  tell(`generation ${generation} has begun; the members restore its data`);
+  return finish(run, plan, generation);
+}
+
+/** Releases the members that this restore has fenced, and verifies all. */
+async function finish(
+  { stack, session, options }: Run,
+  plan: Plan,
+  generation: number,
+): Promise<number> {
+  await release(membersNamed(stack, [...plan.named, ...plan.proposed]));
+  // A verification fails while any member is missing.
+  const verdicts = await Promise.all(
+    (plan.fenced.length > 0 ? [] : stack.members).map(async ({ name }) =>
+      askToVerify(session, name, options.timeoutSeconds),
+    ),
+  );
+  const problems = [
+    ...plan.fenced.map((name) => `${name} stays fenced until \`etcd-cluster unfence ${name}\``),
+    ...verdicts.flatMap((each) => ("failure" in each ? [`${each.member}: ${each.failure}`] : [])),
+    ...[disagreement(verdicts) ?? []].flat(),
+  ];
+  const cluster = clusterName(stack);
+  const verified = problems.length === 0;
+  const result = verified
+    ? `all ${verdicts.length} members verified`
+    : `not verified:\n  ${problems.join("\n  ")}`;
+  if (options.json === true) printJson({ cluster, generation, verified, problems });
+  else print(`${cluster} is restored, as generation ${generation}; ${result}`);
+  return verified ? exitCodes.ok : exitCodes.unhealthy;
+}
+
+async function withOlderAgents(
+  members: readonly Surveyed[],
+  options: RestoreOptions,
+): Promise<number> {
+  const { copy, at, beforeRevision, confirm, from, fence } = options;
+  const rule =
+    "the members' agents are of an earlier release, which restores only without a quorum; `pulumi up` updates them. Until then: `etcd-cluster fence` all members but one, restore, and `etcd-cluster unfence` them";
+  if (from !== undefined || fence !== undefined) {
+    throw new Error(`${rule}. In place of --from, use \`etcd-cluster backup import\` and --copy`);
+  }
+  tell(rule);
+  const fenced =
+    members.flatMap(({ name, isFenced }) => (isFenced ? [name] : [])).join() || undefined;
+  return restoreWithoutQuorum({
+    copy,
+    at,
+    "before-revision": beforeRevision,
+    confirm,
+    fenced,
+    "timeout-seconds": "120",
+  });
 }

@@ -1,13 +1,12 @@
 /** Shows the status of every member. */
 
 import { type MemberRow, notesOn, machineOf, askAgent } from "../status/members.ts";
-import { options } from "../terminal/errors.ts";
 import { SshSession } from "../remote/sshSession.ts";
-import { readStack, type Member } from "../stack/outputs.ts";
+import { readStack, type Member, clusterName, type Stack } from "../stack/outputs.ts";
 import { bytes, table } from "../terminal/table.ts";
-
-const usage = `status.ts [--json]
-Shows one row per member: its machine, what etcd reports there, and what the agent is waiting for.`;
+import { exitCodes, print, printJson, coloured } from "../terminal/output.ts";
+import { conditionOf, isUnreachable, type Examined } from "../status/condition.ts";
+import { detailsOf, glanceAt } from "../status/glance.ts";
 
 /** The table, and the notes below it. */
 export function statusTable(rows: readonly MemberRow[], now = Date.now()): string {
@@ -26,27 +25,46 @@ export function statusTable(rows: readonly MemberRow[], now = Date.now()): strin
   return [table([...header, "HEALTH"], cells), ...notesOn(rows, now)].join("\n");
 }
 
-/** Gets one member's status from its machine. If that does not name its instance, EC2 does. */
-async function ask(session: SshSession, member: Member): Promise<MemberRow> {
+/** Gets one member's status from its machine. If that does not name its instance, AWS does. */
+async function ask(session: SshSession, member: Member): Promise<Examined> {
   const row = await askAgent(session, member);
-  return row.instanceId === null ? { ...row, ...(await machineOf(member.groupName)) } : row;
+  if (row.instanceId !== null) return row;
+  const machine = await machineOf(member.groupName);
+  if (typeof machine.instanceId !== "string" || !isUnreachable(row)) return { ...row, ...machine };
+  const { machineFacts } = await import("../aws/console.ts");
+  const { state, boot } = await machineFacts(machine.instanceId);
+  return { ...row, ...machine, machineState: state, boot };
+}
+
+async function askAll(stack: Stack): Promise<Examined[]> {
+  const session = new SshSession(stack);
+  return Promise.all(stack.members.map((member) => ask(session, member)));
 }
 
 /** Runs the command `status`; returns its exit code. */
-export async function status(): Promise<number> {
-  const { values } = options(usage, {
-    json: { type: "boolean", default: false },
-    help: { type: "boolean" },
-  } as const);
-  if (values.help === true) {
-    process.stdout.write(`${usage}\n`);
-    return 0;
-  }
+export async function status(json: boolean, verbose: boolean): Promise<number> {
   const stack = await readStack();
-  const session = new SshSession(stack);
-  const members = await Promise.all(stack.members.map((member) => ask(session, member)));
-  process.stdout.write(
-    values.json ? `${JSON.stringify({ members }, null, 2)}\n` : `${statusTable(members)}\n`,
+  const members = await askAll(stack);
+  const bucket = members.every(isUnreachable)
+    ? await (await import("../status/bucket.ts")).bucketFacts(stack)
+    : undefined;
+  const cluster = clusterName(stack);
+  const findings = { cluster, bucketName: stack.backupBucket, members, bucket };
+  const glance = glanceAt(findings);
+  const { healthy, summary } = glance;
+  const rows = members.map((row) => ({ ...row, condition: conditionOf(row).words }));
+  if (json) printJson({ cluster, ...glance, members: rows, bucket });
+  else print(`${coloured(summary, healthy)}\n\n${detailsOf(findings, Date.now(), verbose)}`);
+  return healthy ? exitCodes.ok : exitCodes.unhealthy;
+}
+
+/** Prints the members' table of `make status`, or its JSON. */
+export async function plainStatus(json: boolean): Promise<number> {
+  const members = await askAll(await readStack());
+  const boots = members.flatMap(({ name, boot }) =>
+    boot === undefined ? [] : [`${name}: its boot is waiting: ${boot}`],
   );
-  return 0;
+  if (json) printJson({ members });
+  else print([statusTable(members), ...boots].join("\n"));
+  return exitCodes.ok;
 }

@@ -6,7 +6,6 @@ import { alarmsOf } from "../aws/alarms.ts";
 import { machineOf, rowOf } from "../status/members.ts";
 import { clusterOf } from "../aws/fencing.ts";
 import { oneLine } from "../terminal/untrustedText.ts";
-import { options } from "../terminal/errors.ts";
 import { SshSession } from "../remote/sshSession.ts";
 import { readStack, type Member } from "../stack/outputs.ts";
 import {
@@ -19,9 +18,8 @@ import {
   type Seen,
   type Sight,
 } from "../status/screen.ts";
-
-const usage = `watch.ts
-Shows members, alarms, backups and what changes, until Ctrl-C. Without a terminal it prints one line for each change, with its time.`;
+import { coloured } from "../terminal/output.ts";
+import { conditionOf } from "../status/condition.ts";
 
 /** Milliseconds without an answer after which a member counts as silent; its agent takes up to five seconds when etcd hangs. */
 const timeoutMs = 15_000;
@@ -32,13 +30,15 @@ const mostChanges = 200;
 /** One member, which reports for as long as this process lives. Its last line is read once a second, however many it sends. */
 class Follower {
   readonly #member: Member;
+  readonly #verbose: boolean;
   #row: Seen["row"];
   #line: string | undefined;
   #heardAt = Date.now();
   #why: string | undefined;
   #isAsked = true;
 
-  constructor(member: Member) {
+  constructor(member: Member, verbose: boolean) {
+    this.#verbose = verbose;
     this.#member = member;
     this.#row = rowOf(member, { code: 1, stdout: "", stderr: "asked", timedOut: false });
   }
@@ -67,7 +67,9 @@ class Follower {
       const output = isAnswer
         ? { code: 0, stdout: this.#line, stderr: "" }
         : { code: 1, stdout: "", stderr: this.#line };
-      this.#row = lastKnown(this.#row, rowOf(this.#member, { ...output, timedOut: false }));
+      const row = rowOf(this.#member, { ...output, timedOut: false });
+      const health = this.#verbose ? row.health : conditionOf(row).words;
+      this.#row = lastKnown(this.#row, { ...row, health });
       this.#line = undefined;
       this.#isAsked = false;
     }
@@ -105,10 +107,8 @@ class AlarmWatch {
 const screens = { second: "\u001b[?1049h\u001b[?25l", first: "\u001b[?25h\u001b[?1049l" } as const;
 
 /** Overwrites the previous lines. */
-function paint(lines: readonly Line[], isColoured: boolean): void {
-  const shown = lines.map(({ text, isBad }) =>
-    isBad === true && isColoured ? `\u001b[31m${text}\u001b[39m` : text,
-  );
+function paint(lines: readonly Line[]): void {
+  const shown = lines.map(({ text, isBad }) => (isBad === true ? coloured(text, false) : text));
   process.stdout.write(`\u001b[H${shown.join("\u001b[K\r\n")}\u001b[K\u001b[J`);
 }
 
@@ -130,13 +130,12 @@ async function look(
 
 /** Shows everything on the terminal's screen. */
 function onScreen(): Parameters<typeof look>[2] {
-  const isColoured = (process.env["NO_COLOR"] ?? "") === "";
   const since = Date.now();
   let past: Change[] = [];
   process.stdout.write(screens.second);
   return (sight, news, now) => {
     past = [...past, ...news].slice(-mostChanges);
-    paint(screen(sight, { changes: past, since, now }, process.stdout), isColoured);
+    paint(screen(sight, { changes: past, since, now }, process.stdout));
   };
 }
 
@@ -147,18 +146,13 @@ const inLines: Parameters<typeof look>[2] = (_, news) => {
   }
 };
 
-/** Runs the command `watch`; returns its exit code. */
-export async function watch(): Promise<number> {
-  const { values } = options(usage, { help: { type: "boolean" } } as const);
-  if (values.help === true) {
-    process.stdout.write(`${usage}\n`);
-    return 0;
-  }
+/** Runs the command `status --watch`; returns its exit code. `verbose`: etcd's own words for a member's health. */
+export async function watch(verbose: boolean): Promise<number> {
   // Ctrl-C is the normal end, not a failure.
   process.once("SIGINT", () => process.exit(0));
   const stack = await readStack();
   const session = new SshSession(stack);
-  const followers = stack.members.map((member) => new Follower(member));
+  const followers = stack.members.map((member) => new Follower(member, verbose));
   const alarms = new AlarmWatch();
   const isTerminal = process.stdout.isTTY && process.env["TERM"] !== "dumb";
   const leave = (): void => {

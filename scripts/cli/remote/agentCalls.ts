@@ -1,4 +1,4 @@
-/** Runs commands of a member's agent that read the log in the bucket. */
+/** Runs commands of a member's agent that may take long. */
 
 import {
   agentArguments,
@@ -9,7 +9,11 @@ import {
 import { agentProgram, volumeMount } from "../../../components/contract/machinePaths.ts";
 import { oneLine } from "../terminal/untrustedText.ts";
 import { UsageError } from "../terminal/errors.ts";
-import { answerOf, remoteCommand, type SshSession } from "./sshSession.ts";
+import { answerOf, remoteCommand, type SshSession, type RemoteOutcome } from "./sshSession.ts";
+import { z } from "zod";
+import { backupAnswer } from "../../../components/contract/agentAnswers.ts";
+import { storage } from "../../../components/contract/storage.ts";
+import { progress } from "../terminal/progress.ts";
 
 /** Seconds for replaying the log of several hours; the agent's own limit is lower. */
 const timeoutSeconds = 3600;
@@ -27,7 +31,7 @@ const behindEtcd = [
 ].flatMap((property) => ["--property", property]);
 
 /** Runs a command of a member's agent beside etcd, without disturbing etcd. */
-export async function askBesideEtcd<Name extends "history" | "moment" | "import">(
+export async function askBesideEtcd<Name extends "history" | "moment" | "import" | "prepare">(
   session: SshSession,
   member: string,
   name: Name,
@@ -45,7 +49,9 @@ export async function askBesideEtcd<Name extends "history" | "moment" | "import"
       word.replaceAll("$", () => "$$"),
     ),
   ];
-  const outcome = await session.run(member, remoteCommand(command, { root: true }), timeoutSeconds);
+  const outcome = await progress.during(`${member}: ${name}`, async () =>
+    session.run(member, remoteCommand(command, { root: true }), timeoutSeconds),
+  );
   const answer = answerOf<object>(outcome, agentCommands[name].answer);
   if (typeof answer === "string") throw new Error(`${member}: ${answer}`);
   // The messages name damaged and missing parts of the log.
@@ -55,13 +61,39 @@ export async function askBesideEtcd<Name extends "history" | "moment" | "import"
   return answer as AgentAnswer<Name>;
 }
 
-/** Reads a time such as 2026-12-17T15:03:10Z, in milliseconds since 1970. */
+/** Seconds for the largest database; the agent's own limit is lower. */
+const backupSeconds = 1900;
+
+/** Reads a member's answer, which must be about a backup of its own. */
+export function readBackup(member: string, outcome: RemoteOutcome): AgentAnswer<"backup"> {
+  const taken = answerOf(outcome, backupAnswer);
+  if (typeof taken === "string") throw new Error(`${member}: ${taken}`);
+  if (taken.member === member && taken.key.startsWith(storage.backups(member))) return taken;
+  throw new Error(`${member} reports a backup that is not its own: ${taken.key}`);
+}
+
+/** Has a member take a backup. */
+export async function takeBackup(
+  session: SshSession,
+  member: string,
+  reason: string,
+): Promise<AgentAnswer<"backup">> {
+  return readBackup(member, await session.agent(member, "backup", { reason }, backupSeconds));
+}
+
+/** Reads a time with its zone, such as 2026-12-17T15:03:10Z or 2026-12-17 16:03:10+01:00, in milliseconds since 1970. */
 export function timeOf(text: string): number {
-  const time = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,3})?Z$/.test(text) ? Date.parse(text) : NaN;
-  if (Number.isNaN(time)) {
-    throw new UsageError(`--at ${text}: expected a time in UTC, such as 2026-12-17T15:03:10Z`);
+  const iso = text
+    .trim()
+    .toUpperCase()
+    .replace(/ ?UTC$/, "Z")
+    .replace(" ", "T");
+  if (!z.iso.datetime({ offset: true }).safeParse(iso).success) {
+    throw new UsageError(
+      `--at ${text}: expected a time in UTC, such as 2026-12-17T15:03:10Z, or with its offset`,
+    );
   }
-  return time;
+  return Date.parse(iso);
 }
 
 const unitSeconds: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400 };

@@ -3,11 +3,8 @@
  * are removed at the end.
  */
 
-import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { createServer, type AddressInfo } from "node:net";
-import { tmpdir, constants } from "node:os";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa, type Options } from "execa";
@@ -21,6 +18,7 @@ import { agentProgram } from "../../../components/contract/machinePaths.ts";
 import { oneLine, parsed, printable } from "../terminal/untrustedText.ts";
 import { progress } from "../terminal/progress.ts";
 import { memberNamed, type Stack } from "../stack/outputs.ts";
+import { bastion, writeSshFiles } from "./sshFiles.ts";
 
 /** The result of a remote program. Its output is exactly what the machine sent: `answerOf` and `explain` make it safe to show. */
 export interface RemoteOutcome {
@@ -29,9 +27,6 @@ export interface RemoteOutcome {
   readonly stderr: string;
   readonly timedOut: boolean;
 }
-
-/** Name of the bastion as a host in the ssh configuration. */
-export const bastion = "bastion";
 
 /** The exit code of ssh when ssh itself failed. */
 export const sshFailed = 255;
@@ -58,51 +53,6 @@ function wasTurnedAway({ code, stderr }: RemoteOutcome): boolean {
   return code === sshFailed && stderr.includes("kex_exchange_identification");
 }
 
-/** The ssh configuration. Every value in it was checked when the stack was read. */
-export function sshConfig(stack: Stack, folder: string): string {
-  const common = [
-    "Host *",
-    "  User admin",
-    `  IdentityFile ${folder}/key`,
-    "  IdentitiesOnly yes",
-    "  IdentityAgent none",
-    `  UserKnownHostsFile ${folder}/known_hosts`,
-    "  GlobalKnownHostsFile /dev/null",
-    "  StrictHostKeyChecking yes",
-    "  UpdateHostKeys no",
-    "  BatchMode yes",
-    "  ForwardAgent no",
-    "  ConnectTimeout 10",
-    "  ServerAliveInterval 5",
-    "  ServerAliveCountMax 3",
-    "  LogLevel ERROR",
-  ];
-  const { bastionHost, bastionLogin: login } = stack;
-  const ownLogin =
-    login === undefined
-      ? []
-      : [`  User ${login.user}`, `  Port ${login.port}`, `  IdentityFile ${folder}/bastion-key`];
-  const jumpHost =
-    bastionHost === ""
-      ? []
-      : [`Host ${bastion}`, `  HostName ${bastionHost}`, `  HostKeyAlias ${bastion}`, ...ownLogin];
-  const members = stack.members.flatMap(({ name, address }) => [
-    `Host ${name}`,
-    `  HostName ${address}`,
-    `  HostKeyAlias ${name}`,
-    ...(bastionHost === "" ? [] : [`  ProxyJump ${bastion}`]),
-  ]);
-  // ssh uses the first value it finds, so the specific ones come before the common ones.
-  return `${[...jumpHost, ...members, ...common].join("\n")}\n`;
-}
-
-/** The accepted host keys, by the aliases of the configuration. */
-export function knownHosts(stack: Stack): string {
-  const lines = Object.entries(stack.memberHostKeys).map(([name, key]) => `${name} ${key}`);
-  const jumpHost = stack.bastionHost === "" ? [] : [`${bastion} ${stack.bastionHostKey}`];
-  return `${[...jumpHost, ...lines].join("\n")}\n`;
-}
-
 /** An open connection to a cluster's machines. Its folder contains the private key and is removed when the process ends, however it ends. */
 export class SshSession {
   readonly folder: string;
@@ -111,21 +61,12 @@ export class SshSession {
 
   constructor(stack: Stack) {
     this.stack = stack;
-    this.folder = mkdtempSync(join(tmpdir(), "etcd-operator-"));
-    removeAtExit(this.folder);
+    this.folder = writeSshFiles(stack);
     this.config = join(this.folder, "config");
-    const keys = { key: stack.sshPrivateKey, "bastion-key": stack.bastionLogin?.privateKey };
-    for (const [name, key] of Object.entries(keys)) {
-      if (key === undefined) continue;
-      const text = key.endsWith("\n") ? key : `${key}\n`;
-      writeFileSync(join(this.folder, name), text, { mode: 0o600 });
-    }
-    writeFileSync(join(this.folder, "known_hosts"), knownHosts(stack), { mode: 0o600 });
-    writeFileSync(this.config, sshConfig(stack, this.folder), { mode: 0o600 });
   }
 
   /** Arguments of every ssh call. A host must be the bastion or one of the stack's members, even if a machine has named it. */
-  private sshWords(host: string, ...options: readonly string[]): string[] {
+  sshWords(host: string, ...options: readonly string[]): string[] {
     if (host === bastion && this.stack.bastionHost === "") {
       throw new Error("there is no bastion: members are reached directly");
     }
@@ -175,6 +116,29 @@ export class SshSession {
     return explain({ code: exitCode, stdout: "", stderr, timedOut: false });
   }
 
+  /**
+   * Starts a command of the agent that lasts while it gets a line every few seconds, and returns when it has printed its first line. It ends
+   * with the signal, or with this process.
+   */
+  async keep(member: string, args: readonly string[], signal: AbortSignal): Promise<void> {
+    const command = remoteCommand([agentProgram, ...args], { root: true });
+    // Not killed with this process: it has to pass the end of its input on.
+    const options = { reject: false, cleanup: false, detached: true, maxBuffer: longestLine };
+    const child = execa("ssh", [...this.sshWords(member), command], options);
+    const heartbeat = setInterval(() => child.stdin.write("\n"), 4000);
+    const end = (): void => {
+      clearInterval(heartbeat);
+      child.stdin.end();
+    };
+    signal.addEventListener("abort", end);
+    const failure = child.then(({ exitCode = sshFailed, stderr }) => {
+      end();
+      return explain({ code: exitCode, stdout: "", stderr, timedOut: false });
+    });
+    const reason = await Promise.race([once(child.stdout, "data").then(() => undefined), failure]);
+    if (reason !== undefined) throw new Error(`${member}: ${reason}`);
+  }
+
   /** Runs a command on a host, with a time limit, and collects its output. Retries when sshd has too many connections. */
   async run(host: string, command: string, timeoutSeconds: number): Promise<RemoteOutcome> {
     for (let attempt = 1; ; attempt += 1) {
@@ -204,54 +168,38 @@ export class SshSession {
    * Runs a command, or a shell, on a host with this terminal's input and output. Returns its exit code.
    *
    * @param output `printable`: control characters are shown by their numbers; `raw`: byte for byte; or a file in place of the terminal
+   * @param variables for the command's environment; sshd and sudo pass on names that begin with `LC_`
    */
   async interactive(
     host: string,
     command: string | undefined,
     output: "printable" | "raw" | { readonly file: string },
+    variables: Readonly<Record<string, string>> = {},
   ): Promise<number> {
     const isFile = typeof output === "object";
     const isTerminal = process.stdin.isTTY && process.stdout.isTTY && !isFile;
+    const options = [
+      isTerminal ? "-t" : "-T",
+      ...Object.keys(variables).map((name) => `-oSendEnv=${name}`),
+      "-oPermitLocalCommand=yes",
+      `-oLocalCommand=touch "$ETCD_LOGGED_IN"`,
+    ];
     const words = command === undefined ? [] : [command];
-    const result = await execa(
-      "ssh",
-      [...this.sshWords(host, isTerminal ? "-t" : "-T"), ...words],
-      {
-        reject: false,
-        // Otherwise the whole file would also be kept in memory, and cut off at 100 MB.
-        buffer: false,
-        stdin: "inherit",
-        stdout: isFile ? output : output === "raw" ? "inherit" : [shown(isTerminal), "inherit"],
-        stderr: [shown(isTerminal), "inherit"],
-      },
-    );
+    const result = await execa("ssh", [...this.sshWords(host, ...options), ...words], {
+      env: { ...variables, ETCD_LOGGED_IN: join(this.folder, `logged-in-${host}`) },
+      reject: false,
+      // Otherwise the whole file would also be kept in memory, and cut off at 100 MB.
+      buffer: false,
+      stdin: "inherit",
+      stdout: isFile ? output : output === "raw" ? "inherit" : [shown(isTerminal), "inherit"],
+      stderr: [shown(isTerminal), "inherit"],
+    });
     return result.exitCode ?? sshFailed;
   }
 
-  /**
-   * Opens a port for every member on this machine's loopback, through the bastion, for as long as this process runs.
-   * @returns the local ports, in the order of the members
-   */
-  async forward(port: number): Promise<number[]> {
-    await this.reachable([bastion]);
-    const { members } = this.stack;
-    const ports = await freePorts(members.length);
-    const words = members.flatMap(({ address }, at) => [
-      "-L",
-      `127.0.0.1:${ports[at] ?? 0}:${address}:${port}`,
-    ]);
-    const argv = this.sshWords(bastion, "-N", "-o", "ExitOnForwardFailure=yes", ...words);
-    let ssh: ChildProcess | undefined;
-    const start = (): void => {
-      // In a process group of its own, so that Ctrl-C leaves it to this process to end it in order.
-      ssh = spawn("ssh", argv, { stdio: "ignore", detached: true });
-      ssh.unref();
-      // The bastion may be being replaced.
-      ssh.once("exit", () => setTimeout(start, 1000).unref());
-    };
-    start();
-    process.once("exit", () => ssh?.kill());
-    return ports;
+  /** Whether `interactive` has logged in to a host. If not, its command has certainly not run. */
+  hasLoggedIn(host: string): boolean {
+    return existsSync(join(this.folder, `logged-in-${host}`));
   }
 
   /** The first of some hosts that accepts the connection; if none does, the error has every host's reason. */
@@ -264,15 +212,6 @@ export class SshSession {
     }
     throw new Error(`no machine can be reached by SSH:\n  ${answers.join("\n  ")}`);
   }
-}
-
-/** Free ports of loopback. */
-async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
-  await Promise.all(servers.map(async (server) => once(server, "listening")));
-  const ports = servers.map((server) => (server.address() as AddressInfo).port);
-  await Promise.all(servers.map(async (server) => once(server.close(), "close")));
-  return ports;
 }
 
 /** Makes a stream printable. A terminal that ssh has taken over needs a carriage return at the end of each line. */
@@ -309,17 +248,4 @@ export function explain(outcome: RemoteOutcome): string {
   const cause = lines.find((line) => /^Host key verification failed|Permission denied/.test(line));
   const last = (outcome.code === sshFailed ? cause : undefined) ?? lines.at(-1) ?? "";
   return last === "" ? `ended with ${outcome.code}` : oneLine(last);
-}
-
-function removeAtExit(folder: string): void {
-  process.once("exit", () => {
-    rmSync(folder, { recursive: true, force: true });
-  });
-  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
-    process.once(signal, () => {
-      // A script that handles these signals too ends by itself.
-      if (process.listenerCount(signal) > 0) return;
-      process.exit(128 + constants.signals[signal]);
-    });
-  }
 }

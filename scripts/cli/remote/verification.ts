@@ -44,3 +44,11 @@ export async function askToVerify(
     await sleep(1000);
   }
 }
+
+/** Problems that only all verdicts together show. */
+export function disagreement(verdicts: readonly Verdict[]): string | undefined {
+  const ids = new Set(
+    verdicts.flatMap((each) => ("verified" in each ? [each.verified.clusterId] : [])),
+  );
+  return ids.size > 1 ? `members are in different clusters: ${[...ids].join(", ")}` : undefined;
+}

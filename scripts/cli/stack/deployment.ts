@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { z } from "zod";
-import { pulumi } from "./outputs.ts";
+import { pulumi } from "./pulumi.ts";
 
 const resourceSchema = z.looseObject({
   urn: z.string(),

@@ -1,10 +1,18 @@
-/** Reads from the stack's outputs what the operators' scripts need. The values are checked, because they become host names and file contents. */
+/** Reads from the stack what the commands need. The values are checked, because they become host names and file contents. */
 
-import { execa } from "execa";
 import { z } from "zod";
 import { memberName } from "../../../components/contract/memberName.ts";
 import { useRegionOf } from "./region.ts";
-import { outputsFromState } from "./stateOutputs.ts";
+import { exportState, resourcesOf, type Checkpoint } from "./deployment.ts";
+import { selection } from "./pulumi.ts";
+import {
+  clustersOf,
+  nameOf,
+  outputsFromState,
+  revealed,
+  type ClusterState,
+} from "./stateOutputs.ts";
+import { operator } from "../../../components/contract/accessControl.ts";
 
 const sshKey = z
   .string()
@@ -36,7 +44,19 @@ export const stackSchema = z.object({
   members: z.array(memberSchema).min(1),
   memberHostKeys: z.record(z.string(), sshKey),
   sshPrivateKey: z.string().startsWith("-----BEGIN "),
-  etcdVersion: z.string().regex(/^3\.[0-9]+\.[0-9]+$/),
+  // Only some commands need these.
+  backupBucket: z
+    .string()
+    .regex(/^[a-z0-9][a-z0-9.-]{2,62}$/)
+    .optional()
+    .catch(undefined),
+  caCertificate: z.string().optional().catch(undefined),
+  clientCertificate: z.string().optional().catch(undefined),
+  clientKey: z.string().optional().catch(undefined),
+  userCertificates: z
+    .record(z.string(), z.object({ certificate: z.string(), key: z.string() }))
+    .optional()
+    .catch(undefined),
 });
 
 /** A cluster as its stack describes it. Contains the operators' SSH key: never print it as a whole. */
@@ -45,38 +65,94 @@ export type Stack = z.infer<typeof stackSchema>;
 /** A member as its stack describes it. */
 export type Member = z.infer<typeof memberSchema>;
 
-/** Runs Pulumi on the selected stack (PULUMI_STACK or `pulumi stack select`) and returns its output. */
-export async function pulumi(...args: readonly string[]): Promise<string> {
-  const result = await execa("pulumi", [...args, "--non-interactive"], {
-    reject: false,
-    maxBuffer: 512 * 1024 * 1024,
-    stdin: "ignore",
-  });
-  if (result.exitCode !== 0) {
-    if (result.code === "ENOENT") throw new Error("the Pulumi CLI is not on this machine's PATH");
-    const output = result.stderr.trim() === "" ? String(result.shortMessage) : result.stderr.trim();
-    throw new Error(`pulumi ${args[0] ?? ""} ${args[1] ?? ""}: ${output}`);
-  }
-  return result.stdout;
-}
-
-/** Reads the selected stack. From then on, calls to AWS go to its region. */
+/** Reads the selected cluster. From then on, calls to AWS go to its region. */
 export async function readStack(): Promise<Stack> {
-  const stack = await selectedStack();
+  const stack = clusterIn(await exportState({ secrets: true }), selection().cluster);
   useRegionOf(stack.members[0]?.zone ?? "");
   return stack;
 }
 
-/**
- * Before the first successful `pulumi up` there are no outputs, but machines whose logs are needed; then the same
- * facts come from the resources in the state.
- */
-async function selectedStack(): Promise<Stack> {
-  const outputs: unknown = JSON.parse(await pulumi("stack", "output", "--json", "--show-secrets"));
-  const complete = stackSchema.safeParse(outputs);
-  if (complete.success) return complete.data;
-  const exported: unknown = JSON.parse(await pulumi("stack", "export", "--show-secrets"));
-  return stackFrom(outputsFromState(exported));
+/** The cluster's name in AWS, which its members' groups begin with. */
+export function clusterName({ members: [first] }: Pick<Stack, "members">): string {
+  return first?.groupName.slice(0, -`-${first.name}`.length) ?? "";
+}
+
+/** The names that a cluster answers to: its own, if it has members yet, and that of its component. */
+export function namesOf(cluster: ClusterState): string[] {
+  const { data: members } = stackSchema.shape.members.safeParse(
+    outputsFromState(cluster)["members"],
+  );
+  return [...(members ? [clusterName({ members })] : []), ...cluster.slice(0, 1).map(nameOf)];
+}
+
+/** The clusters of a state; with a name, only that one. Throws if there is none of that name. */
+export function clustersNamed(checkpoint: Checkpoint, name: string | undefined): ClusterState[] {
+  const all = clustersOf(checkpoint);
+  if (name === undefined) return all;
+  // One cluster's component may have the name of another cluster.
+  const found =
+    all.find((each) => namesOf(each)[0] === name) ?? all.find((each) => namesOf(each)[1] === name);
+  if (found !== undefined) return [found];
+  throw new Error(`--cluster ${name}: the stack has ${listed(all) || "no cluster"}`);
+}
+
+const listed = (clusters: readonly ClusterState[]): string =>
+  clusters.map((each) => namesOf(each)[0]).join(", ");
+
+/** The named cluster of a state, or its only one, or the one whose `members` the stack exports, which may be another stack's. */
+export function clusterIn(checkpoint: Checkpoint, name: string | undefined): Stack {
+  const all = clustersNamed(checkpoint, name);
+  const [first] = all;
+  if (first !== undefined && all.length === 1) return stackFrom(outputsFromState(first));
+  const root = resourcesOf(checkpoint).find(({ type }) => type === "pulumi:pulumi:Stack");
+  const exported = revealed(root?.outputs ?? {});
+  if (first === undefined) return stackFrom(exported);
+  const { data } = stackSchema.safeParse(exported);
+  if (data !== undefined) return clusterIn(checkpoint, clusterName(data));
+  throw new Error(`the stack has several clusters (${listed(all)}): choose one with --cluster`);
+}
+
+/** Name of the cluster's bucket. */
+export function bucketOf({ backupBucket }: Stack): string {
+  if (backupBucket !== undefined) return backupBucket;
+  throw new Error("the stack has no bucket: run `pulumi up`, or export backupBucket");
+}
+
+/** What a client needs for mutual TLS, PEM. */
+export interface ClientTls {
+  readonly ca: string;
+  readonly certificate: string;
+  readonly key: string;
+}
+
+/** The operators' certificate, or that of a user; undefined if the stack has none. */
+export function clientTlsOf(stack: Stack, user?: string): ClientTls | undefined {
+  const { caCertificate: ca, clientCertificate, clientKey, userCertificates = {} } = stack;
+  const { certificate, key } =
+    user === undefined || user === operator
+      ? { certificate: clientCertificate, key: clientKey }
+      : (new Map(Object.entries(userCertificates)).get(user) ?? {});
+  return ca === undefined || certificate === undefined || key === undefined
+    ? undefined
+    : { ca, certificate, key };
+}
+
+/** The same; throws an error that names the users who have one. */
+export function mustHaveClientTls(stack: Stack, user?: string): ClientTls {
+  const tls = clientTlsOf(stack, user);
+  if (tls !== undefined) return tls;
+  const users = Object.keys(stack.userCertificates ?? {}).join(", ");
+  throw new Error(
+    user === undefined
+      ? "the stack has no client certificate: run `pulumi up`, or export caCertificate, clientCertificate and clientKey"
+      : `--user ${user}: the stack has certificates for ${users || "no user"}; issueClientCertificate() makes one`,
+  );
+}
+
+/** The members that were named, each once; a text may have several, with commas. */
+export function membersNamed(stack: Stack, texts: readonly string[]): Member[] {
+  const names = texts.flatMap((text) => text.trim().split(/\s*,\s*|\s+/));
+  return [...new Set(names.map((name) => memberNamed(stack, name)))];
 }
 
 /** The stack with these outputs; throws an error that names the missing ones. */
@@ -92,7 +168,7 @@ export function stackFrom(outputs: unknown): Stack {
 
 /** The named member; throws an error that lists the members if there is none. */
 export function memberNamed(stack: Stack, name: string): Member {
-  const found = stack.members.find((member) => member.name === name);
+  const found = stack.members.find((member) => member.name === name.toLowerCase());
   if (found === undefined) {
     const names = stack.members.map((member) => member.name).join(", ");
     throw new Error(`there is no member ${name}; the cluster has ${names}`);

@@ -1,122 +1,127 @@
 /**
- * Takes the outputs that the scripts need from the resources in a state, because after a failed `up` there are machines to look at, but no
- * outputs. Resources are found by their component and the ends of their names.
+ * Finds the clusters in a stack's state, and takes what the commands need from each one's own resources. A program need not export anything,
+ * and after a failed `up` there are machines to look at, but no outputs.
  */
 
 import { z } from "zod";
-import { memberNamePattern } from "../../../components/contract/memberName.ts";
+import { memberNames } from "../../../components/contract/storage.ts";
+import { resourcesOf, type Checkpoint, type StateResource } from "./deployment.ts";
 
-const resourceSchema = z.object({
-  urn: z.string(),
-  type: z.string(),
-  id: z.string().optional(),
-  outputs: z.record(z.string(), z.unknown()).optional(),
-});
+/** The resources inside one `EtcdCluster`, which comes first. */
+export type ClusterState = readonly StateResource[];
 
-/** The parts of an exported deployment that are used here. */
-const exportSchema = z.object({
-  deployment: z.object({ resources: z.array(resourceSchema).optional() }),
-});
+/** The clusters of a stack. */
+export function clustersOf(checkpoint: Checkpoint): ClusterState[] {
+  const resources = resourcesOf(checkpoint).filter((each) => each.delete !== true);
+  const parents = new Map(resources.map(({ urn, parent }) => [urn, parent]));
+  const isBelow = (urn: unknown, cluster: string): boolean =>
+    typeof urn === "string" && (parents.get(urn) === cluster || isBelow(parents.get(urn), cluster));
+  return resources
+    .filter(({ type }) => type === "etcd-cluster:index:EtcdCluster")
+    .map((cluster) => [cluster, ...resources.filter(({ urn }) => isBelow(urn, cluster.urn))]);
+}
 
-type Exported = z.infer<typeof resourceSchema>;
+/** A resource's name in its program. */
+export function nameOf({ urn }: StateResource): string {
+  return urn.split("::").slice(3).join("::");
+}
 
-/** A secret in an export made with --show-secrets: its value as JSON. */
+/** A secret in an export made with --show-secrets has its value as JSON. */
 const secretSchema = z.object({ plaintext: z.string() });
 
-function plain(value: unknown): unknown {
+/** A value of the state with its secrets in plain, at any depth. */
+export function revealed(value: unknown): unknown {
+  if (typeof value !== "object" || value === null) return value;
+  if (Array.isArray(value)) return value.map(revealed);
   const secret = secretSchema.safeParse(value);
-  return secret.success ? (JSON.parse(secret.data.plaintext) as unknown) : value;
+  return secret.success
+    ? revealed(JSON.parse(secret.data.plaintext))
+    : Object.fromEntries(Object.entries(value).map(([key, each]) => [key, revealed(each)]));
 }
 
-function nameOf(urn: string): string {
-  return urn.slice(urn.lastIndexOf("::") + 2);
-}
+const output = (resource: StateResource | undefined, key: string): unknown =>
+  revealed(resource?.outputs?.[key] ?? resource?.inputs?.[key]);
 
-/** The outputs that can be found; the caller checks whether they are enough. */
-export function outputsFromState(exported: unknown): Record<string, unknown> {
-  const resources = exportSchema.safeParse(exported).data?.deployment.resources ?? [];
-  const named = (type: string, ending: RegExp): Exported | undefined =>
-    resources.find((each) => each.type === type && ending.test(nameOf(each.urn)));
-  const output = (resource: Exported | undefined, key: string): unknown =>
-    plain(resource?.outputs?.[key]);
+/** Finds a cluster's resource by its type, and by its name after the cluster's. */
+type Find = (type: string, name: string) => StateResource | undefined;
 
-  // By their interfaces, because a refresh drops a lost volume.
-  const cards = resources.filter(
-    (each) => each.type === "aws:ec2/networkInterface:NetworkInterface",
-  );
-  const members = cards.flatMap((card) => {
-    const name = new RegExp(`-(${memberNamePattern})$`).exec(nameOf(card.urn))?.[1];
-    if (name === undefined) return [];
-    const ending = new RegExp(`-${name}$`);
-    const volume = named("aws:ebs/volume:Volume", ending);
-    return [
-      {
-        name,
-        zone: output(volume, "availabilityZone"),
-        address: output(card, "privateIp"),
-        volumeId: volume?.id,
-        groupName: output(named("aws:autoscaling/group:Group", ending), "name"),
-      },
-    ];
-  });
-  const memberHostKeys = members.map(({ name }) => [
-    name,
-    output(
-      named("tls:index/privateKey:PrivateKey", new RegExp(`-${name}-ssh-host$`)),
-      "publicKeyOpenssh",
-    ),
-  ]);
-  const wait = new RegExp(`-${memberNamePattern}-wait$`);
-  const address = named("aws:ec2/eip:Eip", /-bastion$/);
-  const bastion =
-    address !== undefined
-      ? {
-          bastionHost: output(address, "publicIp"),
-          bastionHostKey: output(
-            named("tls:index/privateKey:PrivateKey", /-bastion-ssh-host$/),
-            "publicKeyOpenssh",
-          ),
-        }
-      : named("command:local:Command", wait) === undefined
-        ? otherBastion(output(named("command:remote:Command", wait), "connection"))
-        : { bastionHost: "", bastionHostKey: "" };
+const privateKey = "tls:index/privateKey:PrivateKey";
+
+/** A cluster's values, under the names that the checkout's program exports. The caller checks whether they are enough. */
+export function outputsFromState(cluster: ClusterState): Record<string, unknown> {
+  const base = cluster[0] === undefined ? "" : nameOf(cluster[0]);
+  const find: Find = (type, name) =>
+    cluster.find((each) => each.type === type && nameOf(each) === `${base}-${name}`);
+  const members = memberNames.flatMap((name) => memberOf(name, cluster, find));
+  const hostKey = (owner: string): unknown =>
+    output(find(privateKey, `${owner}-ssh-host`), "publicKeyOpenssh");
+  const { operator, ...consumers } = certificatesOf(cluster, `${base}-tls-`, find);
+  const address = find("aws:ec2/eip:Eip", "bastion");
   return {
-    ...bastion,
-    members: members
-      .filter((member) => Object.values(member).every((value) => value !== undefined))
-      .sort((a, b) => Number(a.name.slice(1)) - Number(b.name.slice(1))),
-    memberHostKeys: Object.fromEntries(memberHostKeys) as Record<string, unknown>,
-    // The key of commands, not tls:… -tls-operator, which is a client certificate's.
-    sshPrivateKey: output(
-      resources.find(
-        ({ type, urn }) =>
-          type === "tls:index/privateKey:PrivateKey" &&
-          /-operator$/.test(nameOf(urn)) &&
-          !/-tls-operator$/.test(nameOf(urn)),
-      ),
-      "privateKeyOpenssh",
+    ...(address === undefined
+      ? otherBastion(find)
+      : { bastionHost: output(address, "publicIp"), bastionHostKey: hostKey("bastion") }),
+    members,
+    memberHostKeys: Object.fromEntries(members.map(({ name }) => [name, hostKey(name)])),
+    sshPrivateKey: output(find(privateKey, "operator"), "privateKeyOpenssh"),
+    backupBucket: find("aws:s3/bucket:Bucket", "backup")?.id,
+    caCertificate: output(find("etcd-cluster:index:TlsAuthority", "tls"), "caBundlePem"),
+    clientCertificate: operator?.certificate,
+    clientKey: operator?.key,
+    userCertificates: Object.fromEntries(
+      Object.entries(consumers).map(([name, pair]) => [name.slice("consumer-".length), pair]),
     ),
-    etcdVersion: versionIn(resources),
   };
 }
 
-/** A bastion that the cluster did not create, from a command that went through it. */
-function otherBastion(connection: unknown): Record<string, unknown> {
+const rememberedSchema = z.array(
+  z.object({ name: z.string(), zone: z.string(), volumeId: z.string() }),
+);
+
+/** Nothing for a member that has no machine's group yet. */
+function memberOf(name: string, cluster: ClusterState, find: Find): { name: string }[] {
+  const volume = find("aws:ebs/volume:Volume", name);
+  // A refresh drops a lost volume, but the components remember it.
+  const remembered = cluster
+    .flatMap(({ outputs }) => rememberedSchema.safeParse(outputs?.["members"]).data ?? [])
+    .find((each) => each.name === name);
+  const member = {
+    name,
+    zone: output(volume, "availabilityZone") ?? remembered?.zone,
+    address: output(find("aws:ec2/networkInterface:NetworkInterface", name), "privateIp"),
+    volumeId: volume?.id ?? remembered?.volumeId,
+    groupName: output(find("aws:autoscaling/group:Group", name), "name"),
+  };
+  return Object.values(member).includes(undefined) ? [] : [member];
+}
+
+/** No bastion, or one that the cluster did not create: the first command to a member shows which. */
+function otherBastion(find: Find): Record<string, unknown> {
+  if (find("command:local:Command", "m1-wait") !== undefined) {
+    return { bastionHost: "", bastionHostKey: "" };
+  }
+  const connection = output(find("command:remote:Command", "m1-wait"), "connection");
   const { host, hostKey, ...bastionLogin } = Object(connection) as Record<string, unknown>;
   return host === undefined ? {} : { bastionHost: host, bastionHostKey: hostKey, bastionLogin };
 }
 
-/** etcd's version, from any member's desired state. */
-function versionIn(resources: readonly Exported[]): string | undefined {
-  const configSchema = z.object({
-    artifacts: z.object({ etcd: z.object({ version: z.string() }) }),
+/** The clients' certificates, each followed by its authority's, as `operator` and `consumer-<name>`. */
+function certificatesOf(
+  cluster: ClusterState,
+  prefix: string,
+  find: Find,
+): Record<string, { certificate: string; key: unknown }> {
+  const entries = cluster.flatMap((each) => {
+    const name = nameOf(each).slice(prefix.length);
+    const isClient = /^(operator(@\d+)?$|consumer-)/.test(name);
+    if (each.type !== "tls:index/locallySignedCert:LocallySignedCert" || !isClient) return [];
+    const chain = z
+      .array(z.string())
+      .safeParse([output(each, "certPem"), output(each, "caCertPem")]);
+    const key = output(find(privateKey, `tls-${name}`), "privateKeyPemPkcs8");
+    // After a rotation the name ends with the authority's number.
+    const owner = name.replace(/@\d+$/, "");
+    return chain.success ? [[owner, { certificate: chain.data.join(""), key }] as const] : [];
   });
-  for (const { type, urn, outputs } of resources) {
-    if (type !== "aws:s3/bucketObjectv2:BucketObjectv2" || !urn.endsWith("-config")) continue;
-    const content = plain(outputs?.["content"]);
-    if (typeof content !== "string") continue;
-    const parsed = configSchema.safeParse(JSON.parse(content));
-    if (parsed.success) return parsed.data.artifacts.etcd.version;
-  }
-  return undefined;
+  return Object.fromEntries(entries);
 }

@@ -1,5 +1,6 @@
 /** Finds and ends processes that a killed Pulumi has left behind. */
 
+import { execFileSync, spawnSync } from "node:child_process";
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { basename } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -35,6 +36,30 @@ export function variable(environment: string, name: string): string | undefined 
  * the same backend as this process.
  */
 export function pulumiProcesses(folder: string): PulumiProcess[] {
+  return process.platform === "linux" ? fromProc(folder) : fromPs(folder);
+}
+
+/** Without /proc, as on macOS. Another process's backend cannot be seen there, so every process in the folder counts. */
+export function fromPs(folder: string): PulumiProcess[] {
+  const listing = execFileSync("ps", ["-A", "-ww", "-o", "pid=,args="], {
+    encoding: "utf8",
+    maxBuffer: 2 ** 26,
+  });
+  return listing.split("\n").flatMap((line): PulumiProcess[] => {
+    const [pid = "", ...argv] = line.trim().split(/\s+/);
+    const kind = kindOf(argv);
+    if (kind === undefined) return [];
+    const { stdout, error } = spawnSync("lsof", ["-a", "-p", pid, "-d", "cwd", "-Fn"], {
+      encoding: "utf8",
+    });
+    if (error !== undefined)
+      throw new Error(`lsof is needed to see where Pulumi runs: ${error.message}`);
+    const isHere = stdout.split("\n").includes(`n${folder}`);
+    return isHere ? [{ pid: Number(pid), kind, command: argv.slice(0, 3).join(" ") }] : [];
+  });
+}
+
+function fromProc(folder: string): PulumiProcess[] {
   const pids = readdirSync("/proc").filter((name) => /^\d+$/.test(name));
   return pids.flatMap((name): PulumiProcess[] => {
     try {

@@ -125,7 +125,9 @@ export function whyNoMachine(
 }
 
 /** For a machine that does not answer: the instance that the member's group has now, or why there is none. Empty if AWS cannot be reached. */
-export async function machineOf(groupName: string): Promise<Partial<MemberRow>> {
+export async function machineOf(
+  groupName: string,
+): Promise<Partial<MemberRow> & { isFenced?: true }> {
   try {
     const sdk = await import("@aws-sdk/client-auto-scaling");
     const client = new sdk.AutoScaling({ maxAttempts: 1 });
@@ -135,6 +137,7 @@ export async function machineOf(groupName: string): Promise<Partial<MemberRow>> 
       limit,
     );
     if (group === undefined) return {};
+    if (group.DesiredCapacity === 0) return { health: "no machine: fenced", isFenced: true };
     const instanceId = group.Instances?.[0]?.InstanceId;
     if (instanceId !== undefined) return { instanceId };
     const { Activities = [] } = await client.send(

@@ -5,7 +5,7 @@ import { printable } from "./untrustedText.ts";
 
 /**
  * Runs a script: its return value is the exit code, and a failure is one line on stderr, without a stack trace.
- * @param whenUnread what to do when its output is closed; by default that is not a failure, as in `make logs | head`
+ * @param whenUnread what to do when its output is closed; by default that is not a failure, as in `etcd-cluster logs | head`
  */
 export async function main(
   name: string,

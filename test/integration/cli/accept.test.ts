@@ -17,7 +17,8 @@ import { run, type Manner } from "../../../scripts/accept/steps/children.ts";
 import type { Context } from "../../../scripts/accept/steps/context.ts";
 import { startOf, thisProcess } from "../../../scripts/accept/steps/process.ts";
 import { namedIn, removeStrays } from "../../../scripts/accept/steps/search.ts";
-import { project, Stack } from "../../../scripts/accept/steps/stack.ts";
+import { Stack } from "../../../scripts/accept/steps/stack.ts";
+import { repository as project } from "../../../lab/toolchain/engine.ts";
 import { firstSettings } from "../../../scripts/accept/settings.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-accept-"));

@@ -2,7 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { adopted, adoptions, clustersOf } from "../../../scripts/cli/commands/adoptVolumes.ts";
+import { adopted, adoptions } from "../../../scripts/cli/commands/adoptVolumes.ts";
+import { resourcesOf } from "../../../scripts/cli/stack/deployment.ts";
+import { clustersOf } from "../../../scripts/cli/stack/stateOutputs.ts";
 
 test("only a volume that a member uses instead of the state's one is adopted, and nothing else changes", () => {
   const volume = (member: string, id: string) => ({
@@ -21,7 +23,7 @@ test("only a volume that a member uses instead of the state's one is adopted, an
     ["m1", "vol-00000001"],
     ["m2", "vol-0000000f"],
   ]);
-  const changes = adoptions(checkpoint, used);
+  const changes = adoptions(resourcesOf(checkpoint), used);
   assert.deepEqual(
     changes.map(({ member, lost, used: now }) => [member, lost, now]),
     [["m2", ["vol-00000002"], "vol-0000000f"]],
@@ -64,7 +66,7 @@ test("a volume that a refresh has dropped comes back, and what the next run comp
     ["m2", "vol-0000000f"],
   ]);
   const urn = of(volume, "etcd-m2");
-  const changes = adoptions(before, used);
+  const changes = adoptions(resourcesOf(before), used);
   assert.deepEqual(changes, [{ member: "m2", urn, lost: ["vol-00000002"], used: "vol-0000000f" }]);
   const after = adopted(before, changes);
   assert.deepEqual(after.deployment.resources, [
@@ -73,7 +75,7 @@ test("a volume that a refresh has dropped comes back, and what the next run comp
     first,
     { urn, type: volume, custom: true, id: "vol-0000000f", ...owner },
   ]);
-  assert.deepEqual(adoptions(after, used), []);
+  assert.deepEqual(adoptions(resourcesOf(after), used), []);
 });
 
 test("of two clusters in a stack, each has its own members and volumes", () => {
@@ -98,7 +100,7 @@ test("of two clusters in a stack, each has its own members and volumes", () => {
   const both = { deployment: { resources: [stack, ...one, ...two] } };
   const [first, second, ...more] = clustersOf(both);
   assert.ok(first && second);
-  assert.deepEqual([first.deployment.resources, second.deployment.resources], [one, two]);
+  assert.deepEqual([first, second], [one, two]);
   assert.deepEqual(more, []);
   const changes = adoptions(second, new Map([["m1", "vol-0000000f"]]));
   assert.deepEqual(adopted(both, changes).deployment.resources, [
@@ -126,8 +128,8 @@ test("a volume that Pulumi created after the last complete run is not replaced b
     },
   };
   // The member still says the lost one.
-  assert.deepEqual(adoptions(cluster, new Map([["m1", "vol-00000001"]])), []);
+  assert.deepEqual(adoptions(resourcesOf(cluster), new Map([["m1", "vol-00000001"]])), []);
   // And then it has taken up the new one: what is remembered follows.
-  const [change] = adoptions(cluster, new Map([["m1", "vol-00000002"]]));
+  const [change] = adoptions(resourcesOf(cluster), new Map([["m1", "vol-00000002"]]));
   assert.deepEqual(change?.lost, ["vol-00000001"]);
 });

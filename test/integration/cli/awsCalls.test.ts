@@ -9,7 +9,7 @@ import { AutoScaling } from "@aws-sdk/client-auto-scaling";
 import { main } from "../../../scripts/cli/terminal/errors.ts";
 import { useRegionOf } from "../../../scripts/cli/stack/region.ts";
 import { readStack } from "../../../scripts/cli/stack/outputs.ts";
-import { outputs } from "../../support/operatorStack.ts";
+import { exporting, outputs } from "../../support/operatorStack.ts";
 
 test("calls that AWS throttles are repeated for seconds, not for one", async () => {
   let attempts = 0;
@@ -27,7 +27,7 @@ test("calls to AWS go to the stack's region, whatever the shell says", async (t)
     rmSync(bin, { recursive: true });
     Object.assign(process.env, { PATH, AWS_REGION });
   });
-  writeFileSync(join(bin, "outputs"), JSON.stringify(outputs));
+  writeFileSync(join(bin, "outputs"), JSON.stringify(exporting(outputs)));
   writeFileSync(join(bin, "pulumi"), `#!/bin/sh\nexec cat ${bin}/outputs`, { mode: 0o755 });
   Object.assign(process.env, { PATH: `${bin}:${PATH}`, AWS_REGION: "us-east-1" });
   await readStack();

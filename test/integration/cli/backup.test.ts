@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { readBackup } from "../../../scripts/cli/commands/backup.ts";
+import { readBackup } from "../../../scripts/cli/remote/agentCalls.ts";
 import { outcome } from "./outcomes.ts";
 
 describe("backup", () => {

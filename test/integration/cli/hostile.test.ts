@@ -17,7 +17,7 @@ import { execa } from "execa";
 import type { Context } from "../../../scripts/accept/steps/context.ts";
 import { loseMachine } from "../../../scripts/accept/steps/machines.ts";
 import type { Checkpoint } from "../../../scripts/cli/stack/deployment.ts";
-import { exported, outputs } from "../../support/operatorStack.ts";
+import { clusterResources } from "../../support/operatorStack.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-hostile-"));
 const file = (name: string): string => join(folder, name);
@@ -33,14 +33,12 @@ const programs = {
   cat '${folder}'/"$1".stderr >&2
   exec cat '${folder}'/"$1".stdout`,
   pulumi: `case "$2" in
-    output) exec cat '${folder}/outputs' ;;
     export) exec cat '${folder}/state' ;;
     import) exec cp "$4" '${folder}/imported' ;;
   esac`,
 };
 
-const cluster = { urn: "urn:x::etcd", type: "etcd-cluster:index:EtcdCluster" };
-const inside = exported.deployment.resources.map((each) => ({ ...each, parent: cluster.urn }));
+const [cluster, ...inside] = clusterResources();
 const state = { deployment: { resources: [cluster, ...inside] } };
 
 /** What AWS has: the members' groups, and one volume in the cluster, which is m1's. */
@@ -67,7 +65,6 @@ before(async () => {
   for (const [name, text] of Object.entries(programs)) {
     writeFileSync(file(name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
   }
-  writeFileSync(file("outputs"), JSON.stringify(outputs));
   writeFileSync(file("state"), JSON.stringify(state));
   aws.listen(0, "127.95.0.1");
   await once(aws, "listening");
@@ -151,8 +148,8 @@ test("status: a member has one row, and control characters are not printed", asy
   says("m2", { name: "m2", role: "follower", health: `ill\nm1${" ".repeat(200)}\u2800${paint}` });
   const { stdout } = await operator("status");
   assert.deepEqual(stdout.split("\n").slice(1), [
-    "m1      eu-central-1a  10.42.0.10  -        leader    -        -     -         healthy",
-    `m2      eu-central-1b  10.42.1.10  -        follower  -        -     -         ill m1 \\u{2800}${painted.replace("m1", " m1")}`,
+    "m1      eu-central-1a  10.42.0.11  -        leader    -        -     -         healthy",
+    `m2      eu-central-1a  10.42.0.10  -        follower  -        -     -         ill m1 \\u{2800}${painted.replace("m1", " m1")}`,
     "",
   ]);
 });

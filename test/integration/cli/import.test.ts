@@ -7,11 +7,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { defaultEtcd, ensureEtcd, etcdPrograms } from "../../../lab/toolchain/artifacts.ts";
+import type { RecordFacts } from "../../../scripts/cli/aws/backups.ts";
+import { mustBeIdle, type MemberState } from "../../../scripts/cli/commands/importBackup.ts";
 import {
+  chooseImport,
   copyObjects,
-  decide,
-  type ImportFacts,
-} from "../../../scripts/cli/commands/importBackup.ts";
+  mustBeAnother,
+} from "../../../scripts/cli/recovery/otherCluster.ts";
 import { bundled, type Recovered } from "../../support/agent/agentLibrary.ts";
 import { called } from "../../support/agent/agentMachine.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
@@ -27,6 +29,21 @@ const rest = (term: number, index: number, text: string): string =>
 
 const older = `backups/m1/g000002-${rest(9, 50, "older")}`;
 const newest = `backups/m3/g000003-${rest(2, 40, "newest")}`;
+
+interface ImportFacts {
+  readonly uid: string;
+  readonly other: RecordFacts;
+  readonly own: RecordFacts;
+  readonly keys: readonly string[];
+  readonly key: string | undefined;
+  readonly members: readonly MemberState[];
+}
+
+function decide({ uid, other, own, keys, key, members }: ImportFacts) {
+  mustBeAnother(own, other, uid);
+  mustBeIdle(own, members);
+  return chooseImport(other, keys, key);
+}
 
 const facts: ImportFacts = {
   uid: theirs,
@@ -71,12 +88,12 @@ describe("what is imported", () => {
     [
       "its own",
       { uid: theirs, own: { ...facts.own, clusterUid: theirs } },
-      /is this cluster:.*restore\.ts --copy/,
+      /is this cluster:.*etcd-cluster restore --copy/,
     ],
     [
       "into a cluster that has begun anew before",
       { own: { ...facts.own, generation: 2 } },
-      /at generation 2, from a new source.*create one/,
+      /at generation 2, from a new source.*restore --from/,
     ],
     [
       "into a cluster that has begun with something",

@@ -12,7 +12,7 @@ import { defaultEtcd } from "../../../lab/toolchain/artifacts.ts";
 import { testAuthority, type Pem } from "../../support/agent/agentSupport.ts";
 import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
 import { programsOf } from "../../support/etcd/etcdPrograms.ts";
-import { outputs } from "../../support/operatorStack.ts";
+import { exporting, outputs } from "../../support/operatorStack.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-move-command-"));
 const script = fileURLToPath(new URL("../../../scripts/operator/move.ts", import.meta.url));
@@ -86,7 +86,7 @@ before(async () => {
     clientCertificate: client.certificate,
     clientKey: client.key,
   };
-  file("bin/pulumi", `#!/bin/sh\ncat ${file("outputs.json", JSON.stringify(stack))}\n`);
+  file("bin/pulumi", `#!/bin/sh\ncat ${file("outputs.json", JSON.stringify(exporting(stack)))}\n`);
   file("bin/ssh", ssh);
   for (const name of ["pulumi", "ssh"]) chmodSync(join(bin, name), 0o755);
   environment = {

@@ -1,28 +1,93 @@
-/** Tests reading a stack. */
+/** Tests finding a cluster in a stack's state. */
 
 import assert from "node:assert/strict";
-import { describe, test } from "node:test";
-import { stackSchema } from "../../../scripts/cli/stack/outputs.ts";
-import { outputsFromState } from "../../../scripts/cli/stack/stateOutputs.ts";
-import { exported, hostKey, outputs } from "../../support/operatorStack.ts";
+import { test } from "node:test";
+import { clusterIn, clusterName, clientTlsOf } from "../../../scripts/cli/stack/outputs.ts";
+import { clusterResources, exporting, hostKey, outputs } from "../../support/operatorStack.ts";
 
-describe("a stack without outputs", () => {
-  test("the same facts come from its resources", () => {
-    const derived = stackSchema.parse(outputsFromState(exported));
-    assert.deepEqual(
-      derived.members.map(({ name, volumeId }) => [name, volumeId]),
-      [
-        ["m1", "vol-01"],
-        ["m2", "vol-00"],
-      ],
-    );
-    assert.equal(derived.bastionHost, "203.0.113.7");
-    assert.equal(derived.bastionHostKey, hostKey("bastion"));
-    assert.equal(derived.sshPrivateKey, outputs.sshPrivateKey);
-    assert.equal(derived.etcdVersion, "3.6.17");
+const stateOf = (...resources: { urn: string; type: string }[]) => ({ deployment: { resources } });
+
+const [one, two] = [clusterResources("etcd", "dev", 42), clusterResources("dev", "shop", 43)];
+
+test("a program need not export anything", () => {
+  const stack = clusterIn(stateOf(...one), undefined);
+  assert.deepEqual(
+    stack.members.map(({ name, volumeId }) => [name, volumeId]),
+    [
+      ["m1", "vol-01"],
+      ["m2", "vol-00"],
+    ],
+  );
+  assert.equal(stack.bastionHost, "203.0.113.7");
+  assert.equal(stack.bastionHostKey, hostKey("bastion"));
+  assert.equal(stack.sshPrivateKey, outputs.sshPrivateKey);
+});
+
+test("an empty state has no cluster", () => {
+  assert.throws(() => clusterIn({ deployment: {} }, undefined), /has no cluster yet/);
+  assert.throws(
+    () => clusterIn({ deployment: {} }, "dev"),
+    /^Error: --cluster dev: the stack has no cluster$/,
+  );
+});
+
+test("of two clusters, one is chosen by its name, or else by its component's, and has only its own resources", () => {
+  const both = stateOf(...one, ...two);
+  const seen = (name: string) => {
+    const { bastionHost, members } = clusterIn(both, name);
+    return [bastionHost, ...members.map(({ groupName, address }) => `${groupName} ${address}`)];
+  };
+  assert.deepEqual(seen("shop"), ["203.0.113.8", "shop-m1 10.43.0.11", "shop-m2 10.43.0.10"]);
+  assert.deepEqual(seen("dev"), ["203.0.113.7", "dev-m1 10.42.0.11", "dev-m2 10.42.0.10"]);
+  assert.deepEqual(seen("etcd"), seen("dev"));
+  assert.throws(
+    () => clusterIn(both, undefined),
+    /several clusters \(dev, shop\): choose one with --cluster/,
+  );
+  assert.throws(() => clusterIn(both, "other"), /--cluster other: the stack has dev, shop/);
+});
+
+test("of two clusters, the one that the stack exports is the default", () => {
+  const members = outputs.members.map((each) => ({ ...each, groupName: `shop-${each.name}` }));
+  const { resources } = exporting({ ...outputs, members }).deployment;
+  assert.equal(clusterName(clusterIn(stateOf(...resources, ...one, ...two), undefined)), "shop");
+});
+
+test("the user's own resources are not taken for the cluster's, whatever their names", () => {
+  const type = "aws:ec2/eip:Eip";
+  const addresses = ["company-bastion", "etcd-bastion"].map((name) => ({
+    urn: `urn:pulumi:dev::x::${type}::${name}`,
+    type,
+    outputs: { publicIp: "198.51.100.1" },
+  }));
+  assert.equal(clusterIn(stateOf(...addresses, ...one), undefined).bastionHost, "203.0.113.7");
+});
+
+test("clients' certificates come with their authority's, also after a rotation", () => {
+  const inside = (type: string, name: string, values: object) => ({
+    urn: `urn:pulumi:dev::x::${type}::etcd-tls${name}`,
+    type,
+    parent: one[0]?.urn,
+    outputs: values,
   });
-  test("an empty state is not enough", () => {
-    assert.equal(stackSchema.safeParse(outputsFromState({ deployment: {} })).success, false);
-    assert.equal(stackSchema.safeParse(outputsFromState({})).success, false);
+  const issued = (name: string) => [
+    inside("tls:index/privateKey:PrivateKey", name, {
+      privateKeyPemPkcs8: { plaintext: JSON.stringify(`key${name}`) },
+    }),
+    inside("tls:index/locallySignedCert:LocallySignedCert", name, {
+      certPem: `leaf${name} `,
+      caCertPem: "ca",
+    }),
+  ];
+  const authority = inside("etcd-cluster:index:TlsAuthority", "", { caBundlePem: "bundle" });
+  const all = ["-operator@2", "-consumer-a-operator@2", "-m1-agent@2"].flatMap(issued);
+  const stack = clusterIn(stateOf(...one, authority, ...all), undefined);
+  assert.deepEqual(clientTlsOf(stack), {
+    ca: "bundle",
+    certificate: "leaf-operator@2 ca",
+    key: "key-operator@2",
   });
+  assert.equal(clientTlsOf(stack, "a-operator")?.key, "key-consumer-a-operator@2");
+  assert.deepEqual(Object.keys(stack.userCertificates ?? {}), ["a-operator"]);
+  assert.equal(clientTlsOf(stack, "constructor"), undefined);
 });

@@ -2,9 +2,8 @@
 
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { verdict } from "../../../scripts/cli/remote/verification.ts";
+import { verdict, disagreement } from "../../../scripts/cli/remote/verification.ts";
 import { explain } from "../../../scripts/cli/remote/sshSession.ts";
-import { disagreement } from "../../../scripts/cli/commands/verify.ts";
 import { outcome } from "./outcomes.ts";
 
 describe("verify", () => {

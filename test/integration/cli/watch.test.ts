@@ -15,7 +15,7 @@ import {
   type Seen,
   type Sight,
 } from "../../../scripts/cli/status/screen.ts";
-import { outputs } from "../../support/operatorStack.ts";
+import { exporting, outputs } from "../../support/operatorStack.ts";
 
 const minute = 60_000;
 const now = Date.UTC(2026, 11, 22, 10, 3, 12);
@@ -245,7 +245,7 @@ describe("watch.ts", () => {
     for (const [name, text] of Object.entries(programs)) {
       writeFileSync(file(name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
     }
-    writeFileSync(file("outputs"), JSON.stringify(outputs));
+    writeFileSync(file("outputs"), JSON.stringify(exporting(outputs)));
     const health = "\u001b[2J\u009b7m healthy\u202e";
     writeFileSync(file("m1"), `${JSON.stringify(said("m1", { health }))}\n`);
   });

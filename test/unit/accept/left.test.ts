@@ -18,7 +18,7 @@ test("commands that always work first, then names, then what has to be deleted l
     "aws --region eu-west-1 ec2 terminate-instances --instance-ids i-01",
     "in AWS's console: vpc vpc-01",
     "in AWS's console: Role accept-01-m1",
-    "node_modules/.bin/node scripts/operator/delete-kept.ts --cluster accept-01 --region eu-west-1 --apply",
+    "etcd-cluster purge accept-01 --region eu-west-1 --confirm accept-01",
   ]);
   expect(remedies([], "accept-01", "eu-west-1")).toEqual([]);
 });

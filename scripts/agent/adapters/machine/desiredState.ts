@@ -143,6 +143,12 @@ export async function approvedState(machine: Machine): Promise<Desired> {
   return follows ? { ...desired, follows } : desired;
 }
 
+/** The desired state that this machine last read as approved. That needs no bucket, whose client takes half a second to load. */
+export async function lastApproved(machine: Machine): Promise<Desired> {
+  const sha256 = (await readIfThere(paths.approved))?.trim();
+  return sha256 === undefined ? approvedState(machine) : desiredState(machine, sha256);
+}
+
 /** Moves the pointer to another desired state: from now on every machine of this member boots with that. */
 export async function approve(machine: Machine, desired: Desired): Promise<void> {
   const { sha256 } = desired;

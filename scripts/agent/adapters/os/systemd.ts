@@ -125,10 +125,20 @@ export async function restartEtcd(): Promise<void> {
   await must("systemctl", ["restart", "etcd.service"], { timeoutSeconds: 120 });
 }
 
-/** Removes the permit and stops etcd. Returns when the process is gone; throws when that is not certain. */
-export async function stopEtcd(): Promise<void> {
+/**
+ * Removes the permit and stops etcd. Returns when the process is gone; throws when that is not certain.
+ *
+ * @param graceMs after this time it is killed, which loses nothing that it has acknowledged
+ */
+export async function stopEtcd(graceMs = 60_000): Promise<void> {
   await rm(paths.permit, { force: true });
-  await must("systemctl", ["stop", "etcd.service"], { timeoutSeconds: 60 });
+  const kill = ["kill", "--signal=KILL", "--kill-whom=main", "etcd.service"];
+  const timer = setTimeout(() => void run("systemctl", kill).catch(() => undefined), graceMs);
+  try {
+    await must("systemctl", ["stop", "etcd.service"], { timeoutSeconds: 60 });
+  } finally {
+    clearTimeout(timer);
+  }
   const { state, pid } = await etcdService();
   if ((state !== "inactive" && state !== "failed") || pid !== 0) {
     throw new Error(`etcd was stopped, but systemd reports it as ${state}, process ${pid}`);

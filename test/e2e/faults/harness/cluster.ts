@@ -45,6 +45,13 @@ export const faultsStack: TestStack = {
   keep: process.env["FAULT_KEEP"] === "1",
 };
 
+/** The dev stack under another name: no timer is shortened. */
+export const defaultsStack: TestStack = {
+  name: `faultsdefaults${process.env["ETCD_LAB_NAME"] ?? ""}`,
+  settings: { "etcd-cluster:clusterName": "etcd-defaults" },
+  keep: faultsStack.keep,
+};
+
 /** Where the config of a tests' stack is. */
 export function configFile({ name }: TestStack): string {
   return join(repository, `Pulumi.${name}.yaml`);

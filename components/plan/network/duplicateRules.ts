@@ -1,0 +1,44 @@
+/** Finds planned security group rules that exist already, outside Pulumi. */
+
+import type { Problem } from "../../contract/problems.ts";
+import type { FirewallRule, GroupName } from "./firewall.ts";
+
+/** A rule as AWS describes it. */
+export interface ExistingRule {
+  readonly securityGroupRuleId: string;
+  readonly securityGroupId: string;
+  readonly isEgress: boolean;
+  readonly ipProtocol: string;
+  readonly fromPort: number;
+  readonly toPort: number;
+  readonly cidrIpv4: string;
+}
+
+/** A problem for every existing rule that admits a configured block in the same way as a planned one. */
+export function duplicateProblems(
+  planned: readonly FirewallRule[],
+  groupIds: Readonly<Record<GroupName, string>>,
+  existing: readonly ExistingRule[],
+  region: string,
+): Problem[] {
+  return planned.flatMap(({ group, direction, port, peer, description }) =>
+    existing
+      .filter(
+        (rule) =>
+          direction === "ingress" &&
+          peer.kind === "cidr" &&
+          !rule.isEgress &&
+          rule.securityGroupId === groupIds[group] &&
+          rule.ipProtocol === "tcp" &&
+          rule.fromPort === port &&
+          rule.toPort === port &&
+          rule.cidrIpv4 === peer.cidr,
+      )
+      .map(({ securityGroupId, securityGroupRuleId, cidrIpv4 }) => ({
+        path: description === "clients" ? "clientCidrs" : "adminCidrs",
+        value: cidrIpv4,
+        rule: `the security group ${securityGroupId} has the same rule already, added by hand, and AWS refuses a second one`,
+        remedy: `remove it, and run \`pulumi up\` right afterwards: aws ec2 revoke-security-group-ingress --region ${region} --group-id ${securityGroupId} --security-group-rule-ids ${securityGroupRuleId}`,
+      })),
+  );
+}

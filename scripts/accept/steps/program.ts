@@ -1,0 +1,25 @@
+/** Provides the Pulumi program that an acceptance run builds its cluster with. */
+
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { checkout, packageFolder } from "../../cli/terminal/installation.ts";
+
+/**
+ * The folder of the program: the checkout, or a folder in the user's project that runs the same program from the package. It stays, because
+ * the stack files in it tell `--clean` what a killed run has left.
+ */
+export function acceptanceProgram(project: string): string {
+  if (checkout !== undefined) return checkout;
+  const folder = join(project, ".etcd-cluster-accept");
+  const program = join(packageFolder, "dist", "stackProgram.js");
+  const files = {
+    "Pulumi.yaml":
+      "name: etcd-cluster\nruntime:\n  name: nodejs\n  options:\n    typescript: false\n",
+    "package.json": '{ "private": true, "main": "index.js" }\n',
+    "index.js": `module.exports = require(${JSON.stringify(program)});\n`,
+    ".gitignore": "*\n",
+  };
+  mkdirSync(folder, { recursive: true });
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
+  return folder;
+}

@@ -1,0 +1,78 @@
+/** What the definitions of all commands have in common. */
+
+import { InvalidArgumentError, Option, type Command } from "commander";
+import type { Selection } from "../cli/stack/pulumi.ts";
+
+/** The texts of a command. */
+export interface Texts {
+  /** One line, for the list of commands. */
+  readonly summary: string;
+  readonly description: string;
+  /** Without the program's name. */
+  readonly examples: readonly string[];
+}
+
+/** The examples of each command, for the reference page. */
+export const examplesOf = new WeakMap<Command, readonly string[]>();
+
+/** Adds a command that needs no cluster. `name` may be followed by its arguments. */
+export function define(parent: Command, name: string, texts: Texts): Command {
+  const examples = texts.examples.map((example) => `etcd-cluster ${example}`);
+  const command = parent.command(name).summary(texts.summary).description(texts.description);
+  examplesOf.set(command, examples);
+  const title = examples.length === 1 ? "Example" : "Examples";
+  return command.addHelpText("after", `\n${title}:\n  ${examples.join("\n  ")}`);
+}
+
+/** The heading of the options that choose the cluster. */
+export const selectionHeading = "Which cluster:";
+
+/** Adds the options that choose the cluster. */
+export function withSelection(command: Command): Command {
+  const options = [
+    new Option("-s, --stack <name>", "the Pulumi stack (default: the selected one)"),
+    new Option("-C, --cwd <folder>", "the folder of the Pulumi program (default: the current one)"),
+    new Option("--cluster <name>", "the cluster, if the stack has several"),
+  ];
+  for (const option of options) command.addOption(option.helpGroup(selectionHeading));
+  return command;
+}
+
+/** Adds a command that works on the selected cluster. */
+export function defineOnCluster(parent: Command, name: string, texts: Texts): Command {
+  return withSelection(define(parent, name, texts)).hook("preAction", async (command) => {
+    const { select } = await import("../cli/stack/pulumi.ts");
+    select(command.optsWithGlobals<Selection>());
+  });
+}
+
+/** Makes an action of a function that returns an exit code. */
+export function exits<Args extends unknown[]>(
+  run: (...args: Args) => Promise<number>,
+): (...args: Args) => Promise<void> {
+  return async (...args) => {
+    process.exitCode = await run(...args);
+  };
+}
+
+/** `--json` */
+export const json = (): Option => new Option("--json", "print the result as JSON");
+
+/** `--confirm` */
+export const confirm = (): Option =>
+  new Option("--confirm <cluster>", "the cluster's name, in place of the question");
+
+/** `--timeout-seconds` */
+export function timeout(what: string, seconds: number): Option {
+  return new Option("--timeout-seconds <n>", what).default(seconds).argParser((text) => {
+    if (/^[1-9]\d{0,3}$/.test(text)) return Number(text);
+    throw new InvalidArgumentError("Expected a whole number from 1 to 9999.");
+  });
+}
+
+/** The options that many commands have. */
+export interface Common {
+  readonly json?: true;
+  readonly confirm?: string;
+  readonly timeoutSeconds: number;
+}

@@ -1,0 +1,46 @@
+/** The commands that reach etcd and the machines. */
+
+import type { Command } from "commander";
+import { defineOnCluster, exits } from "../define.ts";
+
+/** Adds `etcdctl`, `connect` and `ssh`. */
+export function addAccess(program: Command): void {
+  defineOnCluster(program, "etcdctl <arguments...>", {
+    summary: "run etcdctl on a member; nothing to install",
+    description:
+      "Runs a member's etcdctl as the user operator, against all members unless the arguments name endpoints. Input and output are this terminal's, and `snapshot save FILE` writes the file here. On a terminal, control characters are shown by their numbers; a file or pipe gets them unchanged.",
+    examples: ["etcdctl -- get --prefix /app", "etcdctl -- snapshot save copy.db"],
+  })
+    .option("--member <member>", "where to run it (default: the first that can be reached)")
+    .passThroughOptions()
+    .action(
+      exits(async (args: string[], options: { member?: string }) =>
+        (await import("../../cli/commands/etcdctl.ts")).etcdctl(args, options.member),
+      ),
+    );
+
+  defineOnCluster(program, "connect [command...]", {
+    summary: "a shell or a program here, with a tunnel to the cluster",
+    description:
+      "Opens a tunnel to every member through the bastion, and runs your shell, or a program, with ETCDCTL_ENDPOINTS, ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY set. The keys lie in a private folder that is removed afterwards.",
+    examples: ["connect", "connect --user app -- etcdctl get /app/config"],
+  })
+    .option("--user <name>", "take the certificate that the program has issued for this user")
+    .passThroughOptions()
+    .action(
+      exits(async (command: string[], options: { user?: string }) =>
+        (await import("../../cli/commands/connect.ts")).connect(command, options.user),
+      ),
+    );
+
+  defineOnCluster(program, "ssh <member> [command...]", {
+    summary: "a shell on a member's machine, or on the bastion",
+    description:
+      "Opens a shell on a member's machine, or on the bastion, or runs one command there. No remote shell interprets the arguments. Host keys are pinned.",
+    examples: ["ssh m1", "ssh bastion", "ssh m2 -- df -h /var/lib/etcd"],
+  }).action(
+    exits(async (member: string, command: string[]) =>
+      (await import("../../cli/commands/ssh.ts")).ssh(member, command),
+    ),
+  );
+}

@@ -1,0 +1,147 @@
+/** The commands about the data: its history, its backups, and moving it. */
+
+import type { Command } from "commander";
+import type { BackupOptions } from "../../cli/commands/backup.ts";
+import type { HistoryOptions } from "../../cli/commands/history.ts";
+import type { ImportOptions } from "../../cli/commands/importBackup.ts";
+import type { MoveOptions } from "../../cli/commands/move.ts";
+import type { RestoreOptions } from "../../cli/commands/restore.ts";
+import { byName } from "../../cli/terminal/confirmation.ts";
+import { confirm, define, defineOnCluster, exits, json, timeout, type Common } from "../define.ts";
+
+/** Adds `history`, `restore`, `backup` and `migrate`. */
+export function addData(program: Command): void {
+  defineOnCluster(program, "history", {
+    summary: "who changed which key when",
+    description:
+      "Lists changes of keys, oldest first, from the log archive. A member replays the log beside its etcd. Times are by the leader's clock, accurate to backup.journalSeconds. Users are known if access control is on.",
+    examples: ["history --prefix /app --since 2h"],
+  })
+    .option("--prefix <prefix>", "only keys that begin with this", "")
+    .option("--since <duration>", "such as 90s, 15m, 1h or 2d", "1h")
+    .option("--values", "also the values", false)
+    .addOption(json())
+    .action(
+      exits(async (options: HistoryOptions) =>
+        (await import("../../cli/commands/history.ts")).history(options),
+      ),
+    );
+
+  defineOnCluster(program, "restore", {
+    summary: "take the whole cluster back, or bring it back",
+    description:
+      "Prepares the data while the cluster still serves, says what will be lost, asks, takes a backup if it can, switches and verifies. No machine is replaced, unless its member cannot answer and you agree to fence it. Without a source it restores the newest copy, and only if there is no quorum. After Ctrl-C, run it again.",
+    examples: [
+      "restore --at 2026-12-17T15:03:10Z",
+      "restore --before-revision 4711 --confirm etcd-prod",
+      "restore --from etcd-old-123456789012-eu-central-1",
+      "restore --fence m2,m3",
+    ],
+  })
+    .option("--at <time>", "go back to this time, in UTC or with its offset")
+    .option("--before-revision <n>", "go back to just before this revision")
+    .option("--copy <name>", "a key of `backup list`, a member, or <member>/set-aside-…")
+    .option("--from <bucket>", "take another cluster's data, from its bucket or that bucket's copy")
+    .option(
+      "--fence <members...>",
+      "terminate these machines first, and launch new ones afterwards",
+    )
+    .option("--again", "restore even if the running generation began with this very data")
+    .addOption(confirm())
+    .addOption(timeout("how long to wait for fencing, and for the members", 900))
+    .addOption(json())
+    .action(
+      exits(async (options: RestoreOptions) =>
+        (await import("../../cli/commands/restore.ts")).restore(options),
+      ),
+    );
+
+  addBackup(
+    define(program, "backup", {
+      summary: "create, list or import backups",
+      description: "Backups are taken on a schedule, and tested by restoring them.",
+      examples: ["backup list"],
+    }),
+  );
+  addMigrate(
+    define(program, "migrate", {
+      summary: "move all keys in from another etcd, or out to one",
+      description: "Moves all keys while clients keep using the old etcd.",
+      examples: ["migrate in https://10.0.0.4:2379"],
+    }),
+  );
+}
+
+function addBackup(parent: Command): void {
+  defineOnCluster(parent, "create", {
+    summary: "take a backup now",
+    description: "Takes a backup, verifies it before and after the upload, and prints its key.",
+    examples: ["backup create --reason beforeUpgrade"],
+  })
+    .option("--member <member>", "where to take it (default: on the leader)")
+    .option("--reason <word>", "stored with the backup", "asked")
+    .addOption(json())
+    .action(
+      exits(async (options: BackupOptions) =>
+        (await import("../../cli/commands/backup.ts")).backup(options),
+      ),
+    );
+
+  defineOnCluster(parent, "list", {
+    summary: "the backups, newest first",
+    description: "Lists the backups in the bucket, newest first. Needs no SSH.",
+    examples: ["backup list"],
+  })
+    .option("--from <bucket>", "another cluster's bucket")
+    .addOption(json())
+    .action(
+      exits(async (options: Common & { from?: string }) => {
+        const { listBackups } = await import("../../cli/commands/listBackups.ts");
+        return listBackups(options.from, options.json === true);
+      }),
+    );
+
+  defineOnCluster(parent, "import", {
+    summary: "make a backup of this cluster from another cluster's bucket",
+    description:
+      "Makes a backup of this cluster from another one's newest data, and prints its key. This cluster must be new, and enough members fenced that it has no quorum. `restore --from` does all of it in one step, on any cluster.",
+    examples: ["backup import --from etcd-old-123456789012-eu-central-1"],
+  })
+    .requiredOption("--from <bucket>", "the other cluster's bucket, which is only read")
+    .option("--key <key>", "one of its backups (default: the newest, and the log after it)")
+    .addOption(confirm())
+    .action(
+      exits(async (options: Common & ImportOptions) => {
+        const { importBackup } = await import("../../cli/commands/importBackup.ts");
+        return importBackup(options, byName(options.confirm));
+      }),
+    );
+}
+
+function addMigrate(parent: Command): void {
+  const how =
+    "It follows the old one until you press Enter; then the old one becomes read-only, and you give your clients the new endpoints. Ctrl-C before that leaves the old one as it was; run it again to continue. The other etcd has to be reachable from here, and is asked with ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY, ETCDCTL_USER and ETCDCTL_PASSWORD.";
+  const commands = {
+    in: defineOnCluster(parent, "in <endpoints-or-file>", {
+      summary: "from a running etcd, or from a snapshot",
+      description: `Moves all keys of another etcd into this cluster, which has to be empty. ${how} A file of \`etcdctl snapshot save\` needs etcd and etcdutl on this machine.`,
+      examples: ["migrate in https://10.0.0.4:2379", "migrate in snapshot.db"],
+    }),
+    out: defineOnCluster(parent, "out <endpoints>", {
+      summary: "to another etcd",
+      description: `Moves all keys of this cluster into another etcd, which has to be empty. ${how}`,
+      examples: ["migrate out https://10.0.0.4:2379"],
+    }).addOption(confirm()),
+  };
+  for (const direction of ["in", "out"] as const) {
+    commands[direction]
+      .option("--switch", "switch as soon as the copy has caught up, without Enter")
+      .option("--revisions-go-back", "move Kubernetes' keys although their revisions become lower")
+      .action(
+        exits(async (there: string, options: Common & Pick<MoveOptions, "switch">) => {
+          const { moveAll } = await import("../../cli/commands/move.ts");
+          return moveAll({ ...options, direction, there }, byName(options.confirm));
+        }),
+      );
+  }
+}

@@ -1,0 +1,66 @@
+/** The commands that show how the cluster is. */
+
+import { Option, type Command } from "commander";
+import type { LogOptions } from "../../cli/commands/logs.ts";
+import { defineOnCluster, exits, json, timeout, type Common } from "../define.ts";
+
+/** Adds `status`, `verify`, `alarms` and `logs`. */
+export function addLooking(program: Command): void {
+  defineOnCluster(program, "status", {
+    summary: "is all well, and if not, what to do next",
+    description:
+      "Says in one sentence whether the cluster is well, shows each member, and for anything wrong names the next command. Without SSH it shows what EC2 and the bucket know.",
+    examples: ["status", "status --watch --stack prod"],
+  })
+    .addOption(new Option("-w, --watch", "stay open and show every change").conflicts("json"))
+    .option("-v, --verbose", "also etcd's own errors, ids and the backups' keys")
+    .addOption(json())
+    .action(
+      exits(async (options: Common & { watch?: true; verbose?: true }) => {
+        const verbose = options.verbose === true;
+        return options.watch === true
+          ? (await import("../../cli/commands/watch.ts")).watch(verbose)
+          : (await import("../../cli/commands/status.ts")).status(options.json === true, verbose);
+      }),
+    );
+
+  defineOnCluster(program, "verify", {
+    summary: "check every member, with a read and a write",
+    description:
+      "Checks every member at once: member list, one cluster, one leader, no learner, no alarm, a linearizable read and a write, raft progress, equal data.",
+    examples: ["verify", "verify --timeout-seconds 300"],
+  })
+    .addOption(timeout("how long to wait for a member to become healthy", 20))
+    .addOption(json())
+    .action(
+      exits(async (options: Common) =>
+        (await import("../../cli/commands/verify.ts")).verify(options.timeoutSeconds, options.json),
+      ),
+    );
+
+  defineOnCluster(program, "alarms", {
+    summary: "the alarms, and what to do about the raised ones",
+    description: "Lists the cluster's alarms in CloudWatch, the raised ones first. Needs no SSH.",
+    examples: ["alarms"],
+  })
+    .addOption(json())
+    .action(
+      exits(async (options: Common) =>
+        (await import("../../cli/commands/alarms.ts")).alarms(options.json),
+      ),
+    );
+
+  defineOnCluster(program, "logs <member>", {
+    summary: "a member's journal",
+    description: "Shows a member's journal: etcd, the agent, the volume, the first boot.",
+    examples: ["logs m1", "logs m2 --since 15m --follow"],
+  })
+    .option("-n, --lines <n>", 'the last lines, or "all"', "300")
+    .option("--since <when>", "a duration such as 15m, or a time in UTC")
+    .option("-f, --follow", "keep showing new lines", false)
+    .action(
+      exits(async (member: string, options: LogOptions) =>
+        (await import("../../cli/commands/logs.ts")).logs(member, options),
+      ),
+    );
+}

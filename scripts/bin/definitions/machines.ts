@@ -1,0 +1,48 @@
+/** The commands that take members' machines away, and give them back. */
+
+import type { Command } from "commander";
+import { byName } from "../../cli/terminal/confirmation.ts";
+import { confirm, defineOnCluster, exits, timeout, type Common } from "../define.ts";
+
+/** Adds `replace`, `fence` and `unfence`. */
+export function addMachines(program: Command): void {
+  defineOnCluster(program, "replace <member>", {
+    summary: "give a member another machine",
+    description:
+      "Replaces a member's machine, if all other members are healthy. The new machine is the same member with the same data. Waits until it is verified.",
+    examples: ["replace m2"],
+  })
+    .addOption(confirm())
+    .addOption(timeout("how long to wait for the new machine", 900))
+    .action(
+      exits(async (member: string, options: Common) => {
+        const { replace } = await import("../../cli/commands/replace.ts");
+        return replace(member, options.timeoutSeconds, byName(options.confirm));
+      }),
+    );
+
+  defineOnCluster(program, "fence <members...>", {
+    summary: "terminate members' machines, and launch no others",
+    description:
+      "Sets the members' auto scaling groups to zero, and waits until each machine is terminated and its volume detached. Volumes and their data stay. Fencing a majority stops the cluster.",
+    examples: ["fence m2", "fence m2 m3 --confirm etcd-prod"],
+  })
+    .addOption(confirm())
+    .addOption(timeout("how long to wait for the machines to go", 600))
+    .action(
+      exits(async (members: string[], options: Common) => {
+        const { fence } = await import("../../cli/commands/fence.ts");
+        return fence(members, options.timeoutSeconds, byName(options.confirm));
+      }),
+    );
+
+  defineOnCluster(program, "unfence <members...>", {
+    summary: "give fenced members machines again",
+    description: "Sets the members' groups back to one machine. Each is the same member as before.",
+    examples: ["unfence m2 m3"],
+  }).action(
+    exits(async (members: string[]) =>
+      (await import("../../cli/commands/fence.ts")).unfence(members),
+    ),
+  );
+}

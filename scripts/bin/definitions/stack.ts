@@ -1,0 +1,96 @@
+/** The commands about Pulumi's state and the AWS account. */
+
+import type { Command } from "commander";
+import type { AcceptOptions } from "../../accept/command.ts";
+import { byName } from "../../cli/terminal/confirmation.ts";
+import { confirm, define, defineOnCluster, exits, json, type Common } from "../define.ts";
+
+/** Adds `state`, `purge`, `explain-denied` and `accept`. */
+export function addStack(program: Command): void {
+  addState(
+    define(program, "state", {
+      summary: "repair Pulumi's state, or tell it about new volumes",
+      description: "Brings Pulumi's state in line with what AWS has.",
+      examples: ["state repair"],
+    }),
+  );
+
+  define(program, "purge <cluster>", {
+    summary: "delete what a destroyed cluster has left",
+    description:
+      "Permanently deletes what deletionProtection kept of a destroyed cluster: its volumes, its bucket with every backup, and its key. It refuses while anything else of that cluster exists, or another volume needs the key. Needs no stack.",
+    examples: ["purge etcd-old --region eu-central-1"],
+  })
+    .option("--region <region>", "the cluster's region (default: the shell's)")
+    .addOption(confirm())
+    .action(
+      exits(async (cluster: string, options: Common & { region?: string }) => {
+        const { purge } = await import("../../cli/commands/deleteKept.ts");
+        return purge(cluster, options.region, byName(options.confirm));
+      }),
+    );
+
+  define(program, "explain-denied [file]", {
+    summary: "which policy denied what in the output of `pulumi up`",
+    description:
+      "Reads the output of `pulumi up` from a file or standard input, and lists each denied action once, with the statement that is missing or denies it. EC2 encodes that statement; it is decoded if your credentials allow sts:DecodeAuthorizationMessage.",
+    examples: ["explain-denied up.log"],
+  })
+    .addOption(json())
+    .action(
+      exits(async (file: string | undefined, options: Common, command: Command) => {
+        if (file === undefined && process.stdin.isTTY) {
+          command.error("error: name a file, or pipe the output of `pulumi up` into this");
+        }
+        return (await import("../../cli/commands/denied.ts")).denied(file, options.json);
+      }),
+    );
+
+  define(program, "accept", {
+    summary: "test this package on your AWS account",
+    description:
+      "Builds a cluster of its own in the account of this shell, breaks, changes and destroys it, and writes what it has seen into acceptance.md and acceptance.json. It says what that costs, and asks first. Ctrl-C at any time removes everything.",
+    examples: ["accept", "accept --clean"],
+  })
+    .option("--yes", "do not ask", false)
+    .option("--admin-cidr <cidrs...>", "from where this machine reaches the internet")
+    .option("--anyway", "begin although a check of the account has failed", false)
+    .option("--clean", "only remove what killed runs have left", false)
+    .option("--run <names...>", "with --clean: also these runs, begun on another machine")
+    .action(
+      exits(async (options: Partial<AcceptOptions> & Omit<AcceptOptions, "adminCidr" | "run">) => {
+        const { accept } = await import("../../accept/command.ts");
+        return accept({ adminCidr: [], run: [], ...options });
+      }),
+    );
+}
+
+function addState(parent: Command): void {
+  defineOnCluster(parent, "repair", {
+    summary: "clean up after a killed `pulumi up`",
+    description:
+      "Releases the lock of a `pulumi up` that was killed, finds in AWS what it had started to create, and adopts that into the state, so that the next `pulumi up` creates nothing twice. It refuses while Pulumi runs in this folder.",
+    examples: ["state repair", "state repair --take-back"],
+  })
+    .option("--take-back", "also undo replacements that the run had started")
+    .addOption(confirm())
+    .action(
+      exits(async (options: Common & { takeBack?: true }) => {
+        const { repairState } = await import("../../cli/commands/recoverState.ts");
+        return repairState(options.takeBack === true, byName(options.confirm));
+      }),
+    );
+
+  defineOnCluster(parent, "adopt-volumes", {
+    summary: "tell Pulumi about a volume that a member has created",
+    description:
+      "A member that lost its volume creates another one. This puts it into the state in place of the lost one, so that the next `pulumi up` keeps it. For a member that does not answer it asks EC2: the member must have only one volume, and a machine must have it attached.",
+    examples: ["state adopt-volumes"],
+  })
+    .addOption(confirm())
+    .action(
+      exits(async (options: Common) =>
+        (await import("../../cli/commands/adoptVolumes.ts")).adopt(byName(options.confirm)),
+      ),
+    );
+}

@@ -1,0 +1,51 @@
+/** The tree of commands. */
+
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { Command } from "commander";
+import { packageFolder } from "../cli/terminal/installation.ts";
+import { withSelection } from "./define.ts";
+import { addAccess } from "./definitions/access.ts";
+import { addData } from "./definitions/data.ts";
+import { addHelp } from "./definitions/help.ts";
+import { addLooking } from "./definitions/looking.ts";
+import { addMachines } from "./definitions/machines.ts";
+import { addStack } from "./definitions/stack.ts";
+
+/** The exit codes and their meanings. */
+export const exitCodeTexts: readonly (readonly [number, string])[] = [
+  [0, "done, and all is well"],
+  [1, "the command failed"],
+  [2, "wrong arguments"],
+  [3, "the cluster is not healthy, or an alarm is raised (status, verify, alarms, restore)"],
+  [4, "not confirmed, so nothing was changed"],
+];
+
+/** Builds the parser; no command's code is loaded yet. */
+export function createProgram(): Command {
+  const manifest = readFileSync(join(packageFolder, "package.json"), "utf8");
+  const codes = exitCodeTexts.map(([code, text]) => `  ${code}  ${text}`).join("\n");
+  const program = new Command("etcd-cluster")
+    .description(
+      "Operates an EtcdCluster. Run it in the folder of the cluster's Pulumi program, with AWS credentials and access to the stack.",
+    )
+    .version((JSON.parse(manifest) as { version: string }).version)
+    .enablePositionalOptions()
+    .exitOverride()
+    .showHelpAfterError("(--help shows the options and an example)")
+    .addHelpText(
+      "after",
+      `\nExit codes:\n${codes}\n  ssh, logs, etcdctl and connect end with the code of the program that they run.\n\nPaged? Begin with:\n  etcd-cluster status`,
+    );
+  withSelection(program);
+  const groups = {
+    "Look:": addLooking,
+    "Connect:": addAccess,
+    "Machines:": addMachines,
+    "Data:": addData,
+    "Stack and account:": addStack,
+    "Help:": addHelp,
+  };
+  for (const [heading, add] of Object.entries(groups)) add(program.commandsGroup(heading));
+  return program.helpCommand("help [command]", "show a command's options and examples");
+}

@@ -1,0 +1,53 @@
+// Builds components/dist/cli: the operator's command `etcd-cluster`, with the pages that it prints. JavaScript, because npm runs it with
+// the host's Node.
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, join } from "node:path";
+import { bundle, filesOf, repository } from "./bundle.mjs";
+
+const output = join(repository, "components", "dist", "cli");
+
+/** Written atomically, and only when it differs: the command may be running. */
+function write(name, content) {
+  const file = join(output, name);
+  if (existsSync(file) && readFileSync(file).equals(Buffer.from(content))) return;
+  mkdirSync(dirname(file), { recursive: true });
+  const temporary = `${output}.${process.pid}`;
+  writeFileSync(temporary, content);
+  renameSync(temporary, file);
+}
+
+try {
+  const { "lib/main.js": entry, ...rest } = await bundle({
+    entryPoints: ["scripts/bin/main.ts"],
+    entryNames: "lib/main",
+    target: "node20",
+    // Not the names, which AWS's errors and stack traces show.
+    minifyWhitespace: true,
+    minifySyntax: true,
+  });
+  // The entry last, when all that it imports is there.
+  const files = { ...rest, ...filesOf(join(repository, "docs"), "docs"), "lib/main.js": entry };
+  for (const [name, content] of Object.entries(files)) write(name, content);
+  for (const name of readdirSync(output, { recursive: true })) {
+    if (name.includes("/") && !(name in files)) rmSync(join(output, name), { force: true });
+  }
+} catch (error) {
+  if (error?.code === "ERR_MODULE_NOT_FOUND") {
+    console.error(
+      "etcd-cluster: not built, because the development dependencies are not installed",
+    );
+  } else {
+    console.error(
+      `etcd-cluster: ${error instanceof Error ? error.message.split("\n", 1)[0] : String(error)}`,
+    );
+    process.exitCode = 1;
+  }
+}

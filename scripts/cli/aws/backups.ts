@@ -1,0 +1,137 @@
+/** Reads the cluster record and the list of backups from a bucket, with the operator's credentials. Any member can write both. */
+
+import {
+  GetObjectCommand,
+  paginateListObjectsV2,
+  type S3Client,
+  type _Object,
+} from "@aws-sdk/client-s3";
+import { z } from "zod";
+import { memberNamePattern } from "../../../components/contract/memberName.ts";
+import { storage } from "../../../components/contract/storage.ts";
+import { parsed } from "../terminal/untrustedText.ts";
+import { UsageError } from "../terminal/errors.ts";
+
+/** More than any record or report has. */
+const mostBytes = 2 ** 20;
+
+const recordSchema = z.object({
+  clusterUid: z.uuid(),
+  generation: z.int().min(1),
+  epoch: z.int().optional(),
+  phase: z.enum(["open", "rollCall"]).optional(),
+  source: z.object({
+    kind: z.enum(["new", "snapshot"]),
+    key: z
+      .string()
+      .regex(/^control\/sources\/[0-9a-f]{64}$/)
+      .optional(),
+  }),
+});
+
+/** The parts of a cluster's record that are used. */
+export type RecordFacts = z.infer<typeof recordSchema>;
+
+/** The bucket that an operator has named, also as `s3://name/` or by its ARN. */
+export function bucketNamed(text: string): string {
+  const name = text
+    .trim()
+    .replace(/^(s3:\/\/|arn:aws[a-z-]*:s3:::)/, "")
+    .replace(/\/$/, "");
+  if (/^[a-z0-9][a-z0-9.-]{2,62}$/.test(name)) return name;
+  throw new UsageError(`--from ${text}: expected the name of a cluster's bucket, without a path`);
+}
+
+/** A small JSON object of the bucket; undefined if it does not match the schema. */
+export async function documentIn<T>(
+  client: S3Client,
+  bucket: string,
+  key: string,
+  schema: z.ZodType<T>,
+): Promise<T | undefined> {
+  const get = new GetObjectCommand({ Bucket: bucket, Key: key });
+  const { Body, ContentLength = 0 } = await client.send(get).catch((error: unknown) => {
+    const reason = error instanceof Error ? error.message : String(error);
+    throw new Error(`s3://${bucket}/${key} cannot be read: ${reason}`, { cause: error });
+  });
+  const text = ContentLength > mostBytes ? "" : await Body?.transformToString();
+  try {
+    return parsed(schema, text ?? "");
+  } catch {
+    return undefined;
+  }
+}
+
+/** The cluster record in a bucket. */
+export async function recordOf(client: S3Client, bucket: string): Promise<RecordFacts> {
+  const record = await documentIn(client, bucket, storage.record, recordSchema);
+  if (record === undefined) {
+    throw new Error(`${storage.record} in ${bucket} is not a cluster's record`);
+  }
+  return record;
+}
+
+/** The objects below a prefix. */
+export async function objectsIn(
+  client: S3Client,
+  bucket: string,
+  prefix: string,
+  after?: string,
+): Promise<_Object[]> {
+  const objects: _Object[] = [];
+  const list = { Bucket: bucket, Prefix: prefix, StartAfter: after };
+  for await (const page of paginateListObjectsV2({ client }, list)) {
+    objects.push(...(page.Contents ?? []));
+  }
+  return objects;
+}
+
+/** A backup, as its key describes it. */
+export interface ListedBackup {
+  readonly key: string;
+  readonly member: string;
+  readonly generation: number;
+  /** Generation, term and index as the key has them; the text sorts like the position in the log. */
+  readonly position: string;
+  readonly revision: number;
+  /** In UTC, such as 2026-12-17T15:03:10Z. */
+  readonly takenAt: string;
+}
+
+const keyPattern = new RegExp(
+  String.raw`^backups/(${memberNamePattern})/(g(\d{6})-t\d{10}-i\d{16})-r(\d{16})-(\d{8}T\d{6}Z)-[0-9a-f]{64}\.db$`,
+);
+
+/** What a key says; undefined if it is not a backup's. */
+export function backupNamed(key: string): ListedBackup | undefined {
+  const [, member, position = "", generation, revision, time = ""] = keyPattern.exec(key) ?? [];
+  if (member === undefined) return undefined;
+  const takenAt = time.replace(/^(....)(..)(..T..)(..)/, "$1-$2-$3:$4:");
+  return {
+    key,
+    member,
+    generation: Number(generation),
+    position,
+    revision: Number(revision),
+    takenAt,
+  };
+}
+
+/** Orders backups by their data, the newest first. */
+export function newestFirst(a: ListedBackup, b: ListedBackup): number {
+  return `${a.position}${a.takenAt}` < `${b.position}${b.takenAt}` ? 1 : -1;
+}
+
+/** The backups in a bucket up to a generation, newest first. A compromised member may invent later generations. */
+export async function backupsIn(
+  client: S3Client,
+  bucket: string,
+  upTo: number,
+): Promise<(ListedBackup & { readonly bytes: number })[]> {
+  return (await objectsIn(client, bucket, "backups/m"))
+    .flatMap(({ Key = "", Size = 0 }) => {
+      const backup = backupNamed(Key);
+      return backup === undefined || backup.generation > upTo ? [] : [{ ...backup, bytes: Size }];
+    })
+    .sort(newestFirst);
+}

@@ -1,0 +1,55 @@
+/** Runs a shell or a program on this machine that can reach the cluster. */
+
+import { writeFileSync } from "node:fs";
+import { constants } from "node:os";
+import { join } from "node:path";
+import { execa } from "execa";
+import { SshSession } from "../remote/sshSession.ts";
+import { openEndpoints } from "../remote/tunnel.ts";
+import { clusterName, mustHaveClientTls, readStack } from "../stack/outputs.ts";
+import { tell } from "../terminal/output.ts";
+
+/** Runs the command `connect`; returns the program's exit code. */
+export async function connect(
+  command: readonly string[],
+  user: string | undefined,
+): Promise<number> {
+  const stack = await readStack();
+  const { ca, certificate, key } = mustHaveClientTls(stack, user);
+  const session = new SshSession(stack);
+  const file = (name: string, text: string): string => {
+    const path = join(session.folder, name);
+    writeFileSync(path, text, { mode: 0o600 });
+    return path;
+  };
+  const env = {
+    ETCDCTL_ENDPOINTS: (await openEndpoints(session, stack)).join(),
+    ETCDCTL_CACERT: file("ca.crt", ca),
+    ETCDCTL_CERT: file("client.crt", certificate),
+    ETCDCTL_KEY: file("client.key", key),
+    // They are for another etcd, and would win over the certificate's name.
+    ETCDCTL_USER: undefined,
+    ETCDCTL_PASSWORD: undefined,
+  };
+  const [program = process.env["SHELL"] ?? "sh", ...args] = command;
+  if (command.length === 0) {
+    tell(
+      `connected to ${clusterName(stack)} as ${user ?? "operator"}: ETCDCTL_* are set in this shell, and \`exit\` closes the tunnel`,
+    );
+  }
+  // Ctrl-C is for the program, which still needs the tunnel if it goes on.
+  process.on("SIGINT", () => undefined);
+  const { exitCode, signal, code } = await execa(program, args, {
+    env,
+    stdio: "inherit",
+    reject: false,
+  });
+  if (exitCode !== undefined) return exitCode;
+  if (signal !== undefined) return 128 + constants.signals[signal];
+  const instead = program === "etcdctl" ? "; `etcd-cluster etcdctl` runs a member's own" : "";
+  throw new Error(
+    code === "ENOENT"
+      ? `${program} is not on this machine's PATH${instead}`
+      : `${program} cannot be started: ${code}`,
+  );
+}

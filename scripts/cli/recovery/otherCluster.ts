@@ -1,0 +1,175 @@
+/** Copies another cluster's newest data into this cluster's bucket, where the agents can read it. */
+
+import { S3ServiceException, type S3 } from "@aws-sdk/client-s3";
+import { Upload } from "@aws-sdk/lib-storage";
+import { memberNames, storage, thinnedTag } from "../../../components/contract/storage.ts";
+import {
+  backupNamed,
+  bucketNamed,
+  newestFirst,
+  objectsIn,
+  recordOf,
+  type RecordFacts,
+} from "../aws/backups.ts";
+
+/** The tag that lets the bucket's lifecycle delete an object within days. */
+const expires = `${thinnedTag.key}=${thinnedTag.value}`;
+
+/** Number of parallel copies. */
+const atOnce = 16;
+
+/** What to copy from the other cluster's bucket. */
+export interface Import {
+  readonly key: string;
+  /** Where the log after the backup begins, as the journal's keys have it; absent for a backup that was named. */
+  readonly logFrom?: string;
+}
+
+/**
+ * Chooses the backup; throws if there is none.
+ *
+ * @param key the one that was named; otherwise the newest, with the log after it
+ */
+export function chooseImport(
+  other: RecordFacts,
+  keys: readonly string[],
+  key: string | undefined,
+): Import {
+  const [found] = keys
+    .flatMap((each) => backupNamed(each) ?? [])
+    // A compromised member may invent later generations.
+    .filter((each) => each.generation <= other.generation && (key ?? each.key) === each.key)
+    .sort(newestFirst);
+  if (found === undefined) {
+    throw new Error(
+      key === undefined
+        ? "there is no backup in that bucket"
+        : `${key} is not among the ${keys.length} backups in that bucket`,
+    );
+  }
+  // A generation that has no backup yet continues from its source.
+  const logFrom =
+    found.generation === other.generation
+      ? found.position
+      : `g${String(other.generation).padStart(6, "0")}`;
+  return { key: found.key, ...(key === undefined ? { logFrom } : {}) };
+}
+
+/** Throws if the other bucket is this cluster's own, or not of the cluster whose uid was typed. */
+export function mustBeAnother(own: RecordFacts, other: RecordFacts, uid = other.clusterUid): void {
+  if (other.clusterUid !== uid) {
+    throw new Error(
+      `the bucket belongs to cluster ${other.clusterUid}, not ${uid}; check that it is the right bucket`,
+    );
+  }
+  if (own.clusterUid === uid) {
+    throw new Error(
+      `${uid} is this cluster: its backups are already there, use \`etcd-cluster restore --copy\``,
+    );
+  }
+}
+
+/** What would be copied. */
+export interface FoundImport {
+  readonly from: string;
+  readonly to: string;
+  /** The other cluster's `clusterUid`. */
+  readonly uid: string;
+  /** This cluster's record. */
+  readonly own: RecordFacts;
+  readonly backup: string;
+  readonly log: readonly string[];
+}
+
+/** Looks into both buckets. */
+export async function findImport(
+  client: S3,
+  request: {
+    readonly from: string;
+    readonly to: string;
+    readonly key: string | undefined;
+    readonly uid?: string | undefined;
+  },
+): Promise<FoundImport> {
+  const { to, key } = request;
+  const from = bucketNamed(request.from);
+  const [other, own] = await Promise.all([recordOf(client, from), recordOf(client, to)]);
+  mustBeAnother(own, other, request.uid);
+  const keys = (await objectsIn(client, from, "backups/m")).map(({ Key = "" }) => Key);
+  const { key: backup, logFrom } = chooseImport(other, keys, key);
+  const log =
+    logFrom === undefined
+      ? []
+      : [
+          ...(await logKeys(client, from, logFrom)),
+          // A generation with a backup no longer needs its source, which a copy in another region may lack.
+          ...(logFrom.includes("-") || other.source.key === undefined ? [] : [other.source.key]),
+        ];
+  return { from, to, uid: other.clusterUid, own, backup, log };
+}
+
+/** The backup's key, and how much log follows it. */
+export function describeImport({ backup, log }: FoundImport): string {
+  return log.length === 0 ? backup : `${backup}, and ${log.length} objects of the log after it`;
+}
+
+/** Copies what was found. */
+export async function copyImport(
+  client: S3,
+  { from, to, uid, backup, log }: FoundImport,
+): Promise<void> {
+  const { SSEKMSKeyId: keyArn } = await client.headObject({ Bucket: to, Key: storage.record });
+  await copyObjects(client, from, { bucket: to, keyArn, uid, keys: [backup, ...log] });
+}
+
+/** The log from a position to the end of its generation, and the leader reports. */
+async function logKeys(client: S3, bucket: string, from: string): Promise<string[]> {
+  const keysIn = async (prefix: string, after?: string): Promise<string[]> =>
+    (await objectsIn(client, bucket, prefix, after)).map(({ Key = "" }) => Key);
+  const [generation = ""] = from.split("-");
+  const lists = memberNames.flatMap((member) => [
+    ...[storage.journal(member), storage.recentArchive(member)].map(async (folder) =>
+      keysIn(`${folder}${generation}-`, folder + from),
+    ),
+    keysIn(`${storage.leaderReports(member)}${generation}-`),
+  ]);
+  return (await Promise.all(lists)).flat();
+}
+
+/**
+ * Copies objects to where this cluster's agents find another one's, each once, so that it can be repeated. The record comes last.
+ *
+ * @param from the other cluster's bucket
+ * @param to `keyArn` is the key of this cluster's bucket: some accounts refuse a put that does not name it
+ */
+export async function copyObjects(
+  client: S3,
+  from: string,
+  to: { bucket: string; keyArn: string | undefined; uid: string; keys: readonly string[] },
+): Promise<void> {
+  const { bucket, keyArn, uid, keys } = to;
+  const encryption =
+    keyArn === undefined ? {} : ({ ServerSideEncryption: "aws:kms", SSEKMSKeyId: keyArn } as const);
+  const copy = async (key: string, condition: { IfNoneMatch?: string }): Promise<void> => {
+    const { Body } = await client.getObject({ Bucket: from, Key: key });
+    if (Body === undefined) throw new Error(`${key} has no content`);
+    const place = { Bucket: bucket, Key: storage.imported(uid) + key, Tagging: expires };
+    try {
+      // The bucket's lifecycle removes uploads that were not completed.
+      await new Upload({
+        client,
+        params: { ...place, Body, ...condition, ...encryption },
+        leavePartsOnError: true,
+      }).done();
+    } catch (error) {
+      const isThere = error instanceof S3ServiceException && error.$metadata.httpStatusCode === 412;
+      if (!isThere) throw error;
+    }
+  };
+  for (let at = 0; at < keys.length; at += atOnce) {
+    await Promise.all(
+      keys.slice(at, at + atOnce).map(async (key) => copy(key, { IfNoneMatch: "*" })),
+    );
+  }
+  await copy(storage.record, {});
+}

@@ -1,0 +1,98 @@
+/** Plans a restore from what the members' machines say: who stops for it, and who has to be fenced. Pure. */
+
+import type { AgentAnswer } from "../../../components/contract/agentApi.ts";
+
+/** What is known of a member. */
+export interface Surveyed {
+  readonly name: string;
+  /** Its machine's answer, or why there is none. */
+  readonly survey: AgentAnswer<"survey"> | string;
+  /** Whether AWS confirms that it has no machine, and gets none. */
+  readonly isFenced: boolean;
+}
+
+/** The members' parts in a restore. */
+export interface Plan {
+  readonly generation: number;
+  readonly hasQuorum: boolean;
+  /** Whether an earlier restore has begun this generation, and the members are still restoring it. */
+  readonly isRestoring: boolean;
+  /** Members that will stop and attest. */
+  readonly present: readonly string[];
+  /** Members that the operator has named: they are fenced, and get a machine again afterwards. */
+  readonly named: readonly string[];
+  /** Members that cannot attest and that no peer sees: the same, if the operator agrees. */
+  readonly proposed: readonly string[];
+  /** Members that were fenced before, and stay so. */
+  readonly fenced: readonly string[];
+  /** Why the restore cannot go on: a member does not answer, but is alive. */
+  readonly obstacles: readonly string[];
+}
+
+/** `named`: the members of `--fence`. Throws if no member can do the restore. */
+export function planRestore(members: readonly Surveyed[], named: readonly string[]): Plan {
+  const answers = members.flatMap(({ name, survey }) =>
+    typeof survey === "string" || named.includes(name) ? [] : [{ name, ...survey }],
+  );
+  const able = answers.filter(({ name, canAttest, roster }) => canAttest && roster.includes(name));
+  const [first] = able;
+  if (first === undefined) {
+    const reasons = members.map((member) => `${member.name}: ${whyAbsent(member, named)}`);
+    throw new Error(`no member can do the restore:\n  ${reasons.join("\n  ")}`);
+  }
+  const { generation, roster } = first;
+  if (able.some((each) => each.generation !== generation || each.roster.join() !== roster.join())) {
+    throw new Error("the members read different cluster records: run this again in a moment");
+  }
+  const unknown = roster.find((name) => !members.some((member) => member.name === name));
+  if (unknown !== undefined) {
+    throw new Error(`the cluster has the member ${unknown}, and Pulumi's state does not`);
+  }
+  const present = able.map(({ name }) => name);
+  const absent = members.filter(
+    ({ name }) => roster.includes(name) && !present.includes(name) && !named.includes(name),
+  );
+  const unfenced = absent.filter(({ isFenced }) => !isFenced);
+  const seenBy = (member: string): string | undefined =>
+    answers.find(({ sees }) => sees.includes(member))?.name;
+  return {
+    generation,
+    hasQuorum: members.some(({ survey }) => typeof survey !== "string" && survey.hasQuorum),
+    isRestoring: able.every(({ isRestoring }) => isRestoring),
+    present,
+    named,
+    proposed: unfenced.flatMap(({ name }) => (seenBy(name) === undefined ? [name] : [])),
+    fenced: absent.flatMap(({ name, isFenced }) => (isFenced ? [name] : [])),
+    obstacles: unfenced.flatMap((member) => {
+      const { name } = member;
+      const peer = seenBy(name);
+      return peer === undefined
+        ? []
+        : [
+            `${name} cannot be told to stop (${whyAbsent(member, named)}), but ${peer} still reaches its etcd. Try again when it answers, or terminate its machine with --fence ${name}`,
+          ];
+    }),
+  };
+}
+
+function whyAbsent({ name, survey, isFenced }: Surveyed, named: readonly string[]): string {
+  if (named.includes(name)) return "named by --fence";
+  if (isFenced) return `fenced; \`etcd-cluster unfence ${name}\` gives it a machine`;
+  if (typeof survey === "string") return survey;
+  return survey.canAttest ? "not in the cluster's roster" : "it has no usable volume";
+}
+
+/** What will happen to the members, a line for each step. */
+export function stepsOf({ hasQuorum, present, named, proposed, fenced }: Plan): string[] {
+  const off = [...named, ...proposed].join(", ");
+  return [
+    ...(off === ""
+      ? []
+      : [`fence ${off}: terminates the machines; writes that only their volumes hold are lost`]),
+    ...(hasQuorum ? ["take a backup of the present data"] : []),
+    `stop etcd on ${present.join(", ")}; the present data stays on the volumes, set aside`,
+    "start the next generation; clients' watches start again",
+    ...(off === "" ? [] : [`give ${off} new machines`]),
+    fenced.length === 0 ? "verify every member" : `leave ${fenced.join(", ")} fenced`,
+  ];
+}

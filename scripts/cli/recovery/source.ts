@@ -1,0 +1,114 @@
+/** Finds the data that an operator wants back, says what going there loses, and has a member prepare it. */
+
+import { S3 } from "@aws-sdk/client-s3";
+import type { AgentAnswer, AgentOptions } from "../../../components/contract/agentApi.ts";
+import { memberNamePattern } from "../../../components/contract/memberName.ts";
+import { volumeMount } from "../../../components/contract/machinePaths.ts";
+import { backupNamed } from "../aws/backups.ts";
+import { askBesideEtcd } from "../remote/agentCalls.ts";
+import { remoteCommand, type SshSession } from "../remote/sshSession.ts";
+import { bucketOf, memberNamed, type Stack } from "../stack/outputs.ts";
+import { UsageError } from "../terminal/errors.ts";
+import { progress } from "../terminal/progress.ts";
+import { describeMoment, momentOptions } from "./moment.ts";
+import { copyImport, describeImport, findImport } from "./otherCluster.ts";
+
+/** The options of `restore` that name the data. */
+export interface SourceOptions {
+  readonly copy?: string | undefined;
+  readonly at?: string | undefined;
+  readonly beforeRevision?: string | undefined;
+  readonly from?: string | undefined;
+  /** Restores even if the running generation began with this very data. */
+  readonly again?: boolean | undefined;
+}
+
+/** The data to restore. */
+export interface Source {
+  /** What it is, and what is lost. */
+  readonly description: string;
+  /** Makes it ready while the cluster serves; absent for a copy that can be chosen only after the members have stopped. */
+  readonly prepare?: () => Promise<AgentAnswer<"prepare">>;
+}
+
+/** Whether the options name a source. Throws if they contradict each other, or are malformed. */
+export function namesSource(options: SourceOptions): boolean {
+  const moment = momentOf(options);
+  if (moment !== undefined && options.from !== undefined) {
+    throw new UsageError(
+      "--from restores another cluster's newest data, or with --copy one of its backups; it cannot go to a moment",
+    );
+  }
+  if (Number(moment?.at ?? 0) > Date.now()) {
+    throw new UsageError(
+      `--at ${options.at ?? ""} is in the future; it is ${new Date().toISOString()}`,
+    );
+  }
+  return (moment ?? options.copy ?? options.from) !== undefined;
+}
+
+function momentOf({ copy, at, beforeRevision }: SourceOptions): AgentOptions<"moment"> | undefined {
+  return momentOptions({ copy, at, "before-revision": beforeRevision });
+}
+
+const onVolume = new RegExp(`^(${memberNamePattern})(?:/(set-aside-[0-9A-Za-z.-]+))?$`);
+
+/** Changes nothing. `worker` is the member that reads the log. */
+export async function findSource(
+  session: SshSession,
+  stack: Stack,
+  worker: string,
+  options: SourceOptions,
+): Promise<Source> {
+  const { copy, from } = options;
+  const again = options.again === true ? "yes" : undefined;
+  const prepare = (what: AgentOptions<"prepare", string | number>) => async () =>
+    askBesideEtcd(session, worker, "prepare", { ...what, again });
+  const wanted = momentOf(options);
+  if (wanted !== undefined) {
+    const moment = await askBesideEtcd(session, worker, "moment", wanted);
+    const { upTo, revision } = moment;
+    return {
+      description: `${describeMoment(moment)}\nlost: everything that is written until the switch`,
+      prepare: prepare({ copy: moment.copy, "up-to": upTo, revision }),
+    };
+  }
+  if (from !== undefined) {
+    const client = new S3({ followRegionRedirects: true });
+    const found = await findImport(client, { from, to: bucketOf(stack), key: copy });
+    return {
+      description: `takes the data of cluster ${found.uid} from ${found.from}: ${describeImport(found)}\nlost: every key that this cluster has now`,
+      prepare: async () => {
+        await progress.during("copying", async () => copyImport(client, found));
+        return prepare({ uid: found.uid, copy })();
+      },
+    };
+  }
+  if (copy === undefined) {
+    return {
+      description:
+        "restores the newest copy among the members' volumes, the backups and the log archive\nlost: writes that none of these holds",
+    };
+  }
+  const [, holder, folder] = onVolume.exec(copy) ?? [];
+  if (holder !== undefined) {
+    const path = `${volumeMount}/${folder ?? "data"}`;
+    const test = remoteCommand(["test", "-d", path], { root: true });
+    const { code } = await session.run(memberNamed(stack, holder).name, test, 30);
+    if (code !== 0) throw new Error(`--copy ${copy}: ${holder} does not answer, or has no ${path}`);
+    return {
+      description: `restores ${path} of ${holder}\nlost: every write that it does not hold`,
+    };
+  }
+  if (!/^(backups|journal|control\/sources)\/[A-Za-z0-9/.-]{1,280}$/.test(copy)) {
+    throw new UsageError(
+      `--copy ${copy}: expected a key that \`etcd-cluster backup list\` shows, or a member's name`,
+    );
+  }
+  const backup = backupNamed(copy);
+  const end = backup === undefined ? "that" : `${backup.takenAt} (revision ${backup.revision})`;
+  return {
+    description: `restores ${copy}\nlost: every write after ${end}`,
+    prepare: prepare({ copy }),
+  };
+}

@@ -1,0 +1,64 @@
+/** Reaches the members' client ports from this machine. */
+
+import { spawn, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import { connect, createServer, type AddressInfo } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import { ports } from "../../../components/contract/ports.ts";
+import type { Stack } from "../stack/outputs.ts";
+import { bastion } from "./sshFiles.ts";
+import type { SshSession } from "./sshSession.ts";
+
+/**
+ * The members' endpoints: ports of this machine's loopback that lead through the bastion for as long as this process runs, or without a
+ * bastion their own addresses.
+ */
+export async function openEndpoints(
+  session: SshSession,
+  { members, bastionHost }: Stack,
+): Promise<string[]> {
+  if (bastionHost === "") return members.map(({ address }) => `https://${address}:${ports.client}`);
+  await session.reachable([bastion]);
+  const local = await freePorts(members.length);
+  const words = members.flatMap(({ address }, at) => [
+    "-L",
+    `127.0.0.1:${local[at] ?? 0}:${address}:${ports.client}`,
+  ]);
+  const argv = session.sshWords(bastion, "-N", "-o", "ExitOnForwardFailure=yes", ...words);
+  let ssh: ChildProcess | undefined;
+  const start = (): void => {
+    // In a process group of its own, so that Ctrl-C leaves it to this process to end it in order.
+    ssh = spawn("ssh", argv, { stdio: "ignore", detached: true });
+    ssh.unref();
+    // The bastion may be being replaced.
+    ssh.once("exit", () => setTimeout(start, 1000).unref());
+  };
+  start();
+  process.once("exit", () => ssh?.kill());
+  await untilListening(local.at(-1) ?? 0);
+  return local.map((port) => `https://localhost:${port}`);
+}
+
+async function untilListening(port: number): Promise<void> {
+  const end = performance.now() + 20_000;
+  while (performance.now() < end) {
+    const socket = connect(port, "127.0.0.1");
+    const isOpen = await once(socket, "connect").then(
+      () => true,
+      () => false,
+    );
+    socket.destroy();
+    if (isOpen) return;
+    await sleep(25);
+  }
+  throw new Error("the bastion accepts the login, but no tunnel opened within 20 s");
+}
+
+/** Free ports of loopback. */
+async function freePorts(count: number): Promise<number[]> {
+  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
+  await Promise.all(servers.map(async (server) => once(server, "listening")));
+  const ports = servers.map((server) => (server.address() as AddressInfo).port);
+  await Promise.all(servers.map(async (server) => once(server.close(), "close")));
+  return ports;
+}

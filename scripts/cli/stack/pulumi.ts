@@ -1,0 +1,60 @@
+/** Runs Pulumi on the selected stack. */
+
+import { statSync } from "node:fs";
+import { resolve } from "node:path";
+import { execa } from "execa";
+import { UsageError } from "../terminal/errors.ts";
+import { progress } from "../terminal/progress.ts";
+
+/** Which cluster the operator means. */
+export interface Selection {
+  /** The folder of the Pulumi program; the current one by default. */
+  readonly cwd?: string | undefined;
+  /** By default the one of PULUMI_STACK or `pulumi stack select`. */
+  readonly stack?: string | undefined;
+  /** Needed if the stack has several. */
+  readonly cluster?: string | undefined;
+}
+
+let selected: Selection = {};
+
+/** Chooses the cluster for the rest of this process. */
+export function select(selection: Selection): void {
+  const { cwd, stack } = selection;
+  if (cwd !== undefined && statSync(cwd, { throwIfNoEntry: false })?.isDirectory() !== true) {
+    throw new UsageError(`--cwd ${cwd}: there is no such folder`);
+  }
+  if (stack?.trim() === "") throw new UsageError("--stack is empty: name a stack, or leave it out");
+  if (stack !== undefined) process.env["PULUMI_STACK"] = stack;
+  selected = selection;
+}
+
+/** The operator's choices. */
+export function selection(): Selection {
+  return selected;
+}
+
+/** The folder of the Pulumi program. */
+export function programFolder(): string {
+  return resolve(selected.cwd ?? ".");
+}
+
+/** Runs Pulumi and returns its output. */
+export async function pulumi(...args: readonly string[]): Promise<string> {
+  const name = `pulumi ${args[0] ?? ""} ${args[1] ?? ""}`;
+  const result = await progress.during(name, async () =>
+    execa("pulumi", [...args, "--non-interactive"], {
+      cwd: programFolder(),
+      reject: false,
+      maxBuffer: 512 * 1024 * 1024,
+      stdin: "ignore",
+    }),
+  );
+  if (result.exitCode === 0) return result.stdout;
+  if (result.code === "ENOENT") throw new Error("the Pulumi CLI is not on this machine's PATH");
+  const output = result.stderr.trim() === "" ? String(result.shortMessage) : result.stderr.trim();
+  const hint = /no Pulumi\.yaml|no stack (named|selected)|no project file/i.test(output)
+    ? "\nRun this in the folder of the cluster's Pulumi program, or name it with --cwd, and the stack with --stack."
+    : "";
+  throw new Error(`${name}: ${output}${hint}`);
+}

@@ -1,0 +1,35 @@
+/** Results go to standard output, everything else to standard error. */
+
+import { progress } from "./progress.ts";
+import { printable } from "./untrustedText.ts";
+
+/** The commands' exit codes. */
+export const exitCodes = { ok: 0, failed: 1, usage: 2, unhealthy: 3, notConfirmed: 4 } as const;
+
+/** Prints a result. */
+export function print(text: string): void {
+  progress.clear();
+  process.stdout.write(`${text}\n`);
+}
+
+/** Prints a result for programs. */
+export function printJson(value: unknown): void {
+  print(JSON.stringify(value, null, 2));
+}
+
+/** Says what is going on. The text may quote a machine. */
+export function tell(text: string): void {
+  progress.clear();
+  process.stderr.write(`${printable(text)}\n`);
+}
+
+/** Whether standard output is a terminal that wants colours. */
+export function isColoured(): boolean {
+  const { NO_COLOR = "", TERM } = process.env;
+  return process.stdout.isTTY && NO_COLOR === "" && TERM !== "dumb";
+}
+
+/** Text in green or red, on a terminal. */
+export function coloured(text: string, isGood: boolean): string {
+  return isColoured() ? `\u001b[${isGood ? 32 : 31}m${text}\u001b[39m` : text;
+}

@@ -1,0 +1,61 @@
+"""Delays etcd's start while another member is starting. etcd.service runs it before every start; it ends within seconds.
+
+etcd's initial corruption check asks every peer for a hash. A peer that is itself in that check has its port open but does not answer, so
+members that start together wait 7 s for each other. A closed port costs nothing, and a peer that serves answers at once.
+"""
+
+import os
+import socket
+import ssl
+import time
+from concurrent.futures import ThreadPoolExecutor
+from urllib.parse import urlsplit
+
+# Seconds to wait for each member before this one whose port is closed: it may be about to start too.
+HEAD_START = 1.0
+# Seconds to wait for members that are starting; less than their check would cost this one.
+LONGEST = 5.0
+
+
+def state_of(url, tls):
+    """`closed`, `starting` or `serving`; `gone` if its machine does not answer."""
+    peer = urlsplit(url)
+    try:
+        plain = socket.create_connection((peer.hostname, peer.port), timeout=0.2)
+    except ConnectionRefusedError:
+        return "closed"
+    except OSError:
+        return "gone"
+    try:
+        with plain, tls.wrap_socket(plain):
+            return "serving"
+    except TimeoutError:
+        return "starting"
+    except OSError:
+        return "serving"
+
+
+def main():
+    # Without data there is no check.
+    if not os.path.isdir(os.path.join(os.environ["ETCD_DATA_DIR"], "member", "wal")):
+        return
+    own = os.environ["ETCD_NAME"]
+    peers = dict(each.split("=", 1) for each in os.environ["ETCD_INITIAL_CLUSTER"].split(","))
+    peers.pop(own, None)
+    before = [name for name in peers if name < own]
+    # Only whether a peer answers is of interest, not who it is. The certificate keeps a warning out of its log.
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    tls.check_hostname = False
+    tls.verify_mode = ssl.CERT_NONE
+    tls.load_cert_chain(os.environ["ETCD_PEER_CERT_FILE"], os.environ["ETCD_PEER_KEY_FILE"])
+    began = time.monotonic()
+    with ThreadPoolExecutor(max_workers=7) as pool:
+        while True:
+            states = dict(zip(peers, pool.map(lambda url: state_of(url, tls), peers.values())))
+            limit = HEAD_START * len(before) if any(states[name] == "closed" for name in before) else 0
+            if time.monotonic() - began >= (LONGEST if "starting" in states.values() else limit):
+                return
+            time.sleep(0.05)
+
+
+main()
