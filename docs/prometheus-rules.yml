@@ -11,7 +11,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "The cluster has no leader: etcd accepts no writes and answers only serializable (possibly stale) reads."
-          description: "`make status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, recovery starts once every member has reported: after `recovery.quorumLossSeconds`, or `recovery.volumeLossSeconds` if volumes were lost."
+          description: "`etcd-cluster status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, recovery starts once every member has reported: after `recovery.quorumLossSeconds`, or `recovery.volumeLossSeconds` if volumes were lost."
           runbook: "docs/operations.md#no-leader"
       - alert: EtcdQuorumAtRisk
         expr: "sum(up{job=\"etcd\"}) < 3 or absent(up{job=\"etcd\"})"
@@ -41,7 +41,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "etcd's member list has more or fewer than the configured 3 members."
-          description: "If a change of `size` was interrupted, run `pulumi up` again; it continues where it stopped. If the list has a member that does not belong to the cluster, remove it with `make etcdctl ARGS=\"member remove <id>\"`."
+          description: "If a change of `size` was interrupted, run `pulumi up` again; it continues where it stopped. If the list has a member that does not belong to the cluster, remove it with `etcd-cluster etcdctl -- member remove <id>`."
           runbook: "docs/operations.md#members-unexpected"
       - alert: EtcdClusterIdMismatch
         expr: "max(etcdcluster_cluster_id_mismatch_maximum{cluster=\"etcd\",member=\"\"}) > 0 or absent(etcdcluster_cluster_id_mismatch_maximum{cluster=\"etcd\",member=\"\"})"
@@ -51,7 +51,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "A member reports another cluster id: there are two clusters, and clients may be writing to either."
-          description: "Stop the clients. `make status JSON=1` shows each member's `clusterId`. The right cluster is the one with the `generation` of the cluster record (`aws s3 cp s3://<bucket>/control/cluster.json -`); `/var/lib/etcd/data/etcd-cluster.json` on each member names the generation there. Terminate the other cluster's machines with `make fence`, which keeps their volumes."
+          description: "Stop the clients. `etcd-cluster status --json` shows each member's `clusterId`. The right cluster is the one with the `generation` of the cluster record (`aws s3 cp s3://<bucket>/control/cluster.json -`); `/var/lib/etcd/data/etcd-cluster.json` on each member names the generation there. Terminate the other cluster's machines with `etcd-cluster fence`, which keeps their volumes."
           runbook: "docs/operations.md#cluster-id-mismatch"
       - alert: EtcdMemberDown
         expr: "up{job=\"etcd\"} == 0 or etcd_server_has_leader{job=\"etcd\"} == 0"
@@ -61,7 +61,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "The member sends no metrics, or does not answer a linearizable read."
-          description: "`make status` and `make logs MEMBER=<name>`. A dead machine is replaced by its auto scaling group; if the new one does not start, `make status` says why (docs/operations.md#no-machine-starts)."
+          description: "`etcd-cluster status` and `etcd-cluster logs <name>`. A dead machine is replaced by its auto scaling group; if the new one does not start, `etcd-cluster status` says why (docs/operations.md#no-machine-starts)."
           runbook: "docs/operations.md#member-down"
       - alert: EtcdMemberDistrusted
         expr: "etcdcluster_distrusted_maximum{cluster=\"etcd\",member!=\"\"} > 0"
@@ -71,7 +71,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "Backups under this member's name cannot have come from its agent: an attacker may have its machine or its role. The other members ignore them."
-          description: "Run `make logs` for any other member to find the suspicious object. If it was put there by hand, delete it. Otherwise evict the member (docs/operations.md#evict-a-compromised-member). If all members have this alarm, an old cluster record was put back."
+          description: "Run `etcd-cluster logs` for any other member to find the suspicious object. If it was put there by hand, delete it. Otherwise evict the member (docs/operations.md#evict-a-compromised-member). If all members have this alarm, an old cluster record was put back."
           runbook: "docs/operations.md#member-distrusted"
       - alert: EtcdWaiting
         expr: "max(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"}) > 0 or absent(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"})"
@@ -81,7 +81,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "A member's agent has been waiting, refusing or failing for 15 minutes."
-          description: "`make status` shows which member, and why. Look the name of a wait up in docs/membership.md#waits-and-what-ends-them, and a refusal in docs/membership.md#what-a-refusal-needs. `failing` is an error that the agent keeps retrying: `make logs MEMBER=<name>` shows it."
+          description: "`etcd-cluster status` shows which member, and why. Look the name of a wait up in docs/membership.md#waits-and-what-ends-them, and a refusal in docs/membership.md#what-a-refusal-needs. `failing` is an error that the agent keeps retrying: `etcd-cluster logs <name>` shows it."
           runbook: "docs/operations.md#waiting"
       - alert: EtcdFactsMissing
         expr: "max(etcdcluster_unknown_maximum{cluster=\"etcd\",member=\"\"}) > 0 or absent(etcdcluster_unknown_maximum{cluster=\"etcd\",member=\"\"})"
@@ -91,7 +91,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "A healthy member cannot measure everything that the other alarms need."
-          description: "The dashboard shows which member; `make logs MEMBER=<name>` shows why: it cannot reach the bucket, or etcd's metrics listener on port 2381 does not answer."
+          description: "The dashboard shows which member; `etcd-cluster logs <name>` shows why: it cannot reach the bucket, or etcd's metrics listener on port 2381 does not answer."
           runbook: "docs/operations.md#facts-missing"
       - alert: EtcdCorrupt
         expr: "max(etcdcluster_corrupt_maximum{cluster=\"etcd\",member=\"\"}) > 0 or absent(etcdcluster_corrupt_maximum{cluster=\"etcd\",member=\"\"})"
@@ -101,7 +101,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "etcd has raised its CORRUPT alarm and accepts no writes: the members' data differs."
-          description: "After `make export` this alarm is expected: leave it. Otherwise, do not take a backup or move the leader, and follow docs/operations.md#repair-a-corrupt-member."
+          description: "After `etcd-cluster migrate out` this alarm is expected: leave it. Otherwise, do not take a backup or move the leader, and follow docs/operations.md#repair-a-corrupt-member."
           runbook: "docs/operations.md#corrupt"
       - alert: EtcdDbNearQuota
         expr: "max(etcd_mvcc_db_total_size_in_bytes{job=\"etcd\"} / etcd_server_quota_backend_bytes{job=\"etcd\"}) > 0.8"
@@ -121,7 +121,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "etcd has raised its NOSPACE alarm and accepts no writes. Compacting and defragmenting did not help."
-          description: "The leader's agent checks every five seconds: it compacts, defragments, and disarms the alarm as soon as every member that answers has room; `make status` says why the alarm stays. If live data fills the quota, delete keys (`make etcdctl ARGS=\"del --prefix <prefix>\"`), or raise `backendQuotaGiB` (8 at most, and a third of `volumeSizeGiB` at most) and run `pulumi up`."
+          description: "The leader's agent checks every five seconds: it compacts, defragments, and disarms the alarm as soon as every member that answers has room; `etcd-cluster status` says why the alarm stays. If live data fills the quota, delete keys (`etcd-cluster etcdctl -- del --prefix <prefix>`), or raise `backendQuotaGiB` (8 at most, and a third of `volumeSizeGiB` at most) and run `pulumi up`."
           runbook: "docs/operations.md#no-space"
       - alert: EtcdFsyncSlow
         expr: "max(histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=\"etcd\"}[5m]))) > 0.01"
@@ -151,7 +151,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "Writes no longer reach the bucket. If all volumes were lost now, every write since the newest backup could be lost."
-          description: "`make status` names the leader, and `make logs MEMBER=<leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. After a gap in the log the leader takes a backup, and the alarm stands until that exists. If it cannot keep up, look at its network and for a client that writes too much."
+          description: "`etcd-cluster status` names the leader, and `etcd-cluster logs <leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. After a gap in the log the leader takes a backup, and the alarm stands until that exists. If it cannot keep up, look at its network and for a client that writes too much."
           runbook: "docs/operations.md#journal-old"
       - alert: EtcdBackupOld
         expr: "max(etcdcluster_backup_age_maximum{cluster=\"etcd\",member=\"\"}) > 15300 or absent(etcdcluster_backup_age_maximum{cluster=\"etcd\",member=\"\"})"
@@ -161,7 +161,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "The newest backup is too old. If all volumes were lost now, later writes could be recovered only from the journal, if it is on and complete."
-          description: "`make status` names the leader, and `make logs MEMBER=<leader>` shows what failed: usually access to the bucket, the role or the key. Until it is fixed, save a snapshot yourself: `make etcdctl ARGS=\"snapshot save <file>\"`."
+          description: "`etcd-cluster status` names the leader, and `etcd-cluster logs <leader>` shows what failed: usually access to the bucket, the role or the key. Until it is fixed, save a snapshot yourself: `etcd-cluster etcdctl -- snapshot save <file>`."
           runbook: "docs/operations.md#backup-old"
       - alert: EtcdDrillFailed
         expr: "min(etcdcluster_drill_ok_minimum{cluster=\"etcd\",member=\"\"}) < 1 or absent(etcdcluster_drill_ok_minimum{cluster=\"etcd\",member=\"\"})"
@@ -171,7 +171,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "The newest backup, or the log after it, failed its restore drill."
-          description: "`make status` shows the backup that failed, and the newest good one. Run `make backup`: the drill is repeated after an hour if there is a newer backup. If that fails too, save a snapshot by hand and compare the members (`make verify`)."
+          description: "`etcd-cluster status` shows the backup that failed, and the newest good one. Run `etcd-cluster backup create`: the drill is repeated after an hour if there is a newer backup. If that fails too, save a snapshot by hand and compare the members (`etcd-cluster verify`)."
           runbook: "docs/operations.md#drill-failed"
       - alert: EtcdDrillOld
         expr: "max(etcdcluster_drill_age_maximum{cluster=\"etcd\",member=\"\"}) > 176400 or absent(etcdcluster_drill_age_maximum{cluster=\"etcd\",member=\"\"})"
@@ -181,7 +181,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "No backup has passed a restore drill for too long, so it is not known whether a usable one exists."
-          description: "`make logs MEMBER=<follower>`: every follower runs drills, and logs why one did not run (no room on the volume, no access to the bucket, no backup)."
+          description: "`etcd-cluster logs <follower>`: every follower runs drills, and logs why one did not run (no room on the volume, no access to the bucket, no backup)."
           runbook: "docs/operations.md#drill-old"
       - alert: EtcdCertificateEnding
         expr: "min(etcdcluster_certificate_days_left_minimum{cluster=\"etcd\",member=\"\"}) < 30 or absent(etcdcluster_certificate_days_left_minimum{cluster=\"etcd\",member=\"\"})"

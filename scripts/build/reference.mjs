@@ -244,7 +244,7 @@ async function pages() {
       [
         "# Targets of make",
         note,
-        "Without a target, `make` prints this list. [On AWS](../operations.md) those from `status` to `replace` work too, except `fault`. [commands.md](../commands.md) has more about tests and toolchain.",
+        "Without a target, `make` prints this list. To operate a cluster, use [`etcd-cluster`](cli.md). [commands.md](../commands.md) has more about tests and toolchain.",
         table(
           ["target", "what it does"],
           targets.map(([, name, text]) => [code(`make ${name}`), cell(text.replaceAll("$$", "$"))]),

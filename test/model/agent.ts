@@ -92,6 +92,13 @@ function* oneRound(agent: Agent): Program {
   if (action.kind === "idle" && facts.live.quorum && facts.record.kind === "present") {
     sayReached(agent);
   }
+  if (action.kind === "idle" && facts.self.restoreRequest?.isAbandoned === true) {
+    delete machine.restoreRequest;
+  }
+  const isAsked = facts.self.restoreRequest?.isAbandoned === false;
+  if (action.kind === "hold" && facts.live.running && facts.live.quorum && !isAsked) {
+    throw new Violation(8, `${machine.member.name} has a quorum, and stops for the bucket alone`);
+  }
   if (world.trace !== undefined) {
     const more =
       action.kind === "wait"

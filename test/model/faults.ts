@@ -5,7 +5,7 @@ import { startProcess } from "./agent.ts";
 import { campaign, replicate, sync } from "./etcd.ts";
 import { attack } from "./hostile.ts";
 import { copyOf, positionAt } from "./log.ts";
-import { resize, restore } from "./operator.ts";
+import { goBack, resize, restore } from "./operator.ts";
 import type { Rates } from "./scenario.ts";
 import type { Machine, Member, World } from "./world.ts";
 
@@ -113,6 +113,7 @@ const events: Readonly<Record<Exclude<keyof Rates, "agent" | "operator">, Event>
     const machine = someMachine(world);
     if (machine !== undefined) {
       world.say(machine.member.name, "reboots");
+      delete machine.restoreRequest;
       machine.permit = world.rules.order.permitInMemory ? false : machine.permit;
       world.kill(machine);
       machine.processes.length = 0;
@@ -302,6 +303,11 @@ const events: Readonly<Record<Exclude<keyof Rates, "agent" | "operator">, Event>
     world.operators.push(resize(world, next));
   },
   hostile: attack,
+  goBack: (world) => {
+    if (world.operators.length === 0) {
+      world.operators.push(goBack(world));
+    }
+  },
   restore: (world) => {
     if (world.operators.length === 0) {
       world.operators.push(restore(world));

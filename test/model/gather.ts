@@ -40,6 +40,7 @@ const volumeLossSeconds = 600;
 export function* gather(agent: Agent): Steps<{ facts: Facts; etag: string | undefined }> {
   const { world, machine } = agent;
   const { member } = machine;
+  const restoreRequest = world.requestOn(machine);
   const view = yield* readRecord(world, member);
   yield "looks at the volume";
   noteOlderCopy(agent, view);
@@ -57,6 +58,7 @@ export function* gather(agent: Agent): Steps<{ facts: Facts; etag: string | unde
         firstMember: member.index < world.scenario.size && member.volumeId === member.configured,
         recovery: world.scenario.recovery,
         quorumLossSeconds: 180,
+        restoreRequest,
       },
       disk,
       record: view,

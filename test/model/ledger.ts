@@ -27,6 +27,8 @@ export class Ledger {
   acknowledged = 0;
   generations = 0;
   rollCalls = 0;
+  /** Restores that an operator began while there was a quorum, and completed. */
+  restoresWhileServing = 0;
   /** Whether any volume was lost or damaged. */
   disksWereLost = false;
   readonly #world: World;

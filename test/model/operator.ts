@@ -10,7 +10,7 @@ import { assembled, withLog } from "./logArchive.ts";
 import { nameOf, writesOf } from "./log.ts";
 import { changeMembers, readMembers } from "./requests.ts";
 import { putRecord, readRecord, type Steps } from "./store.ts";
-import type { Member, Program, World } from "./world.ts";
+import type { Machine, Member, Program, World } from "./world.ts";
 
 /** The operator's own connection to the bucket; as unreliable as a member's. */
 const outside = (world: World): Member => {
@@ -197,6 +197,60 @@ export function* restore(world: World): Program {
     for (const member of world.members.values()) {
       member.fenced = false;
     }
+  }
+}
+
+/** `etcd-cluster restore --copy`: asks the members that answer to stop, fences the others, and begins a generation from a backup. */
+export function* goBack(world: World): Program {
+  const who = outside(world);
+  const backup = world.random.pick(world.backups);
+  const planned = world.record;
+  if (backup === undefined || planned === undefined) return;
+  // The source is an object of its own, and was restored once.
+  const content = world.contents.get(backup.sha256);
+  if (content?.readable !== true) return;
+  const source = { sha256: world.unique("sha"), rank: backup.rank };
+  world.contents.set(source.sha256, content);
+  const serves = world.running().some((each) => readMembers(world, each) !== undefined);
+  const fenced = new Set<string>();
+  let worker: Machine | undefined;
+  for (const member of planned.roster.flatMap(({ name }) => world.members.get(name) ?? [])) {
+    yield `restore: asks ${member.name} to stop`;
+    if (member.machine === undefined || world.random.chance(0.1)) {
+      member.fenced = true;
+      fenced.add(member.name);
+      if (member.machine !== undefined) world.destroy(member.machine);
+    } else {
+      worker = member.machine;
+      worker.restoreRequest = { generation: planned.generation, command: world.operators[0] };
+    }
+  }
+  try {
+    for (let round = 0; worker !== undefined && round < 60; round += 1) {
+      const view = yield* readRecord(world, who);
+      if (view.kind !== "present") return;
+      const { record, etag } = view;
+      yield "restore: reads the attestations";
+      const next = world.rules.switchStep(
+        record,
+        attestations(world, record),
+        [...fenced],
+        world.requestOn(worker),
+      );
+      if (next.kind === "refuse") return;
+      if (next.kind === "callRoll") {
+        const called = world.rules.transitions.withRollCalled(record);
+        yield* putRecord(world, who, called, etag, { fenced, chosen: false });
+      } else if (next.kind === "begin") {
+        yield* begin(world, who, view, source, { fenced, chosen: true });
+        const begun = world.record?.source;
+        if (serves && begun?.kind === "snapshot" && begun.sha256 === source.sha256) {
+          world.ledger.restoresWhileServing += 1;
+        }
+      }
+    }
+  } catch (error) {
+    if (!(error instanceof Abandoned)) throw error;
   }
 }
 

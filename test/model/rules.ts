@@ -2,6 +2,7 @@
 
 import * as transitions from "../../scripts/agent/cluster/recordChanges.ts";
 import { nextAction } from "../../scripts/agent/decisions/nextAction.ts";
+import { switchStep } from "../../scripts/agent/decisions/operatorRestore.ts";
 import { resizeStep } from "../../scripts/agent/decisions/resize.ts";
 
 /** How effects order their steps; docs/membership.md promises each of these. */
@@ -42,6 +43,7 @@ export interface Order {
 export interface Rules {
   readonly nextAction: typeof nextAction;
   readonly resizeStep: typeof resizeStep;
+  readonly switchStep: typeof switchStep;
   readonly transitions: Pick<
     typeof transitions,
     | "firstRecord"
@@ -63,6 +65,7 @@ export interface Rules {
 export const realRules: Rules = {
   nextAction,
   resizeStep,
+  switchStep,
   transitions,
   effects: {},
   order: {

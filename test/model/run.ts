@@ -25,6 +25,7 @@ export interface Outcome {
     readonly lost: number;
     readonly generations: number;
     readonly rollCalls: number;
+    readonly restoresWhileServing: number;
   };
   readonly trace?: readonly string[];
 }
@@ -54,12 +55,12 @@ export function run(
       dump(world);
     }
   }
-  const { acknowledged, lost, generations, rollCalls } = world.ledger;
+  const { acknowledged, lost, generations, rollCalls, restoresWhileServing } = world.ledger;
   return {
     scenario,
     steps: world.steps,
     end,
-    counts: { acknowledged, lost, generations, rollCalls },
+    counts: { acknowledged, lost, generations, rollCalls, restoresWhileServing },
     ...(violation === undefined ? {} : { violation }),
     ...(world.trace === undefined ? {} : { trace: world.trace }),
   };

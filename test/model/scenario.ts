@@ -34,6 +34,8 @@ export interface Rates {
   readonly badSource: number;
   readonly resize: number;
   readonly restore: number;
+  /** An operator restores a backup, whether the cluster serves or not. */
+  readonly goBack: number;
   readonly hostile: number;
 }
 
@@ -256,7 +258,8 @@ export function scenarioOf(seed: number, steps: number, wanted?: Profile): Scena
       loseVolume: some(0.6, 1),
       damage: some(0.2, 0.5),
       copyVolume: some(0.1, 0.3),
-      // Only where they are asked for (olderCopy.test.ts, hostileMember.test.ts).
+      // Only where they are asked for (olderCopy.test.ts, hostileMember.test.ts, operatorRestore.test.ts).
+      goBack: 0,
       putBack: 0,
       hostile: 0,
       detach: some(0.2, 0.5),

@@ -1,7 +1,7 @@
 /** The state of a run: bucket, members, machines, volumes and processes. */
 
 import type { Attestation } from "../../scripts/agent/cluster/memberReports.ts";
-import type { Action, BackupFact } from "../../scripts/agent/decisions/facts.ts";
+import type { Action, BackupFact, Self } from "../../scripts/agent/decisions/facts.ts";
 import type { ArchiveObject } from "../../scripts/agent/cluster/archiveKey.ts";
 import type { ClusterRecord } from "../../scripts/agent/cluster/record.ts";
 import { storage } from "../../components/contract/storage.ts";
@@ -63,6 +63,8 @@ export interface Machine {
   readonly read: Set<number>;
   /** What its agent decided last. */
   decision: Action | undefined;
+  /** An operator's request to stop; it stands while that command is among the world's operators. */
+  restoreRequest?: { readonly generation: number; readonly command: Program | undefined };
   /** A process that is putting a backup into the bucket. */
   upload: Process | undefined;
 }
@@ -255,6 +257,16 @@ export class World implements Network {
       decision: undefined,
     };
     return member.machine;
+  }
+
+  /** The request on a machine, as its agent sees it. */
+  requestOn({ restoreRequest: request }: Machine): Self["restoreRequest"] {
+    return (
+      request && {
+        generation: request.generation,
+        isAbandoned: this.operators[0] !== request.command,
+      }
+    );
   }
 
   // Raft's surroundings.

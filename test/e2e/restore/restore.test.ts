@@ -19,7 +19,7 @@ const command = async (...args: string[]) => (await must("etcd-cluster", args, p
 const etcdctl = async (...args: string[]) => command("etcdctl", "--", ...args);
 const valueOf = async (key: string) => etcdctl("get", key, "--print-value-only");
 const generation = async () => (await cluster.bucketView().record()).generation;
-const machines = async () => (await cluster.members()).map(({ machine }) => machine?.id);
+const machines = async () => (await cluster.members()).map(({ machine }) => machine?.instanceId);
 
 /** Writes a key, and returns its revision. */
 async function put(key: string, value: string): Promise<string> {

@@ -61,6 +61,7 @@ const wanted = [
   "Restore to a point",
   "Go back to a moment",
   "Destroy a cluster, and bring its data back",
+  "etcdctl and other clients on your machine",
   "Renew certificates",
   "Rotate a certificate authority",
   "Access control",

@@ -88,7 +88,7 @@ describe("a lower quota", () => {
 
   it("is refused with the sizes and the lowest quota that fits", () => {
     expect(why(268, 267)).toBe(
-      'backendQuotaGiB is 0.25 (256 MiB), but the database of m2 has 268 MiB, of which 267 MiB are in use: etcd accepts no writes once a database reaches its quota. Remedy: set backendQuotaGiB to 0.5 or more, or first delete keys, compact and defragment (`make etcdctl ARGS="defrag --cluster"`)',
+      "backendQuotaGiB is 0.25 (256 MiB), but the database of m2 has 268 MiB, of which 267 MiB are in use: etcd accepts no writes once a database reaches its quota. Remedy: set backendQuotaGiB to 0.5 or more, or first delete keys, compact and defragment (`etcd-cluster etcdctl -- defrag --cluster`)",
     );
     expect(why(244, 244)).toMatch(/to 0\.5 or more/);
     expect(why(500, 500)).toMatch(/to 0\.75 or more/);

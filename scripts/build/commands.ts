@@ -1,0 +1,67 @@
+/** Makes docs/reference/cli.md from the definitions of the commands. Usage: node scripts/build/commands.ts */
+
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Command, Option } from "commander";
+import { format } from "prettier";
+import { examplesOf, selectionHeading } from "../bin/define.ts";
+import { createProgram, exitCodeTexts } from "../bin/program.ts";
+
+/** Where the page is. */
+export const pageFile: string = join(
+  import.meta.dirname,
+  "..",
+  "..",
+  "docs",
+  "reference",
+  "cli.md",
+);
+
+const cell = (text: string): string => text.replaceAll("<", "&lt;");
+
+function optionTable(options: readonly Option[]): string[] {
+  const rows = options.map(({ flags, description, ...option }) => {
+    const value: unknown = option.defaultValue;
+    const isShown = typeof value === "number" || (typeof value === "string" && value !== "");
+    return `| \`${flags}\` | ${cell(description)}${isShown ? ` (default: ${value})` : ""} |`;
+  });
+  return rows.length === 0 ? [] : [["| option | meaning |", "| - | - |", ...rows].join("\n")];
+}
+
+const isSelection = ({ helpGroupHeading }: Option): boolean =>
+  helpGroupHeading === selectionHeading;
+
+function sections(command: Command, path: string): string[] {
+  if (command.commands.length > 0) {
+    return command.commands.flatMap((each) => sections(each, `${path} ${each.name()}`.trim()));
+  }
+  return [
+    `## ${path}`,
+    `\`etcd-cluster ${path} ${command.usage()}\``,
+    command.description(),
+    ...optionTable(command.options.filter((option) => !isSelection(option))),
+    ["```console", ...(examplesOf.get(command) ?? []), "```"].join("\n"),
+  ];
+}
+
+/** The page's text. */
+export async function commandsPage(): Promise<string> {
+  const program = createProgram();
+  const parts = [
+    "# The command etcd-cluster",
+    "<!-- Made by scripts/build/commands.ts from the code. -->",
+    `${program.description()} [How to get it on your PATH](../operations.md).`,
+    "Results go to standard output, progress to standard error. What destroys something shows its plan and asks for the cluster's name; `--confirm` answers, and without it and without a terminal nothing happens. Every command that needs a stack takes:",
+    ...optionTable(program.options.filter(isSelection)),
+    [
+      "| exit code | meaning |",
+      "| - | - |",
+      ...exitCodeTexts.map((row) => `| ${row.join(" | ")} |`),
+    ].join("\n"),
+    "`ssh`, `logs`, `etcdctl` and `connect` end with the code of the program that they run.",
+    ...sections(program, ""),
+  ];
+  return format(parts.join("\n\n"), { parser: "markdown", printWidth: 100 });
+}
+
+if (import.meta.main) writeFileSync(pageFile, await commandsPage());

@@ -1,0 +1,82 @@
+/** Tests who stops for a restore, and who is fenced. */
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { planRestore, stepsOf, type Surveyed } from "../../../scripts/cli/recovery/plan.ts";
+import { namesSource } from "../../../scripts/cli/recovery/source.ts";
+
+const roster = ["m1", "m2", "m3"];
+const survey = {
+  cluster: "shop",
+  generation: 4,
+  roster,
+  hasQuorum: false,
+  isRestoring: false,
+  sees: ["m1"],
+  canAttest: true,
+};
+const answers = (name: string, changes: Partial<typeof survey> = {}): Surveyed => ({
+  name,
+  survey: { ...survey, ...changes },
+  isFenced: false,
+});
+const silent = (name: string, isFenced = false): Surveyed => ({
+  name,
+  survey: "no answer in time",
+  isFenced,
+});
+
+function parts(members: Surveyed[], named: string[] = []) {
+  const { present, proposed, fenced, obstacles } = planRestore(members, named);
+  return [present, proposed, fenced, obstacles.map((text) => text.slice(0, 2))].map(String);
+}
+
+test("members that answer are never fenced", () => {
+  const plan = planRestore(
+    roster.map((name) => answers(name, { hasQuorum: true })),
+    [],
+  );
+  assert.deepEqual(stepsOf(plan), [
+    "take a backup of the present data",
+    "stop etcd on m1, m2, m3; the present data stays on the volumes, set aside",
+    "start the next generation; clients' watches start again",
+    "verify every member",
+  ]);
+});
+
+test("a silent member is proposed for fencing only if no peer sees it", () => {
+  assert.deepEqual(parts([answers("m1"), silent("m2"), silent("m3")]), ["m1", "m2,m3", "", ""]);
+  const seen = [answers("m1"), answers("m2", { sees: ["m3"] }), silent("m3")];
+  assert.deepEqual(parts(seen), ["m1,m2", "", "", "m3"]);
+  assert.deepEqual(parts(seen, ["m3"]), ["m1,m2", "", "", ""]);
+});
+
+test("a member without a volume cannot attest, and one that was fenced stays so", () => {
+  const members = [answers("m1"), answers("m2", { canAttest: false }), silent("m3", true)];
+  assert.deepEqual(parts(members), ["m1", "m2", "m3", ""]);
+});
+
+test("nothing is planned without a member to do it, or on different records", () => {
+  assert.throws(
+    () => planRestore([answers("m1"), silent("m2", true), silent("m3")], ["m1"]),
+    /no member can do the restore:\n {2}m1: named by --fence\n {2}m2: fenced.*\n {2}m3: no answer in time$/,
+  );
+  assert.throws(
+    () => planRestore([answers("m1"), answers("m2", { generation: 5 }), silent("m3")], []),
+    /different cluster records/,
+  );
+  assert.throws(
+    () => planRestore([answers("m1"), answers("m2")], []),
+    /has the member m3, and Pulumi's state does not/,
+  );
+});
+
+test("a source is named once, and not in the future", () => {
+  assert.deepEqual([{}, { from: "b", copy: "k" }, { beforeRevision: "7" }].map(namesSource), [
+    false,
+    true,
+    true,
+  ]);
+  assert.throws(() => namesSource({ from: "b", beforeRevision: "7" }), /cannot go to a moment/);
+  assert.throws(() => namesSource({ at: "2999-01-01T00:00:00Z" }), /is in the future/);
+});

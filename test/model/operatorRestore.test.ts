@@ -1,0 +1,83 @@
+/** Tests an operator's restore of a cluster that serves, in the simulated cluster. */
+
+import type { Facts } from "../../scripts/agent/decisions/facts.ts";
+import { believing } from "./broken.ts";
+import { explain } from "./explain.ts";
+import { realRules, type Rules } from "./rules.ts";
+import { run, type Outcome } from "./run.ts";
+import { scenarioOf } from "./scenario.ts";
+
+const runs = Number(process.env["MODEL_RUNS"] ?? 80);
+
+function runOf(seed: number, rules: Rules): Outcome {
+  const scenario = scenarioOf(seed, 3000, seed % 2 === 0 ? "restore" : "agents");
+  const rates = {
+    ...scenario.rates,
+    goBack: 15,
+    backup: 10,
+    operator: 200,
+    time: 3,
+    restore: 0,
+    resize: 0,
+  };
+  return run({ ...scenario, rates }, rules);
+}
+
+it("all invariants hold, whenever the operator's command is killed", () => {
+  let whileServing = 0;
+  for (let seed = 1; seed <= runs; seed += 1) {
+    const outcome = runOf(seed, realRules);
+    if (outcome.violation !== undefined) throw new Error(explain(outcome, realRules));
+    whileServing += outcome.counts.restoresWhileServing;
+  }
+  expect(whileServing).toBeGreaterThan(runs / 4);
+}, 3_600_000);
+
+const requested = (change: (facts: Facts) => Facts["self"]["restoreRequest"]): Rules =>
+  believing((facts) => ({ ...facts, self: { ...facts.self, restoreRequest: change(facts) } }));
+
+const switching = (switchStep: Rules["switchStep"]): Rules => ({ ...realRules, switchStep });
+
+it.each<[string, number[], Rules]>([
+  [
+    "a member with a quorum stops for the bucket alone",
+    [8],
+    requested(({ record, live, self }) =>
+      record.kind === "present" && live.quorum
+        ? { generation: record.record.generation, isAbandoned: false }
+        : self.restoreRequest,
+    ),
+  ],
+  [
+    "a request outlives its command",
+    [7, 8],
+    requested(
+      ({ self: { restoreRequest } }) => restoreRequest && { ...restoreRequest, isAbandoned: false },
+    ),
+  ],
+  [
+    "the switch does not wait for every member",
+    [5],
+    switching((record, attestations, _, request) =>
+      realRules.switchStep(
+        record,
+        attestations,
+        record.roster.slice(1).map(({ name }) => name),
+        request,
+      ),
+    ),
+  ],
+])(
+  "finds out when %s",
+  (_, breaks, rules) => {
+    for (let seed = 1; seed <= 400; seed += 1) {
+      const { violation } = runOf(seed, rules);
+      if (violation !== undefined) {
+        expect(breaks).toContain(violation.invariant);
+        return;
+      }
+    }
+    throw new Error("not found out");
+  },
+  300_000,
+);
