@@ -2,7 +2,7 @@
 # that program's cluster instead of the lab's.
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
-export STACK ACCEPT_RUNS ACCEPT_KILLS ARGS CLIENT FROM TO JSON WATCH MEMBER KIND SECONDS HOW FAULT MINUTES SEED ROLL SETTING COST JOURNAL EXAMPLE PROGRAM PROJECT PROVIDER
+export STACK ACCEPT_RUNS ACCEPT_KILLS ARGS BENCH CLIENT FROM TO JSON WATCH MEMBER KIND SECONDS HOW FAULT MINUTES SEED ROLL SETTING COST JOURNAL EXAMPLE PROGRAM PROJECT PROVIDER
 # What a user types is data. make would expand `$` in a variable of its command line when it exports it, so each becomes a simple variable
 # with the text as typed. Recipes read them from the environment ("$$MEMBER"), never as $(MEMBER), which expands and does not quote.
 $(foreach name,$(.VARIABLES),$(if $(filter command,$(origin $(name))),$(eval override $(name) := $$(value $(name)))$(eval export $(name))))
@@ -18,7 +18,7 @@ node_modules/.package-lock.json: package-lock.json
 	@npm ci --no-audit --no-fund --loglevel=error >&2
 	@touch $@
 
-.PHONY: help up lab down env status verify etcdctl ssh logs alarms backup import export replace fault recover adopt delete-kept fence restore history accept test $(SUITES) clean preflight
+.PHONY: help up lab down env status verify etcdctl ssh logs alarms backup import export replace fault recover adopt delete-kept fence restore history accept test bench $(SUITES) clean preflight
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {gsub(/\$$\$$/, "$$", $$2); printf "  make %-12s %s\n", $$1, $$2}' Makefile
@@ -95,6 +95,8 @@ accept: node_modules/.package-lock.json ## test this project on the AWS account 
 
 test: ## what CI runs; ends with "N passed, N failed"
 	@bash scripts/build/test.sh
+
+bench: test-recovery ## how long recovery takes with default settings, for each class of fault; BENCH=volume runs one
 
 $(SUITES): test-%:
 	@bash scripts/build/test.sh $*

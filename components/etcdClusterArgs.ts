@@ -217,11 +217,14 @@ export interface RecoveryArgs {
    */
   mode?: RecoveryMode;
   /**
-   * Seconds without a quorum after which members report their data, 10 to 86400; a low value only causes needless roll calls. Defaults to
-   * 180.
+   * Seconds without a quorum after which members report their data, 10 to 86400; a low value only causes needless roll calls. By default
+   * 180, and no wait once a majority has reported that its data is lost. A value that you set always counts.
    */
   quorumLossSeconds?: number | undefined;
-  /** Seconds for which EC2 must not know a member's volume before the member creates another one, 30 to 86400. Defaults to 600. */
+  /**
+   * Seconds for which EC2 must not know a member's volume before the member creates another one, 30 to 86400. By default 600, and less if
+   * EC2's answers leave no doubt. A value that you set always counts.
+   */
   volumeLossSeconds?: number | undefined;
 }
 

@@ -150,6 +150,8 @@ export interface Disk {
   tornOut?: boolean;
   /** Its hardware has failed: nothing can be read or written. */
   failed?: boolean;
+  /** Reads and writes never return: on the machine with this id, or `everywhere`. */
+  hangsOn?: string;
 }
 
 /** What really exists after a world was applied. */

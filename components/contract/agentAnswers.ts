@@ -111,9 +111,7 @@ export const surveyAnswer = z.object({
 
 /** The answer of `prepare`. Without a source, the running generation began with the very data that was asked for. */
 export const prepareAnswer = z.object({
-  source: z
-    .object({ sha256: z.string().regex(/^[0-9a-f]{64}$/), revision: z.int(), bytes: z.int() })
-    .optional(),
+  source: z.object({ key: word, sha256: z.string().regex(/^[0-9a-f]{64}$/) }).optional(),
 });
 
 /** The answer of `switch`: the generation that was begun, unless the members were only stopped. */

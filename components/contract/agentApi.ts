@@ -72,6 +72,11 @@ export const agentCommands = {
     optional: {},
     answer: unread,
   },
+  stage: {
+    required: { key: /^control\/sources\/[0-9a-f]{64}$/, sha256 },
+    optional: {},
+    answer: unread,
+  },
   switch: {
     required: { token: uuid, "timeout-seconds": seconds },
     optional: { source: sha256, fenced: memberList },

@@ -154,6 +154,8 @@ export const memberConfigSchema = z
       quorumLossSeconds: z.int().min(10).max(86_400),
       /** Seconds for which EC2 must not know the member's volume before another one is created. */
       volumeLossSeconds: z.int().min(30).max(86_400),
+      /** Which of the two waits evidence may shorten: those that the user has not set. */
+      byEvidence: z.strictObject({ quorum: z.boolean(), volume: z.boolean() }).exactOptional(),
     }),
     /** etcd's own access control. */
     access: accessSchema,

@@ -14,6 +14,8 @@ export const storage = {
   report: (member: string) => `control/reports/${member}.json`,
   /** What a member attests in one epoch of a roll call. */
   attestation: (epoch: number, member: string) => `control/attestations/${epoch}/${member}.json`,
+  /** When a member first served from a volume. */
+  firstUse: (member: string, volumeId: string) => `control/volumes/${member}/${volumeId}`,
   /** The data from which a generation begins, named by its hash; by 64 random digits if that name was taken by other content. */
   source: (digits: string) => `control/sources/${digits}`,
   /** Prefix of one member's backups. */

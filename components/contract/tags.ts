@@ -9,5 +9,11 @@ export const identityTags = {
   member: "etcd-cluster:member",
 } as const;
 
+/** The tag that names the machine on which a volume has hung. */
+export const hungOnTag = "etcd-cluster:hung-on";
+
+/** The value of the member's tag on a volume that the member has given up. */
+export const abandonedBy = (member: string): string => `${member}-abandoned`;
+
 /** Most tags that S3 accepts for an object. One is reserved, to let a backup expire. */
 export const mostObjectTags = 10;

@@ -3,7 +3,7 @@
 import type * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "../engine/aws.ts";
-import { storage } from "../contract/storage.ts";
+import { memberNames, storage } from "../contract/storage.ts";
 import { identityTags } from "../contract/tags.ts";
 import type { Architecture } from "../plan/machine/artifacts.ts";
 import { debian, hiddenImages, imageArchitectures } from "../plan/settings/offerings.ts";
@@ -92,9 +92,12 @@ export class Inventory {
     );
   }
 
-  /** Which of these volumes exist. */
+  /** Which of these volumes exist, and were not given up by their members. */
   existing(volumeIds: readonly string[]): Promise<string[]> {
-    return this.volumes({ "volume-id": [...volumeIds] });
+    return this.volumes({
+      "volume-id": [...volumeIds],
+      [`tag:${identityTags.member}`]: [...memberNames],
+    });
   }
 
   /** Volumes with the tags of a cluster, or of one of its members; with `inUse`, only those that are attached to a machine. */

@@ -17,7 +17,7 @@ import type {
   World,
 } from "../world.ts";
 import { balancerInterfacePrefix } from "../front/rules/balancers.ts";
-import { failedHardware } from "../front/rules/volumes.ts";
+import { failedHardware, hangsKey } from "../front/rules/volumes.ts";
 import { memoryOf } from "../front/instanceTypes.ts";
 import type { Snapshot } from "./snapshot.ts";
 
@@ -319,6 +319,7 @@ function disksOf(snapshot: Snapshot, tornOut?: ReadonlySet<string>): Disk[] {
     .filter((volume) => !roots.has(volume.VolumeId))
     .map((volume) => {
       const attachment = volume.Attachments?.[0];
+      const hangsOn = volume.Tags?.find(({ Key }) => Key === hangsKey)?.Value;
       return {
         id: volume.VolumeId ?? "",
         sizeGiB: volume.Size ?? 0,
@@ -326,6 +327,7 @@ function disksOf(snapshot: Snapshot, tornOut?: ReadonlySet<string>): Disk[] {
         ...(volume.Tags?.some(({ Key }) => Key === failedHardware.Key) === true
           ? { failed: true }
           : {}),
+        ...(hangsOn === undefined ? {} : { hangsOn }),
         ...(tornOut?.has(volume.VolumeId ?? "") === true ? { tornOut: true } : {}),
         ...(attachment?.InstanceId === undefined
           ? {}

@@ -21,7 +21,7 @@ const operations: Readonly<Record<Service, string>> = {
     DescribeKeyPairs DescribeLaunchTemplateVersions DescribeLaunchTemplates
     DescribeManagedPrefixLists DescribeNatGateways DescribeNetworkAcls DescribeNetworkInterfaces
     DescribePrefixLists DescribeRegions DescribeRouteTables DescribeSecurityGroupRules
-    DescribeSecurityGroups DescribeSubnets DescribeTags DescribeVolumes
+    DescribeSecurityGroups DescribeSubnets DescribeTags DescribeVolumeStatus DescribeVolumes
     DescribeVolumesModifications DescribeVpcAttribute DescribeVpcEndpointServices
     DescribeVpcEndpoints DescribeVpcs DetachInternetGateway DetachVolume DisassociateAddress
     DisassociateRouteTable GetConsoleOutput

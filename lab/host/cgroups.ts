@@ -84,6 +84,57 @@ export function limitMemory(name: string, mebibytes: number): boolean {
   }
 }
 
+/** The devices that hang, by group. */
+const stalledDevices = new Map<string, string>();
+
+/**
+ * Makes every read and write of a group on a block device hang, by allowing one byte a second. Without a device they go on again: a
+ * process that waits for one cannot be killed before that.
+ *
+ * @param device its number, such as `7:3`
+ */
+export function stallDevice(name: string, device: string | undefined): void {
+  if (stalledDevices.get(name) === device) return;
+  const { unified = "", legacy } = hierarchies();
+  const blkio = legacy.get("blkio");
+  const { group } = labMarks();
+  unstall(name);
+  if (device === undefined) return;
+  if (blkio === undefined) {
+    for (const folder of [unified, join(unified, group)]) {
+      writeFileSync(join(folder, "cgroup.subtree_control"), "+io");
+    }
+    // Version 2 takes no less than 2.
+    writeFileSync(join(unified, group, name, "io.max"), `${device} rbps=2 wbps=2`);
+  } else {
+    for (const way of ["read", "write"]) {
+      writeFileSync(join(blkio, group, name, `blkio.throttle.${way}_bps_device`), `${device} 1`);
+    }
+  }
+  stalledDevices.set(name, device);
+}
+
+/** Lets everything go on that hangs in a group, whichever process has stalled it. */
+function unstall(name: string): void {
+  stalledDevices.delete(name);
+  for (const folder of groupFolders(name)) {
+    for (const file of [
+      "blkio.throttle.read_bps_device",
+      "blkio.throttle.write_bps_device",
+      "io.max",
+    ]) {
+      try {
+        const path = join(folder, file);
+        for (const number of readFileSync(path, "utf8").match(/^\d+:\d+/gm) ?? []) {
+          writeFileSync(path, file === "io.max" ? `${number} rbps=max wbps=max` : `${number} 0`);
+        }
+      } catch {
+        // This hierarchy has no such file, or the group is gone.
+      }
+    }
+  }
+}
+
 /** Caps a process at the memory it has now, so that the kernel kills it when it asks for more. Returns how to lift the cap for its successor. */
 export function starve(name: string, pid: number): () => void {
   const { unified = "", legacy } = hierarchies();
@@ -155,6 +206,7 @@ export async function killGroup(name: string, deadlineSeconds = 10): Promise<voi
     const left = processesOf(name);
     if (left.length === 0) return;
     for (const pid of left) signal(pid, "SIGKILL");
+    for (const each of name === "" ? groups() : [name]) unstall(each);
     if (performance.now() > deadline) {
       throw new Error(`processes of ${name} survive SIGKILL: ${left.join(", ")}`);
     }

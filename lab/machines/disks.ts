@@ -22,6 +22,7 @@ import {
 import { basename, join } from "node:path";
 import { execa } from "execa";
 import type { Disk, ObservedDisk } from "../world.ts";
+import { stallDevice } from "../host/cgroups.ts";
 import { labMarks } from "../host/marks.ts";
 
 /** A loop device that is in use. */
@@ -134,6 +135,8 @@ export class Disks {
       loop = loops().find((each) => each.file === file);
       if (!loop) throw new Error(`no loop device appeared for ${file}`);
     }
+    // Before the machine can see it.
+    this.stall(disk);
     const node = nvmeNode(device);
     const [major = 7, minor = 0] = loop.number.split(":").map(Number);
     const present = statSync(root + node, { throwIfNoEntry: false });
@@ -146,6 +149,14 @@ export class Disks {
     mkdirSync(join(root, "dev/disk/by-id"), { recursive: true });
     if (!isLink(link)) symlinkSync(`../..${node.slice("/dev".length)}`, link);
     return true;
+  }
+
+  /** Makes an attached volume hang in its machine, or answer again, as its declaration says. */
+  stall({ id, attachedTo, hangsOn }: Disk): void {
+    if (attachedTo === undefined) return;
+    const hangs = hangsOn === "everywhere" || hangsOn === attachedTo.machineId;
+    const loop = hangs ? loops().find((each) => each.file === this.file(id)) : undefined;
+    stallDevice(attachedTo.machineId, loop?.number);
   }
 
   /** Takes a volume out of a machine. What still has it mounted keeps it until it lets go, as on EC2. */

@@ -248,7 +248,10 @@ export class Reconciler {
       return;
     }
     const was = this.#attached.get(disk.id);
-    if (was?.leader === machine.leaderPid) return;
+    if (was?.leader === machine.leaderPid) {
+      disks.stall(disk);
+      return;
+    }
     if (await disks.attach(disk, attachedTo.device, machine.rootFolder)) {
       this.#attached.set(disk.id, { ...attachedTo, leader: machine.leaderPid });
     }

@@ -20,6 +20,7 @@ etcd-agent restore [--copy NAME [--up-to ENTRY --revision N]] [--fenced m2,m3] [
 etcd-agent survey
 etcd-agent prepare --copy NAME [--up-to ENTRY --revision N] | --uid UUID [--copy NAME] [--again yes]
 etcd-agent request-restore --generation N --token UUID
+etcd-agent stage --key KEY --sha256 SHA256
 etcd-agent switch --token UUID --timeout-seconds N [--source SHA256] [--fenced m2,m3]
 etcd-agent moment --before-revision N | --at MILLISECONDS
 etcd-agent import --uid UUID [--key NAME]

@@ -38,11 +38,16 @@ export function withSelection(command: Command): Command {
   return command;
 }
 
+/** The later of two options wins, so that an alias with `--stack` can be overruled. */
+function selectionOf(command: Command | null): Selection {
+  return command === null ? {} : { ...selectionOf(command.parent), ...command.opts<Selection>() };
+}
+
 /** Adds a command that works on the selected cluster. */
 export function defineOnCluster(parent: Command, name: string, texts: Texts): Command {
   return withSelection(define(parent, name, texts)).hook("preAction", async (command) => {
     const { select } = await import("../cli/stack/pulumi.ts");
-    select(command.optsWithGlobals<Selection>());
+    select(selectionOf(command));
   });
 }
 

@@ -1,4 +1,4 @@
-"""Delays etcd's start while another member is starting. etcd.service runs it before every start; it ends within seconds.
+"""Delays etcd's start while another member is starting. etcd.service runs it before every start; it ends within seconds, or is ended.
 
 etcd's initial corruption check asks every peer for a hash. A peer that is itself in that check has its port open but does not answer, so
 members that start together wait 7 s for each other. A closed port costs nothing, and a peer that serves answers at once.
@@ -11,8 +11,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import urlsplit
 
-# Seconds to wait for each member before this one whose port is closed: it may be about to start too.
-HEAD_START = 1.0
+# Seconds to wait for each member before this one whose port is closed: it may be about to open it.
+HEAD_START = 2.5
 # Seconds to wait for members that are starting; less than their check would cost this one.
 LONGEST = 5.0
 
@@ -48,12 +48,16 @@ def main():
     tls.check_hostname = False
     tls.verify_mode = ssl.CERT_NONE
     tls.load_cert_chain(os.environ["ETCD_PEER_CERT_FILE"], os.environ["ETCD_PEER_KEY_FILE"])
-    began = time.monotonic()
+    last, changed = None, 0.0
     with ThreadPoolExecutor(max_workers=7) as pool:
         while True:
             states = dict(zip(peers, pool.map(lambda url: state_of(url, tls), peers.values())))
-            limit = HEAD_START * len(before) if any(states[name] == "closed" for name in before) else 0
-            if time.monotonic() - began >= (LONGEST if "starting" in states.values() else limit):
+            # When one member is through, the next one begins, and gets the whole time.
+            if states != last:
+                last, changed = states, time.monotonic()
+            closed = [name for name in before if states[name] == "closed"]
+            limit = LONGEST if "starting" in states.values() else HEAD_START * len(closed)
+            if time.monotonic() - changed >= limit:
                 return
             time.sleep(0.05)
 

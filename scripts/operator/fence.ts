@@ -23,5 +23,7 @@ await script("fence", usage, flags, async ({ members, confirm, release, ...rest 
   if (confirm !== undefined && release) {
     throw new UsageError("--confirm fences members and --release undoes it: give only one of them");
   }
-  return release ? unfence([members]) : fence([members], seconds, byName(confirm, false));
+  return release
+    ? unfence([members], "make status")
+    : fence([members], seconds, byName(confirm, false), "--release");
 });

@@ -91,6 +91,7 @@ function* oneRound(agent: Agent): Program {
   }
   if (action.kind === "idle" && facts.live.quorum && facts.record.kind === "present") {
     sayReached(agent);
+    world.volumeOf(machine.member).firstUse ??= world.now;
   }
   if (action.kind === "idle" && facts.self.restoreRequest?.isAbandoned === true) {
     delete machine.restoreRequest;

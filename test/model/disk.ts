@@ -26,6 +26,16 @@ export interface Aside {
 export interface Volume {
   readonly id: string;
   exists: boolean;
+  /** How EC2 shows that it is lost; without this, EC2 does not know it any more. */
+  loss?: "reported" | "abandoned";
+  /** When a member first served from it. */
+  firstUse?: number;
+  /** EC2 denies it: this one alone, because it is young, or like all others. */
+  denial?: { readonly kind: "one" | "young" | "all"; since?: number };
+  /** The machine on which it hangs, or `everywhere`. */
+  hangsOn?: string;
+  /** Its tag: the machine that was replaced because it hung. */
+  hungOn?: string;
   formatted: boolean;
   data: Folder | undefined;
   /** A restore that is not renamed into its place yet. */

@@ -7,6 +7,7 @@ import { attack } from "./hostile.ts";
 import { copyOf, positionAt } from "./log.ts";
 import { goBack, resize, restore } from "./operator.ts";
 import type { Rates } from "./scenario.ts";
+import { deny, hang, watchVolume } from "./volumeTrouble.ts";
 import type { Machine, Member, World } from "./world.ts";
 
 type Event = (world: World) => void;
@@ -141,6 +142,7 @@ const events: Readonly<Record<Exclude<keyof Rates, "agent" | "operator">, Event>
       }
       const volume = world.volumeOf(member);
       volume.exists = false;
+      if (world.scenario.byEvidence === true && world.random.chance(0.5)) volume.loss = "reported";
       world.ledger.disksWereLost = true;
     }
   },
@@ -303,6 +305,18 @@ const events: Readonly<Record<Exclude<keyof Rates, "agent" | "operator">, Event>
     world.operators.push(resize(world, next));
   },
   hostile: attack,
+  deny: (world) => {
+    const member = someone(world);
+    if (member !== undefined) deny(world, member);
+  },
+  hang: (world) => {
+    const member = someone(world);
+    if (member !== undefined) hang(world, member);
+  },
+  watch: (world) => {
+    const machine = someMachine(world);
+    if (machine !== undefined) watchVolume(world, machine);
+  },
   goBack: (world) => {
     if (world.operators.length === 0) {
       world.operators.push(goBack(world));

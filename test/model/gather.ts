@@ -14,6 +14,7 @@ import { withLog } from "./logArchive.ts";
 import { configurationAt, nameOf, positionAt, type Configuration } from "./log.ts";
 import { isLearner, readMembers } from "./requests.ts";
 import { read, readRecord, type Steps } from "./store.ts";
+import { evidenceOf, hangs } from "./volumeTrouble.ts";
 import type { Machine, ProcessState, World } from "./world.ts";
 
 /** An agent process, and what it remembers. */
@@ -58,6 +59,7 @@ export function* gather(agent: Agent): Steps<{ facts: Facts; etag: string | unde
         firstMember: member.index < world.scenario.size && member.volumeId === member.configured,
         recovery: world.scenario.recovery,
         quorumLossSeconds: 180,
+        reportsEarly: world.scenario.byEvidence === true,
         restoreRequest,
       },
       disk,
@@ -98,13 +100,17 @@ function lastGood(
 
 function look({ world, machine, processState }: Agent): Disk {
   const volume = world.volumeOf(machine.member);
-  if (!volume.exists) {
+  const evidence = evidenceOf(world, volume);
+  if (evidence !== undefined) {
+    const isSoon = world.scenario.byEvidence === true;
+    const recovery = { volumeLossSeconds, byEvidence: { quorum: isSoon, volume: isSoon } };
     processState.volumeMissing ??= world.now;
-    return world.now - processState.volumeMissing >= volumeLossSeconds
+    return world.now - processState.volumeMissing >= world.rules.lossSeconds(evidence, recovery)
       ? { kind: "gone" }
       : { kind: "notAttachable", reason: "EC2 does not know it" };
   }
   processState.volumeMissing = undefined;
+  if (hangs(volume, machine)) throw new Abandoned("the volume hangs");
   return machine.member.attachable
     ? inspect(volume)
     : { kind: "notAttachable", reason: "it is still attached elsewhere" };

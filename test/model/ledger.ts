@@ -29,6 +29,8 @@ export class Ledger {
   rollCalls = 0;
   /** Restores that an operator began while there was a quorum, and completed. */
   restoresWhileServing = 0;
+  /** Volumes that hung, and were given up. */
+  abandoned = 0;
   /** Whether any volume was lost or damaged. */
   disksWereLost = false;
   readonly #world: World;

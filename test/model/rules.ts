@@ -1,6 +1,8 @@
 /** The code under test, and the order of the effects that the agent promises: what a broken variant replaces. */
 
 import * as transitions from "../../scripts/agent/cluster/recordChanges.ts";
+import { lossSeconds } from "../../scripts/agent/cluster/volumeLoss.ts";
+import { hangAction } from "../../scripts/agent/decisions/hangingVolume.ts";
 import { nextAction } from "../../scripts/agent/decisions/nextAction.ts";
 import { switchStep } from "../../scripts/agent/decisions/operatorRestore.ts";
 import { resizeStep } from "../../scripts/agent/decisions/resize.ts";
@@ -44,6 +46,8 @@ export interface Rules {
   readonly nextAction: typeof nextAction;
   readonly resizeStep: typeof resizeStep;
   readonly switchStep: typeof switchStep;
+  readonly lossSeconds: typeof lossSeconds;
+  readonly hangAction: typeof hangAction;
   readonly transitions: Pick<
     typeof transitions,
     | "firstRecord"
@@ -66,6 +70,8 @@ export const realRules: Rules = {
   nextAction,
   resizeStep,
   switchStep,
+  lossSeconds,
+  hangAction,
   transitions,
   effects: {},
   order: {

@@ -11,6 +11,7 @@ import { settle } from "./operator.ts";
 import { readMembers } from "./requests.ts";
 import type { Rules } from "./rules.ts";
 import { scenarioOf, type Profile, type Scenario } from "./scenario.ts";
+import { mendHangs, watchVolume } from "./volumeTrouble.ts";
 import { World } from "./world.ts";
 
 /** How a run went. */
@@ -26,6 +27,7 @@ export interface Outcome {
     readonly generations: number;
     readonly rollCalls: number;
     readonly restoresWhileServing: number;
+    readonly abandoned: number;
   };
   readonly trace?: readonly string[];
 }
@@ -55,12 +57,13 @@ export function run(
       dump(world);
     }
   }
-  const { acknowledged, lost, generations, rollCalls, restoresWhileServing } = world.ledger;
+  const { acknowledged, lost, generations, rollCalls, restoresWhileServing, abandoned } =
+    world.ledger;
   return {
     scenario,
     steps: world.steps,
     end,
-    counts: { acknowledged, lost, generations, rollCalls, restoresWhileServing },
+    counts: { acknowledged, lost, generations, rollCalls, restoresWhileServing, abandoned },
     ...(violation === undefined ? {} : { violation }),
     ...(world.trace === undefined ? {} : { trace: world.trace }),
   };
@@ -162,6 +165,7 @@ function recover(world: World): string {
       world.waits.clear();
       restoreOthers(world);
     }
+    if (round % 100 === 99) mendHangs(world);
     fairRound(world, round);
     if (round % 8 === 7 && isWell(world)) {
       return world.hostile?.took === true ? "restored" : "service";
@@ -174,6 +178,7 @@ function fairRound(world: World, round: number): void {
   const { random } = world;
   time(world, 5);
   for (const member of random.shuffled([...world.members.values()])) {
+    if (member.machine !== undefined) watchVolume(world, member.machine);
     launch(world, member);
     const { machine } = member;
     if (machine === undefined) {

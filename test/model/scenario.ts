@@ -37,6 +37,10 @@ export interface Rates {
   /** An operator restores a backup, whether the cluster serves or not. */
   readonly goBack: number;
   readonly hostile: number;
+  readonly deny: number;
+  readonly hang: number;
+  /** An agent looks whether its volume hangs. */
+  readonly watch: number;
 }
 
 /** One run. */
@@ -54,6 +58,8 @@ export interface Scenario {
   readonly s3Lossy: number;
   /** Whether a survivor that is no voter can be recovered. */
   readonly nonVoters: boolean;
+  /** Whether evidence shortens the waits, as with default settings. */
+  readonly byEvidence?: boolean;
 }
 
 /** What a run is mainly about. */
@@ -258,7 +264,10 @@ export function scenarioOf(seed: number, steps: number, wanted?: Profile): Scena
       loseVolume: some(0.6, 1),
       damage: some(0.2, 0.5),
       copyVolume: some(0.1, 0.3),
-      // Only where they are asked for (olderCopy.test.ts, hostileMember.test.ts, operatorRestore.test.ts).
+      // Only where they are asked for (olderCopy.test.ts, hostileMember.test.ts, operatorRestore.test.ts, volumeTrouble.test.ts).
+      deny: 0,
+      hang: 0,
+      watch: 0,
       goBack: 0,
       putBack: 0,
       hostile: 0,

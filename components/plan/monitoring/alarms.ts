@@ -29,7 +29,7 @@ function quorumAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
       meaning:
         "The cluster has no leader: etcd accepts no writes and answers only serializable (possibly stale) reads.",
       action:
-        "`etcd-cluster status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, recovery starts once every member has reported: after `recovery.quorumLossSeconds`, or `recovery.volumeLossSeconds` if volumes were lost.",
+        "`etcd-cluster status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, recovery starts once every member has reported: at once if a majority has lost its data, otherwise after `recovery.quorumLossSeconds`.",
       metric: "hasLeader",
       scope: "cluster",
       statistic: "Maximum",
@@ -163,6 +163,23 @@ function memberAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
             prometheus: `${prometheus.exported("distrusted", "maximum")}{cluster="${clusterName}",member!=""} > 0`,
           } satisfies Alarm,
         ]),
+    {
+      key: "volume-hangs",
+      severity: Severity.critical,
+      meaning: "A member's data volume has not answered for 30 s.",
+      action:
+        "`etcd-cluster status` names the member. While the others have a quorum it heals by itself: after two minutes it gets another machine, and if the volume hangs there too, another volume (docs/operations.md#after-a-volume-was-lost). If a majority hangs, their data may still come back, so nothing is given up: look at `aws ec2 describe-volume-status`, and either wait or run `etcd-cluster replace-volume`.",
+      metric: "volumeHangs",
+      scope: "cluster",
+      statistic: "Maximum",
+      comparison: ">",
+      threshold: 0,
+      unit: "no or yes",
+      periodSeconds: minute,
+      periods: 1,
+      source: "own choice: EBS answers within milliseconds",
+      prometheus: told("max", "volumeHangs", "maximum", ") > 0"),
+    },
     {
       key: "waiting",
       severity: Severity.warning,

@@ -4,7 +4,7 @@
  */
 
 import { expiryTag, storage, thinnedTag } from "../../contract/storage.ts";
-import { identityTags, metricNamespace } from "../../contract/tags.ts";
+import { abandonedBy, hungOnTag, identityTags, metricNamespace } from "../../contract/tags.ts";
 import { policy, via, type PolicyDocument, type Scope, type Statement } from "./policyDocument.ts";
 
 /** The resources of a member's role. */
@@ -46,6 +46,7 @@ function bucketStatements(scope: MemberScope): Statement[] {
   const created = [
     at(`control/attestations/*/${member}.json`),
     at(storage.source("*")),
+    at(storage.firstUse(member, "*")),
     at(`${storage.backups(member)}*`),
     ...(scope.journal === true ? [at(`${storage.journal(member)}*`)] : []),
   ];
@@ -220,6 +221,20 @@ function volumeStatements(scope: MemberScope): Statement[] {
         Bool: { "ec2:Encrypted": "true" },
         // Limits the size, because volumes cost money and a region has a quota. IAM cannot limit how many are created.
         NumericLessThanEquals: { "ec2:VolumeSize": String(scope.volumeSizeGiB) },
+      },
+    },
+    {
+      // It can only give its own volume away, and not to another member.
+      Sid: "MarkOwnHangingVolume",
+      Effect: "Allow",
+      Action: "ec2:CreateTags",
+      Resource: `${ec2}:volume/*`,
+      Condition: {
+        StringEquals: ownTags,
+        StringEqualsIfExists: {
+          [`aws:RequestTag/${identityTags.member}`]: abandonedBy(scope.member),
+        },
+        "ForAllValues:StringEquals": { "aws:TagKeys": [identityTags.member, hungOnTag] },
       },
     },
     {

@@ -160,6 +160,8 @@ export interface ResolvedOptions {
     readonly mode: RecoveryMode;
     readonly quorumLossSeconds: number;
     readonly volumeLossSeconds: number;
+    /** Which of the two waits evidence may shorten: those that were not set. */
+    readonly byEvidence: { readonly quorum: boolean; readonly volume: boolean };
   };
   readonly backup: {
     readonly everyMinutes: number;
@@ -237,6 +239,10 @@ export function resolveOptions(name: string, options: ClusterOptions): ResolvedO
       mode: options.recovery?.mode ?? RecoveryMode.automatic,
       quorumLossSeconds: options.recovery?.quorumLossSeconds ?? 180,
       volumeLossSeconds: options.recovery?.volumeLossSeconds ?? 600,
+      byEvidence: {
+        quorum: options.recovery?.quorumLossSeconds === undefined,
+        volume: options.recovery?.volumeLossSeconds === undefined,
+      },
     },
     backup,
     monitoring: resolveMonitoring(options.monitoring, { backup, certificateRenewalDays }),

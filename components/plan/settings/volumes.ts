@@ -29,7 +29,7 @@ export function volumeProblems(
       value: accountId,
       rule: `in this region it has neither the members' volumes (for instance ${lost}) nor replacements for them`,
       remedy:
-        "use the credentials and the provider that created the cluster; if its volumes were deleted, wait ten minutes until the members have created others",
+        "use the credentials and the provider that created the cluster; if its volumes were deleted, wait until the members have created others",
     }));
   }
   return volumes
@@ -37,7 +37,7 @@ export function volumeProblems(
     .map(({ member, lost, made }) => ({
       path: `the volume of ${member}`,
       value: lost,
-      rule: `it no longer exists; ${member} has created ${made.join(" and ")} in its place, which is not in Pulumi's state yet`,
+      rule: `it no longer exists, or was given up; ${member} has created ${made.join(" and ")} in its place, which is not in Pulumi's state yet`,
       remedy:
         "run `npx --no -- etcd-cluster state adopt-volumes` in the folder of your Pulumi project; then `pulumi up`",
     }));

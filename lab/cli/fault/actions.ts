@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { EC2 } from "@aws-sdk/client-ec2";
 import { z } from "zod";
 import type { Announcement } from "../../daemon/announcements.ts";
-import { failedHardware } from "../../front/rules/volumes.ts";
+import { deniedKey, failedHardware, hangsKey } from "../../front/rules/volumes.ts";
 import { processesOf, starve } from "../../host/cgroups.ts";
 import { adminCredentials, addresses, frontEndpoint } from "../../paths.ts";
 import { inside } from "./inside.ts";
@@ -150,6 +150,45 @@ export async function failVolumes(members: readonly Member[], region: string): P
   const ids = members.map((member) => diskOf(member).volumeId);
   await ec2(region).createTags({ Resources: ids, Tags: [failedHardware] });
   return ids;
+}
+
+/** Sets a tag of the lab on the members' data volumes. Returns how to remove it again. */
+async function tagVolumes(
+  members: readonly Member[],
+  region: string,
+  Key: string,
+  valueOf: (instanceId: string) => string,
+): Promise<() => Promise<void>> {
+  const disks = members.map(diskOf);
+  for (const { instanceId, volumeId } of disks) {
+    await ec2(region).createTags({
+      Resources: [volumeId],
+      Tags: [{ Key, Value: valueOf(instanceId) }],
+    });
+  }
+  return async () => {
+    await ec2(region).deleteTags({
+      Resources: disks.map(({ volumeId }) => volumeId),
+      Tags: [{ Key }],
+    });
+  };
+}
+
+/** The members' data volumes hang within a second, on their present machines or on every one. Returns how to end that. */
+export async function hangVolumes(
+  members: readonly Member[],
+  region: string,
+  where: "machine" | "everywhere",
+): Promise<() => Promise<void>> {
+  return tagVolumes(members, region, hangsKey, (id) => (where === "machine" ? id : where));
+}
+
+/** EC2 tells machines that the members' data volumes do not exist. Returns how to end that. */
+export async function denyVolumes(
+  members: readonly Member[],
+  region: string,
+): Promise<() => Promise<void>> {
+  return tagVolumes(members, region, deniedKey, () => "yes");
 }
 
 /**

@@ -1,6 +1,6 @@
 /** The kinds of faults that hit volumes and their data. */
 
-import { destroyVolumes, failVolumes, tearVolumes } from "./actions.ts";
+import { destroyVolumes, failVolumes, hangVolumes, tearVolumes } from "./actions.ts";
 import { Damage, damage, plantValue } from "./damage.ts";
 import { failWrites, fillDisks, Full, stallVolumes } from "./disks.ts";
 import { done, type Kind, names, wordsOf, chosen, each, one, type Effect } from "./faultKind.ts";
@@ -50,6 +50,27 @@ export const volumeKinds: Readonly<Record<string, Kind>> = {
       const end = await stallVolumes(members);
       log(`writes to the data volume of ${names(members)} hang`);
       return end;
+    },
+  },
+  hang: {
+    summary: "the data volume hangs for good, on its present machine or on every one",
+    variants: {
+      machine: {
+        harm: "away",
+        alone: true,
+        expect: "after two minutes the member gets another machine, and continues there",
+      },
+      everywhere: {
+        harm: "lost",
+        alone: true,
+        expect:
+          "the member gets another machine, then another volume, and re-joins; of a majority: nothing is given up without `etcd-cluster replace-volume`",
+      },
+    },
+    act: async ({ members, region, how, log }) => {
+      await hangVolumes(members, region, chosen(["machine", "everywhere"], how));
+      log(`the data volume of ${names(members)} hangs`);
+      return done;
     },
   },
   errors: {

@@ -1,5 +1,6 @@
 /** Lists the actions and resources that each call needs to be allowed. */
 
+import type { Params } from "../params.ts";
 import { accountId } from "../../paths.ts";
 import type { Call } from "../call.ts";
 import { AwsError } from "../errors.ts";
@@ -271,6 +272,12 @@ async function ec2Needs(call: Call, { records }: Lookup): Promise<Needed[]> {
     case "StartInstances":
     case "RebootInstances":
       return Promise.all(params.list("InstanceId").map((id) => existing("instance", id)));
+    case "CreateTags": {
+      const [id = "", ...more] = params.list("ResourceId");
+      if (!id.startsWith("vol-") || more.length > 0) throw unmapped(call);
+      const needed = await existing("volume", id);
+      return [{ ...needed, context: { ...needed.context, ...requestedTags(params.items("Tag")) } }];
+    }
     case "DeleteVolume":
       return [await existing("volume", params.text("VolumeId") ?? "")];
     default:
@@ -278,16 +285,18 @@ async function ec2Needs(call: Call, { records }: Lookup): Promise<Needed[]> {
   }
 }
 
-function createVolumeNeeds(call: Call, resource: string): Needed[] {
-  const { params, region } = call;
-  const tags = params
-    .items("TagSpecification")
-    .flatMap((specification) => specification.items("Tag"))
-    .map((tag) => [tag.text("Key") ?? "", tag.text("Value") ?? ""] as const);
-  const requested: Context = {
+function requestedTags(items: readonly Params[]): Context {
+  const tags = items.map((tag) => [tag.text("Key") ?? "", tag.text("Value") ?? ""] as const);
+  return {
     ...tagContext("RequestTag", tags),
     ...(tags.length === 0 ? {} : { "aws:tagkeys": tags.map(([key]) => key) }),
   };
+}
+
+function createVolumeNeeds(call: Call, resource: string): Needed[] {
+  const { params, region } = call;
+  const tags = params.items("TagSpecification").flatMap((each) => each.items("Tag"));
+  const requested = requestedTags(tags);
   const key = params.text("KmsKeyId");
   const keyArn =
     key === undefined || key.startsWith("arn:")

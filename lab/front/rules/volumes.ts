@@ -1,11 +1,12 @@
 /** AWS's rules for volumes. */
 
-import { type Instance } from "@aws-sdk/client-ec2";
+import type { Instance } from "@aws-sdk/client-ec2";
 import type { Call } from "../call.ts";
 import { AwsError } from "../errors.ts";
 import type { Params } from "../params.ts";
 import type { Records } from "../records.ts";
-import { refusing, type Rules } from "../rule.ts";
+import { onlyKnown, refusing, type Rules } from "../rule.ts";
+import { ec2Answer } from "../xml.ts";
 import { mustBeWithin, mustMatch } from "./text.ts";
 
 /** gp3's limits; the lowest IOPS and throughput are the defaults. */
@@ -98,6 +99,12 @@ async function volumeOf(call: Call, records: Records) {
 /** A tag that makes a volume's hardware fail: EC2 reports `error`, and its content is lost. */
 export const failedHardware = { Key: "lab:hardware", Value: "failed" } as const;
 
+/** The tag that makes a volume hang, on the machine that its value names or `everywhere`. EC2 calls it `impaired`. */
+export const hangsKey = "lab:hangs";
+
+/** The tag that makes EC2 deny to machines that a volume exists. */
+export const deniedKey = "lab:denied";
+
 /** In moto's answer a volume's tags come before its zone and its state. */
 const stateOfFailed = new RegExp(
   `(<key>${failedHardware.Key}</key><value>${failedHardware.Value}</value>.*?</availabilityZone><status>)[^<]*`,
@@ -107,10 +114,30 @@ const stateOfFailed = new RegExp(
 /** Volumes: gp3's bounds, what can be attached where, and hardware that has failed. */
 export const volumeRules: Rules = {
   "ec2:DescribeVolumes": {
-    after: (answer) => ({
-      ...answer,
-      body: Buffer.from(answer.body.toString().replace(stateOfFailed, "$1error")),
-    }),
+    after: (answer, { caller, params }) => {
+      const body = answer.body.toString();
+      if (caller.kind !== "role" || !body.includes(`<key>${deniedKey}</key>`)) {
+        return { ...answer, body: Buffer.from(body.replace(stateOfFailed, "$1error")) };
+      }
+      const [id] = params.list("VolumeId");
+      if (id === undefined) return ec2Answer("DescribeVolumes", { volumeSet: [] });
+      throw new AwsError("InvalidVolume.NotFound", `The volume '${id}' does not exist.`);
+    },
+  },
+  "ec2:DescribeVolumeStatus": {
+    instead: async ({ params, region }, { records }) => {
+      onlyKnown(params, "VolumeId", "DescribeVolumeStatus");
+      const VolumeIds = params.list("VolumeId");
+      const { Volumes = [] } = await records
+        .ec2(region)
+        .describeVolumes(VolumeIds.length === 0 ? {} : { VolumeIds });
+      const volumeStatusSet = Volumes.map(({ VolumeId, AvailabilityZone, Tags = [] }) => ({
+        volumeId: VolumeId,
+        availabilityZone: AvailabilityZone,
+        volumeStatus: { status: Tags.some(({ Key }) => Key === hangsKey) ? "impaired" : "ok" },
+      }));
+      return ec2Answer("DescribeVolumeStatus", { volumeStatusSet });
+    },
   },
   "ec2:CreateVolume": refusing(async (call, records) => {
     const { params } = call;

@@ -134,6 +134,10 @@ export const handlers: Readonly<Record<AgentCommand, Handler>> = {
     const { requestRestore } = await import("./switch.ts");
     return requestRestore(Number(generation), token);
   }),
+  stage: handler("stage", async (options) => {
+    const { stage } = await import("./switch.ts");
+    return bounded(backupSeconds, "stage", stage(options.key, options.sha256));
+  }),
   switch: handler("switch", async ({ token, source, fenced, "timeout-seconds": seconds }) => {
     const { switchGeneration } = await import("./switch.ts");
     const timeoutSeconds = Number(seconds);

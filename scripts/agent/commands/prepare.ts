@@ -29,7 +29,7 @@ export type PrepareRequest = { readonly again: boolean } & (
 
 /** What `prepare` prints. Without a source, the running generation began with this very data. */
 export interface PrepareAnswer {
-  readonly source?: { readonly sha256: string; readonly revision: number; readonly bytes: number };
+  readonly source?: Pick<ProvenSource, "key" | "sha256">;
 }
 
 const provenSchema = namedSourceSchema.extend({ revision: z.int() });
@@ -40,7 +40,7 @@ export async function prepare(request: PrepareRequest): Promise<PrepareAnswer> {
   const { config } = await approvedState(machine);
   const { bucket } = machine;
   const { record } = await mustReadRecord(bucket);
-  const isWanted = (rank: Rank): boolean => request.again || !beganWith(record, rank);
+  const isWanted = (rank: Position): boolean => request.again || !beganWith(record, rank);
   const source =
     "uid" in request
       ? await replayed(
@@ -63,7 +63,7 @@ export async function prepare(request: PrepareRequest): Promise<PrepareAnswer> {
     );
   }
   await writeDurably(paths.prepared, `${JSON.stringify(source)}\n`);
-  return { source: { sha256: source.sha256, revision: source.revision, bytes } };
+  return { source: { key: source.key, sha256: source.sha256 } };
 }
 
 /** The source that `prepare` last made on this machine, which must have this hash. */
@@ -76,10 +76,14 @@ export async function preparedSource(sha256: string): Promise<ProvenSource> {
   return source;
 }
 
-function beganWith({ source }: ClusterRecord, { generation, index }: Rank): boolean {
+/** The term of an entry in the log archive is not known before it is read. */
+type Position = Omit<Rank, "term"> & { readonly term?: number };
+
+function beganWith({ source }: ClusterRecord, { generation, term, index }: Position): boolean {
   return (
     source.kind === "snapshot" &&
     source.rank.generation === generation &&
+    source.rank.term === (term ?? source.rank.term) &&
     source.rank.index === index
   );
 }
@@ -89,7 +93,7 @@ async function ofThisCluster(
   record: ClusterRecord,
   request: Extract<PrepareRequest, { copy: string }>,
   workshop: Workshop,
-  isWanted: (rank: Rank) => boolean,
+  isWanted: (rank: Position) => boolean,
 ): Promise<ProvenSource | undefined> {
   const context = { machine, processState: new ProcessState() };
   const { chosen } = await listCopies(context, record, [], request);
@@ -99,7 +103,7 @@ async function ofThisCluster(
   }
   const copy = source.kind === "backup" ? source.backup : source;
   const { index } = request.cut ?? ("upTo" in source ? source.upTo : copy.rank);
-  if (!isWanted({ ...copy.rank, index })) return undefined;
+  if (!isWanted({ generation: copy.rank.generation, index })) return undefined;
   const log = source.kind === "backup" ? (source.backup.journal ?? []) : [];
   await workshop.checkRoom?.(copy, logBytes(copy.rank, log, index));
   const proven = await sourceFromBucket(context, source, workshop.folder);
@@ -114,7 +118,7 @@ async function ofAnotherCluster(
   machine: Machine,
   { uid, key }: Extract<PrepareRequest, { uid: string }>,
   workshop: Workshop,
-  isWanted: (rank: Rank) => boolean,
+  isWanted: (rank: Position) => boolean,
 ): Promise<ProvenSource | undefined> {
   const snapshot = await importedCopy(machine.bucket, uid, workshop, key);
   const { term, consistentIndex } = await readDatabase(snapshot.file);

@@ -62,6 +62,8 @@ export async function status(): Promise<MachineStatus> {
     configSha256: applied?.trim(),
     ...(upkeep === undefined ? {} : { upkeep }),
     ...etcd,
+    // etcd may still answer reads.
+    ...(agent?.wait === "volumeHangs" ? { health: "its volume hangs" } : {}),
   };
 }
 

@@ -1,5 +1,6 @@
-/** The commands with which an operator ends a generation that may still serve: `survey`, `request-restore` and `switch`. */
+/** The commands with which an operator ends a generation that may still serve: `survey`, `request-restore`, `stage` and `switch`. */
 
+import { mkdir, rm } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -8,15 +9,18 @@ import { mustReadRecord, writeRecord } from "../adapters/aws/recordStore.ts";
 import { readAttestations } from "../adapters/aws/reportStore.ts";
 import { agentTls } from "../adapters/etcd/client.ts";
 import { announced } from "../adapters/machine/agentState.ts";
-import { thisMachine } from "../adapters/machine/desiredState.ts";
+import { lastApproved, thisMachine } from "../adapters/machine/desiredState.ts";
+import { quotaOf } from "../adapters/machine/etcdEnvironment.ts";
 import {
   readRestoreRequest,
   requestSeconds,
   writeRestoreRequest,
 } from "../adapters/machine/restoreRequest.ts";
 import { step } from "../adapters/os/failpoint.ts";
+import { paths } from "../adapters/os/paths.ts";
 import { Refusal } from "../adapters/os/retry.ts";
 import { isAttached, volumeInUse } from "../adapters/volume/device.ts";
+import { mustHaveRoom } from "../adapters/volume/scratch.ts";
 import { backupFacts } from "../backup/store.ts";
 import { nextGeneration, withRollCalled } from "../cluster/recordChanges.ts";
 import { switchStep } from "../decisions/operatorRestore.ts";
@@ -44,7 +48,11 @@ export async function survey(): Promise<AgentAnswer<"survey">> {
     hasQuorum: lists.length > 0,
     isRestoring: phase === "open" && source.kind === "snapshot" && !formed,
     sees: names.filter((_, at) => answers[at]),
-    canAttest: volume !== undefined && (await isAttached(volume)) && agent?.state !== "refused",
+    canAttest:
+      volume !== undefined &&
+      (await isAttached(volume)) &&
+      agent?.state !== "refused" &&
+      agent?.wait !== "volumeHangs",
   };
 }
 
@@ -67,6 +75,17 @@ export async function requestRestore(generation: number, token: string): Promise
     await writeRestoreRequest(request);
   }
   await writeRestoreRequest({ ...request, isAbandoned: true });
+  return {};
+}
+
+/** Fetches a prepared source while etcd still serves, so that the restore need not. The member that prepared it has checked its pages. */
+export async function stage(key: string, sha256: string): Promise<object> {
+  const machine = await thisMachine();
+  const quotaBytes = quotaOf((await lastApproved(machine)).config);
+  await mustHaveRoom({ dbBytes: (await machine.bucket.head(key)).bytes, quotaBytes, copies: 2 });
+  await mkdir(paths.upkeep, { recursive: true, mode: 0o700 });
+  await rm(paths.staged, { force: true });
+  await machine.bucket.download(key, sha256, paths.staged);
   return {};
 }
 

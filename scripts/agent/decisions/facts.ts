@@ -33,6 +33,8 @@ export interface Self {
   readonly recovery: "automatic" | "manual";
   /** Seconds without a quorum after which a running member reports that. */
   readonly quorumLossSeconds: number;
+  /** Whether it reports sooner when the others' reports prove that no quorum can return. */
+  readonly reportsEarly?: boolean;
   /** An operator has told this machine, by SSH, to stop for a restore that ends this generation. Abandoned: the command has ended. */
   readonly restoreRequest?:
     { readonly generation: number; readonly isAbandoned: boolean } | undefined;

@@ -8,7 +8,7 @@ import type { Disk, Marker } from "../cluster/volumeMarker.ts";
 import type { Action, Facts } from "./facts.ts";
 import { isRequested } from "./operatorRestore.ts";
 import { contradiction } from "./recordBelief.ts";
-import { afterAttesting, hasReported, withoutQuorum } from "./quorumLoss.ts";
+import { afterAttesting, hasReported, noQuorumCanReturn, withoutQuorum } from "./quorumLoss.ts";
 
 type WaitName = Extract<Action, { kind: "wait" }>["name"];
 type Blank = Extract<Disk, { kind: "blank" }>;
@@ -218,7 +218,8 @@ function open(facts: Facts, disk: Data, record: ClusterRecord, leaving: boolean)
     }
     return live.learner && !leaving ? { kind: "promote" } : idle;
   }
-  return live.withoutQuorumSeconds < self.quorumLossSeconds
+  const isHopeless = self.reportsEarly === true && noQuorumCanReturn(facts, record);
+  return live.withoutQuorumSeconds < self.quorumLossSeconds && !isHopeless
     ? wait("quorum", "a quorum")
     : withoutQuorum(facts, record, "data");
 }

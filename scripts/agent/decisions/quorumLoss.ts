@@ -63,6 +63,14 @@ export function hasReported({ self, roll }: Facts, record: ClusterRecord): boole
   );
 }
 
+/** Whether so many members have reported lost or damaged data that the rest are no quorum. */
+export function noQuorumCanReturn({ roll }: Facts, record: ClusterRecord): boolean {
+  const unable = currentReports(roll.reports, record).filter(
+    ({ holds }) => holds === "blank" || holds === "damaged",
+  );
+  return record.roster.length - unable.length < quorumOf(record.roster.length);
+}
+
 function currentReports(reports: readonly Report[], record: ClusterRecord): Report[] {
   return reports.filter(
     ({ clusterUid, epoch }) => clusterUid === record.clusterUid && epoch === record.epoch,

@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { noteFirstUse } from "../adapters/aws/firstUse.ts";
 import { announce } from "../adapters/machine/agentState.ts";
 import {
   approvedState,
@@ -15,7 +16,7 @@ import { installedRelease } from "../adapters/machine/selfUpdate.ts";
 import { openSsh, sayOnConsole } from "../adapters/machine/sshd.ts";
 import { readIfThere } from "../adapters/os/files.ts";
 import { withLock } from "../adapters/os/lock.ts";
-import { reasonOf } from "../adapters/os/log.ts";
+import { reasonOf, say } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { dropIntent } from "../adapters/volume/filesystem.ts";
 import type { Action } from "../decisions/facts.ts";
@@ -27,6 +28,7 @@ import { watch } from "./upkeepTimer.ts";
 import { heed } from "./notices.ts";
 import { Gatherer, type Gathered } from "./observe.ts";
 import { runAction } from "./runAction.ts";
+import { watchVolume } from "./volumeWatch.ts";
 
 /** Seconds to wait for the lock: `bootstrap` may hold it for as long as etcd takes to stop and start. */
 const lockSeconds = 300;
@@ -52,7 +54,9 @@ const waitSeconds = (waited: number): number => (waited < 120 ? 0.5 : 5);
  */
 export async function bootLoop(): Promise<string> {
   const release = await installedRelease();
-  const agent = new Agent(await thisMachine());
+  const machine = await thisMachine();
+  const agent = new Agent(machine);
+  void watchVolume(machine);
   await announce({ state: "starting" });
   let waited = 0;
   for (;;) {
@@ -90,6 +94,8 @@ class Agent {
   #sshIsOpen = false;
   #watches = false;
   #hasActed = false;
+  /** The volume whose first use is in the bucket, and when writing that was last tried. */
+  #firstUse = { volumeId: "", triedAt: -Infinity };
 
   constructor(machine: Machine) {
     this.#machine = machine;
@@ -164,13 +170,29 @@ class Agent {
     if (facts.live.quorum && record.kind === "present" && live.status && noted !== undefined) {
       const reached = { id: live.status.id, index: Number(noted) };
       await this.#reach.note({ self, record: record.record, reached });
+      await this.#noteFirstUse(self.volumeId);
+    }
+  }
+
+  /** Without the note, a lost volume is only replaced later. */
+  async #noteFirstUse(volumeId: string): Promise<void> {
+    if (this.#firstUse.volumeId === volumeId || performance.now() - this.#firstUse.triedAt < 60_000)
+      return;
+    this.#firstUse.triedAt = performance.now();
+    try {
+      await noteFirstUse(this.#machine.bucket, this.#machine.member, volumeId);
+      this.#firstUse.volumeId = volumeId;
+    } catch (error) {
+      say(`cannot note since when ${volumeId} is in use: ${reasonOf(error)}`);
     }
   }
 
   #after(action: Action, { facts }: Gathered): Pace {
-    const isWaiting = action.kind === "idle" || action.kind === "wait";
     // Writes stop when a majority has stopped, and resume only after the last member has.
-    if (isWaiting && facts.self.restoreRequest?.isAbandoned === false) return "soon";
+    if (facts.self.restoreRequest?.isAbandoned === false) {
+      if (action.kind === "idle") return "alert";
+      if (action.kind === "wait") return "soon";
+    }
     switch (action.kind) {
       case "idle":
         return facts.live.quorum || facts.record.kind !== "present" ? "calm" : "alert";

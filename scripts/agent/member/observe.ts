@@ -2,6 +2,7 @@
 
 import { canonicalJson } from "../../../components/contract/canonicalJson.ts";
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { usedSeconds } from "../adapters/aws/firstUse.ts";
 import { instanceId as askInstanceId } from "../adapters/aws/imds.ts";
 import { readRecord } from "../adapters/aws/recordStore.ts";
 import { approvedState, type Desired, type Machine } from "../adapters/machine/desiredState.ts";
@@ -181,6 +182,7 @@ export class Gatherer {
       instanceId: await this.#instanceId(),
       recorded,
       doubtful,
+      usedSeconds: (id) => usedSeconds(this.#machine.bucket, config.member, id),
     });
     const { volumeId } = volume;
     switch (volume.kind) {
@@ -231,6 +233,7 @@ export class Gatherer {
         initialMembers.some((each) => each.name === member && each.volumeId === volumeId),
       recovery: recovery.mode,
       quorumLossSeconds: recovery.quorumLossSeconds,
+      reportsEarly: recovery.byEvidence?.quorum === true,
     };
   }
 

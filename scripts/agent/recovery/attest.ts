@@ -5,14 +5,14 @@ import { join } from "node:path";
 
 import { putAttestation } from "../adapters/aws/reportStore.ts";
 import { lastApplied } from "../adapters/datadir/database.ts";
-import { readLogIfAny } from "../adapters/datadir/wal/log.ts";
+import { readLogIfAny, type LogFacts } from "../adapters/datadir/wal/log.ts";
 import { step } from "../adapters/os/failpoint.ts";
 import { readIfThere } from "../adapters/os/files.ts";
 import { withLock } from "../adapters/os/lock.ts";
 import { reasonOf, say } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { stopEtcd } from "../adapters/os/systemd.ts";
-import { damageOf, Log } from "../adapters/volume/corruption.ts";
+import { damageOf } from "../adapters/volume/corruption.ts";
 import { isMounted } from "../adapters/volume/device.ts";
 import { foldersSetAside, inspectFolder, readMarker } from "../adapters/volume/filesystem.ts";
 import { lastEntry, shortfall } from "../cluster/logPosition.ts";
@@ -78,7 +78,9 @@ async function attestationOf(context: Context, record: ClusterRecord): Promise<A
 
 /** A file that cannot be read now is an error, and is tried again. If it were attested as missing, its data would be lost. */
 async function ownData({ marker, damage }: Extract<Disk, { kind: "data" }>): Promise<Holding> {
-  return holdingOf(marker, paths.data, damage ?? (await damageOf(new Log())));
+  const log = await readLogIfAny(paths.data);
+  const found = damage ?? (await damageOf({ facts: () => Promise.resolve(log) }));
+  return holdingOf(marker, paths.data, found, log);
 }
 
 /** A database whose log is gone. etcd never starts on it, so the volume is blank, but the next generation may begin from it. */
@@ -118,8 +120,9 @@ async function holdingOf(
   { generation }: Marker,
   folder: string,
   noted: string | undefined,
+  read?: LogFacts,
 ): Promise<Holding> {
-  const log = await readLogIfAny(folder);
+  const log = read ?? (await readLogIfAny(folder));
   const applied = await lastApplied(folder);
   const { term, index } = lastEntry(log, applied);
   const { commit, memberId, votersAtCommit, votersAtLast, removed } = log;

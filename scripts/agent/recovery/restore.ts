@@ -17,7 +17,7 @@ import { must } from "../adapters/os/process.ts";
 import { stopEtcd } from "../adapters/os/systemd.ts";
 import { prepareBlank } from "../adapters/volume/device.ts";
 import { dropIntent } from "../adapters/volume/filesystem.ts";
-import { withScratch } from "../adapters/volume/scratch.ts";
+import { takeStaged, withScratch } from "../adapters/volume/scratch.ts";
 import { fetchVerified } from "../backup/store.ts";
 import { peerUrlOf } from "../cluster/memberList.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
@@ -85,9 +85,10 @@ async function fetchAndRestore(context: Context, record: ClusterRecord): Promise
   return withScratch(context.facts.self.volumeId, async (folder) => {
     const file = joinPath(folder, "source.db");
     try {
-      await step("restore:fetch", () =>
-        fetchVerified(context.machine.bucket, source, file, paths.etcdFolder),
-      );
+      await step("restore:fetch", async () => {
+        if (await takeStaged(source.sha256, file)) return;
+        await fetchVerified(context.machine.bucket, source, file, paths.etcdFolder);
+      });
     } catch (error) {
       if (error instanceof WrongContent) {
         say(`cannot use the record's source: ${error.message}`);

@@ -139,8 +139,12 @@ async function detach({ clients }: Machine, config: MemberConfig): Promise<void>
   }
 }
 
-async function terminate({ clients }: Machine): Promise<void> {
+/** Terminates this machine; its group launches another. */
+export async function terminate(
+  { clients }: Machine,
+  how: { readonly SkipOsShutdown?: true } = {},
+): Promise<void> {
   const { TerminateInstancesCommand } = await import("../adapters/aws/sdk/ec2.ts");
   const ec2 = await clients.ec2();
-  await ec2.send(new TerminateInstancesCommand({ InstanceIds: [await instanceId()] }));
+  await ec2.send(new TerminateInstancesCommand({ ...how, InstanceIds: [await instanceId()] }));
 }

@@ -154,6 +154,7 @@ export function metricData(facts: MetricFacts): MetricDatum[] {
   return [
     ...own,
     ...others,
+    hangDatum(facts.cluster, 0),
     ...own
       .filter(({ MetricName }) => names.includes(MetricName ?? ""))
       .map((each) => ({ ...each, Dimensions: [{ Name: "Cluster", Value: facts.cluster }] })),
@@ -166,16 +167,31 @@ export function metricData(facts: MetricFacts): MetricDatum[] {
   ];
 }
 
-/** Sends them, in one call. They carry no time, so CloudWatch takes its own: it refuses all data from a clock that is two hours ahead. */
+/** Sends them, in one call. */
 export async function publish(clients: AwsClients, facts: MetricFacts): Promise<void> {
+  await send(clients, metricData(facts));
+}
+
+/** Every member sends 0 with its other metrics. The 1 is sent apart from them, because gathering those may hang too. */
+function hangDatum(cluster: string, Value: 0 | 1): MetricDatum {
+  return {
+    MetricName: "volumeHangs",
+    Dimensions: [{ Name: "Cluster", Value: cluster }],
+    Unit: "None",
+    Value,
+  };
+}
+
+/** Raises the alarm about a volume that hangs. */
+export async function publishHang(clients: AwsClients, cluster: string): Promise<void> {
+  await send(clients, [hangDatum(cluster, 1)]);
+}
+
+/** The data carry no time, so CloudWatch takes its own: it refuses all data from a clock that is two hours ahead. */
+async function send(clients: AwsClients, MetricData: MetricDatum[]): Promise<void> {
   const { PutMetricDataCommand } = await import("../adapters/aws/sdk/cloudWatch.ts");
   const cloudWatch = await clients.cloudWatch();
-  await cloudWatch.send(
-    new PutMetricDataCommand({
-      Namespace: metricNamespace,
-      MetricData: metricData(facts),
-    }),
-  );
+  await cloudWatch.send(new PutMetricDataCommand({ Namespace: metricNamespace, MetricData }));
 }
 
 /** Name of what the agent waits for; refusing and failing have names too. */

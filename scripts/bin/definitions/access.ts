@@ -38,9 +38,11 @@ export function addAccess(program: Command): void {
     description:
       "Opens a shell on a member's machine, or on the bastion, or runs one command there. No remote shell interprets the arguments. Host keys are pinned.",
     examples: ["ssh m1", "ssh bastion", "ssh m2 -- df -h /var/lib/etcd"],
-  }).action(
-    exits(async (member: string, command: string[]) =>
-      (await import("../../cli/commands/ssh.ts")).ssh(member, command),
-    ),
-  );
+  })
+    .passThroughOptions()
+    .action(
+      exits(async (member: string, command: string[]) =>
+        (await import("../../cli/commands/ssh.ts")).ssh(member, command),
+      ),
+    );
 }

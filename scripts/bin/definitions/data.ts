@@ -7,7 +7,16 @@ import type { ImportOptions } from "../../cli/commands/importBackup.ts";
 import type { MoveOptions } from "../../cli/commands/move.ts";
 import type { RestoreOptions } from "../../cli/commands/restore.ts";
 import { byName } from "../../cli/terminal/confirmation.ts";
-import { confirm, define, defineOnCluster, exits, json, timeout, type Common } from "../define.ts";
+import {
+  confirm,
+  define,
+  defineOnCluster,
+  exits,
+  json,
+  timeout,
+  type Common,
+  withSelection,
+} from "../define.ts";
 
 /** Adds `history`, `restore`, `backup` and `migrate`. */
 export function addData(program: Command): void {
@@ -57,18 +66,22 @@ export function addData(program: Command): void {
     );
 
   addBackup(
-    define(program, "backup", {
-      summary: "create, list or import backups",
-      description: "Backups are taken on a schedule, and tested by restoring them.",
-      examples: ["backup list"],
-    }),
+    withSelection(
+      define(program, "backup", {
+        summary: "create, list or import backups",
+        description: "Backups are taken on a schedule, and tested by restoring them.",
+        examples: ["backup list"],
+      }),
+    ),
   );
   addMigrate(
-    define(program, "migrate", {
-      summary: "move all keys in from another etcd, or out to one",
-      description: "Moves all keys while clients keep using the old etcd.",
-      examples: ["migrate in https://10.0.0.4:2379"],
-    }),
+    withSelection(
+      define(program, "migrate", {
+        summary: "move all keys in from another etcd, or out to one",
+        description: "Moves all keys while clients keep using the old etcd.",
+        examples: ["migrate in https://10.0.0.4:2379"],
+      }),
+    ),
   );
 }
 

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { byName } from "../../cli/terminal/confirmation.ts";
 import { confirm, defineOnCluster, exits, timeout, type Common } from "../define.ts";
 
-/** Adds `replace`, `fence` and `unfence`. */
+/** Adds `replace`, `replace-volume`, `fence` and `unfence`. */
 export function addMachines(program: Command): void {
   defineOnCluster(program, "replace <member>", {
     summary: "give a member another machine",
@@ -18,6 +18,21 @@ export function addMachines(program: Command): void {
       exits(async (member: string, options: Common) => {
         const { replace } = await import("../../cli/commands/replace.ts");
         return replace(member, options.timeoutSeconds, byName(options.confirm));
+      }),
+    );
+
+  defineOnCluster(program, "replace-volume [members...]", {
+    summary: "give members empty volumes, and keep the old ones",
+    description:
+      "Gives up the members' volumes, which stay in EC2, and replaces their machines. Each creates an empty volume and gets the data from the others; without a quorum of those, the cluster continues from the newest copy that is left. Without names it takes every member whose volume hangs.",
+    examples: ["replace-volume m2", "replace-volume"],
+  })
+    .addOption(confirm())
+    .addOption(timeout("how long to wait for the machines to go, and to come back", 900))
+    .action(
+      exits(async (members: string[], options: Common) => {
+        const { replaceVolumes } = await import("../../cli/commands/replaceVolume.ts");
+        return replaceVolumes(members, options.timeoutSeconds, byName(options.confirm));
       }),
     );
 

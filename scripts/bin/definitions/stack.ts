@@ -3,16 +3,26 @@
 import type { Command } from "commander";
 import type { AcceptOptions } from "../../accept/command.ts";
 import { byName } from "../../cli/terminal/confirmation.ts";
-import { confirm, define, defineOnCluster, exits, json, type Common } from "../define.ts";
+import {
+  confirm,
+  define,
+  defineOnCluster,
+  exits,
+  json,
+  type Common,
+  withSelection,
+} from "../define.ts";
 
 /** Adds `state`, `purge`, `explain-denied` and `accept`. */
 export function addStack(program: Command): void {
   addState(
-    define(program, "state", {
-      summary: "repair Pulumi's state, or tell it about new volumes",
-      description: "Brings Pulumi's state in line with what AWS has.",
-      examples: ["state repair"],
-    }),
+    withSelection(
+      define(program, "state", {
+        summary: "repair Pulumi's state, or tell it about new volumes",
+        description: "Brings Pulumi's state in line with what AWS has.",
+        examples: ["state repair"],
+      }),
+    ),
   );
 
   define(program, "purge <cluster>", {

@@ -5,34 +5,42 @@ import { readStack, membersNamed } from "../stack/outputs.ts";
 import { exitCodes, print, tell } from "../terminal/output.ts";
 import type { Confirmation } from "../terminal/confirmation.ts";
 
-/** Runs the command `fence`; returns its exit code. */
+/** Runs the command `fence`; returns its exit code. `undo` is what releases the members, if not `unfence`. */
 export async function fence(
   names: readonly string[],
   seconds: number,
   confirmation: Confirmation,
+  undo?: string,
 ): Promise<number> {
-  const members = membersNamed(await readStack(), names);
+  const stack = await readStack();
+  const members = membersNamed(stack, names);
   const cluster = await clusterOf(members);
   confirmation.check(cluster);
   const who = members.map(({ name }) => name).join(", ");
-  if (confirmation.isInteractive || !confirmation.isPossible) {
+  if (undo !== undefined && !confirmation.isPossible) {
     const left = await standing(members);
     print(left.length === 0 ? `${who}: fenced` : left.join("\n"));
   }
   tell(`fencing terminates the machines of ${who} and launches no others; the volumes stay`);
+  const others = stack.members.filter((member) => !members.includes(member));
+  const remaining = (await standing(others)).length;
+  const effect = remaining * 2 > stack.members.length ? "" : ": the cluster stops serving";
+  tell(`that leaves ${remaining} of ${stack.members.length} members${effect}`);
   if (!(await confirmation.ask(cluster, "fence"))) return exitCodes.notConfirmed;
   await fenceAll(members, seconds);
-  print(`${who}: fenced; undo with \`etcd-cluster unfence ${who.replaceAll(",", "")}\``);
+  const unfencing = `\`etcd-cluster unfence ${who.replaceAll(",", "")}\``;
+  print(`${who}: fenced; undo with ${undo ?? unfencing}`);
   return exitCodes.ok;
 }
 
 /** Runs the command `unfence`; returns its exit code. */
-export async function unfence(names: readonly string[]): Promise<number> {
+export async function unfence(
+  names: readonly string[],
+  statusCommand = "etcd-cluster status",
+): Promise<number> {
   const members = membersNamed(await readStack(), names);
   await release(members);
   const who = members.map(({ name }) => name).join(", ");
-  print(
-    `${who}: released; their groups launch machines, \`etcd-cluster status\` shows the progress`,
-  );
+  print(`${who}: released; their groups launch machines, \`${statusCommand}\` shows the progress`);
   return exitCodes.ok;
 }

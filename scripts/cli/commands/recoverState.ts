@@ -174,9 +174,12 @@ async function unclaimed(
 /** Runs the command `state repair`: a dry run, and after the confirmation the repair. Returns its exit code. */
 export async function repairState(takesBack: boolean, confirmation: Confirmation): Promise<number> {
   const checkpoint = await exportState().catch(() => ({ deployment: {} }));
-  const [known] = await clustersOf(checkpoint);
+  const known = await clustersOf(checkpoint);
   // A run that was killed early leaves no cluster's name.
-  const name = selection().cluster ?? known ?? basename(programFolder());
+  const name = selection().cluster ?? known[0] ?? basename(programFolder());
+  if (known.length > 0 && !known.includes(name)) {
+    throw new Error(`--cluster ${name}: the stack has ${known.join(", ")}`);
+  }
   confirmation.check(name);
   if (confirmation.isInteractive || !confirmation.isPossible) {
     await recover({ apply: false, takesBack, how: "a confirmation" });

@@ -1,11 +1,16 @@
 /** Restores the cluster from a copy of its data, as its next generation. */
 
 import { surveyAnswer } from "../../../components/contract/agentAnswers.ts";
-import { fenceAll, fencingProblem, release } from "../aws/fencing.ts";
-import { planRestore, stepsOf, type Plan, type Surveyed } from "../recovery/plan.ts";
-import { findSource, namesSource, type SourceOptions } from "../recovery/source.ts";
-import { switchGeneration } from "../recovery/switch.ts";
-import { restoreWithoutQuorum } from "../recovery/withoutQuorum.ts";
+import { fenceAll, fencingProblem, release, standing } from "../aws/fencing.ts";
+import { outdatedBy, planRestore, stepsOf, type Plan, type Surveyed } from "../recovery/plan.ts";
+import {
+  findSource,
+  isChosenAfterStop,
+  namesSource,
+  type SourceOptions,
+} from "../recovery/source.ts";
+import { lastBackup, switchGeneration } from "../recovery/switch.ts";
+import { askToRestore, describe, restoreWithoutQuorum } from "../recovery/withoutQuorum.ts";
 import { answerOf, SshSession } from "../remote/sshSession.ts";
 import { askToVerify, disagreement } from "../remote/verification.ts";
 import { clusterName, membersNamed, readStack, type Member, type Stack } from "../stack/outputs.ts";
@@ -27,6 +32,9 @@ interface Run {
   readonly stack: Stack;
   readonly session: SshSession;
   readonly options: RestoreOptions;
+  readonly confirmation: Confirmation;
+  /** The members of `--fence`. */
+  readonly named: readonly string[];
 }
 
 /** What an agent of an earlier release answers. */
@@ -50,13 +58,12 @@ export async function restore(options: RestoreOptions): Promise<number> {
   confirmation.check(clusterName(stack));
   const named = membersNamed(stack, options.fence ?? []).map(({ name }) => name);
   const session = new SshSession(stack);
-  const members = await Promise.all(stack.members.map(async (each) => surveyOf(session, each)));
+  const run = { stack, session, options, confirmation, named };
+  const members = await surveyAll(run);
   if (members.some(({ survey }) => survey === tooOld)) return withOlderAgents(members, options);
   const plan = planRestore(members, named);
-  const run = { stack, session, options };
-  if (!hasSource && plan.isRestoring && options.again !== true) {
-    tell(`generation ${plan.generation} has begun already; waiting for its members`);
-    return finish(run, { ...plan, proposed: [] }, plan.generation);
+  if (plan.isRestoring && options.again !== true && isChosenAfterStop(options)) {
+    return resume(run, plan, `generation ${plan.generation} has begun already`);
   }
   if (!hasSource && plan.hasQuorum) {
     throw new Error(
@@ -64,31 +71,35 @@ export async function restore(options: RestoreOptions): Promise<number> {
     );
   }
   process.once("SIGINT", () => {
-    tell(
-      "\ninterrupted: the members go on as they were, or with the restored data if the switch was made. Run the same command again to continue",
-    );
+    tell("\ninterrupted. Run the same command again to continue");
     process.exit(130);
   });
-  return carryOut(run, plan, confirmation);
+  return carryOut(run, plan);
 }
 
-async function carryOut(run: Run, plan: Plan, confirmation: Confirmation): Promise<number> {
-  const { stack, session, options } = run;
+async function surveyAll({ stack, session }: Run): Promise<Surveyed[]> {
+  return Promise.all(stack.members.map(async (each) => surveyOf(session, each)));
+}
+
+async function carryOut(run: Run, plan: Plan): Promise<number> {
+  const { stack, session, options, confirmation } = run;
   const cluster = clusterName(stack);
-  const worker = await memberBesideLeader(session, membersNamed(stack, plan.present));
+  const show = options.json === true ? tell : print;
+  const { present } = plan;
+  const worker = await memberBesideLeader(session, membersNamed(stack, present));
   tell(`finding the data, on ${worker}`);
-  const { description, prepare } = await findSource(session, stack, worker, options);
+  const { description, prepare } = await findSource(session, stack, { worker, present }, options);
   const isPrepared = prepare !== undefined && confirmation.isPossible;
   if (isPrepared) tell("preparing the data; the cluster is not disturbed");
   const source = isPrepared ? (await prepare()).source : undefined;
   if (isPrepared && source === undefined) {
-    tell(
-      `generation ${plan.generation} began with this very data, so it is not restored twice; --again discards the writes since`,
-    );
-    return finish(run, { ...plan, proposed: [] }, plan.generation);
+    return resume(run, plan, `generation ${plan.generation} began with this very data`);
+  }
+  if (prepare === undefined && !plan.hasQuorum) {
+    show(`${describe(await askToRestore(session, worker, {}, 60))}\n`);
   }
   const steps = stepsOf(plan).map((each, at) => `  ${at + 1}. ${each}`);
-  (options.json === true ? tell : print)([`${cluster} ${description}`, "", ...steps].join("\n"));
+  show([`${cluster} ${description}`, "", ...steps].join("\n"));
   if (plan.obstacles.length > 0) throw new Error(plan.obstacles.join("\n"));
   if (plan.proposed.length > 0 && !confirmation.isInteractive) {
     tell(
@@ -97,21 +108,60 @@ async function carryOut(run: Run, plan: Plan, confirmation: Confirmation): Promi
     return exitCodes.notConfirmed;
   }
   if (!(await confirmation.ask(cluster, "restore"))) return exitCodes.notConfirmed;
-  await fenceAll(
-    membersNamed(stack, [...plan.named, ...plan.proposed, ...plan.fenced]),
-    options.timeoutSeconds,
-  );
-  const request = { cluster, plan, worker, source: source?.sha256, copy: options.copy };
+  const change = outdatedBy(plan, planRestore(await surveyAll(run), run.named));
+  if (change !== undefined) {
+    throw new Error(`nothing was changed, because meanwhile ${change}. Run this again`);
+  }
+  await fenceFor(run, plan, worker);
+  const request = { cluster, plan, worker, source, copy: options.copy };
   const generation = await switchGeneration(session, request);
   tell(`generation ${generation} has begun; the members restore its data`);
   return finish(run, plan, generation);
 }
 
-/** Releases the members that this restore has fenced, and verifies all. */
+/** However the command ends before these members are released, it says that they are fenced. */
+async function fenceFor(
+  { stack, session, options }: Run,
+  plan: Plan,
+  worker: string,
+): Promise<void> {
+  const off = [...plan.named, ...plan.proposed];
+  // Without them there may be no quorum, which a backup needs.
+  if (plan.hasQuorum && !plan.isMajority) await lastBackup(session, worker);
+  if (off.length > 0) {
+    process.once("exit", (code) => {
+      if (code === exitCodes.ok || code === exitCodes.unhealthy) return;
+      tell(
+        `${off.join(", ")} may be fenced. To continue, run this command with --fence ${off.join()}; to give up, \`etcd-cluster unfence ${off.join(" ")}\``,
+      );
+    });
+  }
+  await fenceAll(membersNamed(stack, [...off, ...plan.fenced]), options.timeoutSeconds);
+}
+
+/** An earlier run has made the switch: only releasing and verifying are left. */
+async function resume(run: Run, plan: Plan, reason: string): Promise<number> {
+  const { stack, confirmation } = run;
+  const running = await standing(membersNamed(stack, plan.named));
+  if (running.length > 0) {
+    throw new Error(
+      `${reason}, so nobody is fenced for it: --again restores anew, and \`etcd-cluster replace\` gives a member another machine`,
+    );
+  }
+  const verb = `give ${plan.named.join(", ")} new machines`;
+  if (plan.named.length > 0 && !(await confirmation.ask(clusterName(stack), verb))) {
+    return exitCodes.notConfirmed;
+  }
+  tell(`${reason}; verifying its members`);
+  return finish(run, { ...plan, proposed: [] }, plan.generation, reason);
+}
+
+/** Releases the members that this restore has fenced, and verifies all. `skipped` is why this run has restored nothing. */
 async function finish(
   { stack, session, options }: Run,
   plan: Plan,
   generation: number,
+  skipped?: string,
 ): Promise<number> {
   await release(membersNamed(stack, [...plan.named, ...plan.proposed]));
   // A verification fails while any member is missing.
@@ -130,8 +180,12 @@ async function finish(
   const result = verified
     ? `all ${verdicts.length} members verified`
     : `not verified:\n  ${problems.join("\n  ")}`;
-  if (options.json === true) printJson({ cluster, generation, verified, problems });
-  else print(`${cluster} is restored, as generation ${generation}; ${result}`);
+  const restored = skipped === undefined;
+  const done = restored
+    ? `${cluster} is restored, as generation ${generation}`
+    : `${cluster} was not restored again: ${skipped} (--again discards the writes since)`;
+  if (options.json === true) printJson({ cluster, generation, restored, verified, problems });
+  else print(`${done}; ${result}`);
   return verified ? exitCodes.ok : exitCodes.unhealthy;
 }
 
@@ -142,18 +196,23 @@ async function withOlderAgents(
   const { copy, at, beforeRevision, confirm, from, fence } = options;
   const rule =
     "the members' agents are of an earlier release, which restores only without a quorum; `pulumi up` updates them. Until then: `etcd-cluster fence` all members but one, restore, and `etcd-cluster unfence` them";
-  if (from !== undefined || fence !== undefined) {
-    throw new Error(`${rule}. In place of --from, use \`etcd-cluster backup import\` and --copy`);
+  if ((from ?? fence ?? options.json ?? options.again) !== undefined) {
+    throw new Error(
+      `${rule}. Leave out --fence, --json and --again. In place of --from, use \`etcd-cluster backup import\` and --copy`,
+    );
   }
   tell(rule);
   const fenced =
     members.flatMap(({ name, isFenced }) => (isFenced ? [name] : [])).join() || undefined;
-  return restoreWithoutQuorum({
-    copy,
-    at,
-    "before-revision": beforeRevision,
-    confirm,
-    fenced,
-    "timeout-seconds": "120",
-  });
+  return restoreWithoutQuorum(
+    {
+      copy,
+      at,
+      "before-revision": beforeRevision,
+      confirm,
+      fenced,
+      "timeout-seconds": String(options.timeoutSeconds),
+    },
+    "etcd-cluster status",
+  );
 }

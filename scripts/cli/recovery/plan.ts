@@ -19,7 +19,9 @@ export interface Plan {
   readonly isRestoring: boolean;
   /** Members that will stop and attest. */
   readonly present: readonly string[];
-  /** Members that the operator has named: they are fenced, and get a machine again afterwards. */
+  /** Whether the members that are present are a majority. */
+  readonly isMajority: boolean;
+  /** Members that the operator has named, or has fenced and no quorum can do without. They get a machine again afterwards. */
   readonly named: readonly string[];
   /** Members that cannot attest and that no peer sees: the same, if the operator agrees. */
   readonly proposed: readonly string[];
@@ -32,9 +34,11 @@ export interface Plan {
 /** `named`: the members of `--fence`. Throws if no member can do the restore. */
 export function planRestore(members: readonly Surveyed[], named: readonly string[]): Plan {
   const answers = members.flatMap(({ name, survey }) =>
-    typeof survey === "string" || named.includes(name) ? [] : [{ name, ...survey }],
+    typeof survey === "string" ? [] : [{ name, ...survey }],
   );
-  const able = answers.filter(({ name, canAttest, roster }) => canAttest && roster.includes(name));
+  const able = answers.filter(
+    ({ name, canAttest, roster }) => canAttest && roster.includes(name) && !named.includes(name),
+  );
   const [first] = able;
   if (first === undefined) {
     const reasons = members.map((member) => `${member.name}: ${whyAbsent(member, named)}`);
@@ -55,14 +59,17 @@ export function planRestore(members: readonly Surveyed[], named: readonly string
   const unfenced = absent.filter(({ isFenced }) => !isFenced);
   const seenBy = (member: string): string | undefined =>
     answers.find(({ sees }) => sees.includes(member))?.name;
+  const fenced = absent.flatMap(({ name, isFenced }) => (isFenced ? [name] : []));
+  const areNeeded = fenced.length * 2 >= roster.length;
   return {
     generation,
-    hasQuorum: members.some(({ survey }) => typeof survey !== "string" && survey.hasQuorum),
+    hasQuorum: answers.some(({ hasQuorum }) => hasQuorum),
+    isMajority: present.length * 2 > roster.length,
     isRestoring: able.every(({ isRestoring }) => isRestoring),
     present,
-    named,
+    named: areNeeded ? [...named, ...fenced] : named,
     proposed: unfenced.flatMap(({ name }) => (seenBy(name) === undefined ? [name] : [])),
-    fenced: absent.flatMap(({ name, isFenced }) => (isFenced ? [name] : [])),
+    fenced: areNeeded ? [] : fenced,
     obstacles: unfenced.flatMap((member) => {
       const { name } = member;
       const peer = seenBy(name);
@@ -86,13 +93,23 @@ function whyAbsent({ name, survey, isFenced }: Surveyed, named: readonly string[
 export function stepsOf({ hasQuorum, present, named, proposed, fenced }: Plan): string[] {
   const off = [...named, ...proposed].join(", ");
   return [
+    ...(hasQuorum ? ["take a backup of the present data"] : []),
     ...(off === ""
       ? []
       : [`fence ${off}: terminates the machines; writes that only their volumes hold are lost`]),
-    ...(hasQuorum ? ["take a backup of the present data"] : []),
     `stop etcd on ${present.join(", ")}; the present data stays on the volumes, set aside`,
     "start the next generation; clients' watches start again",
     ...(off === "" ? [] : [`give ${off} new machines`]),
     fenced.length === 0 ? "verify every member" : `leave ${fenced.join(", ")} fenced`,
   ];
+}
+
+/** What has happened since a plan was shown that the operator has not agreed to; undefined if it still holds. */
+export function outdatedBy(shown: Plan, now: Plan): string | undefined {
+  if (now.generation !== shown.generation) return `generation ${now.generation} has begun`;
+  if (now.hasQuorum && !shown.hasQuorum) return "the cluster has a quorum again";
+  const back = shown.proposed.filter((name) => !now.proposed.includes(name));
+  if (back.length > 0) return `${back.join(", ")} came back, or was fenced`;
+  const gone = shown.present.filter((name) => !now.present.includes(name));
+  return gone.length > 0 ? `${gone.join(", ")} stopped answering` : undefined;
 }

@@ -53,11 +53,16 @@ function momentOf({ copy, at, beforeRevision }: SourceOptions): AgentOptions<"mo
 
 const onVolume = new RegExp(`^(${memberNamePattern})(?:/(set-aside-[0-9A-Za-z.-]+))?$`);
 
-/** Changes nothing. `worker` is the member that reads the log. */
+/** Whether the options name no source, or a copy on a volume: what it holds is known only when the members have stopped. */
+export function isChosenAfterStop(options: SourceOptions): boolean {
+  return !namesSource(options) || onVolume.test(options.copy ?? "");
+}
+
+/** Changes nothing. `worker` is the member that reads the log, and one of those that are `present`. */
 export async function findSource(
   session: SshSession,
   stack: Stack,
-  worker: string,
+  { worker, present }: { readonly worker: string; readonly present: readonly string[] },
   options: SourceOptions,
 ): Promise<Source> {
   const { copy, from } = options;
@@ -92,9 +97,14 @@ export async function findSource(
   }
   const [, holder, folder] = onVolume.exec(copy) ?? [];
   if (holder !== undefined) {
+    if (!present.includes(memberNamed(stack, holder).name)) {
+      throw new Error(
+        `--copy ${copy}: only ${holder} can read its volume, so it has to answer, and must not be fenced`,
+      );
+    }
     const path = `${volumeMount}/${folder ?? "data"}`;
     const test = remoteCommand(["test", "-d", path], { root: true });
-    const { code } = await session.run(memberNamed(stack, holder).name, test, 30);
+    const { code } = await session.run(holder, test, 30);
     if (code !== 0) throw new Error(`--copy ${copy}: ${holder} does not answer, or has no ${path}`);
     return {
       description: `restores ${path} of ${holder}\nlost: every write that it does not hold`,

@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { switchAnswer } from "../../../components/contract/agentAnswers.ts";
-import { agentArguments } from "../../../components/contract/agentApi.ts";
+import { agentArguments, type AgentAnswer } from "../../../components/contract/agentApi.ts";
 import { takeBackup } from "../remote/agentCalls.ts";
 import { answerOf, type SshSession } from "../remote/sshSession.ts";
 import { tell } from "../terminal/output.ts";
@@ -22,8 +22,8 @@ export interface Switch {
   readonly plan: Plan;
   /** The member that calls the roll. */
   readonly worker: string;
-  /** Hash of the source that the worker has prepared. Without one, the copy is chosen when all have stopped. */
-  readonly source: string | undefined;
+  /** The source that the worker has prepared. Without one, the copy is chosen when all have stopped. */
+  readonly source: AgentAnswer<"prepare">["source"];
   readonly copy: string | undefined;
 }
 
@@ -38,10 +38,17 @@ export async function switchGeneration(session: SshSession, request: Switch): Pr
   try {
     const args = agentArguments("request-restore", { generation: plan.generation, token });
     await Promise.all(plan.present.map(async (name) => session.keep(name, args, standing.signal)));
-    if (plan.hasQuorum) await Promise.all([lastBackup(session, worker), sleep(noticeMs)]);
+    const serves = plan.hasQuorum && plan.isMajority;
+    if (serves && source !== undefined) {
+      // A member that fails here fetches it later.
+      await Promise.all(
+        plan.present.map(async (name) => session.agent(name, "stage", source, 1900)),
+      );
+    }
+    if (serves) await Promise.all([lastBackup(session, worker), sleep(noticeMs)]);
     tell(`stopping etcd on ${plan.present.join(", ")}`);
     const fenced = [...plan.named, ...plan.proposed, ...plan.fenced].join() || undefined;
-    const options = { token, source, fenced, "timeout-seconds": stopSeconds };
+    const options = { token, source: source?.sha256, fenced, "timeout-seconds": stopSeconds };
     const outcome = await session.agent(worker, "switch", options, stopSeconds + 90);
     const answer = answerOf(outcome, switchAnswer);
     if (typeof answer === "string") throw new Error(`${worker}: ${answer}`);
@@ -51,7 +58,8 @@ export async function switchGeneration(session: SshSession, request: Switch): Pr
   }
 }
 
-async function lastBackup(session: SshSession, member: string): Promise<void> {
+/** Takes a backup with which the restore can be undone; says so if that fails. */
+export async function lastBackup(session: SshSession, member: string): Promise<void> {
   tell("taking a backup of the present data");
   try {
     tell(`the present data is in ${(await takeBackup(session, member, "beforeRestore")).key}`);

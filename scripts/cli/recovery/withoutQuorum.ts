@@ -87,7 +87,10 @@ export interface WithoutQuorum {
 }
 
 /** Prints the copies, and begins the next generation if that is confirmed; returns the exit code. */
-export async function restoreWithoutQuorum(values: WithoutQuorum): Promise<number> {
+export async function restoreWithoutQuorum(
+  values: WithoutQuorum,
+  statusCommand = "make status",
+): Promise<number> {
   const { fenced, confirm } = values;
   const seconds = secondsOf(values["timeout-seconds"]);
   const wanted = momentOptions(values);
@@ -122,7 +125,7 @@ export async function restoreWithoutQuorum(values: WithoutQuorum): Promise<numbe
   const requested = { ...common, confirm, "timeout-seconds": seconds };
   const after = await askToRestore(session, holder, requested, seconds + 1800);
   process.stdout.write(
-    `\n${describe(after)}\n\ngeneration ${String(after.begun)} is starting; \`etcd-cluster status\` shows its progress\n`,
+    `\n${describe(after)}\n\ngeneration ${String(after.begun)} is starting; \`${statusCommand}\` shows its progress\n`,
   );
   return 0;
 }

@@ -65,6 +65,13 @@ export function conditionOf(row: Examined, bucket = "<bucket>"): Condition {
     return { words: "CORRUPT alarm", next: [step("runbook corrupt", "how to repair it")] };
   }
   const detail = agent?.reason;
+  if (agent?.wait === "volumeHangs") {
+    const next =
+      detail?.includes("replace-volume") === true
+        ? step("replace-volume", "shows what giving the volumes up would lose, and asks")
+        : step("runbook volume-hangs", "what happens by itself");
+    return { words: "its volume hangs", detail, next: [next] };
+  }
   if (agent?.state === "refused") {
     const remedy = step("runbook what-a-refusal-needs", "the remedy for each reason");
     return { words: "refuses to start", detail, next: [remedy] };

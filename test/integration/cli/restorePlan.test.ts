@@ -2,7 +2,12 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { planRestore, stepsOf, type Surveyed } from "../../../scripts/cli/recovery/plan.ts";
+import {
+  outdatedBy,
+  planRestore,
+  stepsOf,
+  type Surveyed,
+} from "../../../scripts/cli/recovery/plan.ts";
 import { namesSource } from "../../../scripts/cli/recovery/source.ts";
 
 const roster = ["m1", "m2", "m3"];
@@ -79,4 +84,37 @@ test("a source is named once, and not in the future", () => {
   ]);
   assert.throws(() => namesSource({ from: "b", beforeRevision: "7" }), /cannot go to a moment/);
   assert.throws(() => namesSource({ at: "2999-01-01T00:00:00Z" }), /is in the future/);
+});
+
+test("what a member to be fenced sees counts too", () => {
+  const members = [answers("m1"), answers("m2", { sees: ["m3"] }), silent("m3")];
+  assert.deepEqual(parts(members, ["m2"]), ["m1", "", "", "m3"]);
+});
+
+test("fenced members get machines again if no quorum can do without them", () => {
+  const plan = planRestore([answers("m1"), silent("m2", true), silent("m3", true)], []);
+  assert.deepEqual([plan.named, plan.fenced], [["m2", "m3"], []]);
+});
+
+test("a plan does not hold for a cluster that has changed while the operator read it", () => {
+  const shown = planRestore([answers("m1"), answers("m2"), silent("m3")], []);
+  const after = (...members: Surveyed[]) => outdatedBy(shown, planRestore(members, []));
+  assert.deepEqual(
+    [
+      after(answers("m1"), answers("m2"), silent("m3")),
+      after(answers("m1", { hasQuorum: true }), answers("m2"), silent("m3")),
+      after(answers("m1"), answers("m2"), answers("m3")),
+      after(answers("m1", { sees: ["m3"] }), answers("m2"), silent("m3")),
+      after(answers("m1"), silent("m2"), silent("m3")),
+      after(answers("m1", { generation: 5 }), silent("m2"), silent("m3")),
+    ],
+    [
+      undefined,
+      "the cluster has a quorum again",
+      "m3 came back, or was fenced",
+      "m3 came back, or was fenced",
+      "m2 stopped answering",
+      "generation 5 has begun",
+    ],
+  );
 });

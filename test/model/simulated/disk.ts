@@ -13,6 +13,7 @@ import { Abandoned } from "../etcd.ts";
 import { bootstrapLog } from "../firstLog.ts";
 import { Violation } from "../ledger.ts";
 import { holdingOf, writesOf } from "../log.ts";
+import { hangs } from "../volumeTrouble.ts";
 import type { Settings } from "../world.ts";
 import { memberAt } from "./etcd.ts";
 
@@ -20,8 +21,8 @@ import { memberAt } from "./etcd.ts";
 export function volume(): Volume {
   const { world, machine } = acting();
   const found = world.volumeOf(machine.member);
-  if (!found.exists) {
-    throw new Abandoned("the volume is gone");
+  if (!found.exists || hangs(found, machine)) {
+    throw new Abandoned("the volume is gone, or hangs");
   }
   return found;
 }
@@ -165,6 +166,9 @@ export async function prepareBlank(): Promise<void> {
 export async function createVolume(): Promise<void> {
   await pause("creates a volume");
   const { world, machine } = acting();
+  if (world.volumeOf(machine.member).exists) {
+    throw new Violation(6, `${machine.member.volumeId} exists, and is given up`);
+  }
   machine.member.volumeId = world.addVolume().id;
 }
 
@@ -275,3 +279,5 @@ function generation(): number {
   const { record } = acting().decision.facts;
   return record.kind === "present" ? record.record.generation : 0;
 }
+
+export const takeStaged = (): Promise<boolean> => done(false);

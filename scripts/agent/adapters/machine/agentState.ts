@@ -1,5 +1,8 @@
 /** Publishes what the agent is doing, for its other commands to read. */
 
+import { rm } from "node:fs/promises";
+import { uptime } from "node:os";
+
 import { readIfThere, writeDurably } from "../os/files.ts";
 import { say } from "../os/log.ts";
 import { paths } from "../os/paths.ts";
@@ -45,8 +48,42 @@ function inWords({ state, wait, reason }: AgentState): string {
   return `${state}${name}${reason === undefined ? "" : `: ${reason}`}`;
 }
 
+/** A volume that hangs, and since which second of the machine's life. */
+interface Hang {
+  readonly since: number;
+  readonly reason: string;
+}
+
+async function readHang(): Promise<Hang | undefined> {
+  const text = await readIfThere(paths.hang);
+  return text === undefined ? undefined : (JSON.parse(text) as Hang);
+}
+
+/** Publishes that the volume hangs, or that it answers. It is kept apart from the state, which a stuck main loop cannot update. */
+export async function announceHang(
+  hang: { readonly seconds: number; readonly reason: string } | undefined,
+): Promise<void> {
+  const before = await readHang();
+  if (before?.reason === hang?.reason) return;
+  say(hang?.reason ?? "the volume answers again");
+  if (hang === undefined) return rm(paths.hang);
+  const text = JSON.stringify({
+    since: uptime() - hang.seconds,
+    reason: hang.reason,
+  } satisfies Hang);
+  await writeDurably(paths.hang, `${text}\n`, { mode: 0o644 });
+}
+
+/** For how long the volume has hung; 0 if it answers. */
+export async function hangingSeconds(): Promise<number> {
+  const hang = await readHang();
+  return hang === undefined ? 0 : uptime() - hang.since;
+}
+
 /** The state that an agent's process published last. */
 export async function announced(): Promise<AgentState | undefined> {
+  const hang = await readHang();
+  if (hang !== undefined) return { state: "waiting", wait: "volumeHangs", reason: hang.reason };
   const text = await readIfThere(paths.state);
   return text === undefined ? undefined : (JSON.parse(text) as AgentState);
 }

@@ -59,6 +59,8 @@ export const paths = {
   volume: `${root}/etc/etcd-cluster/volume`,
   /** What the agent is doing or waiting for, for `status`. */
   state: `${root}/run/etcd-cluster/state.json`,
+  /** Exists while the data volume hangs. */
+  hang: `${root}/run/etcd-cluster/hang.json`,
   /** Volumes by their ids, as udev shows them. */
   devices: `${root}/dev/disk/by-id`,
   mount: `${root}${volumeMount}`,
@@ -83,6 +85,8 @@ export const paths = {
   scratch: `${root}${volumeMount}/scratch`,
   /** Upkeep's work on the volume: a snapshot that is being uploaded, and a backup that is being test-restored. */
   upkeep: `${root}${volumeMount}/upkeep`,
+  /** The source of an operator's restore, fetched while etcd still serves. */
+  staged: `${root}${volumeMount}/upkeep/staged.db`,
   /** Held while a backup is taken. */
   backupLock: `${root}${backupLock}`,
   /** Held while the log in the bucket is replayed for an operator. */

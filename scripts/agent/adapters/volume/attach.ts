@@ -5,7 +5,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Volume } from "@aws-sdk/client-ec2";
 
 import type { MemberConfig } from "../../../../components/contract/memberConfig.ts";
-import { identityTags } from "../../../../components/contract/tags.ts";
+import { abandonedBy, identityTags } from "../../../../components/contract/tags.ts";
+import { lossSeconds, type LossEvidence } from "../../cluster/volumeLoss.ts";
 import type { Disk } from "../../cluster/volumeMarker.ts";
 import type { AwsClients } from "../aws/clients.ts";
 import { reasonOf } from "../os/log.ts";
@@ -15,7 +16,7 @@ import { isAttached, letGo } from "./device.ts";
 export type VolumeView =
   | { readonly kind: "attached"; readonly volumeId: string }
   | { readonly kind: "notAttachable"; readonly volumeId: string; readonly reason: string }
-  /** EC2 has reported it as lost for `recovery.volumeLossSeconds`, and no other volume has the member's tags. */
+  /** It has been lost for as long as the evidence requires, and no other volume has the member's tags. */
   | { readonly kind: "gone"; readonly volumeId: string };
 
 /** Milliseconds for which a replacement volume is used before EC2 is queried about the lost one again. */
@@ -32,6 +33,8 @@ export interface Wanted {
   readonly recorded: string | undefined;
   /** Query EC2 even if the volume is attached: it cannot be read, or etcd keeps crashing on it. */
   readonly doubtful?: boolean;
+  /** Seconds since the member first served from a volume, if that is known. */
+  readonly usedSeconds?: (volumeId: string) => Promise<number | undefined>;
 }
 
 /**
@@ -57,7 +60,8 @@ export class VolumeFinder {
   }
 
   /** One attempt. */
-  async find({ config, instanceId, recorded, doubtful = false }: Wanted): Promise<VolumeView> {
+  async find(wanted: Wanted): Promise<VolumeView> {
+    const { config, instanceId, recorded, doubtful = false } = wanted;
     const first = recorded ?? config.volume.id;
     const isHere = await isAttached(first);
     // Checked before any API call, so that a machine that reboots while EC2 cannot be reached still gets its volume.
@@ -75,13 +79,13 @@ export class VolumeFinder {
     if (typeof known === "string") {
       return { kind: "notAttachable", volumeId: first, reason: known };
     }
-    if (known !== undefined && exists(known)) {
+    if (known !== undefined && exists(known) && !isAbandoned(known, config)) {
       this.#missing = undefined;
       return this.#attach(known, config, instanceId);
     }
     const refusal = isHere ? await this.#detach(first, instanceId) : undefined;
     return refusal === undefined
-      ? this.#another(first, config, instanceId)
+      ? this.#another(first, known, wanted)
       : { kind: "notAttachable", volumeId: first, reason: refusal };
   }
 
@@ -113,11 +117,15 @@ export class VolumeFinder {
   }
 
   /** The recorded volume does not exist: looks for another one of this member. */
-  async #another(lost: string, config: MemberConfig, instanceId: string): Promise<VolumeView> {
-    const tagged = await this.#byTags(config);
-    if (typeof tagged === "string") {
-      return { kind: "notAttachable", volumeId: lost, reason: tagged };
+  async #another(lost: string, known: Volume | undefined, wanted: Wanted): Promise<VolumeView> {
+    const { config, instanceId } = wanted;
+    const listed = await this.#byTags(config);
+    if (typeof listed === "string") {
+      return { kind: "notAttachable", volumeId: lost, reason: listed };
     }
+    // An outdated answer may still list a volume that was given up.
+    const isGivenUp = known !== undefined && isAbandoned(known, config);
+    const tagged = listed.filter(({ VolumeId }) => !isGivenUp || VolumeId !== lost);
     const configured = tagged.find(({ VolumeId }) => VolumeId === config.volume.id);
     const [only, ...more] = configured === undefined ? tagged : [configured];
     if (more.length > 0) {
@@ -138,13 +146,13 @@ export class VolumeFinder {
     const since = goesOn && this.#missing !== undefined ? this.#missing.since : now;
     this.#missing = { volumeId: lost, since, last: now };
     const seconds = (now - since) / 1000;
-    const { volumeLossSeconds } = config.recovery;
-    return seconds >= volumeLossSeconds
+    const limit = lossSeconds(await this.#evidence(lost, known, wanted), config.recovery);
+    return seconds >= limit
       ? { kind: "gone", volumeId: lost }
       : {
           kind: "notAttachable",
           volumeId: lost,
-          reason: `EC2 reports it as lost; a replacement is created after ${volumeLossSeconds} s`,
+          reason: `EC2 reports it as lost; a replacement is created after ${limit} s`,
         };
   }
 
@@ -164,7 +172,22 @@ export class VolumeFinder {
     }
   }
 
-  /** All volumes of this member, oldest first. */
+  async #evidence(lost: string, known: Volume | undefined, wanted: Wanted): Promise<LossEvidence> {
+    if (known !== undefined) {
+      return { kind: isAbandoned(known, wanted.config) ? "abandoned" : "reported" };
+    }
+    const { DescribeVolumesCommand } = await import("../aws/sdk/ec2.ts");
+    const ec2 = await this.#clients.ec2();
+    const Filters = [{ Name: "attachment.instance-id", Values: [wanted.instanceId] }];
+    const usedSeconds = await wanted.usedSeconds?.(lost);
+    const others =
+      usedSeconds === undefined
+        ? undefined
+        : await ec2.send(new DescribeVolumesCommand({ Filters })).catch(() => undefined);
+    return { kind: "unknown", usedSeconds, knowsOthers: (others?.Volumes ?? []).length > 0 };
+  }
+
+  /** All volumes of this member. */
   async #byTags({ cluster, member, zone }: MemberConfig): Promise<Volume[] | string> {
     const { DescribeVolumesCommand } = await import("../aws/sdk/ec2.ts");
     const ec2 = await this.#clients.ec2();
@@ -267,6 +290,13 @@ export class VolumeFinder {
 /** Whether it still exists: EC2 lists a volume for a while after its deletion. */
 function exists(volume: Volume): boolean {
   return volume.State !== "deleting" && volume.State !== "deleted" && !hasFailed(volume);
+}
+
+/** Whether the member has given it up. */
+function isAbandoned({ Tags = [] }: Volume, { member }: MemberConfig): boolean {
+  return Tags.some(
+    ({ Key, Value }) => Key === identityTags.member && Value === abandonedBy(member),
+  );
 }
 
 /** Whether its hardware has failed, and its data is lost. */

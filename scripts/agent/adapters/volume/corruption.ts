@@ -54,7 +54,10 @@ export class Log {
 }
 
 /** Damage in the log, while etcd is stopped. `reached`: how far the log had come, as reported to the bucket. */
-export async function damageOf(log: Log, reached?: Reached): Promise<string | undefined> {
+export async function damageOf(
+  log: Pick<Log, "facts">,
+  reached?: Reached,
+): Promise<string | undefined> {
   const facts = await log.facts();
   if (facts === undefined) {
     return undefined;

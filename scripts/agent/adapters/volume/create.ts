@@ -21,7 +21,7 @@ export async function createVolume(
 ): Promise<void> {
   const { CreateVolumeCommand } = await import("../aws/sdk/ec2.ts");
   const ec2 = await clients.ec2();
-  say(`${lost} no longer exists: creating a replacement volume for ${member}`);
+  say(`${lost} is lost: creating a replacement volume for ${member}`);
   const created = await step("createVolume:create", () =>
     ec2.send(
       new CreateVolumeCommand({

@@ -176,7 +176,15 @@ export async function contentOf(device: string): Promise<string | undefined> {
  */
 async function mount(device: string): Promise<void> {
   const options = "noatime,nodev,nosuid,noexec,data_err=abort";
-  await must("mount", ["-t", "ext4", "-o", options, device, paths.mount]);
+  mounting = must("mount", ["-t", "ext4", "-o", options, device, paths.mount]);
+  await mounting;
+}
+
+let mounting: Promise<unknown> = Promise.resolve();
+
+/** Returns when this process is not mounting the volume, or no longer. */
+export async function mountUnderWay(): Promise<void> {
+  await mounting.catch(() => undefined);
 }
 
 /**

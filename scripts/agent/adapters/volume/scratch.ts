@@ -1,9 +1,11 @@
 /** Temporary folders on the data volume, and the check for free space. */
 
 import { existsSync } from "node:fs";
-import { mkdir, rm, statfs } from "node:fs/promises";
+import { mkdir, rename, rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
 
+import { readRestoreRequest } from "../machine/restoreRequest.ts";
+import { hashOfFile } from "../os/files.ts";
 import { Busy, withLock } from "../os/lock.ts";
 import { paths } from "../os/paths.ts";
 import { prepareBlank } from "./device.ts";
@@ -25,6 +27,15 @@ export async function withScratch<T>(
   } finally {
     await rm(folder, { recursive: true, force: true });
   }
+}
+
+/** Moves a source that was fetched beforehand to `file`. Returns whether there was one with this hash. */
+export async function takeStaged(sha256: string, file: string): Promise<boolean> {
+  if (!existsSync(paths.staged)) return false;
+  await rename(paths.staged, file);
+  if ((await hashOfFile(file)) === sha256) return true;
+  await rm(file);
+  return false;
 }
 
 /** For the write-ahead log and what etcd keeps beside the database. */
@@ -68,6 +79,7 @@ type Work = keyof typeof locks;
 
 /** Removes the folders of tasks that were killed, which would otherwise take room until the same task runs again. */
 export async function dropAbandonedWork(): Promise<void> {
+  if ((await readRestoreRequest()) === undefined) await rm(paths.staged, { force: true });
   for (const name of ["backup", "drill", "history"] as const) {
     if (!existsSync(join(paths.upkeep, name))) continue;
     try {

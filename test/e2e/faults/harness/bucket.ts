@@ -41,6 +41,11 @@ export class BucketView {
     this.#s3 = new S3({ ...options, endpoint: `http://127.0.0.1:${motoPort}` });
   }
 
+  /** When an object was written, in milliseconds of the wall clock. */
+  async writtenAt(Key: string): Promise<number> {
+    return Number((await this.#s3.headObject({ Bucket: this.#name, Key })).LastModified);
+  }
+
   /** The record as it is now. */
   async record(): Promise<SeenRecord> {
     return recordSchema.parse(JSON.parse(await this.text(recordKey)));

@@ -34,6 +34,11 @@ export function announced(member: Member): Announced | undefined {
   const root = member.machine?.root;
   if (root === undefined) return undefined;
   try {
+    const hang = join(root, "run/etcd-cluster/hang.json");
+    if (existsSync(hang)) {
+      const { reason } = JSON.parse(readFileSync(hang, "utf8")) as { reason: string };
+      return { state: "waiting", wait: "volumeHangs", reason };
+    }
     const text = readFileSync(join(root, "run/etcd-cluster/state.json"), "utf8");
     return JSON.parse(text) as Announced;
   } catch {

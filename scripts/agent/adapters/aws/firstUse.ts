@@ -1,0 +1,26 @@
+/** Remembers in the bucket since when a member uses a volume. EC2 cannot tell the age of a volume that it no longer knows. */
+
+import { storage } from "../../../../components/contract/storage.ts";
+import type { ObjectStore } from "./objectStore.ts";
+
+/** Writes the time, unless it is there. */
+export async function noteFirstUse(
+  store: ObjectStore,
+  member: string,
+  volumeId: string,
+): Promise<void> {
+  const key = storage.firstUse(member, volumeId);
+  if ((await store.get(key)) !== undefined) return;
+  await store.put(key, `${new Date().toISOString()}\n`, { ifNoneMatch: "*" });
+}
+
+/** Seconds since then; undefined if that is not known. */
+export async function usedSeconds(
+  store: ObjectStore,
+  member: string,
+  volumeId: string,
+): Promise<number | undefined> {
+  const object = await store.get(storage.firstUse(member, volumeId)).catch(() => undefined);
+  const since = Date.parse(object?.text.trim() ?? "");
+  return Number.isNaN(since) ? undefined : (Date.now() - since) / 1000;
+}

@@ -1,0 +1,80 @@
+/** Gives members other volumes, and keeps the old ones. */
+
+import { EC2 } from "@aws-sdk/client-ec2";
+import { abandonedBy, identityTags } from "../../../components/contract/tags.ts";
+import { clusterOf, fenceAll, release } from "../aws/fencing.ts";
+import { SshSession } from "../remote/sshSession.ts";
+import { askToVerify } from "../remote/verification.ts";
+import { membersNamed, readStack } from "../stack/outputs.ts";
+import { askAgent, type MemberRow } from "../status/members.ts";
+import type { Confirmation } from "../terminal/confirmation.ts";
+import { UsageError } from "../terminal/errors.ts";
+import { exitCodes, print, tell } from "../terminal/output.ts";
+
+/** What giving up the volumes of some members means for the data. */
+export function riskOf(
+  rows: readonly Pick<MemberRow, "name" | "health">[],
+  names: readonly string[],
+): string {
+  const healthy = rows.filter(({ name, health }) => health === "healthy" && !names.includes(name));
+  return healthy.length * 2 > rows.length
+    ? "the other members have a quorum and all data, so nothing is lost"
+    : "the other members have NO QUORUM: the cluster continues from the newest copy that is left, on a volume or in the bucket. Writes that only these volumes hold are LOST";
+}
+
+/** The member's data volumes by their tags, which also finds one that is not in Pulumi's state yet. */
+async function volumesOf(ec2: EC2, cluster: string, member: string): Promise<string[]> {
+  const Filters = [
+    { Name: `tag:${identityTags.cluster}`, Values: [cluster] },
+    { Name: `tag:${identityTags.member}`, Values: [member] },
+  ];
+  const { Volumes = [] } = await ec2.describeVolumes({ Filters });
+  return Volumes.filter(
+    ({ Attachments = [] }) => !Attachments.some((each) => each.DeleteOnTermination),
+  ).flatMap(({ VolumeId }) => VolumeId ?? []);
+}
+
+/** Runs the command `replace-volume`; without names, for every member whose volume hangs. Returns its exit code. */
+export async function replaceVolumes(
+  named: readonly string[],
+  seconds: number,
+  confirmation: Confirmation,
+): Promise<number> {
+  const stack = await readStack();
+  const cluster = await clusterOf(stack.members);
+  confirmation.check(cluster);
+  const session = new SshSession(stack);
+  const rows = await Promise.all(stack.members.map(async (member) => askAgent(session, member)));
+  const hanging = rows.flatMap(({ name, agent }) => (agent?.wait === "volumeHangs" ? [name] : []));
+  const members = membersNamed(stack, named.length > 0 ? named : hanging);
+  if (members.length === 0) throw new UsageError("no member reports a volume that hangs: name one");
+  const names = members.map(({ name }) => name);
+  const ec2 = new EC2({});
+  const volumes = await Promise.all(names.map(async (name) => volumesOf(ec2, cluster, name)));
+  for (const [at, name] of names.entries()) {
+    print(
+      `${name} gets another machine and an empty volume; kept in EC2: ${volumes[at]?.join(", ") || "nothing"}`,
+    );
+  }
+  print(riskOf(rows, names));
+  if (!(await confirmation.ask(cluster, "replace the volumes"))) return exitCodes.notConfirmed;
+  tell(`if this is interrupted, run: etcd-cluster replace-volume ${names.join(" ")}`);
+  await fenceAll(members, seconds);
+  for (const [at, name] of names.entries()) {
+    const Resources = volumes[at] ?? [];
+    const Tags = [{ Key: identityTags.member, Value: abandonedBy(name) }];
+    if (Resources.length > 0) await ec2.createTags({ Resources, Tags });
+  }
+  await release(members);
+  const verdicts = await Promise.all(
+    names.map(async (name) => askToVerify(session, name, seconds)),
+  );
+  const failures = verdicts.flatMap((each) =>
+    "failure" in each ? [`${each.member}: ${each.failure}`] : [],
+  );
+  print(
+    failures.join("\n") ||
+      `${names.join(", ")}: verified; now run \`etcd-cluster state adopt-volumes\` and \`pulumi up\``,
+  );
+  return failures.length === 0 ? exitCodes.ok : exitCodes.unhealthy;
+}

@@ -1,0 +1,26 @@
+/** Tests how long each kind of evidence has to last. */
+
+import { lossSeconds, type LossEvidence } from "../../../../scripts/agent/cluster/volumeLoss.ts";
+
+const unknown = (usedSeconds: number | undefined, knowsOthers = true): LossEvidence => ({
+  kind: "unknown",
+  usedSeconds,
+  knowsOthers,
+});
+
+it.each<[string, LossEvidence, number, number]>([
+  ["given up", { kind: "abandoned" }, 3, 3],
+  ["reported as deleted or failed", { kind: "reported" }, 3, 900],
+  ["old and unknown", unknown(301), 30, 900],
+  ["young and unknown", unknown(300), 600, 900],
+  ["never used", unknown(undefined), 600, 900],
+  ["unknown to an EC2 that knows no other volume", unknown(301, false), 600, 900],
+])("a volume that is %s", (_, evidence, byDefault, whenSet) => {
+  const seconds = (volumeLossSeconds: number, volume: boolean) =>
+    lossSeconds(evidence, { volumeLossSeconds, byEvidence: { quorum: true, volume } });
+  expect([seconds(600, true), seconds(900, false)]).toEqual([byDefault, whenSet]);
+});
+
+it("the configuration of an earlier release keeps its timer", () => {
+  expect(lossSeconds({ kind: "reported" }, { volumeLossSeconds: 600 })).toBe(600);
+});
