@@ -11,7 +11,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "The cluster has no leader: etcd accepts no writes and answers only serializable (possibly stale) reads."
-          description: "`etcd-cluster status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, recovery starts once every member has reported: after `recovery.quorumLossSeconds`, or `recovery.volumeLossSeconds` if volumes were lost."
+          description: "`etcd-cluster status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, recovery starts once every member has reported: at once if a majority has lost its data, otherwise after `recovery.quorumLossSeconds`."
           runbook: "docs/operations.md#no-leader"
       - alert: EtcdQuorumAtRisk
         expr: "sum(up{job=\"etcd\"}) < 3 or absent(up{job=\"etcd\"})"
@@ -73,6 +73,16 @@ groups:
           summary: "Backups under this member's name cannot have come from its agent: an attacker may have its machine or its role. The other members ignore them."
           description: "Run `etcd-cluster logs` for any other member to find the suspicious object. If it was put there by hand, delete it. Otherwise evict the member (docs/operations.md#evict-a-compromised-member). If all members have this alarm, an old cluster record was put back."
           runbook: "docs/operations.md#member-distrusted"
+      - alert: EtcdVolumeHangs
+        expr: "max(etcdcluster_volume_hangs_maximum{cluster=\"etcd\",member=\"\"}) > 0 or absent(etcdcluster_volume_hangs_maximum{cluster=\"etcd\",member=\"\"})"
+        for: 1m
+        labels:
+          severity: critical
+          cluster: "etcd"
+        annotations:
+          summary: "A member's data volume has not answered for 30 s."
+          description: "`etcd-cluster status` names the member. While the others have a quorum it heals by itself: after two minutes it gets another machine, and if the volume hangs there too, another volume (docs/operations.md#after-a-volume-was-lost). If a majority hangs, their data may still come back, so nothing is given up: look at `aws ec2 describe-volume-status`, and either wait or run `etcd-cluster replace-volume`."
+          runbook: "docs/operations.md#volume-hangs"
       - alert: EtcdWaiting
         expr: "max(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"}) > 0 or absent(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"})"
         for: 15m

@@ -173,7 +173,7 @@ export async function publish(clients: AwsClients, facts: MetricFacts): Promise<
 }
 
 /** Every member sends 0 with its other metrics. The 1 is sent apart from them, because gathering those may hang too. */
-function hangDatum(cluster: string, Value: 0 | 1): MetricDatum {
+export function hangDatum(cluster: string, Value: 0 | 1): MetricDatum {
   return {
     MetricName: "volumeHangs",
     Dimensions: [{ Name: "Cluster", Value: cluster }],

@@ -42,7 +42,7 @@ test.each<[string, Partial<Here>, boolean, RegExp | undefined]>([
     "it was begun elsewhere",
     { host: "server" },
     false,
-    /on laptop .*--clean --run accept-0123abcd"$/,
+    /on laptop .*--clean --run accept-0123abcd$/,
   ],
   ["it was begun elsewhere, and is dead for certain", { host: "server" }, true, undefined],
   [

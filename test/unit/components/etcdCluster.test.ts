@@ -85,6 +85,9 @@ describe("what is registered", () => {
       "aws:index/getPartition:getPartition",
       "aws:index/getRegion:getRegion",
       "aws:s3/getObjects:getObjects",
+      // Whether somebody has made a rule by hand that this run would make too.
+      "aws:vpc/getSecurityGroupRules:getSecurityGroupRules",
+      "aws:vpc/getSecurityGroupRules:getSecurityGroupRules",
     ]);
   });
 });

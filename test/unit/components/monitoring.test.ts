@@ -50,7 +50,7 @@ describe("monitoring", () => {
         });
       }
     }
-    expect(cluster.all(types.alarm)).toHaveLength(23);
+    expect(cluster.all(types.alarm)).toHaveLength(24);
   });
 
   test("no alarm is created before all members are verified; nothing waits for an alarm", () => {

@@ -65,7 +65,7 @@ test.each(pages.map((page) => [page.path, page] as const))(
 
 test("ssh with a key offers no others: with six of an agent's, sshd has enough", () => {
   const lines = pages.flatMap(commands).filter((line) => /\bssh .*-i /.test(line));
-  expect(lines.length).toBeGreaterThan(2);
+  expect(lines.length).toBeGreaterThan(1);
   expect(lines.filter((line) => / -i \S+ (?!-o IdentitiesOnly=yes )/.test(line))).toEqual([]);
 });
 

@@ -13,7 +13,7 @@ import { memberNames } from "../../../components/plan/network/layout.ts";
 import { dashboard } from "../../../components/plan/monitoring/dashboard.ts";
 import { resolveOptions } from "../../../components/plan/settings/options.ts";
 import { prometheusRules } from "../../../components/plan/monitoring/prometheusRules.ts";
-import { metricData, type MetricFacts } from "../../../scripts/agent/upkeep/metrics.ts";
+import { hangDatum, metricData, type MetricFacts } from "../../../scripts/agent/upkeep/metrics.ts";
 import { judge, Recorded, stateAt } from "../../../lab/front/alarmStates.ts";
 import { expectGolden } from "../../support/golden.ts";
 
@@ -63,7 +63,7 @@ const among = (member: string, size: number, ...distrusted: readonly string[]) =
     ),
   );
 
-type Change = (minute: number, member: string) => Partial<MetricFacts> | "silent";
+type Change = (minute: number, member: string) => Partial<MetricFacts> | "silent" | "hangs";
 
 /** Minutes of health before a cause, in which every alarm has all the data it looks at. */
 const before = 60;
@@ -75,9 +75,13 @@ function published(change: Change, minutes: number, size = 3, from = -before): R
     memberNames(size).forEach((member, at) => {
       const changes = minute < 0 ? {} : change(minute, member);
       if (changes !== "silent") {
-        const facts = { ...wellAt(minute + before, member, size), ...changes };
+        const facts = {
+          ...wellAt(minute + before, member, size),
+          ...(changes === "hangs" ? {} : changes),
+        };
         const Timestamp = new Date((minute * 60 + 2 + 2 * at) * 1000);
-        recorded.add(metricData(facts).map((datum) => ({ ...datum, Timestamp })));
+        const data = [...metricData(facts), ...(changes === "hangs" ? [hangDatum("etcd", 1)] : [])];
+        recorded.add(data.map((datum) => ({ ...datum, Timestamp })));
       }
     });
   }
@@ -238,6 +242,7 @@ describe("raised for its cause only", () => {
         "etcd-m3-member-distrusted": 3,
       },
     ],
+    ["a volume that hangs", (_, of) => (of === "m2" ? "hangs" : {}), { "etcd-volume-hangs": 1 }],
     ["a named wait that lasts", only("m2", { wait: "rollCall" }), { "etcd-waiting": 15 }],
     [
       "an agent that cannot read etcd's metrics",

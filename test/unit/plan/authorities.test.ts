@@ -6,6 +6,7 @@ import {
   authoritiesOf,
   authoritiesProblem,
   authoritiesStepProblem,
+  olderState,
   parseAuthorities,
 } from "../../../components/contract/authorities.ts";
 
@@ -72,7 +73,8 @@ describe("what may follow", () => {
   ])("%s, then %s: refused", (from, to, rule, remedy) => {
     const problem = authoritiesStepProblem(from, to);
     expect(problem?.rule).toContain(rule);
-    expect(problem?.remedy).toBe(remedy);
+    const older = `. If the cluster is at ${to} already, ${olderState}`;
+    expect(problem?.remedy).toBe(rule.endsWith("comes next") ? remedy + older : remedy);
     expect(problem).toMatchObject({ path: "certificateAuthorities", value: to });
   });
 });

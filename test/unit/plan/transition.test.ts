@@ -1,5 +1,6 @@
 /** Tests which changes of a running cluster are refused. */
 
+import { olderState } from "../../../components/contract/authorities.ts";
 import fc from "fast-check";
 
 import { compareEtcdVersions, etcdStep } from "../../../components/contract/etcdVersions.ts";
@@ -145,7 +146,7 @@ describe("a change of authorities", () => {
   test("a step at a time", () => {
     expect(problems({}, { certificateAuthorities: "1+2" })).toEqual([]);
     expect(problems({}, { certificateAuthorities: "2+1" })).toEqual([
-      "certificateAuthorities 2+1: the cluster is at 1, and every step has to reach all members and clients before the next one: 1+2 comes next; set it to 1, or to 1+2 to begin a replacement",
+      `certificateAuthorities 2+1: the cluster is at 1, and every step has to reach all members and clients before the next one: 1+2 comes next; set it to 1, or to 1+2 to begin a replacement. If the cluster is at 2+1 already, ${olderState}`,
     ]);
   });
 

@@ -75,6 +75,36 @@ export const machines: readonly Question[] = [
       "ec2:CreateTags volume/{volume}",
       { ...requested("{self}", "other"), "ec2:CreateAction": "CreateVolume" },
     ],
+    ...Object.entries({
+      "another member's volume": tagsOf("{other}"),
+      "another cluster's volume": tagsOf("{self}", "other"),
+    }).map(
+      ([what, tags]) =>
+        [
+          `mark ${what} as hanging`,
+          "ec2:CreateTags volume/{volume}",
+          { ...tags, "aws:TagKeys": ["etcd-cluster:hung-on"] },
+        ] as const,
+    ),
+    [
+      "give its own volume to another member",
+      "ec2:CreateTags volume/{volume}",
+      {
+        ...tagsOf("{self}"),
+        "aws:TagKeys": ["etcd-cluster:member"],
+        "aws:RequestTag/etcd-cluster:member": "{other}",
+      },
+    ],
+    [
+      "give its own volume to another cluster",
+      "ec2:CreateTags volume/{volume}",
+      { ...tagsOf("{self}"), "aws:TagKeys": ["etcd-cluster:cluster"] },
+    ],
+    [
+      "mark its own machine as hanging",
+      "ec2:CreateTags instance/{instance}",
+      { ...tagsOf("{self}"), "aws:TagKeys": ["etcd-cluster:hung-on"] },
+    ],
     ["take a tag away", "ec2:DeleteTags volume/{volume}", tagsOf("{self}")],
     ["delete its own volume", "ec2:DeleteVolume volume/{volume}", tagsOf("{self}")],
     ["change its own volume", "ec2:ModifyVolume volume/{volume}", tagsOf("{self}")],

@@ -19,7 +19,7 @@ jest.mock("../../../../scripts/agent/adapters/machine/agentState.ts", () => ({
 }));
 jest.mock("../../../../scripts/agent/adapters/machine/desiredState.ts", () => ({
   thisMachine: jest.fn(),
-  approvedState: () => Promise.resolve({ config: { member: "m1", volume: { id: "vol-1" } } }),
+  lastApproved: () => Promise.resolve({ config: { member: "m1", volume: { id: "vol-1" } } }),
 }));
 jest.mock("../../../../scripts/agent/adapters/os/files.ts", () => ({ readIfThere: jest.fn() }));
 jest.mock("../../../../scripts/agent/adapters/os/systemd.ts", () => ({ etcdState: jest.fn() }));

@@ -31,16 +31,16 @@ describe("a member's next authorities", () => {
     ["1", "2+1", "1+2 comes next"],
     ["1", "2", "1+2 comes next"],
     ["1+2", "2", "2+1 comes next"],
-    ["2+1", "1", "only the last step can be undone"],
-    ["2", "2+1", "an authority that was dropped is never trusted again"],
-    ["2", "1", "an authority that was dropped is never trusted again"],
+    ["2+1", "1", "Pulumi's state is older than the cluster"],
+    ["2", "2+1", "Pulumi's state is older than the cluster"],
+    ["2", "1", "Pulumi's state is older than the cluster"],
     ["2", "3+2", "2+3 comes next"],
   ])("not from %s to %s", (from, to, output) => {
     const attempt = () => {
       refuseAuthorities(wanted(from), wanted(to));
     };
     expect(attempt).toThrow(Refusal);
-    expect(attempt).toThrow(`m1: certificateAuthorities`);
+    expect(attempt).toThrow(/^m1: (certificateAuthorities|its certificate authorities)/);
     expect(attempt).toThrow(output);
   });
 });

@@ -143,6 +143,7 @@ describe("metrics for CloudWatch", () => {
       "generation {m1} = 1",
       "phase {m1} = 0",
       "waiting {m1} = 0",
+      "volumeHangs {} = 0",
       "hasLeader {} = 1",
       "dbSize {} = 20480",
       "noSpace {} = 0",

@@ -16,7 +16,11 @@ describe("a refusal of the agent", () => {
     now = 1000 * seconds;
     jest
       .mocked(readIfThere)
-      .mockResolvedValue(state === undefined ? undefined : JSON.stringify(state));
+      .mockImplementation((path) =>
+        Promise.resolve(
+          state !== undefined && path.endsWith("state.json") ? JSON.stringify(state) : undefined,
+        ),
+      );
     return watch.look();
   };
   const refused: AgentState = { state: "refused", reason: "the volume holds xfs" };
