@@ -69,11 +69,12 @@ export class AppliedLog {
     }
     this.#log = await NewLog.behind(this.#dataDirectory);
     // As always after etcd stops, the database may lack the last entries.
-    await walkRecords(applied, async ({ type, data }) => {
-      if (type !== recordTypes.entry) return;
-      const entry = parseEntry(data);
-      if (entry.index > this.#log.index) await this.#log.add({ ...entry, message: data });
-    });
+    if (this.#log.index < index)
+      await walkRecords(applied, async ({ type, data }) => {
+        if (type !== recordTypes.entry) return;
+        const entry = parseEntry(data);
+        if (entry.index > this.#log.index) await this.#log.add({ ...entry, message: data });
+      });
     await rm(applied, { recursive: true });
     if (this.#log.index !== index || this.#log.bytes >= this.#portionBytes) {
       throw new Error(`etcd has not saved what it applied up to entry ${index}`);

@@ -43,8 +43,8 @@ export interface LogPart {
   readonly each?: (entry: PlacedEntry, object: ArchiveObject) => PlacedEntry;
 }
 
-/** Number of parallel downloads. */
-const atOnce = 8;
+/** Objects that are downloaded at the same time, and objects that wait on the disk while etcd applies the ones before. */
+const downloads = { atOnce: 8, ahead: 32 } as const;
 
 /**
  * Makes a data directory from a backup and the log after it. It is like that of a member whose etcd was killed: a database, and a log of
@@ -149,33 +149,44 @@ async function addUntilBroken(
   file: string,
   { upTo = Infinity, each = (entry) => entry }: LogPart,
 ): Promise<{ readonly object: ArchiveObject; readonly reason: string } | undefined> {
-  for (let at = 0; at < objects.length; at += atOnce) {
-    const some = objects.slice(at, at + atOnce);
-    const pieces = await Promise.all(
-      some.map(async (object, place) => fetchPiece(bucket, object, `${file}-${place}`)),
-    );
-    for (const [place, object] of some.entries()) {
-      const entries = pieces[place];
+  const fileOf = (place: number): string => `${file}-${place % downloads.ahead}`;
+  const pending: Promise<void>[] = [];
+  let asked = 0;
+  try {
+    for (const [place, object] of objects.entries()) {
+      for (const next of objects.slice(asked, place + downloads.ahead)) {
+        const to = fileOf(asked++);
+        const download = async (): Promise<void> =>
+          retryWhileThrottled(() => bucket.download(next.key, next.sha256, to, largestPiece));
+        const turn = pending.at(-downloads.atOnce) ?? Promise.resolve();
+        const downloaded = turn.then(download, download);
+        // Its error is thrown when its entries are due.
+        downloaded.catch(() => undefined);
+        pending.push(downloaded);
+      }
+      const entries = await entriesIn(object, fileOf(place), pending.shift());
       if (typeof entries === "string") return { object, reason: entries };
-      for (const entry of entries ?? []) {
+      for (const entry of entries) {
         if (entry.index <= log.index || entry.index > upTo) continue;
         // The etcd that applies them may be of another minor than the one that wrote them.
         const isLeftOut = setsVersion(entry) || isV2Request(entry);
         await log.add(isLeftOut ? withoutRequest(entry) : each(entry, object));
       }
     }
+    return undefined;
+  } finally {
+    await Promise.allSettled(pending);
   }
-  return undefined;
 }
 
-/** All entries of an object, or why it is damaged. Throws if the bucket cannot be reached. */
-async function fetchPiece(
-  bucket: Bucket,
-  { key, sha256, rank, first }: ArchiveObject,
+/** All entries of a downloaded object, or why it is damaged. Throws if the bucket could not be reached. */
+async function entriesIn(
+  { key, rank, first }: ArchiveObject,
   file: string,
+  downloaded: Promise<void> | undefined,
 ): Promise<PlacedEntry[] | string> {
   try {
-    await retryWhileThrottled(() => bucket.download(key, sha256, file, largestPiece));
+    await downloaded;
     const bytes = await readFile(file);
     const { term, index } = rank;
     const piece = { term: BigInt(term), first: BigInt(first), last: BigInt(index), bytes };

@@ -47,7 +47,13 @@ export async function recoverFromArchive(
     const isShort = part.acceptsShortLog !== true && assembled.end.index < (part.upTo ?? 0);
     if (isShort || compareRanks(assembled.end, upTo) < 0) return assembled;
     const workFolder = join(folder, "survivor");
-    const recovered = await recoverSurvivor({ dataDirectory, workFolder, etcdFolder, log });
+    const recovered = await recoverSurvivor({
+      dataDirectory,
+      workFolder,
+      etcdFolder,
+      log,
+      isCopy: true,
+    });
     return { ...assembled, recovered };
   } finally {
     await rm(dataDirectory, { recursive: true, force: true });

@@ -46,6 +46,8 @@ export interface SurvivorOptions {
   readonly log: (line: string) => void;
   /** Recovers a damaged log up to its last readable entry; without this it is refused. */
   readonly acceptDamage?: boolean;
+  /** The data directory is itself a copy, on the same file system: its database is moved away. */
+  readonly isCopy?: boolean;
 }
 
 /** Why a survivor's data cannot be recovered. */
@@ -94,11 +96,11 @@ export async function recoverSurvivor(options: SurvivorOptions): Promise<Recover
 
 /** Writes all entries of the log into the database; returns the database's path in the work folder. */
 async function makeDatabase(
-  { dataDirectory, workFolder, etcdFolder, log }: SurvivorOptions,
+  { dataDirectory, workFolder, etcdFolder, log, isCopy }: SurvivorOptions,
   facts: LogFacts,
 ): Promise<string> {
   const copy = join(workFolder, "data");
-  await copySnapshots(dataDirectory, copy);
+  await copySnapshots(dataDirectory, copy, isCopy === true ? rename : copyFile);
   const database = join(copy, "member", "snap", "db");
   // A log that starts at the first entry needs no database.
   const isWhole =
@@ -186,13 +188,17 @@ async function refuseWithoutSpace(dataDirectory: string, workFolder: string): Pr
 }
 
 /** The database, and the snapshots that the log may refer to. */
-async function copySnapshots(from: string, to: string): Promise<void> {
+async function copySnapshots(
+  from: string,
+  to: string,
+  transfer: (from: string, to: string) => Promise<void>,
+): Promise<void> {
   const source = join(from, "member", "snap");
   const target = join(to, "member", "snap");
   await mkdir(target, { recursive: true, mode: 0o700 });
   for (const name of await readdir(source)) {
     if (name === "db" || name.endsWith(".snap") || name.endsWith(".snap.db")) {
-      await copyFile(join(source, name), join(target, name));
+      await transfer(join(source, name), join(target, name));
     }
   }
 }

@@ -47,15 +47,19 @@ export async function replay(options: ReplayOptions): Promise<void> {
     ended = new Error(`etcd ended with ${code ?? signal ?? "?"}: ${lastWords(output)}`);
   });
   try {
-    await until(replaySeconds, async () => {
-      if (ended !== undefined) {
-        throw new Refusal(ended.message);
-      }
-      const index = await appliedIndex(join(options.folder, "metrics.sock"));
-      if (index < options.index) {
-        throw new Error(`etcd has applied ${index} of ${options.index} entries`);
-      }
-    });
+    await until(
+      replaySeconds,
+      async () => {
+        if (ended !== undefined) {
+          throw new Refusal(ended.message);
+        }
+        const index = await appliedIndex(join(options.folder, "metrics.sock"));
+        if (index < options.index) {
+          throw new Error(`etcd has applied ${index} of ${options.index} entries`);
+        }
+      },
+      { pauseMs: 100 },
+    );
   } finally {
     await stop(child);
   }
@@ -115,6 +119,8 @@ function start(options: ReplayOptions): ChildProcess {
       // A quota alarm would only get in the way.
       "--quota-backend-bytes",
       "-1",
+      // After a power failure the copy is made again.
+      "--unsafe-no-fsync",
     ],
     {
       cwd: options.folder,

@@ -36,10 +36,9 @@ export class SegmentWriter {
     }
   }
 
-  /** Writes what is left, and syncs it. */
+  /** Writes what is left. It is not synced: after a power failure the copy is made again. */
   async close(): Promise<void> {
     await this.#flush();
-    await this.#file?.sync();
     await this.#file?.close();
     this.#file = undefined;
   }
