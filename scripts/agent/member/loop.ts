@@ -36,8 +36,8 @@ const lockSeconds = 300;
 /** Seconds between two rounds while etcd runs and has a quorum. */
 const calmSeconds = 5;
 
-/** Seconds between two rounds without a quorum or during a roll call. */
-const alertSeconds = 1.5;
+/** Seconds between two rounds without a quorum or during a roll call: short at first, when each step waits for another member's. */
+const alertSeconds = (waited: number): number => (waited < 240 ? 0.5 : 1.5);
 
 /** Seconds until the next round after an action, or while etcd writes its first log. */
 const soonSeconds = 0.2;
@@ -73,9 +73,14 @@ export async function bootLoop(): Promise<string> {
     if (pace === "calm" && agent.hasActed) {
       return "the member is up; systemd starts an agent that only watches";
     }
-    waited = pace === "waiting" ? waited + 1 : 0;
-    const seconds = { calm: calmSeconds, alert: alertSeconds, soon: soonSeconds };
-    await sleep(1000 * (pace === "waiting" ? waitSeconds(waited) : seconds[pace]));
+    waited = pace === "waiting" || pace === "alert" ? waited + 1 : 0;
+    const seconds = {
+      calm: calmSeconds,
+      alert: alertSeconds(waited),
+      soon: soonSeconds,
+      waiting: waitSeconds(waited),
+    };
+    await sleep(1000 * seconds[pace]);
   }
 }
 
@@ -187,7 +192,7 @@ class Agent {
     }
   }
 
-  #after(action: Action, { facts }: Gathered): Pace {
+  #after(action: Action, { facts, live }: Gathered): Pace {
     // Writes stop when a majority has stopped, and resume only after the last member has.
     if (facts.self.restoreRequest?.isAbandoned === false) {
       if (action.kind === "idle") return "alert";
@@ -195,7 +200,10 @@ class Agent {
     }
     switch (action.kind) {
       case "idle":
-        return facts.live.quorum || facts.record.kind !== "present" ? "calm" : "alert";
+        // A learner that does not answer yet still has to ask for its vote.
+        return (facts.live.quorum && live.status !== undefined) || facts.record.kind !== "present"
+          ? "calm"
+          : "alert";
       case "wait":
         return action.name === "starting"
           ? "soon"
