@@ -204,9 +204,9 @@ export async function killGroup(name: string, deadlineSeconds = 10): Promise<voi
       // It was removed meanwhile.
     }
     const left = processesOf(name);
-    if (left.length === 0) return;
     for (const pid of left) signal(pid, "SIGKILL");
     for (const each of name === "" ? groups() : [name]) unstall(each);
+    if (left.length === 0) return;
     if (performance.now() > deadline) {
       throw new Error(`processes of ${name} survive SIGKILL: ${left.join(", ")}`);
     }
@@ -216,6 +216,8 @@ export async function killGroup(name: string, deadlineSeconds = 10): Promise<voi
 
 /** Removes a group with everything below it, deepest first; a group that still has processes stays. */
 export function removeGroup(name: string): void {
+  // A thread that unmounts a volume while it exits is in no list of processes any more.
+  unstall(name);
   for (const folder of groupFolders(name)) {
     for (const each of [...subfolders(folder).reverse(), folder]) {
       try {
