@@ -22,15 +22,11 @@ import type { Monitoring } from "./resources/monitoring.ts";
 import type { MemberHealth } from "./plan/machine/health.ts";
 import type { MemberSummary } from "./plan/network/layout.ts";
 import { prometheusRules } from "./plan/monitoring/prometheusRules.ts";
-import type {
-  TlsAuthority,
-  ClientCertificateOptions,
-  IssuedCertificate,
-} from "./resources/tlsAuthority.ts";
+import type { ClientCertificateOptions, IssuedCertificate } from "./resources/tlsAuthority.ts";
 import { Replacements } from "./guards/replacements.ts";
 
 /** Signs certificates for a cluster's clients. It is not a field, because other languages see every field as an output, even a private one. */
-const signers = new WeakMap<EtcdCluster, TlsAuthority>();
+const signers = new WeakMap<EtcdCluster, Foundation>();
 
 /** The login on a bastion that the cluster did not create. */
 export interface BastionLogin {
@@ -132,7 +128,7 @@ export class EtcdCluster extends pulumi.ComponentResource {
     publishMembers(context, foundation, machines.nodes);
     const monitoring = createMonitoring(context, storage, machines.nodes);
 
-    signers.set(this, authority);
+    signers.set(this, foundation);
     Object.assign(this, outputsOf(context, foundation, machines, monitoring));
     protect(context, foundation, machines.nodes, replacements);
     const { clientEndpoints, loadBalancerEndpoint, members, health } = this;
@@ -152,12 +148,13 @@ export class EtcdCluster extends pulumi.ComponentResource {
         reason: `${JSON.stringify(consumer)}: ${problem.rule}; ${problem.remedy}`,
       });
     }
-    const issued = signers
-      .get(this)
-      ?.issueClient(`consumer-${consumer}`, { commonName: consumer }, options);
-    if (issued === undefined) {
+    const foundation = signers.get(this);
+    if (foundation === undefined) {
       throw new Error("the cluster was not built, so it has no certificate authority");
     }
+    const what = `consumer-${consumer}`;
+    const issued = foundation.authority.issueClient(what, { commonName: consumer }, options);
+    foundation.storage.bucket.noteExpiry(what, issued.endsAt);
     const { certificatePem, privateKeyPem } = issued;
     return { certificatePem, privateKeyPem, connection: connectionOf(this, issued) };
   }
@@ -173,6 +170,7 @@ function outputsOf(
   monitoring: Monitoring | undefined,
 ): Outputs {
   const client = authority.issueClient("operator", { commonName: operatorName });
+  bucket.noteExpiry("operator", client.endsAt);
   const endpoints = {
     clientEndpoints: pulumi
       .all(nodes.identities.map(({ address }) => address))

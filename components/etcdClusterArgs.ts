@@ -125,11 +125,17 @@ export interface EtcdClusterArgs {
    * once, to `~/.cache/etcd-cluster/downloads`.
    */
   artifacts?: ArtifactsArgs | undefined;
-  /** Validity of certificates in days, 30 to 1825. Defaults to 365. */
+  /**
+   * Whether a member reboots when an update asks for that, such as a new kernel: in its turn, while all others are healthy, the leader
+   * last. Otherwise `status` reports it. Defaults to true, except in a cluster of one and in clusters from before this setting.
+   */
+  rebootForUpdates?: boolean | undefined;
+  /** Validity of certificates in days, 30 to 1825. Defaults to 1825 for members' certificates, and to 365 for clients'. */
   certificateValidityDays?: number | undefined;
   /**
    * Days before their expiry from which on an `up` renews certificates, without a restart of etcd; 1 to `certificateValidityDays`. Defaults
-   * to a third of it. If both are equal, every `up` renews them: that is how to renew at once.
+   * to a third of it. If both are equal, every `up` renews them: that is how to renew at once. Without `certificateValidityDays` it is at
+   * most 365 and counts for clients; members' certificates are renewed five times as early.
    */
   certificateRenewalDays?: number | undefined;
   /**

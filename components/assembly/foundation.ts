@@ -132,8 +132,11 @@ export function createAuthority({ name, options, inside }: ClusterContext): TlsA
     `${name}-tls`,
     {
       clusterName,
-      validityDays: options.certificateValidityDays,
-      renewalDays: options.certificateRenewalDays,
+      members: options.memberCertificates,
+      clients: {
+        validityDays: options.certificateValidityDays,
+        renewalDays: options.certificateRenewalDays,
+      },
       authorities: options.certificateAuthorities,
     },
     inside,

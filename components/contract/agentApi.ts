@@ -4,6 +4,7 @@ import { z } from "zod";
 
 import * as answers from "./agentAnswers.ts";
 import { memberNamePattern } from "./memberName.ts";
+import { keysAnswer } from "./pastKeys.ts";
 
 const seconds = /^[1-9][0-9]{0,4}$/;
 
@@ -92,6 +93,11 @@ export const agentCommands = {
     optional: { prefix: /^/, "since-seconds": number, values: /^yes$/ },
     answer: answers.historyAnswer,
   },
+  keys: {
+    required: {},
+    optional: { prefix: /^/, "before-revision": number, at: number },
+    answer: keysAnswer,
+  },
   import: {
     required: { uid: uuid },
     optional: { key: copyName },
@@ -99,11 +105,15 @@ export const agentCommands = {
   },
   status: { required: {}, optional: {}, answer: answers.statusAnswer },
   backup: { required: { reason: reasonPattern }, optional: {}, answer: answers.backupAnswer },
+  reboot: { required: {}, optional: {}, answer: unread },
   look: { required: {}, optional: {}, answer: unread },
   upkeep: { required: {}, optional: {}, answer: unread },
 } as const;
 
 type Commands = typeof agentCommands;
+
+/** How a line of a command's standard error begins that says how far it has come. */
+export const progressMark = "progress: ";
 
 /** The name of a command. */
 export type AgentCommand = keyof Commands;

@@ -157,6 +157,8 @@ export const memberConfigSchema = z
       /** Which of the two waits evidence may shorten: those that the user has not set. */
       byEvidence: z.strictObject({ quorum: z.boolean(), volume: z.boolean() }).exactOptional(),
     }),
+    /** The member reboots in its turn when an update asks for that; absent if it only reports it. */
+    rebootForUpdates: z.literal(true).exactOptional(),
     /** etcd's own access control. */
     access: accessSchema,
     /** When backups are taken and tested. The bucket's lifecycle decides when they expire. */

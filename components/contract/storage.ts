@@ -18,6 +18,10 @@ export const storage = {
   firstUse: (member: string, volumeId: string) => `control/volumes/${member}/${volumeId}`,
   /** The data from which a generation begins, named by its hash; by 64 random digits if that name was taken by other content. */
   source: (digits: string) => `control/sources/${digits}`,
+  /** Prefix of one member's events, or of operators' commands. */
+  events: (writer: string) => `events/${writer}/`,
+  /** Prefix of the objects that say when clients' certificates expire: `<time>/<name>`. */
+  certificates: "certificates/",
   /** Prefix of one member's backups. */
   backups: (member: string) => `backups/${member}/`,
   /** Prefix of what an operator has copied from another cluster's bucket; below it, everything has the same key as there. */

@@ -152,7 +152,8 @@ export class Transition {
     this.decide(
       all.apply(async ({ shape: wanted, settings }) => {
         const { found, etcdVersion } = await first;
-        const shape = { ...wanted, etcdVersion };
+        const reboots = found.shape.rebootsByDefault ?? found.finished.length === 0;
+        const shape: Shape = { ...wanted, etcdVersion, ...(reboots && { rebootsByDefault: true }) };
         const defaultTags = await this.aws.defaultTags();
         const isNewZone = ownZone && found.finished.length === 0;
         refuse([

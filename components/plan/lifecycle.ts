@@ -14,6 +14,9 @@ const markedDays = 7;
  */
 const thinnedDays = 3;
 
+/** Days for which events are kept. */
+const eventDays = 90;
+
 /** The bucket's lifecycle rules. `keepDays`: age in days at which a backup that its member has marked expires. */
 export function lifecycleRules(keepDays: number) {
   return [
@@ -71,6 +74,13 @@ export function lifecycleRules(keepDays: number) {
       expiration: { days: 1 },
       noncurrentVersionExpiration: { noncurrentDays: thinnedDays },
     },
+    {
+      id: "old-events",
+      status: "Enabled",
+      filter: { prefix: "events/" },
+      expiration: { days: eventDays },
+      noncurrentVersionExpiration: { noncurrentDays: 1 },
+    },
     // By age alone, because the lasting objects have the same entries.
     ...memberNames.map((member) => ({
       id: `recent-journal-${member}`,
@@ -82,9 +92,9 @@ export function lifecycleRules(keepDays: number) {
   ];
 }
 
-/** The same for the copy, which has neither reports nor uploads of members. S3 copies tags, but no deletions. */
+/** The same for the copy, which has no reports, events or uploads of members. S3 copies tags, but no deletions. */
 export function copyLifecycleRules(keepDays: number) {
   return lifecycleRules(keepDays).filter(
-    ({ id }) => !/^(superseded-reports|unfinished-sources)$/.test(id),
+    ({ id }) => !/^(superseded-reports|unfinished-sources|old-events)$/.test(id),
   );
 }

@@ -1,5 +1,6 @@
 /** Creates the cluster's bucket. */
 
+import { setImmediate } from "node:timers/promises";
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "../engine/aws.ts";
@@ -51,12 +52,33 @@ export class BackupBucket extends pulumi.ComponentResource {
    * objects, and the provider fails if it cannot read one that it has just stored.
    */
   readonly versionAfter: (objects: readonly pulumi.Resource[]) => void;
+  /** Tells the members when a client's certificate expires, so that their alarm covers it. */
+  readonly noteExpiry: (client: string, endsAt: pulumi.Output<string>) => void;
 
   constructor(name: string, args: BackupBucketArgs, opts?: pulumi.ComponentResourceOptions) {
     super("etcd-cluster:index:BackupBucket", name, {}, opts);
     const [beforeVersioning, resolve] = pulumi.deferredOutput<pulumi.Resource[]>();
+    const expiries: pulumi.Resource[] = [];
     this.versionAfter = (objects) => {
-      resolve(after([...this.artifacts, ...objects]));
+      // After the program's present turn, in which it may issue certificates.
+      resolve(
+        pulumi
+          .output(setImmediate(true))
+          .apply(() => after([...this.artifacts, ...objects, ...expiries])),
+      );
+    };
+    this.noteExpiry = (client, endsAt) => {
+      const time = endsAt.apply((text) => new Date(text).toISOString().slice(0, 10));
+      const object = {
+        bucket: this.bucketName,
+        key: pulumi.interpolate`${storage.certificates}${time}/${client}`,
+        contentType: "text/plain",
+        content: `The certificate of ${client} expires on the day in this object's key.\n`,
+        ...args.furtherTags.object,
+      };
+      expiries.push(
+        new aws.s3.BucketObjectv2(`${name}-expiry-${client}`, object, { parent: this }),
+      );
     };
     const { bucketName, bucketArn, versioning } = lockedBucket(
       name,

@@ -220,7 +220,7 @@ export class MemberIdentity extends pulumi.ComponentResource {
         dnsNames: [own, domain],
         ipAddresses: [this.address],
       }),
-      agentKey: authority.issueClient(`${member}-agent`, { commonName: agentOf(member) }),
+      agentKey: authority.issueAgent(`${member}-agent`, { commonName: agentOf(member) }),
     };
   }
 }

@@ -14,6 +14,7 @@ import type { MemberIdentity } from "./memberIdentity.ts";
 import { identityTags } from "../contract/tags.ts";
 import { memberTags, type FurtherTags, type GivenTags } from "./tags.ts";
 import type { Allowed } from "../guards/transition.ts";
+import { rebootsFor } from "../plan/settings/transition.ts";
 
 /** What the machines of all members share. */
 export interface MachineFoundation {
@@ -239,6 +240,7 @@ function desiredState(
       bootText: userData,
       artifacts: args.artifacts,
       etcdVersion: args.allowed.apply(({ shape }) => shape.etcdVersion),
+      reboots: args.allowed.apply(({ shape }) => rebootsFor(options.rebootForUpdates, shape)),
       tags: args.furtherTags.launched,
       objectTags: options.objectTags,
     })
@@ -255,6 +257,7 @@ function desiredState(
         bootText,
         artifacts,
         etcdVersion,
+        reboots,
         tags,
         objectTags,
       }): MemberConfig => ({
@@ -296,6 +299,7 @@ function desiredState(
         parameters: identity.parameters,
         initialMembers,
         recovery: { ...options.recovery },
+        ...(reboots && { rebootForUpdates: true }),
         access: options.accessControl,
         backup: {
           everyMinutes: options.backup.everyMinutes,

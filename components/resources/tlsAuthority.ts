@@ -5,14 +5,21 @@ import * as tls from "@pulumi/tls";
 
 import { authoritiesOf, type Authorities } from "../contract/authorities.ts";
 
+/** How long a certificate lasts. */
+export interface Lifetime {
+  readonly validityDays: number;
+  /** An `up` renews it this many days before it expires. */
+  readonly renewalDays: number;
+}
+
 /** What a TlsAuthority needs. */
 export interface TlsAuthorityArgs {
   /** Name of the cluster; it becomes part of the subjects. */
   clusterName: string;
-  /** Validity of leaf certificates in days. */
-  validityDays: number;
-  /** An `up` renews a leaf certificate this many days before it expires. */
-  renewalDays: number;
+  /** Of members' certificates: server, peer and agent. */
+  members: Lifetime;
+  /** Of all other clients' certificates. */
+  clients: Lifetime;
   /** The authorities that sign and are trusted, for instance `1` or `1+2`; see contract/authorities.ts. */
   authorities: string;
 }
@@ -29,6 +36,8 @@ export interface IssuedCertificate {
 export interface IssuedForMember extends IssuedCertificate {
   /** Private keys by the number of the authority that certified them, PEM (PKCS 8); always secrets. */
   privateKeyPems: ReadonlyMap<number, pulumi.Output<string>>;
+  /** When the certificate expires, in RFC 3339. */
+  endsAt: pulumi.Output<string>;
 }
 
 /** Contents of a certificate. */
@@ -68,6 +77,15 @@ interface Authority {
   readonly key: tls.PrivateKey;
   readonly certificate: { readonly certPem: pulumi.Output<string> };
 }
+
+/** What a certificate may be used for, for how long, and the root if that signs it. */
+interface Purpose {
+  readonly uses: readonly string[];
+  readonly lifetime: Lifetime;
+  readonly root?: Authority | undefined;
+}
+
+const bothWays = ["server_auth", "client_auth"];
 
 /** Suffix for the names of an authority's resources; none for the first. No consumer's name can end like it. */
 export function ofAuthority(number: number, separator: "-" | "@" = "-"): string {
@@ -155,12 +173,20 @@ export class TlsAuthority extends pulumi.ComponentResource {
 
   /** A certificate for a member's client port. It is also valid for client authentication, because in places etcd calls itself with it. */
   issueServer(what: string, request: CertificateRequest): IssuedForMember {
-    return this.issue("client", what, request, ["server_auth", "client_auth"]);
+    return this.issue("client", what, request, { uses: bothWays, lifetime: this.args.members });
   }
 
   /** A certificate for a member's peer port, where every member is server and client. */
   issuePeer(what: string, request: CertificateRequest): IssuedForMember {
-    return this.issue("peer", what, request, ["server_auth", "client_auth"]);
+    return this.issue("peer", what, request, { uses: bothWays, lifetime: this.args.members });
+  }
+
+  /** A certificate with which a member's agent calls etcd. */
+  issueAgent(what: string, request: CertificateRequest): IssuedForMember {
+    return this.issue("client", what, request, {
+      uses: ["client_auth"],
+      lifetime: this.args.members,
+    });
   }
 
   /** A certificate for a client of etcd; it is valid for nothing else. */
@@ -170,7 +196,11 @@ export class TlsAuthority extends pulumi.ComponentResource {
     { leafOnly = false }: ClientCertificateOptions = {},
   ): IssuedForMember {
     const root = leafOnly ? this.clientRoot : undefined;
-    return this.issue("client", what, request, ["client_auth"], root);
+    return this.issue("client", what, request, {
+      uses: ["client_auth"],
+      lifetime: this.args.clients,
+      root,
+    });
   }
 
   private key(what: string): tls.PrivateKey {
@@ -240,8 +270,7 @@ export class TlsAuthority extends pulumi.ComponentResource {
     tree: Tree,
     what: string,
     request: CertificateRequest,
-    uses: string[],
-    root?: Authority,
+    { uses, lifetime, root }: Purpose,
   ): IssuedForMember {
     const { signer, trusted } = this.authorities;
     // A renewed certificate keeps its key, so that a process that reads one of the two files before the other never has a pair that does
@@ -271,9 +300,9 @@ export class TlsAuthority extends pulumi.ComponentResource {
         caPrivateKeyPem: authority.key.privateKeyPem,
         caCertPem: authority.certificate.certPem,
         allowedUses: ["digital_signature", ...uses],
-        validityPeriodHours: this.args.validityDays * 24,
+        validityPeriodHours: lifetime.validityDays * 24,
         // The provider compares with the clock at every update, not only at a refresh, so any `up` within this time renews the certificate.
-        earlyRenewalHours: this.args.renewalDays * 24,
+        earlyRenewalHours: lifetime.renewalDays * 24,
       },
       { parent: this },
     );
@@ -283,6 +312,7 @@ export class TlsAuthority extends pulumi.ComponentResource {
           ? pulumi.interpolate`${certificate.certPem}${authority.certificate.certPem}`
           : certificate.certPem,
       privateKeyPem: pulumi.secret(key.privateKeyPemPkcs8),
+      endsAt: certificate.validityEndTime,
       privateKeyPems: new Map(
         [...keys].map(([number, each]) => [number, pulumi.secret(each.privateKeyPemPkcs8)]),
       ),

@@ -10,6 +10,8 @@ import { setFlagsFromString } from "node:v8";
 import { reasonOf, say } from "./adapters/os/log.ts";
 import { ExitCode, handlers } from "./commands/handlers.ts";
 import { UsageError } from "./commands/options.ts";
+import { replayFlags } from "./adapters/os/heap.ts";
+import { startSpooling } from "./adapters/machine/eventSpool.ts";
 
 const usage = `etcd-agent boot
 etcd-agent repair|converge|bootstrap --config SHA256 --timeout-seconds N
@@ -23,10 +25,12 @@ etcd-agent request-restore --generation N --token UUID
 etcd-agent stage --key KEY --sha256 SHA256
 etcd-agent switch --token UUID --timeout-seconds N [--source SHA256] [--fenced m2,m3]
 etcd-agent moment --before-revision N | --at MILLISECONDS
+etcd-agent keys [--prefix KEY] --before-revision N | --at MILLISECONDS
 etcd-agent import --uid UUID [--key NAME]
 etcd-agent history --since-seconds N [--prefix KEY] [--values yes]
 etcd-agent status
 etcd-agent backup --reason WORD
+etcd-agent reboot
 etcd-agent look
 etcd-agent upkeep`;
 
@@ -42,6 +46,7 @@ const retryingS3 = [
   "switch",
   "moment",
   "history",
+  "keys",
   "import",
   "backup",
 ];
@@ -49,6 +54,10 @@ const retryingS3 = [
 async function command(name: string | undefined, args: readonly string[]): Promise<unknown> {
   if (retryingS3.includes(name ?? "")) {
     (await import("./adapters/aws/clients.ts")).retryThrottledS3();
+  }
+  startSpooling();
+  if (["history", "moment", "keys"].includes(name ?? "")) {
+    for (const flag of replayFlags) setFlagsFromString(flag);
   }
   if (name === "boot") {
     const [option, value = ""] = args;

@@ -10,6 +10,8 @@ export interface Texts {
   readonly description: string;
   /** Without the program's name. */
   readonly examples: readonly string[];
+  /** It changes nothing and gives no access, so it is not noted among the cluster's events. */
+  readonly onlyLooks?: true;
 }
 
 /** The examples of each command, for the reference page. */
@@ -43,11 +45,22 @@ function selectionOf(command: Command | null): Selection {
   return command === null ? {} : { ...selectionOf(command.parent), ...command.opts<Selection>() };
 }
 
+/** A command's name and the members that it names. Other arguments may be clients' keys or values. */
+function inWords(command: Command): string {
+  const group = command.parent?.parent ? [command.parent.name()] : [];
+  const [first] = command.registeredArguments;
+  const named = first?.name().startsWith("member")
+    ? command.args.slice(0, first.variadic ? undefined : 1)
+    : [];
+  const members = named.filter((word) => /^(m\d,?)+$|^bastion$/.test(word));
+  return [...group, command.name(), ...members].join(" ");
+}
+
 /** Adds a command that works on the selected cluster. */
 export function defineOnCluster(parent: Command, name: string, texts: Texts): Command {
   return withSelection(define(parent, name, texts)).hook("preAction", async (command) => {
     const { select } = await import("../cli/stack/pulumi.ts");
-    select(selectionOf(command));
+    select({ ...selectionOf(command), command: texts.onlyLooks ? undefined : inWords(command) });
   });
 }
 

@@ -169,9 +169,9 @@ export function copyAlarms({ clusterName, monitoring, backup }: AlarmBasis): Ala
       key: "certificate-ending",
       severity: Severity.warning,
       meaning:
-        "A certificate expires soon. Once it has expired, members and clients cannot connect.",
+        "A member's or a client's certificate expires soon. Once it has expired, its owner cannot connect.",
       action:
-        "`pulumi up` renews every certificate that expires within `certificateRenewalDays`, without restarting etcd. If it is a certificate authority's, follow docs/operations.md#rotate-a-certificate-authority.",
+        "`etcd-cluster status` names it. `pulumi up` renews every certificate that expires within `certificateRenewalDays`, without restarting etcd; then give the clients their new ones. If it is a certificate authority's, follow docs/operations.md#rotate-a-certificate-authority.",
       metric: "certificateDaysLeft",
       scope: "cluster",
       statistic: "Minimum",

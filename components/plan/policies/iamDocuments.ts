@@ -48,6 +48,7 @@ function bucketStatements(scope: MemberScope): Statement[] {
     at(storage.source("*")),
     at(storage.firstUse(member, "*")),
     at(`${storage.backups(member)}*`),
+    at(`${storage.events(member)}*`),
     ...(scope.journal === true ? [at(`${storage.journal(member)}*`)] : []),
   ];
   return [

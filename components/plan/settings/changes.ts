@@ -77,6 +77,7 @@ export const changes: Readonly<Record<Setting, Change>> = {
   etcdVersion: { kind: "rolls", note: "one minor version at a time" },
   "artifacts.node": rolls,
   "artifacts.etcd": rolls,
+  rebootForUpdates: inPlace,
   certificateValidityDays: inPlace,
   certificateRenewalDays: inPlace,
   certificateAuthorities: { kind: "inPlace", note: "in the steps 1, 1+2, 2+1, 2" },

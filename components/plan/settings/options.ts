@@ -87,6 +87,7 @@ export interface ClusterOptions {
   maxTxnOps?: number | undefined;
   etcdVersion?: string | undefined;
   artifacts?: { node?: ArtifactSource | undefined; etcd?: ArtifactSource | undefined } | undefined;
+  rebootForUpdates?: boolean | undefined;
   certificateValidityDays?: number | undefined;
   certificateRenewalDays?: number | undefined;
   certificateAuthorities?: string | undefined;
@@ -152,8 +153,13 @@ export interface ResolvedOptions {
   readonly etcdVersion: string | undefined;
   /** As given by the caller; `sourcesOf` fills in the rest. */
   readonly artifacts: Readonly<Partial<Record<"node" | "etcd", ArtifactSource | undefined>>>;
+  /** Undefined if it was not set: then it depends on the release that created the cluster. */
+  readonly rebootForUpdates: boolean | undefined;
+  /** Of clients' certificates. */
   readonly certificateValidityDays: number;
   readonly certificateRenewalDays: number;
+  /** The same for members' certificates. */
+  readonly memberCertificates: { readonly validityDays: number; readonly renewalDays: number };
   readonly certificateAuthorities: string;
   readonly accessControl: Access;
   readonly recovery: {
@@ -188,6 +194,7 @@ export function resolveOptions(name: string, options: ClusterOptions): ResolvedO
   const certificateValidityDays = options.certificateValidityDays ?? 365;
   const certificateRenewalDays =
     options.certificateRenewalDays ?? Math.floor(certificateValidityDays / 3);
+  const memberDays = options.certificateValidityDays ?? 5 * 365;
   const journalSeconds = options.backup?.journalSeconds ?? 1;
   const backup = {
     // The log covers the time between backups.
@@ -231,8 +238,14 @@ export function resolveOptions(name: string, options: ClusterOptions): ResolvedO
     maxTxnOps: options.maxTxnOps ?? etcdLimits.maxTxnOps,
     etcdVersion: options.etcdVersion,
     artifacts: options.artifacts ?? {},
+    rebootForUpdates: options.rebootForUpdates,
     certificateValidityDays,
     certificateRenewalDays,
+    memberCertificates: {
+      validityDays: memberDays,
+      // The same share of their validity, so that a window as long as the validity still renews all.
+      renewalDays: Math.floor((certificateRenewalDays * memberDays) / certificateValidityDays),
+    },
     certificateAuthorities: options.certificateAuthorities ?? firstAuthorities,
     accessControl: resolveAccess(options.accessControl),
     recovery: {

@@ -111,6 +111,7 @@ export const schemas = {
   maxTxnOps: number,
   etcdVersion: text,
   artifacts: z.strictObject({ node: artifact.optional(), etcd: artifact.optional() }),
+  rebootForUpdates: flag,
   certificateValidityDays: number,
   certificateRenewalDays: number,
   certificateAuthorities: text,

@@ -31,6 +31,8 @@ export interface Shape {
   readonly bastionInstanceType: string;
   /** Path of the roles; absent for IAM's own. */
   readonly iamPath?: string;
+  /** Whether members reboot for updates unless that is turned off; absent in clusters from before that setting. */
+  readonly rebootsByDefault?: true;
 }
 
 /** What an earlier run left in the state. Early versions left nothing, and an incomplete run left only the version of etcd. */
@@ -44,6 +46,7 @@ export const recordedShape = z.object({
   instanceType: z.string().optional(),
   bastionInstanceType: z.string().optional(),
   iamPath: z.string().optional(),
+  rebootsByDefault: z.boolean().optional(),
   /** Whether the members' agents support more than one processor type. */
   anyProcessor: z.boolean().optional(),
 });
@@ -56,6 +59,11 @@ type Recorded = z.output<typeof recordedShape>;
  */
 export function etcdVersionFor(asked: string | undefined, before: Recorded): string {
   return asked ?? before.etcdVersion ?? defaultEtcdVersion;
+}
+
+/** Whether members reboot for updates. A cluster that ran before, or has one member, does so only when it is asked to. */
+export function rebootsFor(asked: boolean | undefined, { rebootsByDefault, size }: Shape): boolean {
+  return asked ?? (rebootsByDefault === true && size > 1);
 }
 
 /** A warning for a cluster, new or running, whose patch of etcd is older than the recommended one. */

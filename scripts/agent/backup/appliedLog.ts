@@ -9,8 +9,15 @@ import { logFolder } from "../adapters/datadir/wal/log.ts";
 import { parseEntry, recordTypes } from "../adapters/datadir/wal/protobuf.ts";
 import { walkRecords } from "../adapters/datadir/wal/records.ts";
 
-/** The log is applied whenever it reaches this size. Each portion costs a start of etcd, which reads the whole database. */
-const largestPortion = 128 * 2 ** 20;
+/** How much log is applied at once. Each portion costs a start of etcd, which reads the whole database. */
+export interface Portions {
+  readonly portionBytes?: number;
+  readonly portionEntries?: number;
+  /** Gets the database after each portion but the last, and the last entry that it holds. */
+  readonly afterPortion?: (database: string, index: number) => Promise<void>;
+}
+
+const largestPortion = { bytes: 128 * 2 ** 20, entries: 400_000 } as const;
 
 /** Applies the whole log of a data directory to its database. */
 export type Apply = (dataDirectory: string, index: bigint) => Promise<void>;
@@ -22,13 +29,14 @@ export type Apply = (dataDirectory: string, index: bigint) => Promise<void>;
 export class AppliedLog {
   readonly #dataDirectory: string;
   readonly #apply: Apply;
-  readonly #portionBytes: number;
+  readonly #portions: Portions;
   #log: NewLog;
+  #entries = 0;
 
-  private constructor(dataDirectory: string, apply: Apply, portionBytes: number, log: NewLog) {
+  private constructor(dataDirectory: string, apply: Apply, portions: Portions, log: NewLog) {
     this.#dataDirectory = dataDirectory;
     this.#apply = apply;
-    this.#portionBytes = portionBytes;
+    this.#portions = portions;
     this.#log = log;
   }
 
@@ -36,9 +44,9 @@ export class AppliedLog {
   static async behind(
     dataDirectory: string,
     apply: Apply,
-    portionBytes = largestPortion,
+    portions: Portions = {},
   ): Promise<AppliedLog> {
-    return new AppliedLog(dataDirectory, apply, portionBytes, await NewLog.behind(dataDirectory));
+    return new AppliedLog(dataDirectory, apply, portions, await NewLog.behind(dataDirectory));
   }
 
   /** The last entry. */
@@ -48,8 +56,15 @@ export class AppliedLog {
 
   /** Adds the next entry. */
   async add(entry: PlacedEntry): Promise<void> {
-    if (this.#log.bytes >= this.#portionBytes) await this.#applyAll();
+    if (this.#isFull()) await this.#applyAll();
     await this.#log.add(entry);
+    this.#entries += 1;
+  }
+
+  #isFull(): boolean {
+    const { portionBytes = largestPortion.bytes, portionEntries = largestPortion.entries } =
+      this.#portions;
+    return this.#log.bytes >= portionBytes || this.#entries >= portionEntries;
   }
 
   /** Ends the log. */
@@ -68,6 +83,8 @@ export class AppliedLog {
       if (name !== "db") await rm(join(snapshots, name));
     }
     this.#log = await NewLog.behind(this.#dataDirectory);
+    this.#entries = 0;
+    await this.#portions.afterPortion?.(join(snapshots, "db"), Number(this.#log.index));
     // As always after etcd stops, the database may lack the last entries.
     if (this.#log.index < index)
       await walkRecords(applied, async ({ type, data }) => {
@@ -76,7 +93,7 @@ export class AppliedLog {
         if (entry.index > this.#log.index) await this.#log.add({ ...entry, message: data });
       });
     await rm(applied, { recursive: true });
-    if (this.#log.index !== index || this.#log.bytes >= this.#portionBytes) {
+    if (this.#log.index !== index || this.#isFull()) {
       throw new Error(`etcd has not saved what it applied up to entry ${index}`);
     }
   }

@@ -17,7 +17,7 @@ import { inventions, unbrokenLog } from "../cluster/logArchive.ts";
 import { peerUrlOf } from "../cluster/memberList.ts";
 import type { ArchiveObject } from "../cluster/archiveKey.ts";
 import type { Rank } from "../cluster/logPosition.ts";
-import { AppliedLog, type Apply } from "./appliedLog.ts";
+import { AppliedLog, type Apply, type Portions } from "./appliedLog.ts";
 import { archiveAfter } from "./archiveStore.ts";
 import { fetchBackup, fetchVerified } from "./store.ts";
 
@@ -32,13 +32,11 @@ export interface Assembled {
 }
 
 /** Which part of the log after the backup to use. */
-export interface LogPart {
+export interface LogPart extends Portions {
   /** Index of the last entry to take; without it, the whole log. */
   readonly upTo?: number;
   /** Whether a log that ends before `upTo` is used as far as it goes. */
   readonly acceptsShortLog?: boolean;
-  /** How much of it is applied at once. */
-  readonly portionBytes?: number;
   /** Gets every entry before it is added, and returns what is added in its place. */
   readonly each?: (entry: PlacedEntry, object: ArchiveObject) => PlacedEntry;
 }
@@ -68,7 +66,7 @@ export async function assemble(
   } else if (backup.birth.source.kind === "snapshot") {
     await bornDatabase(bucket, backup.birth, database, etcdFolder);
   }
-  const log = await AppliedLog.behind(dataDirectory, apply, part.portionBytes);
+  const log = await AppliedLog.behind(dataDirectory, apply, part);
   try {
     const objects = backup.journal ?? (await archiveAfter(bucket, backup.rank));
     const known = { start: backup.rank, objects };

@@ -154,6 +154,10 @@ export const handlers: Readonly<Record<AgentCommand, Handler>> = {
     const keys = { since, prefix: options.prefix ?? "", values: options.values === "yes" };
     return bounded(replaySeconds, "history", history(keys));
   }),
+  keys: handler("keys", async (options) => {
+    const { momentRequest, keys } = await import("./history.ts");
+    return bounded(replaySeconds, "keys", keys(options.prefix ?? "", momentRequest(options)));
+  }),
   import: handler("import", async ({ uid, key }) => {
     const { importCopy } = await import("./import.ts");
     return bounded(replaySeconds, "import", importCopy(uid, key));
@@ -166,6 +170,10 @@ export const handlers: Readonly<Record<AgentCommand, Handler>> = {
     const { takeBackup } = await import("../backup/take.ts");
     const { thisMachine } = await import("../adapters/machine/desiredState.ts");
     return bounded(backupSeconds, "backup", takeBackup(await thisMachine(), reason));
+  }),
+  reboot: handler("reboot", async () => {
+    const { reboot } = await import("../rollout/reboot.ts");
+    return bounded(3 * lookSeconds, "reboot", reboot());
   }),
   look: handler("look", async () => {
     const { look } = await import("../upkeep/tasks.ts");

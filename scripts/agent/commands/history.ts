@@ -1,6 +1,10 @@
-/** The commands `history` and `moment`. They read the log in the bucket on this machine, but put no load on its etcd. */
+/** The commands `history`, `moment` and `keys`. They read the log in the bucket on this machine, but put no load on its etcd. */
 
-import type { AgentOptions } from "../../../components/contract/agentApi.ts";
+import {
+  progressMark,
+  type AgentAnswer,
+  type AgentOptions,
+} from "../../../components/contract/agentApi.ts";
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
 import { mustReadRecord } from "../adapters/aws/recordStore.ts";
 import { throughEndpoint } from "../adapters/etcd/client.ts";
@@ -16,6 +20,7 @@ import type { Workshop } from "../recovery/fromArchive.ts";
 import type { Cluster } from "../recovery/history.ts";
 import { keyChanges, type HistoryAnswer, type HistoryRequest } from "../recovery/keyChanges.ts";
 import { findMoment, type Moment, type MomentRequest } from "../recovery/moment.ts";
+import { pastKeys } from "../recovery/pastKeys.ts";
 
 /** Seconds to wait for another replay, which goes on when the operator's command is killed. */
 const queueSeconds = 900;
@@ -56,6 +61,13 @@ export async function moment(request: MomentRequest): Promise<MomentAnswer> {
   return { cluster, ...found };
 }
 
+/** Reads the keys under a prefix as they were at a moment. */
+export async function keys(prefix: string, request: MomentRequest): Promise<AgentAnswer<"keys">> {
+  return withArchive((bucket, record, workshop) =>
+    pastKeys(bucket, record, { prefix, moment: request }, workshop),
+  );
+}
+
 type Bucket = Awaited<ReturnType<typeof thisMachine>>["bucket"];
 
 /** Runs something that replays this cluster's log in the bucket. */
@@ -94,9 +106,12 @@ export async function replayed<T>(
       quotaBytes: quotaOf(config),
       copies: 3,
     });
+  const progress = (text: string): void => {
+    say(`${progressMark}${text}`);
+  };
   const replay = async (): Promise<T> =>
     withWorkFolder("history", (folder) =>
-      action({ folder, etcdFolder: paths.etcdFolder, log: say, checkRoom }),
+      action({ folder, etcdFolder: paths.etcdFolder, log: say, progress, checkRoom }),
     );
   return withLock(replay, queueSeconds, paths.historyLock);
 }

@@ -1,5 +1,7 @@
 /** The command `status`. */
 
+import { existsSync } from "node:fs";
+
 import type { AgentAnswer } from "../../../components/contract/agentApi.ts";
 import { type AgentState, announced } from "../adapters/machine/agentState.ts";
 import { volumeInUse } from "../adapters/volume/device.ts";
@@ -50,6 +52,11 @@ export async function status(): Promise<MachineStatus> {
     upkeepFacts(),
     etcdFacts(config.address),
   ]);
+  const reboot =
+    config.rebootForUpdates === true
+      ? "an update asks for a reboot, which follows in its turn, when all members are healthy"
+      : "an update asks for a reboot: set rebootForUpdates, and run `pulumi up`";
+  const notices = [notice?.trim() ?? [], existsSync(paths.rebootRequired) ? reboot : []].flat();
   return {
     name: config.member,
     zone: config.zone,
@@ -57,7 +64,7 @@ export async function status(): Promise<MachineStatus> {
     instanceId: instance,
     volumeId: volume ?? config.volume.id,
     agent,
-    ...(notice === undefined ? {} : { notice: notice.trim() }),
+    ...(notices.length === 0 ? {} : { notice: notices.join("; ") }),
     service,
     configSha256: applied?.trim(),
     ...(upkeep === undefined ? {} : { upkeep }),

@@ -27,6 +27,7 @@ import { switchStep } from "../decisions/operatorRestore.ts";
 import { confirmedByOthers, someoneAnswers } from "../member/peers.ts";
 import { bumped } from "../recovery/source.ts";
 import { preparedSource } from "./prepare.ts";
+import { noteEvent } from "../adapters/machine/eventSpool.ts";
 
 /** What this machine knows of the cluster before a restore. Changes nothing. */
 export async function survey(): Promise<AgentAnswer<"survey">> {
@@ -122,7 +123,10 @@ export async function switchGeneration(request: SwitchRequest): Promise<AgentAns
       const named = bumped(source, record, { attestations, backups });
       const begun = nextGeneration(record, attestations, named);
       const put = await step("switch:put", () => writeRecord(bucket, begun, { ifMatch: etag }));
-      if (put === "done") return { begun: begun.generation };
+      if (put === "done") {
+        noteEvent("restore", `began generation ${begun.generation} for an operator`);
+        return { begun: begun.generation };
+      }
     }
     if (performance.now() > end) {
       const who = next.kind === "wait" ? next.members.join(", ") : "the members";

@@ -29,6 +29,9 @@ import { heed } from "./notices.ts";
 import { Gatherer, type Gathered } from "./observe.ts";
 import { runAction } from "./runAction.ts";
 import { watchVolume } from "./volumeWatch.ts";
+import { uploadEvents } from "../adapters/aws/eventUpload.ts";
+import { watchForReboot } from "./rebootWatch.ts";
+import { noteAction, noteFacts } from "./roundEvents.ts";
 
 /** Seconds to wait for the lock: `bootstrap` may hold it for as long as etcd takes to stop and start. */
 const lockSeconds = 300;
@@ -57,6 +60,7 @@ export async function bootLoop(): Promise<string> {
   const machine = await thisMachine();
   const agent = new Agent(machine);
   void watchVolume(machine);
+  void uploadEvents(machine);
   await announce({ state: "starting" });
   let waited = 0;
   for (;;) {
@@ -134,6 +138,7 @@ class Agent {
     const gathered = await this.#gatherer.gather(basis);
     const { facts, live, desired } = gathered;
     const noted = await this.#keep(gathered);
+    await noteFacts(gathered);
     const action = nextAction(facts);
     if (action.kind === "idle") {
       await announceIdle(gathered);
@@ -147,6 +152,7 @@ class Agent {
       desired,
       facts,
     });
+    await noteAction(action, gathered);
     return this.#after(action, gathered);
   }
 
@@ -166,6 +172,7 @@ class Agent {
       this.#watches = true;
       void watch(this.#machine);
       void heed(this.#machine);
+      void watchForReboot(this.#machine);
     }
   }
 

@@ -15,6 +15,7 @@ import { reactionTo, type Reaction } from "../decisions/notices.ts";
 import { claimTurn } from "../rollout/exclusive.ts";
 import { handOver } from "../rollout/moveLeader.ts";
 import { askToLeave, leaving } from "../rollout/replaceMachine.ts";
+import { noteEvent } from "../adapters/machine/eventSpool.ts";
 
 /** Milliseconds between two looks at the notices: AWS announces the end of a spot instance two minutes ahead, and everything else days ahead. */
 const spotMs = 5000;
@@ -119,5 +120,6 @@ async function tell(because: string): Promise<void> {
     return;
   }
   say(because);
+  noteEvent("machine", because);
   await writeDurably(paths.notice, `${because}\n`, { mode: 0o644 });
 }

@@ -26,6 +26,7 @@ import {
 import { terminate } from "../rollout/replaceMachine.ts";
 import { publishHang } from "../upkeep/metrics.ts";
 import { confirmedByOthers } from "./peers.ts";
+import { noteEvent } from "../adapters/machine/eventSpool.ts";
 
 /** Milliseconds between two probes, and between two looks at a probe that has not returned. */
 const pace = { probes: 5000, looks: 2000 } as const;
@@ -77,6 +78,7 @@ async function react(machine: Machine, volumeId: string, seconds: number): Promi
   const action = hangAction({ seconds, hungBefore, serving, rosterSize: roster.length });
   if (action === "wait" || action === "waitForOperator") return action;
   say(hangInWords(volumeId, action));
+  noteEvent("volume", hangInWords(volumeId, action));
   await step("hang:tag", async () =>
     action === "abandon" ? abandon(clients, volumeId, member) : markHung(clients, volumeId, own),
   );

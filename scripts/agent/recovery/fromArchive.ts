@@ -17,6 +17,8 @@ export interface Workshop {
   readonly folder: string;
   readonly etcdFolder: string;
   readonly log: (line: string) => void;
+  /** Gets a line whenever a portion of a long log is applied. */
+  readonly progress?: (line: string) => void;
   /** Throws if the folder has no room for a backup and this many bytes of log. Without it, nothing is checked beforehand. */
   readonly checkRoom?: (backup: BackupFact, logBytes: number) => Promise<void>;
 }
@@ -31,19 +33,24 @@ export async function recoverFromArchive(
   bucket: Bucket,
   backup: BackupFact,
   upTo: Rank,
-  { folder, etcdFolder, log, checkRoom }: Workshop,
+  { folder, etcdFolder, log, progress, checkRoom }: Workshop,
   part: LogPart = {},
 ): Promise<Assembled & { readonly recovered?: RecoveredSurvivor }> {
   await checkRoom?.(backup, logBytes(backup.rank, backup.journal ?? [], part.upTo));
   const dataDirectory = join(folder, "assembled");
   await rm(dataDirectory, { recursive: true, force: true });
   try {
-    const apply: Apply = (data, index) =>
-      applyLog({ dataDirectory: data, folder, etcdFolder, index });
+    const start = backup.rank.index;
+    const last = part.upTo ?? upTo.index;
+    const apply: Apply = async (data, index) => {
+      await applyLog({ dataDirectory: data, folder, etcdFolder, index });
+      const ofAll = last >= index ? ` of ${last - start}` : "";
+      progress?.(`${Number(index) - start}${ofAll} entries of the log are replayed`);
+    };
     const assembled = await assemble(bucket, backup, { dataDirectory, etcdFolder, apply }, part);
     for (const problem of assembled.problems) log(problem);
-    const start = backup.birth === undefined ? backup.key : "the source of this generation";
-    log(`${start}, and the log after it up to entry ${assembled.end.index}`);
+    const base = backup.birth === undefined ? backup.key : "the source of this generation";
+    log(`${base}, and the log after it up to entry ${assembled.end.index}`);
     const isShort = part.acceptsShortLog !== true && assembled.end.index < (part.upTo ?? 0);
     if (isShort || compareRanks(assembled.end, upTo) < 0) return assembled;
     const workFolder = join(folder, "survivor");

@@ -4,7 +4,7 @@ import { rm } from "node:fs/promises";
 
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { revisionsAfter } from "../adapters/datadir/revisions.ts";
-import { requestOf, withoutRequest } from "../adapters/datadir/wal/request.ts";
+import { asCompaction, requestOf } from "../adapters/datadir/wal/request.ts";
 import { leadersOf, listArchive, type ArchiveListing } from "../backup/archiveStore.ts";
 import { newestRestorable } from "../backup/store.ts";
 import type { Backup } from "../cluster/backupKey.ts";
@@ -70,33 +70,54 @@ export async function windowUpTo(
 /** What changed after a backup. */
 export interface History {
   readonly backup: LogWindow["backup"];
-  /** In the order of the log. */
+  /** Those that were kept, in the order of the log. */
   readonly revisions: readonly PlacedRevision[];
+  /** The revision at the end. */
+  readonly lastRevision: number;
   /** The last entry that was read. */
   readonly end: Rank;
   /** Whether the bucket is known to have later entries, or objects that were not listed. */
   readonly isPartial: boolean;
 }
 
+/** What a reader of the history wants to keep. */
+export interface Keeping {
+  /** Whether to keep the values of a key. */
+  readonly values?: (key: string) => boolean;
+  /** Gets the revisions that it has kept so far and those of the next portion, and returns which to keep. By default all. */
+  readonly revisions?: (all: readonly PlacedRevision[]) => readonly PlacedRevision[];
+  readonly portionEntries?: number;
+}
+
+/** The requests and revisions of one portion are in memory at a time. */
+const portion = { portionBytes: 32 * 2 ** 20, portionEntries: 100_000 } as const;
+
 /**
  * Reads from the bucket what changed in a window of the log. A separate etcd applies the log, because an entry does not say what it did.
- * Compactions are left out, so that every revision is still there afterwards.
- *
- * @param keeps whether to keep the values of a key
+ * After each portion its revisions are read. A compaction goes no further than that, so that none is removed unread.
  */
 export async function readHistory(
   bucket: Bucket,
   { backup, upTo, hasMore }: LogWindow,
   workshop: Workshop,
-  keeps?: (key: string) => boolean,
+  { values, revisions: keep = (all) => all, portionEntries = portion.portionEntries }: Keeping = {},
 ): Promise<History> {
   const requests: Request[] = [];
+  let revisions: readonly PlacedRevision[] = [];
+  let lastRevision = backup.revision;
+  const afterPortion = async (database: string, index: number): Promise<void> => {
+    const changed = await revisionsAfter(database, lastRevision, values);
+    const applied = requests.splice(0, requests.findLastIndex((each) => each.index <= index) + 1);
+    revisions = keep(revisions.concat(placeRevisions(changed, applied)));
+    lastRevision = changed.at(-1)?.revision ?? lastRevision;
+  };
   const times = commitTimes(backup.rank, backup.journal);
   let place = 0;
   const listed = unbrokenLog(backup.rank, backup.journal);
-  const isPartial = (end: Rank): boolean =>
-    hasMore || listed.gap !== undefined || listed.end.index > end.index;
   const { end, recovered } = await recoverFromArchive(bucket, backup, backup.rank, workshop, {
+    ...portion,
+    portionEntries,
+    afterPortion,
     upTo: Math.min(upTo, listed.end.index),
     acceptsShortLog: true,
     each: (entry, { committedAt }) => {
@@ -106,16 +127,18 @@ export async function readHistory(
       if (request.effects.length > 0) {
         requests.push({ index: Number(entry.index), at, ...request });
       }
-      return compacts ? withoutRequest(entry) : entry;
+      if (compacts === undefined) return entry;
+      return compacts <= lastRevision ? entry : asCompaction(entry, BigInt(lastRevision));
     },
   });
   if (recovered === undefined) throw new Error(`${backup.key} was not read`);
   try {
-    const changed = await revisionsAfter(recovered.file, backup.revision, keeps);
-    return { backup, revisions: placeRevisions(changed, requests), end, isPartial: isPartial(end) };
+    await afterPortion(recovered.file, Infinity);
   } finally {
     await rm(recovered.file);
   }
+  const isPartial = hasMore || listed.gap !== undefined || listed.end.index > end.index;
+  return { backup, revisions, lastRevision, end, isPartial };
 }
 
 /** Reads something after the newest of some backups that is not damaged; undefined if all are. */

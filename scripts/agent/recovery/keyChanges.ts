@@ -83,19 +83,28 @@ export async function keyChanges(
       .slice(0, place + 1)
       .filter(({ rank }) => rank.generation === start.rank.generation)
       .reverse();
+    let read = { changes, omitted };
+    const revisions = (all: readonly PlacedRevision[]): PlacedRevision[] => {
+      const fresh = all.filter(({ revision }) => revision > start.revision);
+      const found = read.changes.concat(fresh.flatMap((each) => printed(each, prefix, since)));
+      const newest = newestOf(found);
+      read = { changes: newest, omitted: read.omitted + found.length - newest.length };
+      return [];
+    };
+    const before = read;
     const history = await afterUsableBackup(starts, workshop, async (backup): Promise<History> => {
+      read = before;
       const window = await windowUpTo(bucket, cluster, backup, end?.rank.index ?? Infinity);
       const { objects, gap } = unbrokenLog(backup.rank, window.backup.journal);
-      if (objects.length > 0) return readHistory(bucket, window, workshop, keeps);
+      if (objects.length > 0)
+        return readHistory(bucket, window, workshop, { values: keeps, revisions });
       const isPartial = window.hasMore || gap !== undefined;
-      return { backup: window.backup, revisions: [], end: backup.rank, isPartial };
+      const { rank, revision } = backup;
+      return { backup: window.backup, revisions: [], lastRevision: revision, end: rank, isPartial };
     });
-    const revisions = history?.revisions.filter(({ revision }) => revision > start.revision) ?? [];
-    const all = changes.concat(revisions.flatMap((each) => printed(each, prefix, since)));
-    changes = newestOf(all);
-    omitted += all.length - changes.length;
+    ({ changes, omitted } = read);
     until = Math.max(start.takenAt, (history && lastCommitTime(history)) ?? 0);
-    const lastRevision = revisions.at(-1)?.revision ?? start.revision;
+    const lastRevision = Math.max(history?.lastRevision ?? 0, start.revision);
     const isBehind = live !== undefined && lastRevision < live.revision && until < live.dueAt;
     // Between two generations, the first writes of the later one are in no backup's log.
     const isWhole =

@@ -18,6 +18,7 @@ import {
   readHistory,
   type Cluster,
   type History,
+  type Keeping,
   type LogWindow,
 } from "./history.ts";
 
@@ -52,6 +53,9 @@ export interface Moment {
 /** How much log is read beyond the moment, to tell what is lost: ten minutes of a quiet cluster. */
 const lookAhead = { objects: 600, bytes: 8 * 2 ** 20 } as const;
 
+/** Revisions after the moment whose keys are counted. */
+const mostCounted = 50_000;
+
 /** A question about the bucket. */
 interface Search {
   readonly bucket: Bucket;
@@ -74,18 +78,15 @@ export async function findMoment(
   request: MomentRequest,
   workshop: Workshop,
 ): Promise<Moment> {
-  const isBefore = (backup: Backup): boolean =>
-    "at" in request ? isTakenBefore(backup, request.at) : backup.revision < request.beforeRevision;
-  const backups = await listBackups(bucket, cluster.generation);
-  const search = { bucket, cluster, backups, workshop };
-  const found = await afterUsableBackup(backups.filter(isBefore), workshop, (backup) =>
+  const search = await searchOf(bucket, cluster, workshop);
+  const { backups } = search;
+  const found = await afterBackupBefore(search, request, (backup) =>
     "at" in request
       ? findTime(search, backup, request.at)
       : findRevision(search, backup, request.beforeRevision),
   );
-  if (found === undefined) throw new Refusal("the bucket has no usable backup from before that");
   const { history, upTo } = found;
-  const { backup, revisions, end } = history;
+  const { backup, revisions, lastRevision, end } = history;
   const { generation } = backup.rank;
   const isClear = revisions.every(({ first, last }) => first.index > upTo || last.index <= upTo);
   const revision = isClear
@@ -94,7 +95,8 @@ export async function findMoment(
   const lost = revisions.filter((each) => each.revision > revision);
   const since = lost[0]?.last.at;
   const newest = backups.find(({ rank }) => rank.generation === generation) ?? backup;
-  const isMore = history.isPartial || isBeyond(end, backups);
+  const isCut = (revisions.at(-1)?.revision ?? lastRevision) < lastRevision;
+  const isMore = isCut || history.isPartial || isBeyond(end, backups);
   const tail = isMore ? await leadersLog(bucket, cluster, newest.rank) : [];
   const last = Math.max(end.index, unbrokenLog(newest.rank, tail).end.index);
   return {
@@ -103,7 +105,7 @@ export async function findMoment(
     revision,
     generation,
     lost: {
-      revisions: Math.max(lost.length, newest.revision - revision),
+      revisions: Math.max(lastRevision, newest.revision) - revision,
       keys: new Set(lost.flatMap(({ changes }) => changes.map(({ key }) => key))).size,
       ...(since === undefined ? {} : { since }),
       generations: cluster.generation - generation,
@@ -113,9 +115,60 @@ export async function findMoment(
   };
 }
 
-/** The keys of the log say which entry is the last one at a time. */
+/** Runs something with a backup, its log, and the moment's last entry in that. For a time, no log is replayed to find it. */
+export async function atMoment<T>(
+  bucket: Bucket,
+  cluster: Cluster,
+  request: MomentRequest,
+  workshop: Workshop,
+  use: (backup: History["backup"], upTo: number) => Promise<T>,
+): Promise<T> {
+  const search = await searchOf(bucket, cluster, workshop);
+  return afterBackupBefore(search, request, async (named) => {
+    if ("at" in request) {
+      const { backup, upTo } = await windowAt(search, named, request.at);
+      return use(backup, upTo);
+    }
+    const { history, upTo } = await findRevision(search, named, request.beforeRevision);
+    return use(history.backup, upTo);
+  });
+}
+
+async function searchOf(bucket: Bucket, cluster: Cluster, workshop: Workshop): Promise<Search> {
+  return { bucket, cluster, workshop, backups: await listBackups(bucket, cluster.generation) };
+}
+
+async function afterBackupBefore<T>(
+  { backups, workshop }: Search,
+  request: MomentRequest,
+  read: (backup: Backup) => Promise<T>,
+): Promise<T> {
+  const isBefore = (backup: Backup): boolean =>
+    "at" in request ? isTakenBefore(backup, request.at) : backup.revision < request.beforeRevision;
+  const found = await afterUsableBackup(backups.filter(isBefore), workshop, read);
+  if (found === undefined) throw new Refusal("the bucket has no usable backup from before that");
+  return found;
+}
+
+/** Keeps the last revision before the moment, and as many after it as are counted. */
+function around(isBefore: (each: PlacedRevision) => boolean): Keeping {
+  return {
+    revisions: (all) => all.slice(Math.max(0, all.findLastIndex(isBefore))).slice(0, mostCounted),
+  };
+}
+
 async function findTime(search: Search, named: Backup, at: number): Promise<Found> {
-  const { bucket, cluster, backups, workshop } = search;
+  const window = await windowAt(search, named, at);
+  const { upTo } = window;
+  const keeping = around(({ last }) => last.index <= upTo);
+  const history = await readHistory(search.bucket, readingAhead(window), search.workshop, keeping);
+  if (history.end.index < upTo) throw missingLog(history.end, at);
+  return { history, upTo };
+}
+
+/** The keys of the log say which entry is the last one at a time. */
+async function windowAt(search: Search, named: Backup, at: number): Promise<LogWindow> {
+  const { bucket, cluster, backups } = search;
   if (cluster.generation > named.rank.generation) {
     await refuseLaterGeneration(bucket, cluster, named, at);
   }
@@ -128,10 +181,7 @@ async function findTime(search: Search, named: Backup, at: number): Promise<Foun
     isPast,
   );
   const backup = { ...named, journal: objects };
-  const upTo = lastEntryAt(backup, at, backups, isTruncated);
-  const history = await readHistory(bucket, readingAhead({ backup, upTo, hasMore }), workshop);
-  if (history.end.index < upTo) throw missingLog(history.end, at);
-  return { history, upTo };
+  return { backup, upTo: lastEntryAt(backup, at, backups, isTruncated), hasMore };
 }
 
 /** An entry makes one revision at most, and most make one. So the log is read that far and a little further, and then twice as far if necessary. */
@@ -147,8 +197,13 @@ async function findRevision(search: Search, backup: Backup, revision: number): P
     const isPast = ({ first }: ArchiveObject): boolean => first > upTo + lookAhead.objects;
     const { objects, hasMore } = await listLeadersLog(bucket, cluster, backup.rank, isPast);
     const window = readingAhead({ backup: { ...backup, journal: objects }, upTo, hasMore });
-    const history = await readHistory(bucket, window, workshop);
-    const isFound = (history.revisions.at(-1)?.revision ?? 0) >= revision;
+    const history = await readHistory(
+      bucket,
+      window,
+      workshop,
+      around((each) => each.revision < revision),
+    );
+    const isFound = history.lastRevision >= revision;
     if (isFound || !history.isPartial || history.end.index < upTo || upTo === limit) {
       const revisionAt = (last: number): Promise<number> =>
         revisionOf(search, history.backup, last);
@@ -207,12 +262,11 @@ function isBeyond(end: Rank, backups: readonly Backup[]): boolean {
 
 /** The last entry before the one that made a revision. */
 async function lastEntryBefore(
-  { backup, revisions, end }: History,
+  { revisions, lastRevision: newest, end }: History,
   isWhole: boolean,
   revision: number,
   revisionAt: (index: number) => Promise<number>,
 ): Promise<number> {
-  const newest = revisions.at(-1)?.revision ?? backup.revision;
   if (revision === newest + 1) return end.index;
   const made = revisions.find((each): each is PlacedRevision => each.revision === revision);
   if (made === undefined) {

@@ -39,6 +39,7 @@ import { handOver } from "./moveLeader.ts";
 import { turnFacts } from "./observe.ts";
 import { askToLeave, leaving, mayTerminate, whyToLeave } from "./replaceMachine.ts";
 import { snapshotPastV2Requests } from "./v2Requests.ts";
+import { noteEvent } from "../adapters/machine/eventSpool.ts";
 
 /** The result of one attempt. */
 export type Outcome =
@@ -250,6 +251,11 @@ async function apply(
     await restart(config, record, running);
   }
   await step("converge:applied", () => writeDurably(paths.applied, `${sha256}\n`));
+  const parts = [
+    change.certificates ? ", with new certificates" : "",
+    change.restart ? `, and restarted etcd ${change.version.to}` : "",
+  ];
+  noteEvent("change", `applied the desired state ${sha256.slice(0, 12)}${parts.join("")}`);
   return { kind: "done", changed: true };
 }
 

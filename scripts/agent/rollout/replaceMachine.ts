@@ -19,6 +19,7 @@ import { volumeInUse } from "../adapters/volume/device.ts";
 import { hasLeftBalancer, leaveBalancer } from "./balancer.ts";
 import { claimTurn } from "./exclusive.ts";
 import { handOver } from "./moveLeader.ts";
+import { flushEvents } from "../adapters/aws/eventUpload.ts";
 
 /** Seconds for which a machine that is about to shut down waits for another member's turn to end. */
 const turnSeconds = 60;
@@ -141,9 +142,11 @@ async function detach({ clients }: Machine, config: MemberConfig): Promise<void>
 
 /** Terminates this machine; its group launches another. */
 export async function terminate(
-  { clients }: Machine,
+  machine: Machine,
   how: { readonly SkipOsShutdown?: true } = {},
 ): Promise<void> {
+  const { clients } = machine;
+  await flushEvents(machine);
   const { TerminateInstancesCommand } = await import("../adapters/aws/sdk/ec2.ts");
   const ec2 = await clients.ec2();
   await ec2.send(new TerminateInstancesCommand({ ...how, InstanceIds: [await instanceId()] }));

@@ -36,6 +36,7 @@ import {
 import { defragment } from "./defragment.ts";
 import { noteNoSpace, type NoSpaceState } from "./lastRun.ts";
 import { recordFor } from "./observe.ts";
+import { noteEvent } from "../adapters/machine/eventSpool.ts";
 
 /** Milliseconds between two rounds. */
 const everyMs = 5000;
@@ -85,6 +86,7 @@ class Clearer {
     try {
       const said = await this.#clear(config);
       say(said);
+      noteEvent("alarm", `NOSPACE: ${said}`);
       const at = Date.now();
       await this.#end({ defragmentation: { at, said }, curedAt: at });
       return undefined;

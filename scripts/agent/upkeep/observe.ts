@@ -25,6 +25,7 @@ import type { Alarm, MemberStatus } from "../cluster/memberList.ts";
 import type { ClusterRecord, RosterMember } from "../cluster/record.ts";
 import type { Marker } from "../cluster/volumeMarker.ts";
 import type { DefragMember } from "../decisions/defragment.ts";
+import { clientCertificatesEnd } from "./clientCertificates.ts";
 
 /** Milliseconds for one call to a member. */
 const askMs = 3000;
@@ -109,7 +110,7 @@ export async function lookAround(
     members: [own, ...others],
     alarms,
     memberCount,
-    certificateDaysLeft: await certificateDaysLeft(Date.now()),
+    certificateDaysLeft: await certificateDaysLeft(machine, Date.now()),
     archivedAt: (await stat(paths.journal).catch(() => undefined))?.mtimeMs,
     archiveGapSince: (await stat(paths.archiveGap).catch(() => undefined))?.mtimeMs,
     now: Date.now(),
@@ -183,10 +184,13 @@ export async function recordFor(
 
 const dayMs = 86_400_000;
 
-/** Days until the first of the installed certificates ends, the authorities' included. */
-async function certificateDaysLeft(now: number): Promise<number | undefined> {
-  const end = await certificatesEnd();
-  return end === undefined ? undefined : Math.floor((end - now) / dayMs);
+/** Days until the first certificate ends: the installed ones, the authorities' and the clients'. */
+async function certificateDaysLeft({ bucket }: Machine, now: number): Promise<number | undefined> {
+  const [own, clients = Infinity] = await Promise.all([
+    certificatesEnd(),
+    clientCertificatesEnd(bucket),
+  ]);
+  return own === undefined ? undefined : Math.floor((Math.min(own, clients) - now) / dayMs);
 }
 
 /** Generation of the data here, if a quorum confirms it. Only then may this member upload data. */

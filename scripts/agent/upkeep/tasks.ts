@@ -28,6 +28,7 @@ import {
   type UpkeepView,
   tlsIfThere,
 } from "./observe.ts";
+import { noteEvent } from "../adapters/machine/eventSpool.ts";
 
 const minuteMs = 60_000;
 
@@ -349,6 +350,7 @@ class Run {
       drillWithLog({ machine: this.#machine, config, etcd, generation, last }, roster, keep);
     const drilled = await throughEndpoint(config.address, drillAskMs, hold, tls);
     await keep(drilled);
+    if (!drillInWords(drilled).ok) noteEvent("alarm", "a restore drill has failed");
     this.#did(`drill: ${drillInWords(drilled).said}`);
   }
 

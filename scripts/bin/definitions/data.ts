@@ -6,6 +6,7 @@ import type { HistoryOptions } from "../../cli/commands/history.ts";
 import type { ImportOptions } from "../../cli/commands/importBackup.ts";
 import type { MoveOptions } from "../../cli/commands/move.ts";
 import type { RestoreOptions } from "../../cli/commands/restore.ts";
+import type { PastOptions } from "../../cli/commands/revert.ts";
 import { byName } from "../../cli/terminal/confirmation.ts";
 import {
   confirm,
@@ -18,9 +19,10 @@ import {
   withSelection,
 } from "../define.ts";
 
-/** Adds `history`, `restore`, `backup` and `migrate`. */
+/** Adds `history`, `get`, `revert`, `restore`, `backup` and `migrate`. */
 export function addData(program: Command): void {
   defineOnCluster(program, "history", {
+    onlyLooks: true,
     summary: "who changed which key when",
     description:
       "Lists changes of keys, oldest first, from the log archive. A member replays the log beside its etcd. Times are by the leader's clock, accurate to backup.journalSeconds. Users are known if access control is on.",
@@ -35,6 +37,8 @@ export function addData(program: Command): void {
         (await import("../../cli/commands/history.ts")).history(options),
       ),
     );
+
+  addPast(program);
 
   defineOnCluster(program, "restore", {
     summary: "take the whole cluster back, or bring it back",
@@ -85,6 +89,44 @@ export function addData(program: Command): void {
   );
 }
 
+function addPast(program: Command): void {
+  const atMoment = (command: Command): Command =>
+    command
+      .requiredOption("--prefix <prefix>", "the keys that begin with this")
+      .option("--at <time>", "as they were at this time, in UTC or with its offset")
+      .option("--before-revision <n>", "as they were just before this revision")
+      .addOption(json());
+  atMoment(
+    defineOnCluster(program, "get", {
+      onlyLooks: true,
+      summary: "show keys as they were",
+      description:
+        "Prints the keys under a prefix and their values as they were at a moment, from the log archive; with --json in base64. At most 100,000 keys and 32 MiB.",
+      examples: ["get --prefix /app --at 2026-12-17T15:03:10Z"],
+    }),
+  )
+    .option("--keys-only", "leave the values out")
+    .action(
+      exits(async (options: PastOptions) =>
+        (await import("../../cli/commands/revert.ts")).get(options),
+      ),
+    );
+  atMoment(
+    defineOnCluster(program, "revert", {
+      summary: "put keys back as they were, while the cluster serves",
+      description:
+        "Shows what it would create, change and delete under a prefix, asks, and makes these writes like any client. All other keys stay. A key that a client changes meanwhile is left alone, and so is one whose lease has ended. It prints the command that undoes it. After Ctrl-C, run it again.",
+      examples: ["revert --prefix /app --before-revision 4711"],
+    }),
+  )
+    .addOption(confirm())
+    .action(
+      exits(async (options: PastOptions) =>
+        (await import("../../cli/commands/revert.ts")).revert(options),
+      ),
+    );
+}
+
 function addBackup(parent: Command): void {
   defineOnCluster(parent, "create", {
     summary: "take a backup now",
@@ -101,6 +143,7 @@ function addBackup(parent: Command): void {
     );
 
   defineOnCluster(parent, "list", {
+    onlyLooks: true,
     summary: "the backups, newest first",
     description: "Lists the backups in the bucket, newest first. Needs no SSH.",
     examples: ["backup list"],

@@ -4,9 +4,10 @@ import { Option, type Command } from "commander";
 import type { LogOptions } from "../../cli/commands/logs.ts";
 import { defineOnCluster, exits, json, timeout, type Common } from "../define.ts";
 
-/** Adds `status`, `verify`, `alarms` and `logs`. */
+/** Adds `status`, `verify`, `alarms`, `events` and `logs`. */
 export function addLooking(program: Command): void {
   defineOnCluster(program, "status", {
+    onlyLooks: true,
     summary: "is all well, and if not, what to do next",
     description:
       "Says in one sentence whether the cluster is well, shows each member, and for anything wrong names the next command. Without SSH it shows what EC2 and the bucket know.",
@@ -25,6 +26,7 @@ export function addLooking(program: Command): void {
     );
 
   defineOnCluster(program, "verify", {
+    onlyLooks: true,
     summary: "check every member, with a read and a write",
     description:
       "Checks every member at once: member list, one cluster, one leader, no learner, no alarm, a linearizable read and a write, raft progress, equal data.",
@@ -39,6 +41,7 @@ export function addLooking(program: Command): void {
     );
 
   defineOnCluster(program, "alarms", {
+    onlyLooks: true,
     summary: "the alarms, and what to do about the raised ones",
     description: "Lists the cluster's alarms in CloudWatch, the raised ones first. Needs no SSH.",
     examples: ["alarms"],
@@ -50,7 +53,23 @@ export function addLooking(program: Command): void {
       ),
     );
 
+  defineOnCluster(program, "events", {
+    onlyLooks: true,
+    summary: "what has happened to the cluster",
+    description:
+      "Lists elections, waits, replacements, roll calls, restores, etcd's alarms, changes, and who ran which command, oldest first. It reads the bucket, so it needs neither SSH nor a living member. Events are kept for 90 days.",
+    examples: ["events", "events --since 7d --json"],
+  })
+    .option("--since <duration>", "such as 90s, 15m, 1h or 2d", "24h")
+    .addOption(json())
+    .action(
+      exits(async (options: Common & { since: string }) =>
+        (await import("../../cli/commands/events.ts")).events(options.since, options.json),
+      ),
+    );
+
   defineOnCluster(program, "logs <member>", {
+    onlyLooks: true,
     summary: "a member's journal",
     description: "Shows a member's journal: etcd, the agent, the volume, the first boot.",
     examples: ["logs m1", "logs m2 --since 15m --follow"],

@@ -9,10 +9,10 @@ import { factsOf, introduction, blocker } from "../migration/facts.ts";
 import { move, prove, type Report } from "../migration/move.ts";
 import { withSnapshot } from "../migration/snapshot.ts";
 import { SshSession } from "../remote/sshSession.ts";
-import { readStack, clusterName, mustHaveClientTls, type Stack } from "../stack/outputs.ts";
+import { readStack, clusterName } from "../stack/outputs.ts";
 import { exitCodes, tell } from "../terminal/output.ts";
 import type { Confirmation } from "../terminal/confirmation.ts";
-import { openEndpoints } from "../remote/tunnel.ts";
+import { accessTo } from "../remote/tunnel.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -47,19 +47,6 @@ function userOf(environment: Environment): Pick<Access, "auth"> {
   const [username = "", ...typed] = (environment["ETCDCTL_USER"] ?? "").split(":");
   const password = environment["ETCDCTL_PASSWORD"] ?? typed.join(":");
   return username === "" ? {} : { auth: { username, password } };
-}
-
-/** This stack's cluster, through the bastion. */
-async function ownCluster(stack: Stack): Promise<Access> {
-  const { ca, certificate, key } = mustHaveClientTls(stack);
-  return {
-    endpoints: await openEndpoints(new SshSession(stack), stack),
-    credentials: {
-      rootCertificate: Buffer.from(ca),
-      certChain: Buffer.from(certificate),
-      privateKey: Buffer.from(key),
-    },
-  };
 }
 
 /** Reports progress on stderr: ten times a second in a terminal, else every ten seconds. */
@@ -129,7 +116,7 @@ export async function moveAll(values: MoveOptions, confirmation: Confirmation): 
     const line = reportOn(new ChangingLine(process.stderr));
     const both = [
       new Etcd(other, ended.signal),
-      new Etcd(await ownCluster(stack), ended.signal),
+      new Etcd(await accessTo(new SshSession(stack), stack), ended.signal),
     ] as const;
     const [from, to] = direction === "out" ? [both[1], both[0]] : both;
     try {

@@ -7,6 +7,7 @@ import { bytes, table } from "../terminal/table.ts";
 import { exitCodes, print, printJson, coloured } from "../terminal/output.ts";
 import { conditionOf, isUnreachable, type Examined } from "../status/condition.ts";
 import { detailsOf, glanceAt } from "../status/glance.ts";
+import { nextExpiry } from "../status/certificates.ts";
 
 /** The table, and the notes below it. */
 export function statusTable(rows: readonly MemberRow[], now = Date.now()): string {
@@ -49,11 +50,12 @@ export async function status(json: boolean, verbose: boolean): Promise<number> {
     ? await (await import("../status/bucket.ts")).bucketFacts(stack)
     : undefined;
   const cluster = clusterName(stack);
-  const findings = { cluster, bucketName: stack.backupBucket, members, bucket };
+  const expiry = nextExpiry(stack.issued);
+  const findings = { cluster, bucketName: stack.backupBucket, members, bucket, expiry };
   const glance = glanceAt(findings);
   const { healthy, summary } = glance;
   const rows = members.map((row) => ({ ...row, condition: conditionOf(row).words }));
-  if (json) printJson({ cluster, ...glance, members: rows, bucket });
+  if (json) printJson({ cluster, ...glance, members: rows, bucket, nextExpiry: expiry });
   else print(`${coloured(summary, healthy)}\n\n${detailsOf(findings, Date.now(), verbose)}`);
   return healthy ? exitCodes.ok : exitCodes.unhealthy;
 }

@@ -28,6 +28,12 @@ const everything = Buffer.of(0);
 /** The agents' own keys, which are not moved, and the first key after them. */
 const own = { first: Buffer.from("etcd-cluster/"), behind: Buffer.from("etcd-cluster0") };
 
+/** Keys from the first one up to, but without, the end. */
+interface KeyRange {
+  readonly key: Buffer;
+  readonly range_end: Buffer;
+}
+
 /** All keys but the agents' own, as etcd's ranges. */
 const ranges = [
   { key: everything, range_end: own.first },
@@ -122,7 +128,10 @@ export class Etcd {
   }
 
   /** All keys in their order, in pages, now or at a revision. The next page is on its way while one is being used. */
-  async *pages(revision = 0n): AsyncGenerator<readonly IKeyValue[], undefined> {
+  async *pages(
+    revision = 0n,
+    within: readonly KeyRange[] = ranges,
+  ): AsyncGenerator<readonly IKeyValue[], undefined> {
     let limit = firstPage;
     const page = (key: Buffer, range_end: Buffer): Promise<IRangeResponse> => {
       const answer = this.ask(async (client) =>
@@ -132,7 +141,7 @@ export class Etcd {
       answer.catch(() => undefined);
       return answer;
     };
-    for (const { key, range_end } of ranges) {
+    for (const { key, range_end } of within) {
       let next: Promise<IRangeResponse> | undefined = page(key, range_end);
       while (next !== undefined) {
         const answer: IRangeResponse = await next;

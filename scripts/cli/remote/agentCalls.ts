@@ -3,11 +3,13 @@
 import {
   agentArguments,
   agentCommands,
+  progressMark,
   type AgentAnswer,
   type AgentOptions,
 } from "../../../components/contract/agentApi.ts";
 import { agentProgram, volumeMount } from "../../../components/contract/machinePaths.ts";
-import { oneLine } from "../terminal/untrustedText.ts";
+import { oneLine, parsed, parsedWhole } from "../terminal/untrustedText.ts";
+import { tell } from "../terminal/output.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { answerOf, remoteCommand, type SshSession, type RemoteOutcome } from "./sshSession.ts";
 import { z } from "zod";
@@ -19,19 +21,22 @@ import { progress } from "../terminal/progress.ts";
 const timeoutSeconds = 3600;
 
 /**
- * Like etcd-upkeep.service: after etcd in priority, at half of what the smallest volume can write, and the first to be killed when memory
- * is short.
+ * Like etcd-upkeep.service: after etcd in priority, at half of what the smallest volume can write, slowed down beyond half of the memory, and
+ * the first to be killed when that is short.
  */
 const behindEtcd = [
   "Nice=15",
   "CPUWeight=10",
   "OOMScoreAdjust=500",
+  "MemoryHigh=50%",
   `IOWriteBandwidthMax=${volumeMount} 60M`,
   `RuntimeMaxSec=${timeoutSeconds}`,
 ].flatMap((property) => ["--property", property]);
 
 /** Runs a command of a member's agent beside etcd, without disturbing etcd. */
-export async function askBesideEtcd<Name extends "history" | "moment" | "import" | "prepare">(
+export async function askBesideEtcd<
+  Name extends "history" | "moment" | "keys" | "import" | "prepare",
+>(
   session: SshSession,
   member: string,
   name: Name,
@@ -49,13 +54,21 @@ export async function askBesideEtcd<Name extends "history" | "moment" | "import"
       word.replaceAll("$", () => "$$"),
     ),
   ];
+  const heard = (text: string): void => {
+    const line = text.split("\n").findLast((each) => each.startsWith(progressMark));
+    if (line !== undefined) tell(`${member}: ${oneLine(line.slice(progressMark.length))}`);
+  };
   const outcome = await progress.during(`${member}: ${name}`, async () =>
-    session.run(member, remoteCommand(command, { root: true }), timeoutSeconds),
+    session.run(member, remoteCommand(command, { root: true }), timeoutSeconds, heard),
   );
-  const answer = answerOf<object>(outcome, agentCommands[name].answer);
+  const schema = agentCommands[name].answer;
+  // Keys and values must arrive whole; their schema allows nothing but base64.
+  const answer = answerOf<object>(outcome, schema, name === "keys" ? parsedWhole : parsed);
   if (typeof answer === "string") throw new Error(`${member}: ${answer}`);
   // The messages name damaged and missing parts of the log.
-  for (const line of outcome.stderr.split("\n").filter((each) => each !== "")) {
+  for (const line of outcome.stderr
+    .split("\n")
+    .filter((each) => each !== "" && !each.startsWith(progressMark))) {
     process.stderr.write(`${member}: ${oneLine(line)}\n`);
   }
   return answer as AgentAnswer<Name>;

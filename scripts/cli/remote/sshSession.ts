@@ -139,23 +139,35 @@ export class SshSession {
     if (reason !== undefined) throw new Error(`${member}: ${reason}`);
   }
 
-  /** Runs a command on a host, with a time limit, and collects its output. Retries when sshd has too many connections. */
-  async run(host: string, command: string, timeoutSeconds: number): Promise<RemoteOutcome> {
+  /** Runs a command on a host, with a time limit, and collects its output. Retries when sshd has too many connections. `heard` gets each piece of its standard error as it comes. */
+  async run(
+    host: string,
+    command: string,
+    timeoutSeconds: number,
+    heard?: (text: string) => void,
+  ): Promise<RemoteOutcome> {
     for (let attempt = 1; ; attempt += 1) {
-      const outcome = await this.runOnce(host, command, timeoutSeconds);
+      const outcome = await this.runOnce(host, command, timeoutSeconds, heard);
       if (attempt === attempts || !wasTurnedAway(outcome)) return outcome;
       await sleep(attempt * 500 * (1 + Math.random()));
     }
   }
 
-  private async runOnce(host: string, command: string, timeoutSeconds: number) {
+  private async runOnce(
+    host: string,
+    command: string,
+    timeoutSeconds: number,
+    heard?: (text: string) => void,
+  ) {
     const options = {
       reject: false,
       stdin: "ignore",
       timeout: timeoutSeconds * 1000,
       maxBuffer: 64 * 1024 * 1024,
     } satisfies Options;
-    const result = await execa("ssh", [...this.sshWords(host), command], options);
+    const child = execa("ssh", [...this.sshWords(host), command], options);
+    child.stderr.on("data", (chunk: Buffer | string) => heard?.(chunk.toString()));
+    const result = await child;
     return {
       code: result.exitCode ?? -1,
       stdout: result.stdout,
@@ -231,10 +243,11 @@ function shown(isTerminal: boolean) {
 export function answerOf<T extends object>(
   outcome: RemoteOutcome,
   schema: z.ZodType<T>,
+  parse: typeof parsed = parsed,
 ): T | string {
   if (outcome.code !== 0 || outcome.timedOut) return explain(outcome);
   try {
-    return parsed(schema, outcome.stdout);
+    return parse(schema, outcome.stdout);
   } catch {
     return `the agent's output cannot be read: ${oneLine(outcome.stdout.slice(0, 200))}`;
   }

@@ -13,6 +13,7 @@ import {
   type ClusterState,
 } from "./stateOutputs.ts";
 import { operator } from "../../../components/contract/accessControl.ts";
+import { tell } from "../terminal/output.ts";
 
 const sshKey = z
   .string()
@@ -51,6 +52,7 @@ export const stackSchema = z.object({
     .optional()
     .catch(undefined),
   caCertificate: z.string().optional().catch(undefined),
+  issued: z.record(z.string(), z.string()).optional().catch(undefined),
   clientCertificate: z.string().optional().catch(undefined),
   clientKey: z.string().optional().catch(undefined),
   userCertificates: z
@@ -69,7 +71,21 @@ export type Member = z.infer<typeof memberSchema>;
 export async function readStack(): Promise<Stack> {
   const stack = clusterIn(await exportState({ secrets: true }), selection().cluster);
   useRegionOf(stack.members[0]?.zone ?? "");
+  const { command } = selection();
+  if (command !== undefined) noting ??= noteInBucket(stack, command);
   return stack;
+}
+
+let noting: Promise<void> | undefined;
+
+/** The command does not wait for this, and does not depend on it. */
+async function noteInBucket(stack: Stack, command: string): Promise<void> {
+  try {
+    await (await import("../aws/events.ts")).noteCommand(bucketOf(stack), command);
+  } catch (error) {
+    const reason = error instanceof Error ? error.message : String(error);
+    tell(`this command will be missing from \`etcd-cluster events\`: ${reason}`);
+  }
 }
 
 /** The cluster's name in AWS, which its members' groups begin with. */

@@ -66,6 +66,7 @@ export function outputsFromState(cluster: ClusterState): Record<string, unknown>
     sshPrivateKey: output(find(privateKey, "operator"), "privateKeyOpenssh"),
     backupBucket: find("aws:s3/bucket:Bucket", "backup")?.id,
     caCertificate: output(find("etcd-cluster:index:TlsAuthority", "tls"), "caBundlePem"),
+    issued: issuedIn(cluster, `${base}-tls-`),
     clientCertificate: operator?.certificate,
     clientKey: operator?.key,
     userCertificates: Object.fromEntries(
@@ -123,5 +124,20 @@ function certificatesOf(
     const owner = name.replace(/@\d+$/, "");
     return chain.success ? [[owner, { certificate: chain.data.join(""), key }] as const] : [];
   });
+  return Object.fromEntries(entries);
+}
+
+/** Every member's and client's certificate by its name, and those of the authorities that have signed them. */
+function issuedIn(cluster: ClusterState, prefix: string): Record<string, unknown> {
+  const entries = cluster
+    .filter(({ type }) => type === "tls:index/locallySignedCert:LocallySignedCert")
+    .filter((each) => output(each, "isCaCertificate") !== true)
+    .flatMap((each) => {
+      const name = nameOf(each).slice(prefix.length).replace(/@\d+$/, "");
+      return [
+        [name, output(each, "certPem")],
+        [`of the authority of ${name}`, output(each, "caCertPem")],
+      ] as const;
+    });
   return Object.fromEntries(entries);
 }

@@ -3,6 +3,7 @@
 import { ago, bytes, table } from "../terminal/table.ts";
 import { conditionOf, isUnreachable, step, type Examined, type NextStep } from "./condition.ts";
 import { newestOf, notesOn } from "./members.ts";
+import { daysLeft, expiryInWords, type Expiry } from "./certificates.ts";
 
 /** What the bucket says, or why it cannot be read. */
 export type BucketFacts =
@@ -22,6 +23,8 @@ export interface Findings {
   readonly members: readonly Examined[];
   /** Read only if no member answers. */
   readonly bucket?: BucketFacts | undefined;
+  /** The certificate that expires next. */
+  readonly expiry?: Expiry | undefined;
 }
 
 /** The verdict. */
@@ -32,12 +35,19 @@ export interface Glance {
   readonly next: readonly NextStep[];
 }
 
+/** Days before an expiry from which on the status asks for a renewal. */
+const renewalDays = 10;
+
 const isHealthy = ({ health }: Examined): boolean => health === "healthy";
 
 /** Judges the cluster. */
-export function glanceAt(findings: Findings): Glance {
-  const { cluster, members, bucketName } = findings;
+export function glanceAt(findings: Findings, now = Date.now()): Glance {
+  const { cluster, members, bucketName, expiry } = findings;
   const failures = upkeepFailures(members);
+  const renewal = { command: "pulumi up", why: "renews certificates" };
+  const days = expiry === undefined ? Infinity : daysLeft(expiry, now);
+  if (expiry !== undefined && days < 0)
+    failures.unshift({ words: `the certificate ${expiry.name} has expired`, next: renewal });
   const isSplit = new Set(members.flatMap(({ clusterId }) => clusterId ?? [])).size > 1;
   const trouble = isSplit ? "has members in different etcd clusters" : troubleOf(findings);
   const steps = [
@@ -49,6 +59,7 @@ export function glanceAt(findings: Findings): Glance {
         ]
       : members.flatMap((row) => conditionOf(row, bucketName).next)),
     ...failures.map(({ next }) => next),
+    ...(days < renewalDays ? [renewal] : []),
   ];
   const next = [...new Map(steps.map((each) => [each.command, each])).values()];
   const count = `${members.length} of ${members.length} members ${members.length === 1 ? "is" : "are"} up`;
@@ -135,7 +146,7 @@ function bucketLine(bucket: BucketFacts, now: number): string {
 
 /** Everything below the first sentence. */
 export function detailsOf(findings: Findings, now: number, verbose: boolean): string {
-  const { members, bucket } = findings;
+  const { members, bucket, expiry } = findings;
   const rows = members.map((row) => [
     row.name,
     row.zone,
@@ -164,8 +175,9 @@ export function detailsOf(findings: Findings, now: number, verbose: boolean): st
       : []),
     ...(verbose ? notesOn(members, now) : backupLine(members, now)),
     ...(bucket === undefined ? [] : [bucketLine(bucket, now)]),
+    ...(expiry === undefined ? [] : [expiryInWords(expiry, now)]),
   ];
-  const { next } = glanceAt(findings);
+  const { next } = glanceAt(findings, now);
   const steps = ["Next:", ...next.map(({ command, why }) => `  ${command}   # ${why}`)].join("\n");
   return [table([...header, "HEALTH"], rows), notes.join("\n"), next.length === 0 ? "" : steps]
     .filter((part) => part !== "")

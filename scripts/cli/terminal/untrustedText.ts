@@ -28,3 +28,8 @@ export function parsed<T>(schema: z.ZodType<T>, json: string): T {
   const clean = (_: string, value: unknown) => (typeof value === "string" ? oneLine(value) : value);
   return schema.parse(JSON.parse(json, clean));
 }
+
+/** The same for a schema that lets no control character through: its strings keep their length. */
+export function parsedWhole<T>(schema: z.ZodType<T>, json: string): T {
+  return schema.parse(JSON.parse(json));
+}

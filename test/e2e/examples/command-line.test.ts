@@ -90,6 +90,12 @@ async function connecting(): Promise<void> {
     return changes.length === 2 ? changes.map(({ kind, user }) => `${kind} ${user}`) : undefined;
   });
   assert.deepEqual(listed, ["put app", "delete operator"]);
+  const revision = /^(\d+) .* delete /m.exec(await shop("history", "--prefix", "/app/"))?.[1] ?? "";
+  const moment = ["--prefix", "/app/", "--before-revision", revision];
+  assert.equal(await shop("get", ...moment), "/app/a\n1");
+  assert.match(await shop("revert", ...moment, "--confirm", "shop"), /\nreverted 1 keys$/);
+  assert.equal(await shop("etcdctl", "--", "del", "/app/a"), "1");
+  assert.match(await shop("events"), / operator +command +ssh m3, by /);
 }
 
 /** The boot of m3's next machine lacks an object. */

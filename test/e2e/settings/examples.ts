@@ -84,6 +84,7 @@ export const examples: Readonly<Record<Setting, Example>> = {
   volumeThroughputMiBps: { first: 150 },
   backendQuotaGiB: { restarts: 2 },
   grpcGateway: { restarts: true },
+  rebootForUpdates: { first: false, second: true },
   maxRequestMiB: { restarts: 3 },
   maxTxnOps: { restarts: 256 },
   etcdVersion: { version: "3.7.3" },

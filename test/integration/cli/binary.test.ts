@@ -31,7 +31,7 @@ const file = (name: string): string => join(folder, name);
 const binary = join(repository, "components", "bin", "etcd-cluster.mjs");
 const place = {
   cwd: folder,
-  env: { PATH: `${folder}:/usr/bin:/bin` },
+  env: { PATH: `${folder}:/usr/bin:/bin`, AWS_EC2_METADATA_DISABLED: "true" },
   extendEnv: false,
   reject: false,
 } as const;

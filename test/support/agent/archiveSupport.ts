@@ -186,10 +186,20 @@ function putEntry(term: number, index: number, value: Buffer): Buffer {
   return Buffer.concat([agent.numberFields(0n, BigInt(term), BigInt(index)), field(4, request)]);
 }
 
-/** An object of the log with one put. */
-export function onePut(term: number, index: number): Buffer {
-  return agent.frameBytes(2, putEntry(term, index, Buffer.from("value")), 0).bytes;
+/** An object of the log with some puts. */
+export function puts(term: number, first: number, count: number, value: Buffer): Buffer {
+  let crc = 0;
+  const frames = Array.from({ length: count }, (_, place) => {
+    const frame = agent.frameBytes(2, putEntry(term, first + place, value), crc);
+    ({ crc } = frame);
+    return frame.bytes;
+  });
+  return Buffer.concat(frames);
 }
+
+/** An object of the log with one put. */
+export const onePut = (term: number, index: number): Buffer =>
+  puts(term, index, 1, Buffer.from("value"));
 
 /** An entry that removes what is older than a revision. */
 function compactionEntry(term: number, index: number, revision: number): Buffer {

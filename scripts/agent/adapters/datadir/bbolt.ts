@@ -277,7 +277,7 @@ export class Bolt {
 
 /** A bucket of a database. */
 export interface Bucket {
-  get(key: string): Promise<Buffer | undefined>;
+  get(key: string | Buffer): Promise<Buffer | undefined>;
   /** A value, and its offset in the file. */
   find(key: string): Promise<{ readonly value: Buffer; readonly at: number } | undefined>;
   /** The greatest key; undefined in an empty bucket. */

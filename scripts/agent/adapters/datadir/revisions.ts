@@ -5,6 +5,9 @@ import { Bolt } from "./bbolt.ts";
 import { revisionIn } from "./database.ts";
 import { Reader } from "./wal/protobuf.ts";
 import { crc32c } from "./wal/crc32c.ts";
+import type { AgentAnswer } from "../../../../components/contract/agentApi.ts";
+import { pastKeysLimits } from "../../../../components/contract/pastKeys.ts";
+import { Refusal } from "../os/retry.ts";
 
 /**
  * Reads from etcd's database what the revisions after `after` have changed. They must not have been compacted.
@@ -32,23 +35,75 @@ export async function revisionsAfter(
   });
 }
 
-/** The key is a revision, which ends in a `t` for a deletion; the value is an `mvccpb.KeyValue`. */
-function changeOf(
-  item: { readonly key: Buffer; readonly value: Buffer },
-  leases: Map<string, bigint>,
-  keeps: (key: string) => boolean,
-): KeyChange {
+/** The keys that begin with a prefix, which is a string of bytes, at the database's last revision. Refuses if they do not fit into one answer. */
+export async function keysUnder(
+  file: string,
+  prefix: string,
+): Promise<AgentAnswer<"keys">["keys"]> {
+  return Bolt.with(file, async (bolt) => {
+    const bucket = await bolt.bucket("key");
+    /** Where each key's last change is. Its value is read afterwards, because most are overwritten. */
+    const newest = new Map<string, { readonly place: string; readonly bytes: number }>();
+    let bytes = 0;
+    for await (const item of bucket?.from(Buffer.alloc(0)) ?? []) {
+      const { key, value } = keyValueOf(item.value);
+      if (!key.startsWith(prefix)) continue;
+      bytes -= newest.get(key)?.bytes ?? 0;
+      newest.delete(key);
+      if (item.key.length === tombstoneLength) continue;
+      newest.set(key, { place: item.key.toString("latin1"), bytes: key.length + value.length });
+      bytes += key.length + value.length;
+      if (newest.size > 5 * pastKeysLimits.keys) throw tooMany(`more than ${newest.size - 1} keys`);
+    }
+    if (newest.size > pastKeysLimits.keys || bytes > pastKeysLimits.bytes) {
+      throw tooMany(`${newest.size} keys of ${Math.ceil(bytes / 2 ** 20)} MiB`);
+    }
+    const keys: AgentAnswer<"keys">["keys"] = [];
+    for (const [key, { place }] of [...newest].sort(([a], [b]) => (a < b ? -1 : 1))) {
+      const stored = await bucket?.get(Buffer.from(place, "latin1"));
+      const { value, lease } = keyValueOf(stored ?? Buffer.alloc(0));
+      keys.push({
+        key: Buffer.from(key, "latin1").toString("base64"),
+        value: value.toString("base64"),
+        lease: String(BigInt.asIntN(64, lease)),
+      });
+    }
+    return keys;
+  });
+}
+
+function tooMany(what: string): Refusal {
+  const { keys, bytes } = pastKeysLimits;
+  return new Refusal(
+    `the prefix had ${what}, and the limit is ${keys} keys and ${bytes / 2 ** 20} MiB: take longer prefixes, one after another`,
+  );
+}
+
+/** A revision is 17 bytes, and a deletion's ends in a `t`. */
+const tombstoneLength = 18;
+
+/** Reads an `mvccpb.KeyValue`. */
+function keyValueOf(bytes: Buffer): { key: string; value: Buffer; lease: bigint } {
   let key = "";
   let value: Buffer = Buffer.alloc(0);
   let lease = 0n;
-  const reader = new Reader(item.value);
+  const reader = new Reader(bytes);
   for (let tag = reader.next(); tag !== undefined; tag = reader.next()) {
     if (tag.field === 1) key = reader.bytes().toString("latin1");
     else if (tag.field === 5) value = reader.bytes();
     else if (tag.field === 6) lease = reader.uint64();
     else reader.skip(tag.wire);
   }
-  if (item.key.length === 18) {
+  return { key, value, lease };
+}
+
+function changeOf(
+  item: { readonly key: Buffer; readonly value: Buffer },
+  leases: Map<string, bigint>,
+  keeps: (key: string) => boolean,
+): KeyChange {
+  const { key, value, lease } = keyValueOf(item.value);
+  if (item.key.length === tombstoneLength) {
     const before = leases.get(key);
     leases.delete(key);
     return { key, deleted: true, ...(before === undefined ? {} : { lease: before }) };

@@ -8,6 +8,7 @@ import { say } from "../os/log.ts";
 import { paths } from "../os/paths.ts";
 import { Refusal } from "../os/retry.ts";
 import { certificatesEnd } from "./tlsFiles.ts";
+import { noteChange, noteEvent } from "./eventSpool.ts";
 
 /** What the agent is doing, as `status` shows it. */
 export interface AgentState {
@@ -30,6 +31,9 @@ export async function announce(reported: AgentState): Promise<void> {
   }
   last = text;
   say(inWords(state));
+  // A new process of the agent is no news, and neither is another reason for the same wait.
+  const by = `${state.state} ${state.wait ?? ""}`;
+  if (text !== '{"state":"starting"}') await noteChange("state", ["state", inWords(state)], { by });
   await writeDurably(paths.state, `${text}\n`, { mode: 0o644 });
 }
 
@@ -66,6 +70,7 @@ export async function announceHang(
   const before = await readHang();
   if (before?.reason === hang?.reason) return;
   say(hang?.reason ?? "the volume answers again");
+  noteEvent("volume", hang?.reason ?? "the volume answers again");
   if (hang === undefined) return rm(paths.hang);
   const text = JSON.stringify({
     since: uptime() - hang.seconds,

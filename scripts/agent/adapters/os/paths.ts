@@ -59,6 +59,13 @@ export const paths = {
   volume: `${root}/etc/etcd-cluster/volume`,
   /** What the agent is doing or waiting for, for `status`. */
   state: `${root}/run/etcd-cluster/state.json`,
+  /** Events that are not in the bucket yet. Not under /run, so that those before a reboot are not lost. */
+  events: `${root}/var/cache/etcd-cluster/events`,
+  /** The last event on a topic, and until when earlier uploads count against the rate. */
+  lastEvent: (topic: string) => `${root}/run/etcd-cluster/events/${topic}`,
+  eventsPaid: `${root}/run/etcd-cluster/events/paid`,
+  /** Debian's packages create it when they need a reboot. */
+  rebootRequired: `${root}/run/reboot-required`,
   /** Exists while the data volume hangs. */
   hang: `${root}/run/etcd-cluster/hang.json`,
   /** Volumes by their ids, as udev shows them. */

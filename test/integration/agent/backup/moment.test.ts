@@ -70,8 +70,11 @@ interface Library extends Pick<typeof agent, "Bucket"> {
     bucket: Bucket,
     window: object,
     workshop: Workshop,
-    keeps: (key: string) => boolean,
+    keeping?: object,
   ): Promise<{ readonly revisions: readonly Revision[] }>;
+  pastKeys(
+    ...args: [Bucket, Cluster, object, Workshop]
+  ): Promise<{ readonly keys: readonly { key: string; value: string; lease: string }[] }>;
   keyChanges(
     bucket: Bucket,
     cluster: Cluster,
@@ -111,6 +114,7 @@ const library = bundled([
   "scripts/agent/recovery/history",
   "scripts/agent/recovery/keyChanges",
   "scripts/agent/recovery/moment",
+  "scripts/agent/recovery/pastKeys",
 ]) as Library;
 
 /** The same numbers for the same seed. */
@@ -393,6 +397,16 @@ await forEachMinor((version, programs) => {
     });
   }
 
+  it("reads the keys as they were before a revision", async () => {
+    const oldest = (backups[0]?.revision ?? 0) + 1;
+    const full = [...seen].filter(([at, { keys }]) => at >= oldest && Object.keys(keys).length > 1);
+    const [revision, { keys: expected }] = full[pick(full.length)] ?? assert.fail();
+    const request = { prefix: "key-", moment: { beforeRevision: revision + 1 } };
+    const { keys } = await library.pastKeys(bucket, cluster, request, workshop);
+    const found = keys.map(({ key, value, lease }) => [atob(key), `${atob(value)} ${lease}`]);
+    assert.deepEqual(found, Object.entries(expected));
+  });
+
   it("goes back to a time, exact to one object of the log", async (t) => {
     const [first] = backups;
     assert.ok(first !== undefined && overtaken !== undefined);
@@ -428,11 +442,14 @@ await forEachMinor((version, programs) => {
     );
   });
 
-  it("tells what every revision has changed, also what is compacted", async () => {
+  it("tells what every revision has changed, in portions, also what is compacted", async () => {
     const [first] = backups;
     assert.ok(first !== undefined);
     const window = await library.windowUpTo(bucket, cluster, first, Infinity);
-    const { revisions } = await library.readHistory(bucket, window, workshop, () => true);
+    const { revisions } = await library.readHistory(bucket, window, workshop, {
+      values: () => true,
+      portionEntries: 40,
+    });
     const newest = Math.max(...seen.keys());
     assert.equal(revisions.length, newest - first.revision);
     const keys = new Map(Object.entries(seen.get(first.revision)?.keys ?? {}));
@@ -516,9 +533,8 @@ await forEachMinor((version, programs) => {
     end.abort();
     await keeping;
     const alone = { generation: 2, roster: [only] };
-    const none = (): boolean => false;
     const window = await library.windowUpTo(bucket, alone, backup, Infinity);
-    const { revisions } = await library.readHistory(bucket, window, workshop, none);
+    const { revisions } = await library.readHistory(bucket, window, workshop);
     const users = revisions.map(({ user }) => user);
     assert.deepEqual(users, [undefined, "alice", "root"]);
   });

@@ -9,11 +9,11 @@ import { entryTypes, MalformedMessage, numberFields, Reader, type Entry } from "
 export interface EntryRequest {
   readonly user?: string;
   readonly effects: readonly Effect[];
-  /** Whether it removes old revisions. */
-  readonly compacts: boolean;
+  /** The revision before which it removes old ones, if it is a compaction. */
+  readonly compacts?: bigint;
 }
 
-const nothing: EntryRequest = { effects: [], compacts: false };
+const nothing: EntryRequest = { effects: [] };
 
 /** Fields of an `etcdserverpb.InternalRaftRequest` that set the cluster's version, and the target of a downgrade. */
 const versionFields: readonly number[] = [1300, 1302];
@@ -48,6 +48,16 @@ export function withoutRequest({ term, index }: PlacedEntry): PlacedEntry {
   return { type: entryTypes.normal, term, index, data: Buffer.alloc(0), message };
 }
 
+/** An entry in the place of another, that compacts the keys' history up to a revision. */
+export function asCompaction(entry: PlacedEntry, revision: bigint): PlacedEntry {
+  // Both are shorter than 128 bytes, so a length is one byte.
+  const field = (number: number, value: Buffer): Buffer =>
+    Buffer.concat([Buffer.of((number << 3) | 2, value.length), value]);
+  const data = Buffer.concat([numberFields(entry.index), field(7, numberFields(revision))]);
+  const empty = withoutRequest(entry);
+  return { ...empty, data, message: Buffer.concat([empty.message, field(4, data)]) };
+}
+
 /** Reads an `etcdserverpb.InternalRaftRequest`. */
 export function requestOf({ type, data }: Entry): EntryRequest {
   if (type !== entryTypes.normal) return nothing;
@@ -63,7 +73,7 @@ export function requestOf({ type, data }: Entry): EntryRequest {
 function parseRequest(data: Buffer): EntryRequest {
   const effects: Effect[] = [];
   let user = "";
-  let compacts = false;
+  let compacts: bigint | undefined;
   const reader = new Reader(data);
   for (let tag = reader.next(); tag !== undefined; tag = reader.next()) {
     // A request to the old v2 store.
@@ -73,12 +83,14 @@ function parseRequest(data: Buffer): EntryRequest {
     else if (tag.field === 6) effects.push(...transaction(reader.bytes()));
     else if (tag.field === 9) effects.push(revocation(reader.bytes()));
     else if (tag.field === 100) user = text(reader.bytes(), 2);
-    else {
-      compacts ||= tag.field === 7;
-      reader.skip(tag.wire);
-    }
+    else if (tag.field === 7) compacts = firstNumber(reader.bytes());
+    else reader.skip(tag.wire);
   }
-  return { effects, compacts, ...(user === "" ? {} : { user }) };
+  return {
+    effects,
+    ...(compacts === undefined ? {} : { compacts }),
+    ...(user === "" ? {} : { user }),
+  };
 }
 
 function put(bytes: Buffer): Effect {
@@ -120,14 +132,17 @@ function* operation(bytes: Buffer): Generator<Effect> {
   }
 }
 
-function revocation(bytes: Buffer): Effect {
-  let lease = 0n;
+const revocation = (bytes: Buffer): Effect => ({ kind: "revoke", lease: firstNumber(bytes) });
+
+/** A message's first field, which is a number. */
+function firstNumber(bytes: Buffer): bigint {
+  let found = 0n;
   const reader = new Reader(bytes);
   for (let tag = reader.next(); tag !== undefined; tag = reader.next()) {
-    if (tag.field === 1) lease = reader.uint64();
+    if (tag.field === 1) found = reader.uint64();
     else reader.skip(tag.wire);
   }
-  return { kind: "revoke", lease };
+  return found;
 }
 
 /** One field of bytes. */

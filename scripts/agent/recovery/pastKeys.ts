@@ -1,0 +1,31 @@
+/** Reads the keys under a prefix as they were at a moment. */
+
+import { rm } from "node:fs/promises";
+
+import type { AgentAnswer } from "../../../components/contract/agentApi.ts";
+import type { Bucket } from "../adapters/aws/s3.ts";
+import { keysUnder } from "../adapters/datadir/revisions.ts";
+import { recoverFromArchive, type Workshop } from "./fromArchive.ts";
+import type { Cluster } from "./history.ts";
+import { atMoment, type MomentRequest } from "./moment.ts";
+
+/** Replays the log up to the moment, in whichever generation that is. Changes nothing. */
+export async function pastKeys(
+  bucket: Bucket,
+  cluster: Cluster,
+  { prefix, moment }: { readonly prefix: string; readonly moment: MomentRequest },
+  workshop: Workshop,
+): Promise<AgentAnswer<"keys">> {
+  return atMoment(bucket, cluster, moment, workshop, async (backup, upTo) => {
+    const { recovered } = await recoverFromArchive(bucket, backup, backup.rank, workshop, { upTo });
+    if (recovered === undefined) {
+      throw new Error(`a part of the log after ${backup.key} is damaged: choose an earlier moment`);
+    }
+    try {
+      const keys = await keysUnder(recovered.file, Buffer.from(prefix).toString("latin1"));
+      return { generation: backup.rank.generation, revision: Number(recovered.revision), keys };
+    } finally {
+      await rm(recovered.file);
+    }
+  });
+}

@@ -1,0 +1,93 @@
+/** The command `reboot`: boots what an update has installed, in the member's turn. */
+
+import { stat } from "node:fs/promises";
+
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { mustReadRecord } from "../adapters/aws/recordStore.ts";
+import { throughEndpoint } from "../adapters/etcd/client.ts";
+import { approvedState, thisMachine, type Machine } from "../adapters/machine/desiredState.ts";
+import { noteEvent } from "../adapters/machine/eventSpool.ts";
+import { withLock } from "../adapters/os/lock.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { must } from "../adapters/os/process.ts";
+import type { ClusterRecord } from "../cluster/record.ts";
+import { rebootWaitsFor } from "../decisions/reboot.ts";
+import { turn } from "../decisions/rollingUpdate.ts";
+import { leaveBalancer, rejoinBalancer } from "./balancer.ts";
+import { changeOf } from "./converge.ts";
+import { claimTurn, exclusively, type Waits } from "./exclusive.ts";
+import { handOver } from "./moveLeader.ts";
+import { turnFacts } from "./observe.ts";
+import { leaving } from "./replaceMachine.ts";
+
+/** The machine reboots, or what that waits for. */
+export type Rebooting = { readonly kind: "leaves" } | Waits;
+
+/** The key by which a member says that it needs a reboot, and its lease in seconds: longer than two looks. */
+const wish = { keyOf: (member: string): string => `etcd-cluster/reboot/${member}`, seconds: 150 };
+
+/** One attempt. */
+export async function reboot(): Promise<Rebooting> {
+  const machine = await thisMachine();
+  const { mtimeMs } = await stat(paths.rebootRequired);
+  return withLock(async () => {
+    const { config } = await approvedState(machine);
+    const { record } = await mustReadRecord(machine.bucket);
+    const needs =
+      (await leaving()) ??
+      (await beforeItsTurn(config, record, (Date.now() - mtimeMs) / 1000)) ??
+      (await whyNotNow(config, record));
+    if (needs !== undefined) return { kind: "wait", needs };
+    return exclusively(config, async () => inItsTurn(machine, config, record));
+  });
+}
+
+async function beforeItsTurn(
+  { address, member, rebootForUpdates }: MemberConfig,
+  { roster }: ClusterRecord,
+  seconds: number,
+): Promise<string | undefined> {
+  const isAllowed = rebootForUpdates === true;
+  return throughEndpoint(address, 3000, async (etcd) => {
+    const { id, leader } = await etcd.status();
+    const isLeader = id === leader;
+    if (isAllowed && !isLeader) await etcd.claim(wish.keyOf(member), member, wish.seconds);
+    const others: string[] = [];
+    for (const { name } of roster) {
+      if (name !== member && (await etcd.read(wish.keyOf(name))) === name) others.push(name);
+    }
+    return rebootWaitsFor({ isAllowed, isLeader, seconds, others });
+  });
+}
+
+/** The same rules as for a restart of etcd: all other members are healthy. */
+async function whyNotNow(config: MemberConfig, record: ClusterRecord): Promise<string | undefined> {
+  const change = { ...changeOf(config, config, undefined), restart: true };
+  const decision = turn(await turnFacts(config, record, change, true));
+  if (decision.kind === "apply") return undefined;
+  return decision.kind === "wait" ? decision.needs : decision.reason;
+}
+
+async function inItsTurn(
+  { member }: Machine,
+  config: MemberConfig,
+  record: ClusterRecord,
+): Promise<Rebooting> {
+  let isRebooting = false;
+  try {
+    await leaveBalancer(record);
+    await claimTurn(config);
+    const needs = await whyNotNow(config, record);
+    if (needs !== undefined) return { kind: "wait", needs };
+    await handOver(config, record);
+    await throughEndpoint(config.address, 3000, (etcd) =>
+      etcd.giveBack(wish.keyOf(member), member),
+    );
+    noteEvent("machine", "reboots, because an update asks for that");
+    await must("systemctl", ["reboot"]);
+    isRebooting = true;
+    return { kind: "leaves" };
+  } finally {
+    if (!isRebooting) await rejoinBalancer();
+  }
+}

@@ -1,0 +1,92 @@
+/** Reads the events in the bucket, and adds those of operators' commands. */
+
+import { randomBytes } from "node:crypto";
+import { hostname, userInfo } from "node:os";
+import { paginateListObjectsV2, PutObjectCommand, S3Client } from "@aws-sdk/client-s3";
+import { GetCallerIdentityCommand, STSClient } from "@aws-sdk/client-sts";
+import {
+  eventLimits,
+  eventsKey,
+  eventsPosition,
+  eventsSchema,
+  operatorWriter,
+  type ClusterEvent,
+} from "../../../components/contract/events.ts";
+import { memberNames, storage } from "../../../components/contract/storage.ts";
+import { documentIn } from "./backups.ts";
+
+/** An event, and the member that has told it, or `operator`. */
+export interface WrittenEvent extends ClusterEvent {
+  readonly by: string;
+}
+
+/** The events of a period, oldest first, and what is missing. */
+export interface EventLog {
+  readonly events: readonly WrittenEvent[];
+  readonly problems: readonly string[];
+}
+
+/** Objects of one writer that are read, the newest, and that are listed; and downloads at a time. */
+const most = { read: 2000, listed: 100_000, atOnce: 16 } as const;
+
+async function keysSince(
+  client: S3Client,
+  Bucket: string,
+  by: string,
+  since: number,
+): Promise<string[]> {
+  const range = { Bucket, Prefix: storage.events(by), StartAfter: eventsPosition(by, since) };
+  const keys: string[] = [];
+  for await (const { Contents = [] } of paginateListObjectsV2({ client }, range)) {
+    keys.push(...Contents.flatMap(({ Key }) => Key ?? []));
+    if (keys.length > most.listed) break;
+  }
+  return keys;
+}
+
+/** Also those of members that were removed. A compromised member may write anything under its own name. */
+export async function eventsSince(
+  client: S3Client,
+  bucket: string,
+  since: number,
+): Promise<EventLog> {
+  const events: WrittenEvent[] = [];
+  const problems: string[] = [];
+  const readAll = async (by: string): Promise<void> => {
+    const listed = await keysSince(client, bucket, by, since);
+    if (listed.length > most.read) {
+      problems.push(
+        `${by} has more than ${most.read} objects of events, and only so many were read: choose a shorter --since`,
+      );
+    }
+    const keys = listed.slice(-most.read);
+    for (let at = 0; at < keys.length; at += most.atOnce) {
+      const some = keys.slice(at, at + most.atOnce);
+      const objects = await Promise.all(
+        some.map(async (key) =>
+          documentIn(client, bucket, key, eventsSchema).catch(() => undefined),
+        ),
+      );
+      for (const [place, found] of objects.entries()) {
+        if (found === undefined) problems.push(`${some[place] ?? ""} cannot be read`);
+        events.push(
+          ...(found ?? []).filter((each) => each.at >= since).map((each) => ({ ...each, by })),
+        );
+      }
+    }
+  };
+  await Promise.all([...memberNames, operatorWriter].map(readAll));
+  return { events: events.sort((a, b) => a.at - b.at || a.by.localeCompare(b.by)), problems };
+}
+
+/** Notes who runs a command. Gives up after a few seconds. */
+export async function noteCommand(Bucket: string, command: string): Promise<void> {
+  const at = Date.now();
+  const options = { abortSignal: AbortSignal.timeout(5000) };
+  const { Arn } = await new STSClient({}).send(new GetCallerIdentityCommand({}), options);
+  const who = `${Arn?.split(":").at(-1) ?? "?"} (${userInfo().username} on ${hostname()})`;
+  const text = `${command}, by ${who}`.slice(0, eventLimits.text);
+  const Key = eventsKey(operatorWriter, at, randomBytes(4).toString("hex"));
+  const Body = JSON.stringify([{ at, kind: "command", text } satisfies ClusterEvent]);
+  await new S3Client({}).send(new PutObjectCommand({ Bucket, Key, Body }), options);
+}

@@ -1,0 +1,79 @@
+/** Decides what a revert writes. Pure. */
+
+/** A key's content. Keys and values are strings of bytes (latin1); the lease `0` is none. */
+export interface Content {
+  readonly value: string;
+  readonly lease: string;
+}
+
+/** A key as it is now. */
+export interface Present extends Content {
+  readonly modRevision: string;
+}
+
+/** One write. It is made only if the key's last change is still `seen`; `0` for a key that does not exist. */
+export interface Write {
+  readonly kind: "create" | "change" | "delete";
+  readonly key: string;
+  readonly seen: string;
+  /** Absent for a deletion. */
+  readonly content?: Content;
+}
+
+/** A key that is left as it is, and why. */
+export interface LeftAlone {
+  readonly key: string;
+  readonly reason: "changedMeanwhile" | "leaseEnded";
+}
+
+/** What a revert will do. */
+export interface RevertPlan {
+  readonly writes: readonly Write[];
+  readonly leftAlone: readonly LeftAlone[];
+}
+
+/** Whether two keys are equal for a client. */
+export function isSame(a: Content | undefined, b: Content | undefined): boolean {
+  return a?.value === b?.value && a?.lease === b?.lease;
+}
+
+/** The writes that make the present keys equal to the past ones. A key whose lease has ended would have gone by itself. */
+export function planRevert(
+  past: ReadonlyMap<string, Content>,
+  present: ReadonlyMap<string, Present>,
+  endedLeases: ReadonlySet<string>,
+): RevertPlan {
+  const writes: Write[] = [];
+  const leftAlone: LeftAlone[] = [];
+  for (const key of [...new Set([...past.keys(), ...present.keys()])].sort()) {
+    const [content, now] = [past.get(key), present.get(key)];
+    if (isSame(content, now)) continue;
+    const seen = now?.modRevision ?? "0";
+    if (content === undefined) writes.push({ kind: "delete", key, seen });
+    else if (endedLeases.has(content.lease)) leftAlone.push({ key, reason: "leaseEnded" });
+    else writes.push({ kind: now === undefined ? "create" : "change", key, seen, content });
+  }
+  return { writes, leftAlone };
+}
+
+/** Within etcd's lowest limits for one transaction: 128 operations, and 1 MiB. */
+const most = { writes: 100, bytes: 512 * 1024 } as const;
+
+/** The writes, grouped into transactions. */
+export function batchesOf(writes: readonly Write[]): Write[][] {
+  const batches: Write[][] = [];
+  let bytes = 0;
+  for (const write of writes) {
+    // The key is compared, written, and read if it has changed.
+    const size = 3 * write.key.length + (write.content?.value.length ?? 0);
+    const last = batches.at(-1);
+    bytes += size;
+    if (last !== undefined && last.length < most.writes && bytes <= most.bytes) {
+      last.push(write);
+    } else {
+      batches.push([write]);
+      bytes = size;
+    }
+  }
+  return batches;
+}

@@ -1,0 +1,72 @@
+/** A process that answers one question about the log, as the agent does, and reports its time and memory. */
+
+import { readdirSync, readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { clientOf } from "../../../support/agent/fakeS3.ts";
+
+/** What it is asked. */
+export interface Question {
+  /** The agent's bundled code. */
+  readonly library: string;
+  readonly name: "keyChanges" | "pastKeys";
+  readonly request: object;
+  readonly endpoint: string;
+  readonly folder: string;
+  readonly etcdFolder: string;
+}
+
+/** Its answer. Memory is in MiB; etcd's is without the pages of its files. */
+export interface Reading {
+  readonly answer: unknown;
+  readonly seconds: number;
+  readonly agentMiB: number;
+  readonly etcdMiB: number;
+}
+
+type Library = Record<Question["name"], (...args: object[]) => Promise<unknown>> & {
+  readonly Bucket: new (clients: object, name: string) => object;
+};
+
+function childrenMiB(): number {
+  try {
+    const children = readdirSync("/proc/self/task").flatMap((task) =>
+      readFileSync(`/proc/self/task/${task}/children`, "utf8").split(" ").filter(Boolean),
+    );
+    const sizes = children.map(
+      (pid) => /^RssAnon:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1],
+    );
+    return Math.max(0, ...sizes.map((size) => Number(size ?? 0) / 1024));
+  } catch {
+    // It has just ended.
+    return 0;
+  }
+}
+
+async function read({
+  library,
+  name,
+  request,
+  endpoint,
+  folder,
+  etcdFolder,
+}: Question): Promise<Reading> {
+  const agent = createRequire(import.meta.url)(library) as Library;
+  const client = clientOf(endpoint);
+  const bucket = new agent.Bucket({ s3: () => Promise.resolve(client) }, "bucket");
+  let etcdMiB = 0;
+  setInterval(() => (etcdMiB = Math.max(etcdMiB, childrenMiB())), 200);
+  const began = performance.now();
+  const cluster = { generation: 1, roster: [{ name: "m1" }] };
+  const answer = await agent[name](bucket, cluster, request, {
+    folder,
+    etcdFolder,
+    log: () => undefined,
+  });
+  const seconds = (performance.now() - began) / 1000;
+  return { answer, seconds, agentMiB: process.resourceUsage().maxRSS / 1024, etcdMiB };
+}
+
+process.once("disconnect", () => process.exit());
+process.once("message", (question: Question) => {
+  void read(question).then((reading) => process.send?.(reading));
+});

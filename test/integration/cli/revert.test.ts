@@ -1,0 +1,223 @@
+/** Tests `revert` with a real etcd against a simple model of keys: random puts, deletions, transactions, leases and compactions. */
+
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { Etcd3 } from "etcd3";
+import fc from "fast-check";
+import { defaultEtcd, ensureEtcd, etcdPrograms } from "../../../lab/toolchain/artifacts.ts";
+import { describePlan } from "../../../scripts/cli/commands/revert.ts";
+import { Etcd } from "../../../scripts/cli/migration/etcd.ts";
+import { applyWrites, compareWithLive } from "../../../scripts/cli/revert/live.ts";
+import { batchesOf, type Write } from "../../../scripts/cli/revert/plan.ts";
+import { bundled } from "../../support/agent/agentLibrary.ts";
+import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
+
+type Keys = Parameters<typeof compareWithLive>[2];
+const agent = bundled(["scripts/agent/adapters/datadir/revisions"]) as {
+  keysUnder(file: string, prefix: string): Promise<Keys>;
+};
+
+const folder = mkdtempSync(join(tmpdir(), "etcd-revert-"));
+let processes: EtcdProcesses;
+let member: Member;
+let client: Etcd3;
+let etcd: Etcd;
+
+before(async () => {
+  const programs = etcdPrograms(await ensureEtcd(defaultEtcd, () => undefined), defaultEtcd);
+  processes = new EtcdProcesses(folder, programs, "127.78.21.1");
+  member = (await processes.form(["m1"], ["--unsafe-no-fsync"]))[0] ?? assert.fail();
+  client = new Etcd3({ hosts: member.clientUrl });
+  etcd = new Etcd({ endpoints: [member.clientUrl] }, new AbortController().signal);
+});
+
+after(async () => {
+  etcd.close();
+  client.close();
+  await processes.end();
+  rmSync(folder, { recursive: true });
+});
+
+const bytes = (text: string): Buffer => Buffer.from(text, "latin1");
+const all = { key: Buffer.of(0), range_end: Buffer.of(0) };
+
+/** Each key's value and lease. */
+type Model = Map<string, readonly [string, string]>;
+
+async function stored(): Promise<Model> {
+  const { kvs } = await client.kv.range(all);
+  return new Map(
+    kvs.map(({ key, value, lease }) => [key.toString("latin1"), [value.toString("latin1"), lease]]),
+  );
+}
+
+/** The keys under /app/ as the agent reads them from a database. */
+async function snapshot(): Promise<Keys> {
+  const file = join(folder, "past.db");
+  await processes.etcdctl(member, "snapshot", "save", file);
+  return agent.keysUnder(file, "/app/");
+}
+
+const key = fc.constantFrom(
+  "/app",
+  "/app/",
+  "/app/a",
+  "/app/b",
+  "/app/\xff\x00",
+  "/app0",
+  "/other",
+);
+const value = fc.constantFrom("", "1", "2", "\xfe\n");
+const slot = fc.nat(2);
+const operation = fc.oneof(
+  {
+    weight: 5,
+    arbitrary: fc.record({
+      put: fc.uniqueArray(key, { minLength: 1, maxLength: 3 }),
+      value,
+      lease: fc.option(slot, { freq: 2 }),
+    }),
+  },
+  { weight: 2, arbitrary: fc.record({ remove: key }) },
+  { weight: 1, arbitrary: fc.record({ revoke: slot }) },
+  { weight: 1, arbitrary: fc.record({ compact: fc.constant(true) }) },
+);
+const operations = fc.array(operation, { maxLength: 8 });
+type Operation = typeof operation extends fc.Arbitrary<infer T> ? T : never;
+
+/** An etcd's clients, and the model of what they have done. */
+class Clients {
+  readonly keys: Model = new Map();
+  readonly touched = new Set<string>();
+  readonly ended = new Set<string>();
+  readonly #leases = new Map<number, string>();
+
+  async act(steps: readonly Operation[]): Promise<void> {
+    for (const step of steps) await this.#one(step);
+  }
+
+  async #one(step: Operation): Promise<void> {
+    if ("put" in step) {
+      const lease = step.lease === null ? "0" : await this.#lease(step.lease);
+      const success = step.put.map((name) => ({
+        request_put: { key: bytes(name), value: bytes(step.value), lease },
+      }));
+      await client.kv.txn({ success });
+      for (const name of step.put) {
+        this.keys.set(name, [step.value, lease]);
+        this.touched.add(name);
+      }
+    } else if ("remove" in step) {
+      await client.kv.deleteRange({ key: bytes(step.remove) });
+      if (this.keys.delete(step.remove)) this.touched.add(step.remove);
+    } else if ("revoke" in step) {
+      const ID = await this.#lease(step.revoke);
+      await client.leaseClient.leaseRevoke({ ID });
+      this.#leases.delete(step.revoke);
+      this.ended.add(ID);
+      for (const [name, [, lease]] of this.keys) {
+        if (lease === ID && this.keys.delete(name)) this.touched.add(name);
+      }
+    } else {
+      const revision = String(await etcd.revision());
+      await client.kv.compact({ revision, physical: true }).catch(() => undefined);
+    }
+  }
+
+  async #lease(place: number): Promise<string> {
+    const id = this.#leases.get(place) ?? (await client.leaseClient.leaseGrant({ TTL: 3600 })).ID;
+    this.#leases.set(place, id);
+    return id;
+  }
+}
+
+test("the prefix is as it was, except for ended leases and what clients change meanwhile", async () => {
+  const seen = { writes: 0, changedMeanwhile: 0, leaseEnded: 0 };
+  const property = fc.asyncProperty(
+    operations,
+    operations,
+    operations,
+    async (first, second, meanwhile) => {
+      await client.kv.deleteRange(all);
+      const clients = new Clients();
+      await clients.act(first);
+      const [past, keys] = [new Map(clients.keys), await snapshot()];
+      await clients.act(second);
+      const planned = new Map(clients.keys);
+      const plan = await compareWithLive(etcd, "/app/", keys);
+      clients.touched.clear();
+      await clients.act(meanwhile.slice(0, 3));
+      const late = await applyWrites(etcd, plan.writes, () => undefined);
+
+      const expected = new Map(clients.keys);
+      for (const name of new Set([...past.keys(), ...planned.keys()])) {
+        const was = past.get(name);
+        // A key that was created and deleted again leaves no trace.
+        const isChanged =
+          clients.touched.has(name) && (planned.has(name) || clients.keys.has(name));
+        if (!name.startsWith("/app/") || isChanged || clients.ended.has(was?.[1] ?? "")) continue;
+        if (was === undefined) expected.delete(name);
+        else expected.set(name, was);
+      }
+      const found = await stored();
+      assert.deepEqual(found, expected);
+      const reported = [...plan.leftAlone, ...late];
+      for (const { key: name } of plan.writes) {
+        const isBack = JSON.stringify(found.get(name)) === JSON.stringify(past.get(name));
+        assert.equal(
+          reported.some((each) => each.key === name),
+          !isBack,
+          name,
+        );
+      }
+      // As after an answer that was lost.
+      assert.deepEqual(await applyWrites(etcd, plan.writes, () => undefined), late);
+      assert.deepEqual(await stored(), expected);
+      seen.writes += plan.writes.length;
+      for (const { reason } of reported) seen[reason] += 1;
+    },
+  );
+  await fc.assert(property, { seed: Number(process.env["SEED"] ?? 37), numRuns: 120 });
+  assert.ok(Math.min(...Object.values(seen)) > 3, JSON.stringify(seen));
+});
+
+test("the agents' own keys are never reverted, and a key outside of the prefix is refused", async () => {
+  await client.put("etcd-cluster/turn").value("m1");
+  assert.deepEqual((await compareWithLive(etcd, "etcd", [])).writes, []);
+  const outside = { key: Buffer.from("/b").toString("base64"), value: "", lease: "0" };
+  await assert.rejects(compareWithLive(etcd, "/a", [outside]), /outside of the prefix/);
+});
+
+const writeOf = (name: string, size = 1): Write => ({
+  kind: "create",
+  key: name,
+  seen: "0",
+  content: { value: "v".repeat(size), lease: "0" },
+});
+
+test("transactions stay within etcd's limits", () => {
+  const many = Array.from({ length: 250 }, (_, at) => writeOf(`k${at}`));
+  const large = [writeOf("a", 400_000), writeOf("b", 1_400_000), writeOf("c"), writeOf("d")];
+  const sizes = [many, large].map((writes) => batchesOf(writes).map(({ length }) => length));
+  assert.deepEqual(sizes, [
+    [100, 100, 50],
+    [1, 1, 2],
+  ]);
+});
+
+test("the plan counts all keys, and shows them safely", () => {
+  const writes = Array.from({ length: 22 }, (_, at) => writeOf(`k${at}`));
+  const lines = describePlan({ writes, leftAlone: [{ key: "a\n\x1b", reason: "leaseEnded" }] });
+  assert.deepEqual(
+    [lines[0], ...lines.slice(21)],
+    [
+      "create: 22",
+      "  … and 2 more; --json lists all",
+      "left alone, because their leases have ended: 1",
+      String.raw`  a\n\u{1b}`,
+    ],
+  );
+});
