@@ -200,6 +200,6 @@ groups:
           severity: warning
           cluster: "etcd"
         annotations:
-          summary: "A certificate expires soon. Once it has expired, members and clients cannot connect."
-          description: "`pulumi up` renews every certificate that expires within `certificateRenewalDays`, without restarting etcd. If it is a certificate authority's, follow docs/operations.md#rotate-a-certificate-authority."
+          summary: "A member's or a client's certificate expires soon. Once it has expired, its owner cannot connect."
+          description: "`etcd-cluster status` names it. `pulumi up` renews every certificate that expires within `certificateRenewalDays`, without restarting etcd; then give the clients their new ones. If it is a certificate authority's, follow docs/operations.md#rotate-a-certificate-authority."
           runbook: "docs/operations.md#certificate-ending"

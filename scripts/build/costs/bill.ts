@@ -37,8 +37,8 @@ export interface Line {
 /** Calls per minute of a healthy member, counted in the lab's call log, except those to KMS, which AWS makes for S3. */
 const callsPerMinute = { s3Writes: 4, s3Reads: 12, metrics: 1, kms: 1 } as const;
 
-/** What a member sends and receives through NAT in a month, and what the machines' files take in the bucket. Not measured. */
-const assumed = { natGB: 1, artifactsGB: 0.1, dnsQueries: 1_000_000 } as const;
+/** What a member sends and receives through NAT in a month, what the machines' files take in the bucket, and how many events a month has. Not measured. */
+const assumed = { natGB: 1, artifactsGB: 0.1, dnsQueries: 1_000_000, events: 1000 } as const;
 
 const minutesPerMonth = hoursPerMonth * 60;
 /** Included in the price of gp3. */
@@ -141,6 +141,8 @@ function storage(counted: Counted, usage: Usage, agents: AgentWork): Line[] {
     ),
     line("artifacts in the bucket", prices.s3Storage, [assumed.artifactsGB, "GB"]),
     line("S3 puts and lists", prices.s3Write, members, minutes, [callsPerMinute.s3Writes, ""]),
+    line("lists of clients' certificates", prices.s3Write, members, minutes, [0.1, ""]),
+    line("puts of events", prices.s3Write, [assumed.events, ""]),
     line(
       "etcd's log in the bucket",
       prices.s3Storage,

@@ -48,6 +48,7 @@ after(async () => {
 
 const wanted = [
   "Try it in the lab",
+  "What happened",
   "Changing a running cluster",
   "Upgrade",
   "Downgrade",
@@ -58,6 +59,7 @@ const wanted = [
   "Evict a compromised member",
   "Grow",
   "Shrink",
+  "Revert a prefix",
   "Restore to a point",
   "Go back to a moment",
   "Destroy a cluster, and bring its data back",
