@@ -81,7 +81,8 @@ async function main(): Promise<number> {
     if (answer instanceof ExitCode) {
       return answer.code;
     }
-    process.stdout.write(`${JSON.stringify(answer)}\n`);
+    // The process ends at once, which would cut off a long answer.
+    await new Promise((resolve) => process.stdout.write(`${JSON.stringify(answer)}\n`, resolve));
     return 0;
   } catch (error) {
     say(reasonOf(error));

@@ -111,6 +111,7 @@ export const outputs: Outputs = {
   "tls:index/selfSignedCert:SelfSignedCert": (name) => ({ certPem: fakePem("CERTIFICATE", name) }),
   "tls:index/locallySignedCert:LocallySignedCert": (name) => ({
     certPem: fakePem("CERTIFICATE", name),
+    validityEndTime: "2030-01-02T03:04:05Z",
   }),
   "pulumi:index:Stash": (_, inputs) => ({ output: inputs["input"] }),
   "command:local:Command": () => ({ stdout: "", stderr: "" }),

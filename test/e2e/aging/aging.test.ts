@@ -8,6 +8,7 @@ import { after, before, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { S3 } from "@aws-sdk/client-s3";
 import { destroyVolumes } from "../../../lab/cli/fault/actions.ts";
+import { adminCredentials, frontEndpoint } from "../../../lab/paths.ts";
 import { Cluster, defaultsStack } from "../faults/harness/cluster.ts";
 import { untilAged } from "../faults/harness/volumes.ts";
 import { assertWhole } from "../faults/harness/whole.ts";
@@ -124,7 +125,12 @@ test("the status and the bucket know when the operators' certificate expires", a
     /^next certificate to expire: operator, .* \(in 364 days\)$/m,
   );
   const { bucket } = JSON.parse(await command("backup", "list", "--json")) as { bucket: string };
-  const { Contents = [] } = await new S3({}).listObjectsV2({
+  const { Contents = [] } = await new S3({
+    region: cluster.region,
+    endpoint: frontEndpoint,
+    credentials: adminCredentials,
+    forcePathStyle: true,
+  }).listObjectsV2({
     Bucket: bucket,
     Prefix: "certificates/",
   });
