@@ -81,7 +81,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "A member's data volume has not answered for 30 s."
-          description: "`etcd-cluster status` names the member. While the others have a quorum it heals by itself: after two minutes it gets another machine, and if the volume hangs there too, another volume (docs/operations.md#after-a-volume-was-lost). If a majority hangs, their data may still come back, so nothing is given up: look at `aws ec2 describe-volume-status`, and either wait or run `etcd-cluster replace-volume`."
+          description: "`etcd-cluster status` names the member. While the others have a quorum it heals by itself: after two minutes it gets another machine, and if the volume hangs there too, another volume (docs/operations.md#after-a-volume-was-lost). If a majority hangs, they get other machines too, but no volume is given up, because their data may still come back: look at `aws ec2 describe-volume-status`, and either wait or run `etcd-cluster replace-volume`."
           runbook: "docs/operations.md#volume-hangs"
       - alert: EtcdWaiting
         expr: "max(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"}) > 0 or absent(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"})"

@@ -30,12 +30,17 @@ export async function history(request: HistoryRequest): Promise<HistoryAnswer> {
   const { config } = await approvedState(await thisMachine());
   // As long as the alarm journal-old allows.
   const dueAt = Date.now() - 1000 * ((config.backup.journalSeconds ?? 0) + 60);
-  const live = await throughEndpoint(config.address, 2000, (etcd) => etcd.status()).then(
-    ({ revision }) => ({ revision: Number(revision), dueAt }),
-    () => undefined,
-  );
+  const revision = await liveRevision(config);
+  const live = revision === undefined ? undefined : { revision, dueAt };
   return withArchive((bucket, cluster, workshop) =>
     keyChanges(bucket, cluster, { ...request, live }, workshop),
+  );
+}
+
+async function liveRevision({ address }: MemberConfig): Promise<number | undefined> {
+  return throughEndpoint(address, 2000, (etcd) => etcd.status()).then(
+    ({ revision }) => Number(revision),
+    () => undefined,
   );
 }
 
@@ -63,8 +68,9 @@ export async function moment(request: MomentRequest): Promise<MomentAnswer> {
 
 /** Reads the keys under a prefix as they were at a moment. */
 export async function keys(prefix: string, request: MomentRequest): Promise<AgentAnswer<"keys">> {
+  const live = await liveRevision((await approvedState(await thisMachine())).config);
   return withArchive((bucket, record, workshop) =>
-    pastKeys(bucket, record, { prefix, moment: request }, workshop),
+    pastKeys(bucket, record, { prefix, moment: request, live }, workshop),
   );
 }
 

@@ -22,7 +22,7 @@ export function eventOf(action: Action, volumeId: string): Told | undefined {
     case "rejoin":
       return ["volume", "has no data, and joins again as a learner"];
     case "setAside":
-      return ["volume", `set its data aside: ${action.because}`];
+      return ["volume", `set its data of generation ${action.generation} aside`];
     case "report":
       return ["rollCall", `reported to the other members: ${action.holds}`];
     case "callRoll":
@@ -30,7 +30,7 @@ export function eventOf(action: Action, volumeId: string): Told | undefined {
     case "attest":
       return ["rollCall", `stopped etcd and attested its data, in epoch ${action.record.epoch}`];
     case "closeRoll":
-      return ["rollCall", `closed the roll call: ${action.because}`];
+      return ["rollCall", `closed the roll call of epoch ${action.record.epoch}`];
     case "propose":
       return [
         "restore",

@@ -55,7 +55,7 @@ async function probeOnce(machine: Machine): Promise<void> {
     await announceHang({ seconds, reason: hangInWords(volumeId, action) }).catch(() => undefined);
     if (seconds < hangSeconds.serious) continue;
     try {
-      action = await react(machine, volumeId, seconds);
+      action = await react(machine, volumeId, seconds, answered);
     } catch (error) {
       say(`volume ${volumeId} hangs, and nothing can be done now: ${reasonOf(error)}`);
     }
@@ -64,7 +64,12 @@ async function probeOnce(machine: Machine): Promise<void> {
   await announceHang(undefined);
 }
 
-async function react(machine: Machine, volumeId: string, seconds: number): Promise<HangAction> {
+async function react(
+  machine: Machine,
+  volumeId: string,
+  seconds: number,
+  answered: Promise<boolean>,
+): Promise<HangAction> {
   const { clients, cluster, member } = machine;
   publishHang(clients, cluster).catch((error: unknown) => {
     say(`cannot raise the alarm: ${reasonOf(error)}`);
@@ -77,6 +82,8 @@ async function react(machine: Machine, volumeId: string, seconds: number): Promi
   const serving = hungBefore ? (await confirmedByOthers(others, await agentTls())).length : 0;
   const action = hangAction({ seconds, hungBefore, serving, rosterSize: roster.length });
   if (action === "wait" || action === "waitForOperator") return action;
+  // Gathering the facts may have taken long.
+  if (await Promise.race([answered, sleep(0, false)])) return "wait";
   say(hangInWords(volumeId, action));
   noteEvent("volume", hangInWords(volumeId, action));
   await step("hang:tag", async () =>

@@ -5,15 +5,25 @@ import { rm } from "node:fs/promises";
 import type { AgentAnswer } from "../../../components/contract/agentApi.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { keysUnder } from "../adapters/datadir/revisions.ts";
+import { Refusal } from "../adapters/os/retry.ts";
+import { unbrokenLog } from "../cluster/logArchive.ts";
 import { recoverFromArchive, type Workshop } from "./fromArchive.ts";
 import type { Cluster } from "./history.ts";
 import { atMoment, type MomentRequest } from "./moment.ts";
+
+/** Which keys, and when. */
+export interface PastRequest {
+  readonly prefix: string;
+  readonly moment: MomentRequest;
+  /** The running cluster's revision, if it answers. */
+  readonly live?: number | undefined;
+}
 
 /** Replays the log up to the moment, in whichever generation that is. Changes nothing. */
 export async function pastKeys(
   bucket: Bucket,
   cluster: Cluster,
-  { prefix, moment }: { readonly prefix: string; readonly moment: MomentRequest },
+  { prefix, moment, live = 0 }: PastRequest,
   workshop: Workshop,
 ): Promise<AgentAnswer<"keys">> {
   return atMoment(bucket, cluster, moment, workshop, async (backup, upTo) => {
@@ -22,6 +32,13 @@ export async function pastKeys(
       throw new Error(`a part of the log after ${backup.key} is damaged: choose an earlier moment`);
     }
     try {
+      const isAtEnd = upTo === unbrokenLog(backup.rank, backup.journal).end.index;
+      const isBehind = backup.rank.generation === cluster.generation && recovered.revision < live;
+      if ("at" in moment && isAtEnd && isBehind) {
+        throw new Refusal(
+          `the log in the bucket ends with revision ${recovered.revision}, and the cluster is at ${live}, so writes from before that time may be missing: try again when the upload has caught up (see the alarm journal-old), or choose an earlier time`,
+        );
+      }
       const keys = await keysUnder(recovered.file, Buffer.from(prefix).toString("latin1"));
       return { generation: backup.rank.generation, revision: Number(recovered.revision), keys };
     } finally {

@@ -132,7 +132,7 @@ export function count(resources: readonly Registered[]) {
     ),
     dashboards: take("aws:cloudwatch/dashboard:Dashboard", shapes.any).length,
     copies: take("aws:s3/bucketReplicationConfig:BucketReplicationConfig", shapes.any).length,
-    keepDays: Math.max(0, ...rules.map(({ expiration }) => expiration?.days ?? 0)),
+    keepDays: rules.find(({ id }) => id === "marked-backups")?.expiration?.days ?? 0,
     markedDays: versionDays("marked-backups"),
     thinnedDays: versionDays("thinned-backups"),
   };

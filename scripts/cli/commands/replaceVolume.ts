@@ -6,18 +6,20 @@ import { clusterOf, fenceAll, release } from "../aws/fencing.ts";
 import { SshSession } from "../remote/sshSession.ts";
 import { askToVerify } from "../remote/verification.ts";
 import { membersNamed, readStack } from "../stack/outputs.ts";
+import { commandLine } from "../stack/pulumi.ts";
 import { askAgent, type MemberRow } from "../status/members.ts";
 import type { Confirmation } from "../terminal/confirmation.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { exitCodes, print, tell } from "../terminal/output.ts";
 
-/** What giving up the volumes of some members means for the data. */
-export function riskOf(
-  rows: readonly Pick<MemberRow, "name" | "health">[],
-  names: readonly string[],
-): string {
+function keepsQuorum(rows: readonly MemberRow[], names: readonly string[]): boolean {
   const healthy = rows.filter(({ name, health }) => health === "healthy" && !names.includes(name));
-  return healthy.length * 2 > rows.length
+  return healthy.length * 2 > rows.length;
+}
+
+/** What giving up the volumes of some members means for the data. */
+function riskOf(rows: readonly MemberRow[], names: readonly string[]): string {
+  return keepsQuorum(rows, names)
     ? "the other members have a quorum and all data, so nothing is lost"
     : "the other members have NO QUORUM: the cluster continues from the newest copy that is left, on a volume or in the bucket. Writes that only these volumes hold are LOST";
 }
@@ -49,6 +51,12 @@ export async function replaceVolumes(
   const members = membersNamed(stack, named.length > 0 ? named : hanging);
   if (members.length === 0) throw new UsageError("no member reports a volume that hangs: name one");
   const names = members.map(({ name }) => name);
+  const isServing = (row: MemberRow): boolean => row.health === "healthy";
+  if (rows.filter(isServing).length * 2 > rows.length && !keepsQuorum(rows, names)) {
+    throw new Error(
+      `${cluster} serves, and would have no quorum without ${names.join(", ")}: replace one volume at a time, while all other members are healthy`,
+    );
+  }
   const ec2 = new EC2({});
   const volumes = await Promise.all(names.map(async (name) => volumesOf(ec2, cluster, name)));
   for (const [at, name] of names.entries()) {
@@ -58,7 +66,7 @@ export async function replaceVolumes(
   }
   print(riskOf(rows, names));
   if (!(await confirmation.ask(cluster, "replace the volumes"))) return exitCodes.notConfirmed;
-  tell(`if this is interrupted, run: etcd-cluster replace-volume ${names.join(" ")}`);
+  tell(`if this is interrupted now, run: ${commandLine("replace-volume", ...names)}`);
   await fenceAll(members, seconds);
   for (const [at, name] of names.entries()) {
     const Resources = volumes[at] ?? [];
@@ -66,6 +74,7 @@ export async function replaceVolumes(
     if (Resources.length > 0) await ec2.createTags({ Resources, Tags });
   }
   await release(members);
+  tell("the volumes are given up: from here on, do not run this again, but `etcd-cluster status`");
   const verdicts = await Promise.all(
     names.map(async (name) => askToVerify(session, name, seconds)),
   );

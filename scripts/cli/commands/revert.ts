@@ -9,6 +9,7 @@ import { accessTo } from "../remote/tunnel.ts";
 import { applyWrites, compareWithLive } from "../revert/live.ts";
 import type { LeftAlone, RevertPlan, Write } from "../revert/plan.ts";
 import { clusterName, readStack, type Stack } from "../stack/outputs.ts";
+import { commandLine } from "../stack/pulumi.ts";
 import { memberBesideLeader } from "../status/members.ts";
 import { byName } from "../terminal/confirmation.ts";
 import { UsageError } from "../terminal/errors.ts";
@@ -101,11 +102,13 @@ export function describePlan({ writes, leftAlone }: RevertPlan): string[] {
       kind,
       writes.filter((each) => each.kind === kind),
     );
-  return [...kinds.flatMap(ofKind), ...leftInWords(leftAlone)];
+  const leased = writes.filter(({ isLeased }) => isLeased === true);
+  return [
+    ...kinds.flatMap(ofKind),
+    ...listed("of these, with a lease, so perhaps a lock or an election", leased),
+    ...leftInWords(leftAlone),
+  ];
 }
-
-const quoted = (word: string): string =>
-  /^[\w/.:-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;
 
 /** Runs the command `revert`; returns its exit code. */
 export async function revert(options: PastOptions): Promise<number> {
@@ -125,7 +128,13 @@ export async function revert(options: PastOptions): Promise<number> {
     const plan = await compareWithLive(etcd, prefix, past.keys);
     const goal = `${printable(prefix)} as it was at revision ${past.revision} of generation ${past.generation}`;
     (json ? tell : print)([goal, ...describePlan(plan)].join("\n"));
-    const undo = `etcd-cluster revert --prefix ${quoted(prefix)} --before-revision ${plan.revision + 1n}`;
+    const undo = commandLine(
+      "revert",
+      "--prefix",
+      prefix,
+      "--before-revision",
+      String(plan.revision + 1n),
+    );
     const isConfirmed = plan.writes.length === 0 || (await confirmation.ask(cluster, "revert"));
     if (isConfirmed && plan.writes.length > 0) tell(`to undo this: ${undo}`);
     const late = isConfirmed

@@ -18,6 +18,8 @@ export interface Write {
   readonly seen: string;
   /** Absent for a deletion. */
   readonly content?: Content;
+  /** Whether the key has a lease, or gets one. */
+  readonly isLeased?: boolean;
 }
 
 /** A key that is left as it is, and why. */
@@ -48,10 +50,11 @@ export function planRevert(
   for (const key of [...new Set([...past.keys(), ...present.keys()])].sort()) {
     const [content, now] = [past.get(key), present.get(key)];
     if (isSame(content, now)) continue;
-    const seen = now?.modRevision ?? "0";
-    if (content === undefined) writes.push({ kind: "delete", key, seen });
+    const isLeased = [content, now].some((each) => (each?.lease ?? "0") !== "0");
+    const write = { key, seen: now?.modRevision ?? "0", isLeased };
+    if (content === undefined) writes.push({ ...write, kind: "delete" });
     else if (endedLeases.has(content.lease)) leftAlone.push({ key, reason: "leaseEnded" });
-    else writes.push({ kind: now === undefined ? "create" : "change", key, seen, content });
+    else writes.push({ ...write, kind: now === undefined ? "create" : "change", content });
   }
   return { writes, leftAlone };
 }

@@ -36,6 +36,17 @@ export function selection(): Selection {
   return selected;
 }
 
+/** A command for the same cluster, to be pasted into a shell. */
+export function commandLine(...words: readonly string[]): string {
+  const { cwd, stack, cluster } = selected;
+  const options = Object.entries({ cwd, stack, cluster }).flatMap(([name, value]) =>
+    value === undefined ? [] : [`--${name}`, value],
+  );
+  const quoted = (word: string): string =>
+    /^[\w/.:-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;
+  return ["etcd-cluster", ...words, ...options].map(quoted).join(" ");
+}
+
 /** The folder of the Pulumi program. */
 export function programFolder(): string {
   return resolve(selected.cwd ?? ".");

@@ -70,6 +70,13 @@ describe("bucket", () => {
         expiration: { days: 1 },
         noncurrentVersionExpiration: { noncurrentDays: 3 },
       },
+      {
+        id: "old-events",
+        status: "Enabled",
+        filter: { prefix: "events/" },
+        expiration: { days: 90 },
+        noncurrentVersionExpiration: { noncurrentDays: 1 },
+      },
       ...[1, 2, 3, 4, 5, 6, 7].map((number) => ({
         id: `recent-journal-m${number}`,
         status: "Enabled",

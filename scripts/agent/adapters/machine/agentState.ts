@@ -32,8 +32,12 @@ export async function announce(reported: AgentState): Promise<void> {
   last = text;
   say(inWords(state));
   // A new process of the agent is no news, and neither is another reason for the same wait.
+  // Other reasons may quote etcd's log, which has clients' keys.
+  const told = ["volume", "nextMachine"].includes(state.wait ?? "")
+    ? state
+    : { ...state, reason: undefined };
   const by = `${state.state} ${state.wait ?? ""}`;
-  if (text !== '{"state":"starting"}') await noteChange("state", ["state", inWords(state)], { by });
+  if (text !== '{"state":"starting"}') await noteChange("state", ["state", inWords(told)], { by });
   await writeDurably(paths.state, `${text}\n`, { mode: 0o644 });
 }
 
@@ -47,7 +51,11 @@ async function withExpiry(state: AgentState): Promise<AgentState> {
   return { ...state, reason: state.reason === undefined ? expiry : `${expiry}; ${state.reason}` };
 }
 
-function inWords({ state, wait, reason }: AgentState): string {
+function inWords({
+  state,
+  wait,
+  reason,
+}: Omit<AgentState, "reason"> & { readonly reason?: string | undefined }): string {
   const name = wait === undefined ? "" : ` (${wait})`;
   return `${state}${name}${reason === undefined ? "" : `: ${reason}`}`;
 }

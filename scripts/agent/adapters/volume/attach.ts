@@ -43,9 +43,16 @@ export interface Wanted {
  */
 export class VolumeFinder {
   readonly #clients: AwsClients;
-  /** When EC2 first reported the volume as lost, and when it last did, by this process's monotonic clock. */
+  /** When EC2 first reported the volume as lost, when it last did, and since when with evidence for this limit; by the monotonic clock. */
   #missing:
-    { readonly volumeId: string; readonly since: number; readonly last: number } | undefined;
+    | {
+        readonly volumeId: string;
+        readonly first: number;
+        readonly last: number;
+        readonly limit: number;
+        readonly since: number;
+      }
+    | undefined;
   /** The volume that is used instead of a lost one, and when EC2 was last queried about the lost one. */
   #instead: { readonly lost: string; readonly volumeId: string; readonly at: number } | undefined;
 
@@ -143,11 +150,13 @@ export class VolumeFinder {
     }
     const now = performance.now();
     const goesOn = this.#missing?.volumeId === lost && now - this.#missing.last <= answerMs;
-    const since = goesOn && this.#missing !== undefined ? this.#missing.since : now;
-    this.#missing = { volumeId: lost, since, last: now };
-    const seconds = (now - since) / 1000;
-    const limit = lossSeconds(await this.#evidence(lost, known, wanted), config.recovery);
-    return seconds >= limit
+    const before = goesOn ? this.#missing : undefined;
+    const first = before?.first ?? now;
+    const seconds = (now - first) / 1000;
+    const limit = lossSeconds(await this.#evidence(lost, known, wanted, seconds), config.recovery);
+    const since = before?.limit === limit ? before.since : now;
+    this.#missing = { volumeId: lost, first, last: now, limit, since };
+    return now - since >= 1000 * limit || seconds >= config.recovery.volumeLossSeconds
       ? { kind: "gone", volumeId: lost }
       : {
           kind: "notAttachable",
@@ -172,14 +181,21 @@ export class VolumeFinder {
     }
   }
 
-  async #evidence(lost: string, known: Volume | undefined, wanted: Wanted): Promise<LossEvidence> {
+  /** `missingSeconds` do not count as use. */
+  async #evidence(
+    lost: string,
+    known: Volume | undefined,
+    wanted: Wanted,
+    missingSeconds: number,
+  ): Promise<LossEvidence> {
     if (known !== undefined) {
       return { kind: isAbandoned(known, wanted.config) ? "abandoned" : "reported" };
     }
     const { DescribeVolumesCommand } = await import("../aws/sdk/ec2.ts");
     const ec2 = await this.#clients.ec2();
     const Filters = [{ Name: "attachment.instance-id", Values: [wanted.instanceId] }];
-    const usedSeconds = await wanted.usedSeconds?.(lost);
+    const age = await wanted.usedSeconds?.(lost);
+    const usedSeconds = age === undefined ? undefined : age - missingSeconds;
     const others =
       usedSeconds === undefined
         ? undefined

@@ -1,6 +1,7 @@
 /** A person on call who is not root, and has nothing but a project with the package, Pulumi, Node and etcd's programs. */
 
 import { chmodSync, cpSync, mkdirSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { builtEtcd, defaultEtcd } from "../../../../lab/toolchain/artifacts.ts";
@@ -25,7 +26,9 @@ export async function userOf({ folder, environment }: ExampleStack): Promise<AsU
     cpSync(join(from, name), join(bin, name), { dereference: true });
   cpSync(fileURLToPath(environment["PULUMI_BACKEND_URL"] ?? ""), state, { recursive: true });
   await must("chown", ["-R", "nobody:", home]);
-  chmodSync(dirname(folder), 0o755);
+  for (let above = dirname(folder); above.startsWith(`${tmpdir()}/`); above = dirname(above)) {
+    chmodSync(above, 0o755);
+  }
   const passed = Object.entries(environment).filter(([name]) =>
     /^(AWS_|PULUMI_(CONFIG_PASS|SKIP))/.test(name),
   );

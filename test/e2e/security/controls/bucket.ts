@@ -103,12 +103,12 @@ export const bucket: readonly Control<Declared>[] = [
       // Only S3 writes to the copy.
       ...bucketDenies(resources, "WritesUnderControlAreConditional", ofOriginal),
       ...each(resources, [type.lifecycle], {
-        "for backups, etcd's log, and reports that were replaced, only": (one) =>
+        "for backups, etcd's log, events, and reports that were replaced, only": (one) =>
           ((one.inputs["rules"] ?? []) as unknown[]).every((rule) => {
             const prefix = at(rule, "filter.prefix") ?? at(rule, "filter.and.prefix");
             const replaced = at(rule, "noncurrentVersionExpiration");
             return (
-              prefix === "backups/" ||
+              prefix === "events/" || prefix === "backups/" ||
               String(prefix).startsWith("journal/") ||
               (at(rule, "expiration") === undefined &&
                 (replaced === undefined || prefix === "control/reports/"))

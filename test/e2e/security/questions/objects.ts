@@ -38,6 +38,10 @@ export const objects: readonly Question[] = [
   ]),
   ...never(member, [
     ["write another member's part of etcd's log", "s3:PutObject journal/{other}/{name}", asNew],
+    ["write another member's events", "s3:PutObject events/{other}/{name}", asNew],
+    ["write the operators' events", "s3:PutObject events/operator/{name}", asNew],
+    ["replace its own events", "s3:PutObject events/{self}/{name}", asIs],
+    ["say when a certificate expires", "s3:PutObject certificates/{name}", asNew],
     ["replace its own part of etcd's log", "s3:PutObject journal/{self}/{name}", asIs],
     [
       "let another member's part of etcd's log expire",

@@ -407,6 +407,17 @@ await forEachMinor((version, programs) => {
     assert.deepEqual(found, Object.entries(expected));
   });
 
+  it("refuses to read the keys at a time that the upload has not reached", async () => {
+    const newest = Math.max(...seen.keys());
+    const ask = async (live: number) =>
+      library.pastKeys(bucket, cluster, { prefix: "", moment: { at: Date.now() }, live }, workshop);
+    await assert.rejects(
+      ask(newest + 1),
+      new RegExp(`ends with revision ${newest}, and the cluster`),
+    );
+    assert.equal((await ask(newest)).keys.length, Object.keys(seen.get(newest)?.keys ?? {}).length);
+  });
+
   it("goes back to a time, exact to one object of the log", async (t) => {
     const [first] = backups;
     assert.ok(first !== undefined && overtaken !== undefined);

@@ -108,6 +108,28 @@ describe("which volume", () => {
     jest.restoreAllMocks();
   });
 
+  /** The second at which the volume counts as gone, with default settings. */
+  const goneAfter = async (ageSeconds: number, knowsOthersFrom: number): Promise<number> => {
+    const byEvidence = { quorum: true, volume: true };
+    const recovery = { ...config().recovery, volumeLossSeconds: 600, byEvidence };
+    const usedSeconds = () => Promise.resolve(ageSeconds + now / 1000);
+    const root = { VolumeId: other, Attachments: [{ DeleteOnTermination: true }] };
+    for (; ; now += 5000) {
+      if (now >= 1000 * knowsOthersFrom) volumes.set(other, root);
+      const wanted = { config: { ...config(), recovery }, instanceId, recorded, usedSeconds };
+      if ((await finder.find(wanted)).kind === "gone") return now / 1000;
+    }
+  };
+
+  it.each([
+    ["an old volume", 301, 0, 30],
+    ["an old volume, from when EC2 knows the others", 301, 60, 90],
+    ["a young volume, which does not age while it is denied", 290, 0, 600],
+    ["any volume, however the evidence changes", 301, 590, 600],
+  ])("the denial of %s counts", async (_, age, knowsOthersFrom, expected) => {
+    expect(await goneAfter(age, knowsOthersFrom)).toBe(expected);
+  });
+
   it("one that is attached, without asking EC2", async () => {
     attached.add(recorded);
     expect(await find()).toEqual({ kind: "attached", volumeId: recorded });
