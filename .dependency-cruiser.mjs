@@ -32,6 +32,7 @@ export default {
     ...inOrder("scripts/cli", [
       "commands/",
       "recovery/",
+      "revert/",
       "migration/",
       "stateRepair/",
       "status/",

@@ -5,18 +5,20 @@ import { z } from "zod";
 import { storage } from "./storage.ts";
 
 /** What an event is about. */
-export const eventKinds = [
-  "election",
-  "state",
-  "machine",
-  "volume",
-  "rollCall",
-  "restore",
-  "alarm",
-  "change",
-  "command",
-  "dropped",
-] as const;
+export type EventKind =
+  | "election"
+  | "state"
+  | "machine"
+  | "volume"
+  | "rollCall"
+  | "restore"
+  | "alarm"
+  | "change"
+  | "command"
+  | "dropped";
+
+/** An event without its time. */
+export type Told = readonly [kind: EventKind, text: string];
 
 /** Limits: characters of an event's text, and events in one object. */
 export const eventLimits = { text: 300, perObject: 100 } as const;
@@ -24,7 +26,7 @@ export const eventLimits = { text: 300, perObject: 100 } as const;
 /** One event. Its time is in milliseconds since 1970, by its writer's clock. */
 export interface ClusterEvent {
   readonly at: number;
-  /** One of `eventKinds`, or a kind of a later release. */
+  /** An `EventKind`, or a kind of a later release. */
   readonly kind: string;
   readonly text: string;
 }

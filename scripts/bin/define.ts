@@ -60,7 +60,9 @@ function inWords(command: Command): string {
 export function defineOnCluster(parent: Command, name: string, texts: Texts): Command {
   return withSelection(define(parent, name, texts)).hook("preAction", async (command) => {
     const { select } = await import("../cli/stack/pulumi.ts");
-    select({ ...selectionOf(command), command: texts.onlyLooks ? undefined : inWords(command) });
+    select(selectionOf(command));
+    if (texts.onlyLooks) return;
+    (await import("../cli/commands/noting.ts")).noteWhenItBegins(inWords(command));
   });
 }
 

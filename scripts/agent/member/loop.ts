@@ -29,7 +29,7 @@ import { heed } from "./notices.ts";
 import { Gatherer, type Gathered } from "./observe.ts";
 import { runAction } from "./runAction.ts";
 import { watchVolume } from "./volumeWatch.ts";
-import { uploadEvents } from "../adapters/aws/eventUpload.ts";
+import { uploadEvents } from "../adapters/machine/eventUpload.ts";
 import { watchForReboot } from "./rebootWatch.ts";
 import { noteAction, noteFacts } from "./roundEvents.ts";
 

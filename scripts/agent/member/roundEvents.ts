@@ -1,6 +1,7 @@
 /** Turns a round of the main loop into events. */
 
-import { eventOf, type Told } from "../decisions/events.ts";
+import type { Told } from "../../../components/contract/events.ts";
+import { eventOf } from "../decisions/events.ts";
 import type { Action } from "../decisions/facts.ts";
 import { noteChange } from "../adapters/machine/eventSpool.ts";
 import type { Gathered } from "./observe.ts";

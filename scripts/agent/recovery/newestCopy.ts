@@ -41,6 +41,7 @@ export async function importedCopy(
  * source. Damaged objects are skipped and reported. Throws a Refusal if nothing is left.
  *
  * @param only key of a backup that is taken instead, without a log
+ * @public bundled by the tests of imports
  */
 export async function newestCopy(
   bucket: Bucket,

@@ -19,7 +19,7 @@ import { volumeInUse } from "../adapters/volume/device.ts";
 import { hasLeftBalancer, leaveBalancer } from "./balancer.ts";
 import { claimTurn } from "./exclusive.ts";
 import { handOver } from "./moveLeader.ts";
-import { flushEvents } from "../adapters/aws/eventUpload.ts";
+import { flushEvents } from "../adapters/machine/eventUpload.ts";
 
 /** Seconds for which a machine that is about to shut down waits for another member's turn to end. */
 const turnSeconds = 60;

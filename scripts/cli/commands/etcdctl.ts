@@ -85,7 +85,7 @@ for word, text in json.loads(base64.urlsafe_b64decode((packed or "e30") + "=="))
 os.execv(words[0], words)`;
 
 /** The command and its variables, so that etcd's log names the operator. Without a valid certificate of theirs, the agent's is used. */
-export function operatorCommand(
+function operatorCommand(
   etcdctl: readonly string[],
   tls: ClientTls | undefined,
 ): { command: readonly string[]; variables: Record<string, string> } {

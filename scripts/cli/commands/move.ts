@@ -12,7 +12,7 @@ import { SshSession } from "../remote/sshSession.ts";
 import { readStack, clusterName } from "../stack/outputs.ts";
 import { exitCodes, tell } from "../terminal/output.ts";
 import type { Confirmation } from "../terminal/confirmation.ts";
-import { accessTo } from "../remote/tunnel.ts";
+import { accessTo } from "../migration/ownCluster.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 

@@ -5,7 +5,7 @@ import { Etcd } from "../migration/etcd.ts";
 import { momentOptions } from "../recovery/moment.ts";
 import { askBesideEtcd } from "../remote/agentCalls.ts";
 import { SshSession } from "../remote/sshSession.ts";
-import { accessTo } from "../remote/tunnel.ts";
+import { accessTo } from "../migration/ownCluster.ts";
 import { applyWrites, compareWithLive } from "../revert/live.ts";
 import type { LeftAlone, RevertPlan, Write } from "../revert/plan.ts";
 import { clusterName, readStack, type Stack } from "../stack/outputs.ts";

@@ -18,7 +18,7 @@ export interface Section {
 }
 
 /** The sections of a page, without what only rehearses an incident in the lab. */
-export function sectionsOf(page: string): Section[] {
+function sectionsOf(page: string): Section[] {
   return page
     .replace(/^\*\*Lab only\*\*.*\n\n```sh\n[^]*?^```\n\n/gm, "")
     .replace(/^.*# lab only\n|^<!--.*\n/gm, "")
@@ -40,7 +40,7 @@ export function allSections(): Section[] {
 }
 
 /** A section for the terminal: links become the commands that print them, and tables lose their padding. */
-export function forTerminal({ text }: Section, all: readonly Section[]): string {
+function forTerminal({ text }: Section, all: readonly Section[]): string {
   return text
     .replace(
       /\[([^\]]+)\]\(([^)#]*)(?:#([^)]+))?\)/g,
@@ -54,7 +54,7 @@ export function forTerminal({ text }: Section, all: readonly Section[]): string 
 }
 
 /** The section that is meant. An alarm may be named as in CloudWatch: after its cluster, and before its member. */
-export function sectionNamed(typed: string, all: readonly Section[]): Section | undefined {
+function sectionNamed(typed: string, all: readonly Section[]): Section | undefined {
   const wanted = typed
     .trim()
     .toLowerCase()

@@ -2,7 +2,7 @@
 
 import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import type { Socket } from "node:net";
+import { Socket } from "node:net";
 import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Stack } from "../stack/outputs.ts";
@@ -81,7 +81,7 @@ function removeAtExit(folder: string): void {
     detached: true,
   });
   janitor.unref();
-  (janitor.stdin as Socket).unref();
+  if (janitor.stdin instanceof Socket) janitor.stdin.unref();
   process.once("exit", () => {
     rmSync(folder, { recursive: true, force: true });
   });

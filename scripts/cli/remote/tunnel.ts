@@ -5,8 +5,7 @@ import { once } from "node:events";
 import { connect, createServer, type AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ports } from "../../../components/contract/ports.ts";
-import type { Access } from "../migration/etcd.ts";
-import { mustHaveClientTls, type Stack } from "../stack/outputs.ts";
+import type { Stack } from "../stack/outputs.ts";
 import { bastion } from "./sshFiles.ts";
 import type { SshSession } from "./sshSession.ts";
 
@@ -38,19 +37,6 @@ export async function openEndpoints(
   process.once("exit", () => ssh?.kill());
   await untilListening(local.at(-1) ?? 0);
   return local.map((port) => `https://localhost:${port}`);
-}
-
-/** The cluster's endpoints, and the operators' certificate. */
-export async function accessTo(session: SshSession, stack: Stack): Promise<Access> {
-  const { ca, certificate, key } = mustHaveClientTls(stack);
-  return {
-    endpoints: await openEndpoints(session, stack),
-    credentials: {
-      rootCertificate: Buffer.from(ca),
-      certChain: Buffer.from(certificate),
-      privateKey: Buffer.from(key),
-    },
-  };
 }
 
 async function untilListening(port: number): Promise<void> {

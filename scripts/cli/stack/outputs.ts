@@ -13,7 +13,6 @@ import {
   type ClusterState,
 } from "./stateOutputs.ts";
 import { operator } from "../../../components/contract/accessControl.ts";
-import { tell } from "../terminal/output.ts";
 
 const sshKey = z
   .string()
@@ -71,21 +70,16 @@ export type Member = z.infer<typeof memberSchema>;
 export async function readStack(): Promise<Stack> {
   const stack = clusterIn(await exportState({ secrets: true }), selection().cluster);
   useRegionOf(stack.members[0]?.zone ?? "");
-  const { command } = selection();
-  if (command !== undefined) noting ??= noteInBucket(stack, command);
+  whenRead?.(stack);
+  whenRead = undefined;
   return stack;
 }
 
-let noting: Promise<void> | undefined;
+let whenRead: ((stack: Stack) => void) | undefined;
 
-/** The command does not wait for this, and does not depend on it. */
-async function noteInBucket(stack: Stack, command: string): Promise<void> {
-  try {
-    await (await import("../aws/events.ts")).noteCommand(bucketOf(stack), command);
-  } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    tell(`this command will be missing from \`etcd-cluster events\`: ${reason}`);
-  }
+/** Has something called when the cluster is first read. */
+export function onceRead(listener: (stack: Stack) => void): void {
+  whenRead = listener;
 }
 
 /** The cluster's name in AWS, which its members' groups begin with. */
@@ -94,7 +88,7 @@ export function clusterName({ members: [first] }: Pick<Stack, "members">): strin
 }
 
 /** The names that a cluster answers to: its own, if it has members yet, and that of its component. */
-export function namesOf(cluster: ClusterState): string[] {
+function namesOf(cluster: ClusterState): string[] {
   const { data: members } = stackSchema.shape.members.safeParse(
     outputsFromState(cluster)["members"],
   );

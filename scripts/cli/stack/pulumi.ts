@@ -14,8 +14,6 @@ export interface Selection {
   readonly stack?: string | undefined;
   /** Needed if the stack has several. */
   readonly cluster?: string | undefined;
-  /** The command, if it is noted among the cluster's events. */
-  readonly command?: string | undefined;
 }
 
 let selected: Selection = {};

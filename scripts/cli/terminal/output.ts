@@ -24,7 +24,7 @@ export function tell(text: string): void {
 }
 
 /** Whether standard output is a terminal that wants colours. */
-export function isColoured(): boolean {
+function isColoured(): boolean {
   const { NO_COLOR = "", TERM } = process.env;
   return process.stdout.isTTY && NO_COLOR === "" && TERM !== "dumb";
 }

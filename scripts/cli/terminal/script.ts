@@ -23,7 +23,7 @@ export async function script<const T extends Flags>(
       print(usage);
       return exitCodes.ok;
     }
-    const code = await run(values as Values<T>);
+    const code = await run(values);
     const isReport = code === exitCodes.unhealthy || code === exitCodes.notConfirmed;
     return isReport && !isOwnCode ? exitCodes.ok : code;
   });

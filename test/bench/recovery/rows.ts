@@ -90,7 +90,7 @@ const majority: Row = {
 };
 
 /** One volume is lost. */
-export const oneVolume: Row = {
+const oneVolume: Row = {
   name: "volume",
   what: "one machine and its volume are destroyed",
   then: "",

@@ -11,7 +11,7 @@ import { bundled } from "../../support/agent/agentLibrary.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
 
 const root = mkdtempSync(join(tmpdir(), "etcd-events-"));
-const files = ["aws/s3", "aws/eventUpload", "machine/eventSpool"];
+const files = ["aws/s3", "machine/eventUpload", "machine/eventSpool"];
 const agent = bundled(
   files.map((name) => `scripts/agent/adapters/${name}`),
   root,

@@ -7,9 +7,10 @@ import {
   eventLimits,
   eventsSchema,
   type ClusterEvent,
+  type EventKind,
+  type Told,
 } from "../../../../components/contract/events.ts";
 import { paths } from "../os/paths.ts";
-import type { Told } from "../../decisions/events.ts";
 import { readIfThere, writeDurably } from "../os/files.ts";
 
 /** The file takes no more than this while the bucket is away. */
@@ -23,7 +24,7 @@ export function startSpooling(): void {
 }
 
 /** Notes an event. Never throws. The text must not hold a client's key or value. */
-export function noteEvent(kind: Told[0], text: string): void {
+export function noteEvent(kind: EventKind, text: string): void {
   if (!isSpooling) return;
   const event: ClusterEvent = { at: Date.now(), kind, text: text.slice(0, eventLimits.text) };
   try {

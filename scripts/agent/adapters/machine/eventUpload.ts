@@ -5,11 +5,11 @@ import { uptime } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { eventsKey } from "../../../../components/contract/events.ts";
-import type { Machine } from "../machine/desiredState.ts";
-import { drainEvents } from "../machine/eventSpool.ts";
+import type { Machine } from "./desiredState.ts";
+import { drainEvents } from "./eventSpool.ts";
 import { readIfThere, writeDurably } from "../os/files.ts";
 import { paths } from "../os/paths.ts";
-import { fitted, paidOffAt } from "../../decisions/events.ts";
+import { fitted, paidOffAt } from "../../cluster/eventRate.ts";
 
 /** Milliseconds between two looks at the spool, and the most that a machine which ends waits for the bucket. */
 const everyMs = 3000;
