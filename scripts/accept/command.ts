@@ -106,7 +106,9 @@ export async function accept(values: AcceptOptions): Promise<number> {
   await checkPulumi();
   if (values.clean) {
     interruption.hasBegun = true;
-    return (await cleanPastRuns(place, values.run)) ? 0 : 1;
+    if (!(await cleanPastRuns(place, values.run))) return 1;
+    say("nothing more is left of runs that have ended");
+    return 0;
   }
 
   const cluster = nameOf(randomBytes(4));

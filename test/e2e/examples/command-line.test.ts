@@ -174,6 +174,8 @@ async function stackAndAccount(stack: ExampleStack): Promise<void> {
   assert.match(await ends(1, "purge", "shop", "--confirm", "shop"), /shop is not destroyed/);
   assert.match(await ends(0, "purge", "gone"), /^nothing is left of cluster gone/);
 
+  assert.match(await ends(0, "accept", "--clean"), /nothing/);
+
   const ec2 = new EC2({});
   const Filters = [{ Name: "group-name", Values: ["shop-bastion"] }];
   const GroupId = (await ec2.describeSecurityGroups({ Filters })).SecurityGroups?.[0]?.GroupId;
@@ -190,7 +192,7 @@ async function stackAndAccount(stack: ExampleStack): Promise<void> {
   await stack.pulumi(["config", "rm", "--path", "adminCidrs[1]"]);
   await ec2.revokeSecurityGroupIngress(ssh("203.0.113.7/32"));
 
-  const BastionFilters = [{ Name: "instance.group-id", Values: [GroupId ?? ""] }];
+  const BastionFilters = [{ Name: "tag:Name", Values: ["shop-bastion"] }];
   const [reservation] =
     (await ec2.describeInstances({ Filters: BastionFilters })).Reservations ?? [];
   const InstanceIds = [reservation?.Instances?.[0]?.InstanceId ?? ""];

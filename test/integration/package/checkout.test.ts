@@ -63,7 +63,8 @@ test("Windows can create every file", () => {
 });
 
 test("git ignores every key and snapshot that a page's command writes, also in an example's copy", async () => {
-  const writing = /(?:--show-secrets[^>\n`]*> ?|snapshot save |FROM=(?!https))([\w./-]+)/g;
+  const writing =
+    /(?:--show-secrets[^>\n`]*> ?|snapshot save |migrate in (?!https))(?!FILE)([\w./-]+)/g;
   const written = files
     .filter((path) => path.endsWith(".md"))
     .flatMap((page) =>
@@ -72,7 +73,7 @@ test("git ignores every key and snapshot that a page's command writes, also in a
         file,
       })),
     );
-  assert.ok(written.some(({ folder, file }) => folder === "." && file === "key"));
+  assert.ok(written.some(({ folder, file }) => folder === "." && file === "client.key"));
   const visible: string[] = [];
   for (const { folder, file } of written) {
     // Users copy an example into a repository of their own.

@@ -6,7 +6,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, test } from "node:test";
 
-import { type VolumeType } from "@aws-sdk/client-ec2";
+import type { VolumeType } from "@aws-sdk/client-ec2";
 import { parse, stringify } from "yaml";
 
 import { mergeConfig } from "../../../lab/cli/stackConfig.ts";
@@ -91,6 +91,34 @@ const expected: readonly Intended[] = [
   },
   { op: "update", type: "aws:cloudwatch/metricAlarm:MetricAlarm", reason: "texts and thresholds" },
   { op: "update", type: "aws:cloudwatch/dashboard:Dashboard", reason: "the same figures" },
+  {
+    op: "create",
+    type: "aws:cloudwatch/metricAlarm:MetricAlarm",
+    names: /^etcd-monitoring-volume-hangs$/,
+    reason: "a new alarm",
+  },
+  {
+    op: "replace",
+    type: "tls:index/locallySignedCert:LocallySignedCert",
+    names: /^etcd-tls-m[123]-(server|peer|agent)$/,
+    reason: "members' certificates last five years; their keys stay, and etcd does not restart",
+  },
+  {
+    op: "create",
+    type: "aws:s3/bucketObjectv2:BucketObjectv2",
+    names: /^etcd-backup-expiry-operator$/,
+    reason: "it tells the members when that certificate expires",
+  },
+  {
+    op: "update",
+    type: "aws:s3/bucketLifecycleConfiguration:BucketLifecycleConfiguration",
+    reason: "events, replaced reports and unfinished uploads go",
+  },
+  {
+    op: "update",
+    type: "aws:iam/rolePolicy:RolePolicy",
+    reason: "members write events, and mark a volume that hangs",
+  },
 ];
 
 /** The recorded clusters that are older than 5541cc0. */
@@ -148,16 +176,6 @@ const expectedOfOlder: readonly Intended[] = [
   },
   {
     op: "update",
-    type: "aws:s3/bucketLifecycleConfiguration:BucketLifecycleConfiguration",
-    reason: "replaced reports and unfinished uploads go",
-  },
-  {
-    op: "update",
-    type: "aws:iam/rolePolicy:RolePolicy",
-    reason: "members upload in parts; the bastion may ask why a member has no machine",
-  },
-  {
-    op: "update",
     type: "aws:ec2/launchTemplate:LaunchTemplate",
     reason: "another boot script, for the members' next machines",
   },
@@ -209,7 +227,10 @@ function told({ op, urn, detailedDiff }: Step): string {
 void describe("a new version changes no cluster by accident", () => {
   for (const file of readdirSync(pastFolder)) {
     void test(`one that ${file.replace(/\.json$/, "")} made`, async () => {
-      const steps = await previewOver(readPast(file));
+      // A preview does not know a document with new certificates. The test below has the default.
+      const steps = await previewOver(readPast(file), {
+        "etcd-cluster:certificateValidityDays": 365,
+      });
       assert.deepEqual(steps.filter((step) => !isExpected(file, step)).map(told), []);
       const documents = steps.filter(({ urn }) => /-m\d-config$/.test(urn));
       assert.equal(documents.length, 3);
@@ -300,10 +321,13 @@ async function settled(past: PastCluster, salt: string): Promise<object> {
   for (const { type, id = "", inputs = {} } of past.state.deployment.resources) {
     if (type !== "aws:ebs/volume:Volume") continue;
     const { availabilityZone, size, type: kind } = inputs as Record<string, string>;
+    const tags = Object.entries(inputs["tags"] as Record<string, string>);
+    const Tags = tags.map(([Key, Value]) => ({ Key, Value }));
     const { VolumeId = "" } = await ec2.createVolume({
       AvailabilityZone: availabilityZone,
       Size: Number(size),
       VolumeType: kind as VolumeType,
+      TagSpecifications: [{ ResourceType: "volume", Tags }],
     });
     ids.set(id, VolumeId);
   }

@@ -26,6 +26,7 @@ export async function userOf({ folder, environment }: ExampleStack): Promise<AsU
     cpSync(join(from, name), join(bin, name), { dereference: true });
   cpSync(fileURLToPath(environment["PULUMI_BACKEND_URL"] ?? ""), state, { recursive: true });
   await must("chown", ["-R", "nobody:", home]);
+  await must("chown", ["nobody:", folder]);
   for (let above = dirname(folder); above.startsWith(`${tmpdir()}/`); above = dirname(above)) {
     chmodSync(above, 0o755);
   }
