@@ -104,7 +104,9 @@ describe("the packed component", () => {
       cwd: own,
       encoding: "utf8",
     });
-    const list = `${files.trim().split("\n").sort().join("\n")}\n`;
+    // The parts of the command's bundle are named by their hashes.
+    const named = files.replaceAll(/^dist\/cli\/lib\/[0-9A-Z]{8}\.js\n/gm, "");
+    const list = `${named.trim().split("\n").sort().join("\n")}\n`;
     if (process.env["UPDATE_GOLDEN"] === "1") writeFileSync(golden, list);
     assert.equal(list, readFileSync(golden, "utf8"));
   });
