@@ -108,7 +108,8 @@ export const bucket: readonly Control<Declared>[] = [
             const prefix = at(rule, "filter.prefix") ?? at(rule, "filter.and.prefix");
             const replaced = at(rule, "noncurrentVersionExpiration");
             return (
-              prefix === "events/" || prefix === "backups/" ||
+              prefix === "events/" ||
+              prefix === "backups/" ||
               String(prefix).startsWith("journal/") ||
               (at(rule, "expiration") === undefined &&
                 (replaced === undefined || prefix === "control/reports/"))
