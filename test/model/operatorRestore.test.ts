@@ -19,6 +19,8 @@ function runOf(seed: number, rules: Rules): Outcome {
     time: 3,
     restore: 0,
     resize: 0,
+    // A cluster that never has a quorum shows nothing here.
+    ...(seed % 3 === 0 ? {} : { s3: 0, partition: 0, killEtcd: 0.5, launch: 60, loseVolume: 0 }),
   };
   return run({ ...scenario, rates }, rules);
 }

@@ -47,7 +47,7 @@ export const variantsOfStarts: readonly Variant[] = [
   },
   {
     name: "attest while running",
-    breaks: [1, 6],
+    breaks: [1, 6, 8],
     near: 264,
     profile: "cut",
     rules: believing(

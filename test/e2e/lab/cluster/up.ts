@@ -41,7 +41,10 @@ export function upTests(): void {
   });
 
   test("the README's commands work in the order in which they stand; preview shows no change", async () => {
-    assert.match(others.join("\n"), /^make verify$[^]*^pulumi preview --expect-no-changes$/m);
+    assert.match(
+      others.join("\n"),
+      /^etcd-cluster verify$[^]*^pulumi preview --expect-no-changes$/m,
+    );
     await paste(others, 300);
   });
 
