@@ -33,12 +33,13 @@ describe("the agent's bundle", () => {
     assert.ok(first.equals(build("second.tar.gz")));
   });
 
-  test("it holds the agent, etcd3's proto files and the units, and nothing else", () => {
+  test("it holds the agent, etcd3's proto files, the units and their script, and nothing else", () => {
     assert.deepEqual(readdirSync(content).sort(), [
       "agent.js",
       "lib",
       "package.json",
       "proto",
+      "start-in-turn.py",
       "systemd",
     ]);
     for (const name of readdirSync(join(content, "lib"))) assert.match(name, /^[0-9A-Z]{8}\.js$/);

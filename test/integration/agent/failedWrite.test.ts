@@ -26,9 +26,9 @@ const unit = readFileSync(
 const run = (program: string, ...args: string[]): string =>
   execFileSync(program, args, { encoding: "utf8", stdio: "pipe" });
 
-/** Runs the unit's commands of one kind, as systemd would after a result. Returns whether all have succeeded. */
+/** Runs the unit's commands of one kind, as systemd would after a result, except those whose failure it ignores. Returns whether all have succeeded. */
 function systemd(setting: "ExecStartPre" | "ExecStopPost", result = ""): boolean {
-  return [...unit.matchAll(new RegExp(`^${setting}=(.*)$`, "gm"))].every(([, line = ""]) => {
+  return [...unit.matchAll(new RegExp(`^${setting}=([^-].*)$`, "gm"))].every(([, line = ""]) => {
     const command = line.replaceAll("/var/lib/etcd", mount).replaceAll("$$", "$");
     const env = { ...process.env, SERVICE_RESULT: result };
     return spawnSync("sh", ["-c", command], { env }).status === 0;

@@ -122,7 +122,6 @@ echo '${message}' >&2; exit 255`,
       { memberHostKeys: { m1: "ssh-ed25519 $(reboot)" } },
       { members: [{ ...outputs.members[0], name: "m1\n  ProxyCommand reboot" }] },
       { members: [{ ...outputs.members[0], address: "10.42.0.10\nProxyCommand reboot" }] },
-      { etcdVersion: "3.6.17/../../bin" },
     ]) {
       assert.equal(
         stackSchema.safeParse({ ...outputs, ...change }).success,

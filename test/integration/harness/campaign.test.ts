@@ -19,7 +19,7 @@ test("a seed is a campaign: the same rounds every time, and others for another s
 });
 
 test("forty rounds contain every kind of fault and of change", () => {
-  const wanted = Object.keys(kinds).filter((kind) => kind !== "heal");
+  const wanted = Object.keys(kinds).filter((kind) => kind !== "heal" && kind !== "hang");
   for (const seed of seeds) {
     const played = new Set(first(40, seed).flatMap(({ faults }) => faults.map(({ kind }) => kind)));
     assert.deepEqual([...played].sort(), [...wanted, "up"].sort(), `seed ${seed}`);

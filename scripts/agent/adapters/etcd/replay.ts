@@ -8,6 +8,7 @@ import { once } from "node:events";
 import { request } from "node:http";
 import { join } from "node:path";
 
+import { readDatabase } from "../datadir/database.ts";
 import { Refusal, until } from "../os/retry.ts";
 
 /** Seconds for reading the log and applying its entries; etcd applies tens of thousands a second. */
@@ -60,9 +61,22 @@ export async function replay(options: ReplayOptions): Promise<void> {
       },
       { pauseMs: 100 },
     );
+    await untilSaved(options);
   } finally {
     await stop(child);
   }
+}
+
+/**
+ * etcd writes what it has applied to its database a moment later, and without a leader it ends without doing so. The index of entries
+ * that changed nothing is saved only if it is forced, so otherwise a second has to do. The callers read what has arrived.
+ */
+async function untilSaved({ dataDirectory, index, isForced }: ReplayOptions): Promise<void> {
+  const isSaved = async (): Promise<void> => {
+    const { consistentIndex } = await readDatabase(join(dataDirectory, "member", "snap", "db"));
+    if (consistentIndex < index) throw new Error("not saved yet");
+  };
+  await until(isForced === true ? 60 : 1, isSaved, { pauseMs: 50 }).catch(() => undefined);
 }
 
 /** Why etcd ended: its own error message, or the first line of a panic, without the stack. */
