@@ -5,6 +5,7 @@ import { fork } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
+import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
@@ -72,7 +73,10 @@ for (const rate of (process.env["RATES"] ?? "100,1000").split(",").map(Number)) 
       .map((name) => `export * from "./scripts/agent/${name}";`)
       .join("\n");
     const stdin = { contents, resolveDir: join(import.meta.dirname, "..", "..", "..") };
-    buildSync({ stdin, bundle: true, platform: "node", outfile: library });
+    // The etcd client reads files beside itself.
+    const etcd3 = createRequire(import.meta.url).resolve("etcd3");
+    const apart = { alias: { etcd3 }, external: [etcd3] };
+    buildSync({ stdin, bundle: true, platform: "node", outfile: library, ...apart });
     const measured = async (name: Question["name"], request: object): Promise<unknown> => {
       const { answer, seconds, agentMiB, etcdMiB } = await ask({
         library,

@@ -160,7 +160,7 @@ test("after a majority was destroyed, the events tell the story, and a revert re
   }
   assert.match(
     story,
-    /m2 volume vol-\w+ is lost[^]*m1 rollCall stopped etcd[^]*m1 restore proposed the source of generation 2: survivor[^]*election leads in term \d+ of generation 2[^]*operator command revert, by /,
+    /m2 volume vol-\w+ is lost[^]*m1 rollCall stopped etcd[^]*m1 restore proposed the source of generation 2: own[^]*election leads in term \d+ of generation 2[^]*operator command revert, by /,
   );
   assert.doesNotMatch(story, /\/app\//);
 });

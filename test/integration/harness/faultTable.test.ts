@@ -42,8 +42,10 @@ test("a scenario that measures no gap shows none", () => {
 });
 
 test("the figures of a few scenarios leave the other rows in place, and new ones go to the end", () => {
-  const rows = (text: string): string[] => (text.match(/^\|.*$/gm) ?? []).slice(2);
+  const parts = (text: string): string[] => text.split("<!-- figures:");
+  const rows = (text: string): string[] => (parts(text)[1]?.match(/^\|.*$/gm) ?? []).slice(2);
   const updated = withFigures(page, [{ ...hiccup, line: "new" }, hiccup]);
+  assert.equal(parts(updated)[0], parts(page)[0]);
   const old = rowOf(page, "s3-refuses");
   assert.deepEqual(rows(updated), [
     ...rows(page).map((row) => (row === old ? rowOf(updated, "s3-refuses") : row)),
