@@ -27,7 +27,10 @@ def state_of(url, tls):
     except OSError:
         return "gone"
     try:
-        with plain, tls.wrap_socket(plain):
+        with plain, tls.wrap_socket(plain) as secured:
+            # etcd completes handshakes as soon as its port is open.
+            secured.sendall(b"GET /version HTTP/1.0\r\n\r\n")
+            secured.recv(1)
             return "serving"
     except TimeoutError:
         return "starting"
