@@ -63,7 +63,9 @@ async function read({
     log: () => undefined,
   });
   const seconds = (performance.now() - began) / 1000;
-  return { answer, seconds, agentMiB: process.resourceUsage().maxRSS / 1024, etcdMiB };
+  // Not `maxRSS`, which begins at the size of the parent, and that holds the whole bucket.
+  const peak = /^VmHWM:\s+(\d+)/m.exec(readFileSync("/proc/self/status", "utf8"))?.[1];
+  return { answer, seconds, agentMiB: Number(peak) / 1024, etcdMiB };
 }
 
 process.once("disconnect", () => process.exit());
