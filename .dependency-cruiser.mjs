@@ -18,8 +18,10 @@ function inOrder(base, folders) {
 export default {
   forbidden: [
     ...inOrder("components", [
+      "provider.ts",
       "index.ts",
       "etcdCluster.ts",
+      "parts/",
       "assembly/",
       "resources/",
       "guards/",

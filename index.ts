@@ -6,8 +6,12 @@ import * as pulumi from "@pulumi/pulumi";
 
 import { EtcdCluster } from "./components/index.ts";
 import { readStackConfig } from "./config.ts";
+import { hasStaleAgent } from "./scripts/program/agentSources.ts";
 
 const { name, args } = readStackConfig();
+if (hasStaleAgent(process.cwd())) {
+  throw new pulumi.RunError("The agent was not built from this checkout's sources: run `npm ci`.");
+}
 const cluster = new EtcdCluster(name, args);
 
 /** `https://<address>:2379` of every member. */
@@ -24,11 +28,14 @@ export const clientKey = cluster.clientKey;
 export const userCertificates = pulumi.secret(
   Object.fromEntries(
     Object.keys(args.accessControl?.users ?? {}).map((user) => {
-      const { certificatePem, privateKeyPem } = cluster.issueClientCertificate(user);
+      const options = args.clientCertificates?.[user];
+      const { certificatePem, privateKeyPem } = cluster.issueClientCertificate(user, options);
       return [user, { certificate: certificatePem, key: privateKeyPem }];
     }),
   ),
 );
+/** Endpoints, authorities, certificate and key for each of `clientCertificates`; secret. */
+export const clientConnections = cluster.clientConnections;
 /** Name, zone, address, volume and group of every member. */
 export const members = cluster.members;
 /** Name of the bucket with backups, artifacts and the cluster record. */

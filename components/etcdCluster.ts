@@ -2,31 +2,24 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { type ClusterContext, contextOf } from "./assembly/context.ts";
-import {
-  createAuthority,
-  createBalancer,
-  createFirewall,
-  createNetwork,
-  createStorage,
-  type Foundation,
-} from "./assembly/foundation.ts";
-import { createMachines, type Machines } from "./assembly/machines.ts";
-import { protect } from "./assembly/protection.ts";
-import { createMonitoring, publishMembers } from "./assembly/service.ts";
-import { connectionOf, type EtcdConnection } from "./resources/connection.ts";
-import { consumerNameProblem, operator as operatorName } from "./contract/accessControl.ts";
-import { ports } from "./contract/ports.ts";
-import type { EtcdClusterArgs } from "./etcdClusterArgs.ts";
-import type { Monitoring } from "./resources/monitoring.ts";
+import { validated } from "./assembly/checks.ts";
+import { contextOf } from "./assembly/context.ts";
+import { createCopy, createFirewall, createKey } from "./assembly/foundation.ts";
+import type { ClientCertificateOptions, EtcdClusterArgs } from "./etcdClusterArgs.ts";
+import { knownRegion } from "./guards/providerRegion.ts";
+import { Replacements } from "./guards/replacements.ts";
+import { BackupBucket, buckets } from "./parts/backupBucket.ts";
+import { insideOf, within } from "./parts/context.ts";
+import { builtFor, EtcdNodeGroup, madeByCluster } from "./parts/etcdNodeGroup.ts";
+import { LoadBalancer } from "./parts/loadBalancer.ts";
+import { Network, networks } from "./parts/network.ts";
+import { TlsAuthority } from "./parts/tlsAuthority.ts";
 import type { MemberHealth } from "./plan/machine/health.ts";
 import type { MemberSummary } from "./plan/network/layout.ts";
-import { prometheusRules } from "./plan/monitoring/prometheusRules.ts";
-import type { ClientCertificateOptions, IssuedCertificate } from "./resources/tlsAuthority.ts";
-import { Replacements } from "./guards/replacements.ts";
+import type { ClientCertificate, EtcdConnection } from "./resources/connection.ts";
 
-/** Signs certificates for a cluster's clients. It is not a field, because other languages see every field as an output, even a private one. */
-const signers = new WeakMap<EtcdCluster, Foundation>();
+/** A cluster's members. They are not a field, because other languages see every field as an output, even a private one. */
+const groups = new WeakMap<EtcdCluster, EtcdNodeGroup>();
 
 /** The login on a bastion that the cluster did not create. */
 export interface BastionLogin {
@@ -36,12 +29,6 @@ export interface BastionLogin {
   user: string;
   /** The user's private key; a secret. */
   privateKey: string;
-}
-
-/** A client's own certificate and key, and everything else that its library needs. */
-export interface ClientCertificate extends IssuedCertificate {
-  /** Endpoints, authorities, certificate and key in one object; a secret. */
-  connection: pulumi.Output<EtcdConnection>;
 }
 
 /**
@@ -96,10 +83,11 @@ export class EtcdCluster extends pulumi.ComponentResource {
   /** Ids of the private subnets by zone, for machines beside the cluster. */
   readonly privateSubnetIds!: Readonly<Record<string, pulumi.Output<string>>>;
   /**
-   * The operators' connection: endpoints, authorities, certificate and key in one object; a secret. Other clients have their own:
-   * `issueClientCertificate("app").connection`.
+   * The operators' connection: endpoints, authorities, certificate and key in one object; a secret. Other clients have their own.
    */
   readonly connection!: pulumi.Output<EtcdConnection>;
+  /** The same for each of `clientCertificates`, by name; a secret. */
+  readonly clientConnections!: pulumi.Output<Record<string, EtcdConnection>>;
   /** Version of etcd: the configured one, or the one that the cluster already has. */
   readonly etcdVersion!: pulumi.Output<string>;
   /** Id of the VPC. */
@@ -115,22 +103,26 @@ export class EtcdCluster extends pulumi.ComponentResource {
 
   constructor(name: string, args: EtcdClusterArgs, opts?: pulumi.ComponentResourceOptions) {
     const replacements = new Replacements();
-    const transformations = [...(opts?.transformations ?? []), replacements.see];
-    super("etcd-cluster:index:EtcdCluster", name, {}, { ...opts, transformations });
-    const context = contextOf(this, name, args);
-    const network = createNetwork(context);
-    const storage = createStorage(context);
-    const firewall = createFirewall(context, network);
-    const authority = createAuthority(context);
-    const balancer = createBalancer(context, network, firewall);
-    const foundation = { network, storage, firewall, authority, balancer };
-    const machines = createMachines(context, foundation);
-    publishMembers(context, foundation, machines.nodes);
-    const monitoring = createMonitoring(context, storage, machines.nodes);
+    super("etcd-cluster:index:EtcdCluster", name, {}, replacements.watching(opts));
+    const context = contextOf(this, name, validated(name, args, knownRegion(this)));
+    const { inside } = context;
+    // The network's component is registered at once, because it remembers the members' places. Everything inside it waits for the guards.
+    const network = new Network(`${name}-network`, within(context, {}), { parent: this });
+    const { vpcId, subnetIds } = network;
+    const kmsKeyArn = createKey(name, context, inside);
+    const bucket = new BackupBucket(`${name}-backup`, within(context, { kmsKeyArn }), inside);
+    const copy = createCopy(context, insideOf(buckets, bucket).resources);
+    const firewall = createFirewall(context, insideOf(networks, network).resources);
+    const authority = new TlsAuthority(`${name}-tls`, within(context, {}), inside);
+    const place = { vpcId, subnetIds, securityGroupId: firewall.groupIds.balancer };
+    const balancer = new LoadBalancer(`${name}-balancer`, within(context, place), inside);
+    const parts = { network, authority, bucket, balancer, adminCidrs: context.args.adminCidrs };
+    madeByCluster.set(parts, { firewall, replacements });
+    const group = new EtcdNodeGroup(name, within(context, parts), inside);
 
-    signers.set(this, foundation);
-    Object.assign(this, outputsOf(context, foundation, machines, monitoring));
-    protect(context, foundation, machines.nodes, replacements);
+    groups.set(this, group);
+    const backupCopy = copy?.bucketName ?? pulumi.output("");
+    Object.assign(this, { ...builtFor(group).outputs, backupCopy } satisfies Outputs);
     const { clientEndpoints, loadBalancerEndpoint, members, health } = this;
     this.registerOutputs({ clientEndpoints, loadBalancerEndpoint, members, health });
   }
@@ -141,74 +133,13 @@ export class EtcdCluster extends pulumi.ComponentResource {
    * everything that the consumer needs. `{ leafOnly: true }` is for clients that present only a single certificate.
    */
   issueClientCertificate(consumer: string, options?: ClientCertificateOptions): ClientCertificate {
-    const problem = consumerNameProblem(consumer);
-    if (problem !== undefined) {
-      throw new pulumi.InputPropertyError({
-        propertyPath: "consumer",
-        reason: `${JSON.stringify(consumer)}: ${problem.rule}; ${problem.remedy}`,
-      });
-    }
-    const foundation = signers.get(this);
-    if (foundation === undefined) {
+    const group = groups.get(this);
+    if (group === undefined) {
       throw new Error("the cluster was not built, so it has no certificate authority");
     }
-    const what = `consumer-${consumer}`;
-    const issued = foundation.authority.issueClient(what, { commonName: consumer }, options);
-    foundation.storage.bucket.noteExpiry(what, issued.endsAt);
-    const { certificatePem, privateKeyPem } = issued;
-    return { certificatePem, privateKeyPem, connection: connectionOf(this, issued) };
+    return group.issueClientCertificate(consumer, options);
   }
 }
 
 /** Every output; one that is missing does not compile. */
 type Outputs = Omit<EtcdCluster, keyof pulumi.ComponentResource | "issueClientCertificate">;
-
-function outputsOf(
-  { options, etcdVersion }: ClusterContext,
-  { network, storage: { bucket, copy }, firewall, authority, balancer }: Foundation,
-  { operator, keyPair, bastion, jumpHost, nodes }: Machines,
-  monitoring: Monitoring | undefined,
-): Outputs {
-  const client = authority.issueClient("operator", { commonName: operatorName });
-  bucket.noteExpiry("operator", client.endsAt);
-  const endpoints = {
-    clientEndpoints: pulumi
-      .all(nodes.identities.map(({ address }) => address))
-      .apply((addresses) => addresses.map((address) => `https://${address}:${ports.client}`)),
-    loadBalancerEndpoint: balancer.endpoint,
-    caCertificate: authority.caBundlePem,
-  };
-  return {
-    ...endpoints,
-    clientCertificate: client.certificatePem,
-    clientKey: client.privateKeyPem,
-    connection: connectionOf(endpoints, client),
-    members: nodes.members,
-    backupBucket: bucket.bucketName,
-    backupCopy: copy?.bucketName ?? pulumi.output(""),
-    bastionHost: pulumi.output(jumpHost?.host ?? ""),
-    bastionHostKey: pulumi.output(jumpHost?.hostKey ?? ""),
-    bastionLogin:
-      bastion !== undefined || jumpHost === undefined
-        ? undefined
-        : pulumi.secret({
-            port: jumpHost.port,
-            user: jumpHost.user,
-            privateKey: jumpHost.privateKey,
-          }),
-    memberHostKeys: pulumi.all(
-      Object.fromEntries(nodes.identities.map(({ member, hostKey }) => [member, hostKey])),
-    ),
-    sshPrivateKey: pulumi.secret(operator.privateKeyOpenssh),
-    keyName: keyPair.keyName,
-    clientSecurityGroup: firewall.groupIds.clients,
-    bastionSecurityGroup: firewall.groupIds.bastion,
-    privateSubnetIds: network.privateSubnetIds,
-    etcdVersion,
-    vpcId: network.vpcId,
-    alarmTopicArn: monitoring?.topicArn,
-    dashboardUrl: monitoring?.dashboardUrl,
-    prometheusRules: prometheusRules(options),
-    health: nodes.health,
-  };
-}

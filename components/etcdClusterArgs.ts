@@ -4,7 +4,7 @@ import type * as pulumi from "@pulumi/pulumi";
 
 import type { AccessControlOptions } from "./contract/accessControl.ts";
 import type { ArtifactSource } from "./plan/machine/artifacts.ts";
-import type { Egress, RecoveryMode } from "./plan/settings/options.ts";
+import type { CompactionMode, Egress, LogLevel, RecoveryMode } from "./plan/settings/choices.ts";
 
 /**
  * The arguments of an EtcdCluster. A value that decides which resources exist is plain; one that is only passed through is an `Input`. All
@@ -29,8 +29,8 @@ export interface EtcdClusterArgs {
    */
   zones?: string[] | undefined;
   /**
-   * CIDR of the new VPC, /16 to /24; each zone gets two sixteenths; it cannot change. Defaults to `10.42.0.0/16`. Not used with
-   * `existingNetwork`.
+   * CIDR of the new VPC, /16 to /24; each zone gets two sixteenths; it cannot change. Defaults to `10.42.0.0/16`. That is also the range
+   * of k3s and RKE2 for pods: choose another if they are to use this etcd. Not used with `existingNetwork`.
    */
   vpcCidr?: string | undefined;
   /**
@@ -115,6 +115,20 @@ export interface EtcdClusterArgs {
    */
   maxTxnOps?: number | undefined;
   /**
+   * Milliseconds without a heartbeat after which a follower begins an election, at least five heartbeat intervals. Defaults to 1000. When
+   * the leader dies, writes stop for one to two timeouts; with a short one, a slow disk causes elections. A lease lasts at least one and a
+   * half timeouts.
+   */
+  electionTimeoutMs?: number | undefined;
+  /** Milliseconds between the leader's heartbeats. Defaults to 100. */
+  heartbeatIntervalMs?: number | undefined;
+  /** Which old revisions etcd removes. By default those older than an hour. */
+  compaction?: CompactionArgs | undefined;
+  /** Seconds between progress notifications to watches that ask for them; kubeadm uses 5. Defaults to 600. */
+  watchProgressSeconds?: number | undefined;
+  /** How much etcd logs: `debug`, `info`, `warn` or `error`. Defaults to `info`. With `debug`, the journal has the keys of all requests. */
+  logLevel?: LogLevel;
+  /**
    * Version of etcd, changed by one minor at a time. Defaults to 3.6.17 for a new cluster; an existing cluster keeps its version.
    * Patches older than 3.5.36, 3.6.17 and 3.7.3 get a warning, those older than 3.5.33, 3.6.14 and 3.7.1 are refused.
    */
@@ -145,8 +159,13 @@ export interface EtcdClusterArgs {
    */
   certificateAuthorities?: string | undefined;
   /**
+   * Client certificates to issue, by the client's name, which is etcd's user name when access control is on. Defaults to none. The output
+   * `clientConnections` has them, with keys and endpoints.
+   */
+  clientCertificates?: Record<string, ClientCertificateOptions> | undefined;
+  /**
    * etcd's own access control, off by default: every client certificate has full access. When `enabled`, the common name of the certificate
-   * is the user: `users` gives those of `issueClientCertificate` permissions on the keys that begin with a prefix (`read`, `write` or
+   * is the user: `users` gives those of `clientCertificates` permissions on the keys that begin with a prefix (`read`, `write` or
    * `readwrite`), and all others have none. Operators and agents have full access. It can be turned on and off while the cluster runs; the
    * leader's agent does it within a minute, and `up` waits for it.
    */
@@ -183,6 +202,29 @@ export interface EtcdClusterArgs {
    * reports use the bucket's tags.
    */
   objectTags?: Record<string, string> | undefined;
+}
+
+/** Which old revisions etcd removes. */
+export interface CompactionArgs {
+  /**
+   * `periodic` keeps a time's revisions, `revision` a number of them, and `off` leaves compaction to a client such as kube-apiserver.
+   * Defaults to `periodic`, or to `revision` if `retentionRevisions` is set. In every mode, a database that reaches its quota is compacted
+   * up to the present, so that writes go on.
+   */
+  mode?: CompactionMode;
+  /** Minutes for which old revisions are kept, in the mode `periodic`. Defaults to 60. */
+  retentionMinutes?: number | undefined;
+  /** Number of revisions that are kept. Required in the mode `revision`. */
+  retentionRevisions?: number | undefined;
+}
+
+/** Options of a client's certificate. */
+export interface ClientCertificateOptions {
+  /**
+   * Signed by the root itself, for clients that present only their own certificate and not its authority's (as .NET's do): etcd answers
+   * others with `unknown certificate authority`. Dropping an authority does not revoke it; it is valid until it expires. Off by default.
+   */
+  leafOnly?: boolean | undefined;
 }
 
 /** How SSH reaches the members. */

@@ -1,19 +1,32 @@
 /** The package's public API. */
 
-export type { EtcdConnection } from "./resources/connection.ts";
-export { EtcdCluster, type BastionLogin, type ClientCertificate } from "./etcdCluster.ts";
+export type { AccessControlOptions, KeyPermission } from "./contract/accessControl.ts";
+export { EtcdCluster, type BastionLogin } from "./etcdCluster.ts";
 export type {
   ArtifactsArgs,
   BackupArgs,
   BastionOptions,
+  ClientCertificateOptions,
+  CompactionArgs,
   EtcdClusterArgs,
   ExistingNetworkArgs,
   ExistingSubnetsArgs,
   MonitoringArgs,
   RecoveryArgs,
 } from "./etcdClusterArgs.ts";
+export { BackupBucket, type BackupBucketArgs } from "./parts/backupBucket.ts";
+export { EtcdNodeGroup } from "./parts/etcdNodeGroup.ts";
+export type { EtcdNodeGroupArgs } from "./parts/etcdNodeGroupArgs.ts";
+export { LoadBalancer, type LoadBalancerArgs } from "./parts/loadBalancer.ts";
+export { Network, type NetworkArgs } from "./parts/network.ts";
+export {
+  TlsAuthority,
+  type CertificateAndKey,
+  type TlsAuthorityArgs,
+} from "./parts/tlsAuthority.ts";
 export type { ArtifactSource } from "./plan/machine/artifacts.ts";
 export { MemberRole, type MemberHealth } from "./plan/machine/health.ts";
 export type { MemberSummary } from "./plan/network/layout.ts";
-export { Egress, RecoveryMode } from "./plan/settings/options.ts";
-export type { ClientCertificateOptions, IssuedCertificate } from "./resources/tlsAuthority.ts";
+export { CompactionMode, Egress, LogLevel, RecoveryMode } from "./plan/settings/choices.ts";
+export type { ClientCertificate, EtcdConnection } from "./resources/connection.ts";
+export type { IssuedCertificate } from "./resources/tlsAuthority.ts";

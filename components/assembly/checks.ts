@@ -2,56 +2,80 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { describeProblems, type Problem } from "../contract/problems.ts";
+import { describeProblems, firstProblems, remedyOf, type Problem } from "../contract/problems.ts";
 import { artifactProblems } from "../artifacts/downloads.ts";
 import type { EtcdClusterArgs } from "../etcdClusterArgs.ts";
 import { resolveArtifact } from "../artifacts/machineFiles.ts";
 import { sourcesOf } from "../plan/machine/artifacts.ts";
+import { parseSettings, withoutBroken } from "../plan/settings/parse.ts";
 import {
-  schemas,
-  parseSettings,
-  withoutBroken,
-  type SettingWords,
-} from "../plan/settings/schema.ts";
-import { resolveOptions, type ResolvedOptions } from "../plan/settings/options.ts";
+  resolveOptions,
+  type ClusterOptions,
+  type ResolvedOptions,
+} from "../plan/settings/options.ts";
+import { settings } from "../plan/settings/table.ts";
 import { validate } from "../plan/settings/validate.ts";
 import { validateArtifacts } from "../plan/settings/validateArtifacts.ts";
 import { regionProblems } from "../guards/providerRegion.ts";
 import { sshAgentProblems } from "../guards/sshAgent.ts";
 
-/** The form of every argument; a new argument without one does not compile. */
-const argumentSchemas: Readonly<Record<keyof EtcdClusterArgs, unknown>> = schemas;
+/** A type with all of its fields, and with plain values in the place of outputs. */
+type Known<Value> = [Extract<Value, string>] extends [never]
+  ? { -readonly [Name in keyof Value]-?: Known<Exclude<Value[Name], undefined>> }
+  : Extract<Value, string>;
 
-/** The words for arguments in messages. */
-const words: SettingWords = {
-  thing: "argument",
-  names: Object.keys(argumentSchemas) as (keyof EtcdClusterArgs)[],
-  remedy: "correct it; docs/reference/etcdCluster.md has every argument",
-};
+/** Compiles only if both types are the same. */
+type Same<One extends Other, Other extends Again, Again = One> = [One, Other];
 
 /**
- * Checks everything that can be checked before anything is created, and fills in the defaults. Programs are not always type-checked, or
- * written in TypeScript.
+ * The hand-written arguments and the table of settings have the same names and types, at every depth.
+ * @public
  */
+export type ArgsMatchTable = Same<Known<EtcdClusterArgs>, Known<ClusterOptions>>;
+
+/** Arguments in their clean form, and with their defaults. */
+export interface Checked {
+  /** Without defaults. Those that may be other resources' outputs are read from here. */
+  readonly args: EtcdClusterArgs;
+  readonly options: ResolvedOptions;
+}
+
+/** Arguments that were validated as a stack's settings, and what they were then. */
+const checkedBefore = new WeakMap<object, string>();
+
+/** Saves validating these arguments again, unless they are changed. */
+export function markChecked(args: EtcdClusterArgs): void {
+  checkedBefore.set(args, JSON.stringify(args));
+}
+
+/** Checks everything that can be checked before anything is created, and fills in the defaults. */
 export function validated(
   name: string,
-  args: EtcdClusterArgs,
+  given: EtcdClusterArgs,
   providerRegion: string | undefined,
-): ResolvedOptions {
-  const form = parseSettings(Object(args) as Record<string, unknown>, words);
-  const options = resolveOptions(name, { region: "", adminCidrs: [], ...form.values });
-  const found = [...validate(options), ...regionProblems(options.region, providerRegion)];
-  const problems = [...form.problems, ...withoutBroken(found, form.problems)];
-  if (problems.length > 0) {
-    throw new pulumi.InputPropertiesError({
-      message: describeProblems(problems),
-      errors: problems.map(({ path, rule, remedy }) => ({
-        propertyPath: path,
-        reason: `${rule}; ${remedy}`,
-      })),
-    });
+): Checked {
+  if (checkedBefore.has(given) && checkedBefore.get(given) === JSON.stringify(given)) {
+    return { args: given, options: resolveOptions(name, given) };
   }
-  return options;
+  const form = parseSettings(settings, Object(given) as Record<string, unknown>, "argument");
+  const options = resolveOptions(name, form.values);
+  const found = [...validate(options), ...regionProblems(options.region, providerRegion)];
+  refuseArguments([...form.problems, ...withoutBroken(found, form.problems)]);
+  return { args: form.values as EtcdClusterArgs, options };
+}
+
+/** Throws the error that Pulumi has for a component's arguments, if there are problems. */
+export function refuseArguments(problems: readonly Problem[]): void {
+  if (problems.length === 0) return;
+  throw new pulumi.InputPropertiesError({
+    message: describeProblems(problems),
+    errors: firstProblems(problems)
+      .filter(({ path, rule }) => path.length + rule.length < 1000)
+      .map((problem) => ({
+        propertyPath: problem.path,
+        reason: `${problem.rule}; ${remedyOf(problem)}`,
+      })),
+  });
 }
 
 /** Problems on the machine that runs this program: missing files for the members, or the shell's SSH agent. */

@@ -5,36 +5,48 @@ import * as pulumi from "@pulumi/pulumi";
 import * as aws from "../engine/aws.ts";
 import { type Artifact, sourcesOf } from "../plan/machine/artifacts.ts";
 import { identityTags } from "../contract/tags.ts";
-import type { EtcdClusterArgs } from "../etcdClusterArgs.ts";
 import { agentArtifact, resolveArtifact } from "../artifacts/machineFiles.ts";
 import { physicalNames } from "../plan/names.ts";
-import type { ResolvedOptions } from "../plan/settings/options.ts";
 import { knownRegion } from "../guards/providerRegion.ts";
 import { Transition } from "../guards/transition.ts";
-import { validated } from "./checks.ts";
+import { askedOf } from "../guards/asked.ts";
+import { hostProblems, type Checked } from "./checks.ts";
 
-/** What every part of a cluster is built from. */
-export interface ClusterContext {
-  /** The component's name, with which its children's names begin. */
-  readonly name: string;
-  readonly component: pulumi.ComponentResource;
-  /** As given. Those that may be other resources' outputs are read from here. */
-  readonly args: EtcdClusterArgs;
-  /** Checked, and with defaults. */
-  readonly options: ResolvedOptions;
+/** What a part is built from, in a cluster or alone. */
+export interface PartContext extends Checked {
   readonly names: ReturnType<typeof physicalNames>;
   readonly tags: Record<string, pulumi.Input<string>>;
+  /** Fails when the requested change is not allowed. */
+  readonly allowed: pulumi.Output<pulumi.Resource[]>;
+}
+
+/** What the AWS provider says about itself. */
+export interface Account {
+  readonly accountId: pulumi.Output<string>;
+  readonly partition: pulumi.Output<string>;
+  readonly defaultTags: pulumi.Output<Readonly<Record<string, string>>>;
+}
+
+/** Names and tags of a cluster's resources. */
+export function labelsOf({ args, options }: Checked): Pick<PartContext, "names" | "tags"> {
+  const { clusterName, region } = options;
+  return {
+    names: physicalNames(clusterName, region),
+    tags: { ...args.tags, [identityTags.cluster]: clusterName },
+  };
+}
+
+/** What every part of a cluster is built from. */
+export interface ClusterContext extends PartContext, Account {
+  /** The component's name, with which its children's names begin. */
+  readonly name: string;
+  /** An `EtcdCluster`, or an `EtcdNodeGroup` that is in none. */
+  readonly component: pulumi.ComponentResource;
   /** Region of the AWS provider, if it is known already. */
   readonly providerRegion: string | undefined;
   readonly transition: Transition;
-  /** Fails when the requested change is not allowed. */
-  readonly allowed: pulumi.Output<pulumi.Resource[]>;
   /** Options of a part: it waits for `allowed`, and so do its children. */
   readonly inside: pulumi.ComponentResourceOptions;
-  readonly accountId: pulumi.Output<string>;
-  readonly partition: pulumi.Output<string>;
-  /** Default tags of the AWS provider. */
-  readonly defaultTags: pulumi.Output<Readonly<Record<string, string>>>;
   readonly etcdVersion: pulumi.Output<string>;
   readonly artifacts: {
     readonly node: pulumi.Output<Artifact>;
@@ -43,18 +55,13 @@ export interface ClusterContext {
   };
 }
 
-/**
- * Checks the arguments, and throws if one is wrong. Nothing may throw after this: if a component's constructor does not finish, its outputs in
- * the state are lost.
- */
+/** Nothing may throw after this: if a component's constructor does not finish, its outputs in the state are lost. */
 export function contextOf(
   component: pulumi.ComponentResource,
   name: string,
-  args: EtcdClusterArgs,
+  checked: Checked,
 ): ClusterContext {
-  const providerRegion = knownRegion(component);
-  const options = validated(name, args, providerRegion);
-  const { clusterName, region } = options;
+  const { options } = checked;
   const agent = agentArtifact();
   const transition = new Transition(name, component);
   const allowed = transition.allowed.apply((): pulumi.Resource[] => []);
@@ -64,11 +71,9 @@ export function contextOf(
   return {
     name,
     component,
-    args,
-    options,
-    names: physicalNames(clusterName, region),
-    tags: { ...(options.tags as EtcdClusterArgs["tags"]), [identityTags.cluster]: clusterName },
-    providerRegion,
+    ...checked,
+    ...labelsOf(checked),
+    providerRegion: knownRegion(component),
     transition,
     allowed,
     inside,
@@ -82,4 +87,21 @@ export function contextOf(
       agent,
     },
   };
+}
+
+/** Compares the request with the cluster that exists. `network` has the network's outputs of the last run. */
+export function compareWithLastRun(context: ClusterContext, network: Promise<object>): void {
+  const { component, args, options } = context;
+  context.transition.ask(
+    askedOf(options, args),
+    { cluster: component, network },
+    {
+      region: options.region,
+      etcdVersion: options.etcdVersion,
+      ownProvider: context.providerRegion === undefined,
+      tagNames: Object.keys(options.tags),
+      ownZone: options.hostedZone === undefined,
+      hostProblems: (version) => hostProblems(options, version),
+    },
+  );
 }

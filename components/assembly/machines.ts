@@ -7,7 +7,8 @@ import * as aws from "../engine/aws.ts";
 import { Bastion } from "../resources/bastion.ts";
 import { ports } from "../contract/ports.ts";
 import type { BastionOptions } from "../etcdClusterArgs.ts";
-import { EtcdNodeGroup } from "../resources/etcdNodeGroup.ts";
+import { Members } from "../resources/members.ts";
+import { furtherTags } from "../resources/tags.ts";
 import { machineUser, type JumpHost } from "../resources/jumpHost.ts";
 import { machineScript } from "../artifacts/machineFiles.ts";
 import { architectureOf } from "../plan/machine/artifacts.ts";
@@ -23,15 +24,21 @@ export interface Machines {
   readonly bastion: Bastion | undefined;
   /** The bastion or the user's own; undefined if members are reached directly. */
   readonly jumpHost: JumpHost | undefined;
-  readonly nodes: EtcdNodeGroup;
+  readonly nodes: Members;
 }
 
-/** Creates the operators' key, the bastion and the members. */
-export function createMachines(context: ClusterContext, foundation: Foundation): Machines {
+/** Creates the operators' key, the bastion and the members, which are children of `group`. */
+export function createMachines(
+  context: ClusterContext,
+  foundation: Foundation,
+  group: pulumi.Resource,
+): Machines {
   const { name, args, options, names, tags, inside, transition, partition, accountId, artifacts } =
     context;
-  const { network, firewall, authority, balancer } = foundation;
-  const { key, bucket, furtherTags: further } = foundation.storage;
+  const { network, firewall, authority, balancer, bucket } = foundation;
+  const { keyArn } = bucket;
+  const further = furtherTags(tags, args.objectTags ?? {}, context.defaultTags, keyArn);
+  const uploads = bucket.storeArtifacts(artifacts);
   const { places } = transition.allowed;
   const operator = new tls.PrivateKey(`${name}-operator`, { algorithm: "ED25519" }, inside);
   const keyPair = new aws.ec2.KeyPair(
@@ -48,7 +55,7 @@ export function createMachines(context: ClusterContext, foundation: Foundation):
     allowed: transition.allowed,
     partition,
     accountId,
-    kmsKeyArn: key.arn,
+    kmsKeyArn: keyArn,
     imageIsPinned: args.amiId !== undefined,
     keyName: keyPair.keyName,
     bootNeeds: [...firewall.rules, ...network.waysOut],
@@ -70,7 +77,7 @@ export function createMachines(context: ClusterContext, foundation: Foundation):
       )
     : undefined;
   const jumpHost = bastion?.login(operator.privateKeyOpenssh) ?? ownJumpHost(args.bastion);
-  const nodes = new EtcdNodeGroup(
+  const nodes = new Members(
     name,
     {
       foundation: {
@@ -86,12 +93,12 @@ export function createMachines(context: ClusterContext, foundation: Foundation):
         bucketName: bucket.bucketName,
         artifacts,
         bootScript: machineScript("boot.sh"),
-        bootNeeds: [...machines.bootNeeds, ...bucket.artifacts, bucket.versioning],
+        bootNeeds: [...machines.bootNeeds, ...uploads, bucket.versioning],
       },
       network,
       ssh: { jumpHost, bastionId: bastion?.instanceId, privateKey: operator.privateKeyOpenssh },
     },
-    inside,
+    group,
   );
   bucket.versionAfter(nodes.documents);
   return { operator, keyPair, bastion, jumpHost, nodes };

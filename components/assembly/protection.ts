@@ -2,7 +2,7 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { EtcdNodeGroup } from "../resources/etcdNodeGroup.ts";
+import type { Members } from "../resources/members.ts";
 import { DeletionProtection, Replacements } from "../guards/replacements.ts";
 import type { ClusterContext } from "./context.ts";
 import type { Foundation } from "./foundation.ts";
@@ -10,14 +10,12 @@ import type { Foundation } from "./foundation.ts";
 /** To be called after every part was created. */
 export function protect(
   { options, transition }: ClusterContext,
-  { network, storage }: Foundation,
-  nodes: EtcdNodeGroup,
+  { network, bucket }: Foundation,
+  nodes: Members,
   replacements: Replacements,
 ): void {
   const { deletionProtection } = options;
   const { living } = transition.allowed;
-  const { key, bucket } = storage;
-  transition.settle(nodes.homes);
   transition.finish(nodes.members, nodes.health);
   // Done separately: resources to be replaced have no ids in a preview, and Pulumi skips `apply` for unknown values.
   const refuseFor = replacements.complete();
@@ -27,7 +25,7 @@ export function protect(
     {
       enabled: deletionProtection,
       foundation: pulumi
-        .all([network.vpcId, key.arn, bucket.bucketArn, intact])
+        .all([network.vpcId, bucket.keyArn, bucket.bucketArn, intact])
         .apply(([vpcId, keyArn, bucketArn]) => ({ vpcId, keyArn, bucketArn })),
       everything: replacements.everythingAfter(network.subnets),
     },

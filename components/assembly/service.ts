@@ -1,16 +1,16 @@
 /** Shows a cluster to its clients and its operators, once the members serve. */
 
 import { Discovery } from "../resources/discovery.ts";
-import { EtcdNodeGroup } from "../resources/etcdNodeGroup.ts";
+import type { Members } from "../resources/members.ts";
 import { Monitoring } from "../resources/monitoring.ts";
 import type { ClusterContext } from "./context.ts";
-import type { Foundation, Storage } from "./foundation.ts";
+import type { Foundation } from "./foundation.ts";
 
 /** Adds the members to the balancer, and gives them DNS names. */
 export function publishMembers(
   context: ClusterContext,
   { network, balancer }: Foundation,
-  nodes: EtcdNodeGroup,
+  nodes: Members,
 ): void {
   const { name, options, tags, inside } = context;
   for (const { member, address } of nodes.identities) {
@@ -34,8 +34,8 @@ export function publishMembers(
 /** Creates the alarms, their topic and the dashboard; undefined if monitoring is off. */
 export function createMonitoring(
   context: ClusterContext,
-  { key }: Storage,
-  nodes: EtcdNodeGroup,
+  { bucket }: Foundation,
+  nodes: Members,
 ): Monitoring | undefined {
   const { name, args, options, tags, inside, partition, accountId } = context;
   const { region } = options;
@@ -48,7 +48,7 @@ export function createMonitoring(
           region,
           partition,
           accountId,
-          keyArn: key.arn,
+          keyArn: bucket.keyArn,
           topicArn,
           tags,
           email: options.monitoring.email,

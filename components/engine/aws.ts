@@ -1,7 +1,6 @@
 /** The parts of Pulumi's package for AWS that the component uses. The package as a whole loads the modules of 200 more services. */
 export * as autoscaling from "@pulumi/aws/autoscaling/index.js";
 export * as cloudwatch from "@pulumi/aws/cloudwatch/index.js";
-export * as config from "@pulumi/aws/config/index.js";
 export * as ebs from "@pulumi/aws/ebs/index.js";
 export * as ec2 from "@pulumi/aws/ec2/index.js";
 export * as iam from "@pulumi/aws/iam/index.js";

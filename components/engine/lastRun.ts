@@ -37,11 +37,16 @@ export async function idOf(resource: pulumi.Resource): Promise<string> {
   return (await engineState(resource)).id ?? "";
 }
 
-async function engineState(resource: pulumi.Resource): Promise<{ id?: string; state?: object }> {
-  // Not `urn.apply`: an output depends on everything in its component, so this would wait for itself.
+/** A resource's URN. Not `urn.apply`: an output depends on everything in its component, so whatever used it there would wait for itself. */
+export async function urnOf(resource: pulumi.Resource): Promise<string> {
   const { urn } = (await pulumi.runtime.serializeProperties("memory", {
     urn: resource.urn,
   })) as { urn: string };
+  return urn;
+}
+
+async function engineState(resource: pulumi.Resource): Promise<{ id?: string; state?: object }> {
+  const urn = await urnOf(resource);
   return (await pulumi.runtime.invoke("pulumi:pulumi:getResource", { urn })) as {
     id?: string;
     state?: object;

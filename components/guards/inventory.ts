@@ -7,7 +7,16 @@ import { memberNames, storage } from "../contract/storage.ts";
 import { identityTags } from "../contract/tags.ts";
 import type { Architecture } from "../plan/machine/artifacts.ts";
 import { debian, hiddenImages, imageArchitectures } from "../plan/settings/offerings.ts";
-import { refuse } from "../engine/refusal.ts";
+import { refuse, stop } from "../engine/refusal.ts";
+
+/** Ends the program with the cause on one line. As it is, the error would be repeated for every property that waits for the answer. */
+function failed(error: unknown): never {
+  const cause = (error instanceof Error ? error.message : String(error)).replaceAll(/\s+/g, " ");
+  stop(
+    `AWS refuses the provider's request, or cannot be reached: ${cause.trim()}\n` +
+      "    Remedy: check credentials, region and network with `aws sts get-caller-identity`.",
+  );
+}
 
 /** Looks up in AWS what exists of a cluster, with the component's own provider. */
 export class Inventory {
@@ -19,15 +28,14 @@ export class Inventory {
 
   /** The region of the provider. */
   async region(): Promise<string> {
-    return (await aws.getRegion({}, this.inside)).region;
+    return (await aws.getRegion({}, this.inside).catch(failed)).region;
   }
 
   /** Id of the provider's account; undefined in a preview, while the provider's own configuration is not known yet. */
   async accountId(): Promise<string | undefined> {
-    const answer: Partial<aws.GetCallerIdentityResult> = await aws.getCallerIdentity(
-      {},
-      this.inside,
-    );
+    const answer: Partial<aws.GetCallerIdentityResult> = await aws
+      .getCallerIdentity({}, this.inside)
+      .catch(failed);
     return answer.accountId;
   }
 
@@ -65,7 +73,9 @@ export class Inventory {
 
   /** The provider's default tags; none in a preview while its configuration is not known yet. */
   async defaultTags(): Promise<Readonly<Record<string, string>>> {
-    const answer: Partial<aws.GetDefaultTagsResult> = await aws.getDefaultTags({}, this.inside);
+    const answer: Partial<aws.GetDefaultTagsResult> = await aws
+      .getDefaultTags({}, this.inside)
+      .catch(failed);
     return answer.tags ?? {};
   }
 
@@ -78,7 +88,7 @@ export class Inventory {
     const asked = { mostRecent: true, owners: [debian], filters };
     const { id } = await aws.ec2.getAmi(asked, this.inside).catch((error: unknown) => {
       refuse(String(error).includes("returned no results") ? [hiddenImages(architecture)] : []);
-      throw error;
+      return failed(error);
     });
     return id;
   }
@@ -121,6 +131,6 @@ export class Inventory {
 
   private async volumes(filters: Readonly<Record<string, string[]>>): Promise<string[]> {
     const list = Object.entries(filters).map(([name, values]) => ({ name, values }));
-    return (await aws.ebs.getEbsVolumes({ filters: list }, this.inside)).ids;
+    return (await aws.ebs.getEbsVolumes({ filters: list }, this.inside).catch(failed)).ids;
   }
 }

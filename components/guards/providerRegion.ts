@@ -2,7 +2,6 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import * as aws from "../engine/aws.ts";
 import type { Problem } from "../contract/problems.ts";
 
 /**
@@ -10,7 +9,11 @@ import type { Problem } from "../contract/problems.ts";
  * environment. An explicit provider has its region only as an output.
  */
 export function knownRegion(component: pulumi.ComponentResource): string | undefined {
-  return component.getProvider("aws:index:getRegion") === undefined ? aws.config.region : undefined;
+  const { AWS_REGION, AWS_DEFAULT_REGION } = process.env;
+  const region = new pulumi.Config("aws").get("region") ?? (AWS_REGION || AWS_DEFAULT_REGION);
+  return component.getProvider("aws:index:getRegion") === undefined
+    ? region || undefined
+    : undefined;
 }
 
 /** What is wrong with a region that is not the provider's. */

@@ -10,13 +10,13 @@ import { refuse, stop } from "../engine/refusal.ts";
  * Resources that hold the data or the identity of the whole cluster, by type and the end of the name. They are never replaced while the
  * cluster exists.
  */
-const ofCluster: readonly (readonly [string, string])[] = [
-  ["aws:ec2/vpc:Vpc", ""],
-  ["aws:ec2/securityGroup:SecurityGroup", "-members"],
+const ofCluster: readonly (readonly [string, RegExp])[] = [
+  ["aws:ec2/vpc:Vpc", /$/],
+  ["aws:ec2/securityGroup:SecurityGroup", /-members$/],
   // Not those of the copy in another region, which comes and goes with its setting.
-  ["aws:kms/key:Key", "-key"],
-  ["aws:s3/bucket:Bucket", "-backup"],
-  ["tls:index/privateKey:PrivateKey", "-root"],
+  ["aws:kms/key:Key", /-key$/],
+  ["aws:s3/bucket:Bucket", /(?<!-backup-copy-[a-z]+(-[a-z]+)+-\d+)$/],
+  ["tls:index/privateKey:PrivateKey", /-(client|peer)-root$/],
 ];
 
 /** The same of one member. */
@@ -49,14 +49,25 @@ interface Holder {
 export class Replacements {
   private readonly seen: pulumi.Resource[] = [];
   private readonly holders: Holder[] = [];
+  private readonly parts: Replacements[] = [];
+
+  /** A component's options, with which this sees what is inside it. */
+  watching(opts: pulumi.ComponentResourceOptions = {}): pulumi.ComponentResourceOptions {
+    return { ...opts, transformations: [...(opts.transformations ?? []), this.see] };
+  }
+
+  /** Guards what others have seen as well: the parts of a cluster that are not inside its component. */
+  include(parts: readonly Replacements[]): void {
+    this.parts.push(...parts);
+  }
 
   /** A transformation for the cluster's component: it sees every resource registered inside, and changes nothing. */
-  readonly see: pulumi.ResourceTransformation = ({ resource, type, name }) => {
+  private readonly see: pulumi.ResourceTransformation = ({ resource, type, name }) => {
     if (!name.endsWith(protectionSuffix)) {
       this.seen.push(resource);
     }
     const member = ofMember.includes(type) ? /-(m\d+)$/.exec(name)?.[1] : undefined;
-    const isShared = ofCluster.some(([each, end]) => each === type && name.endsWith(end));
+    const isShared = ofCluster.some(([each, end]) => each === type && end.test(name));
     if (member !== undefined || isShared) {
       this.holders.push({ name, member, resource });
     }
@@ -69,7 +80,9 @@ export class Replacements {
    */
   async everythingAfter(zones: pulumi.Output<unknown>): Promise<pulumi.Resource[]> {
     await pulumi.runtime.serializeProperties("everything", { zones });
-    return this.seen.filter((resource) => pulumi.CustomResource.isInstance(resource));
+    return [this, ...this.parts]
+      .flatMap(({ seen }) => seen)
+      .filter((resource) => pulumi.CustomResource.isInstance(resource));
   }
 
   /**
@@ -77,7 +90,7 @@ export class Replacements {
    * many would be replaced. `members`: the names of the members at the end of the last complete run.
    */
   complete(): (living: readonly string[]) => Promise<void> {
-    const holders = [...this.holders];
+    const holders = [this, ...this.parts].flatMap((each) => each.holders);
     return (living) => refuseReplacements(holders, living);
   }
 }

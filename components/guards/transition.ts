@@ -96,10 +96,11 @@ export interface Surroundings {
   hostProblems: (etcdVersion: string) => Promise<Problem[]>;
 }
 
-/** The components whose outputs of the last run show what exists. */
+/** What shows the state after the last run. */
 export interface Remembering {
   cluster: pulumi.ComponentResource;
-  network: pulumi.ComponentResource;
+  /** The network's outputs. */
+  network: Promise<object>;
 }
 
 /**
@@ -236,8 +237,8 @@ export class Transition {
     return { found, etcdVersion };
   }
 
-  /** Stores the members' places. Call it when each has a volume and an address. */
-  settle(members: pulumi.Output<MemberSummary[]>): void {
+  /** Stores the members' places. Call it when each has a volume and an address. A network that does not wait for `allowed` is stored with them. */
+  settle(members: pulumi.Output<MemberSummary[]>, network?: pulumi.Output<object>): void {
     this.places.leave(
       pulumi.all([this.allowed, members]).apply(
         ([
@@ -245,7 +246,13 @@ export class Transition {
             shape: { vpcCidr, kmsKey, iamPath },
           },
           list,
-        ]) => ({ members: list, vpcCidr, kmsKey, ...(iamPath && { iamPath }) }),
+        ]) => ({
+          members: list,
+          vpcCidr,
+          kmsKey,
+          ...(iamPath && { iamPath }),
+          ...(network && { network }),
+        }),
       ),
     );
   }
@@ -265,7 +272,7 @@ export class Transition {
       this.complete.last(),
       this.begun.last(),
       this.places.last(),
-      lastOutputs(network),
+      network,
     ]);
     const membersOf = (outputs: object) => rememberedMembers.parse(outputs).members;
     const finished = [...membersOf(first), ...membersOf(complete)];
@@ -274,7 +281,7 @@ export class Transition {
     const remembered = [...finished, ...(isFinished ? [] : membersOf(begun)), ...membersOf(places)];
     const members = new Map(remembered.map((member) => [member.name, member]));
     const { vpcCidr, kmsKey, iamPath = "/" } = recordedShape.parse({ ...complete, ...places });
-    const there = rememberedNetwork.parse(built);
+    const there = rememberedNetwork.parse("network" in places ? places.network : built);
     const shape = recordedShape.parse(complete);
     if (members.size > 0) {
       // Earlier versions did not remember this, and had only one default.

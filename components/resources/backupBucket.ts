@@ -12,20 +12,19 @@ import { after } from "../engine/order.ts";
 import { lifecycleRules } from "../plan/lifecycle.ts";
 import type { FurtherTags, GivenTags } from "./tags.ts";
 
-/** What a BackupBucket needs. */
-export interface BackupBucketArgs {
+/** What a bucket is built from. */
+export interface BucketPlan {
   /** Name of the bucket. */
   bucketName: pulumi.Input<string>;
   /** ARN of the key that encrypts what is stored. */
-  keyArn: pulumi.Input<string>;
-  /** Files that the machines download. */
-  artifacts: Readonly<Record<string, pulumi.Input<Artifact>>>;
+  keyArn: pulumi.Output<string>;
   /** Age in days at which a backup that its member has marked expires. */
   keepDays: number;
   /** Keeps the bucket and what is in it when the stack is destroyed. */
   deletionProtection: boolean;
   tags: GivenTags;
-  furtherTags: FurtherTags;
+  /** Arguments of every object. */
+  object: FurtherTags["object"];
 }
 
 /**
@@ -38,76 +37,71 @@ export interface BackupBucketArgs {
  *
  * It is versioned and encrypted with the cluster's key, and allows neither public access nor access without TLS.
  */
-export class BackupBucket extends pulumi.ComponentResource {
+export class BucketResources {
   /** Name of the bucket. It resolves once all access rules are in place, so that nothing is stored earlier. */
   readonly bucketName: pulumi.Output<string>;
   /** ARN of the bucket. */
   readonly bucketArn: pulumi.Output<string>;
-  /** The uploaded artifacts; a machine cannot boot before they are there. */
-  readonly artifacts: aws.s3.BucketObjectv2[];
+  /** ARN of its key. */
+  readonly keyArn: pulumi.Output<string>;
   /** Done when the bucket keeps versions; no machine may write before. */
   readonly versioning: pulumi.Resource;
-  /**
-   * Enables versioning once the artifacts and these objects are stored; must be called once. For 15 minutes afterwards S3 may not find new
-   * objects, and the provider fails if it cannot read one that it has just stored.
-   */
-  readonly versionAfter: (objects: readonly pulumi.Resource[]) => void;
-  /** Tells the members when a client's certificate expires, so that their alarm covers it. */
-  readonly noteExpiry: (client: string, endsAt: pulumi.Output<string>) => void;
 
-  constructor(name: string, args: BackupBucketArgs, opts?: pulumi.ComponentResourceOptions) {
-    super("etcd-cluster:index:BackupBucket", name, {}, opts);
-    const [beforeVersioning, resolve] = pulumi.deferredOutput<pulumi.Resource[]>();
-    const expiries: pulumi.Resource[] = [];
-    this.versionAfter = (objects) => {
-      // After the program's present turn, in which it may issue certificates.
-      resolve(
-        pulumi
-          .output(setImmediate(true))
-          .apply(() => after([...this.artifacts, ...objects, ...expiries])),
-      );
+  private readonly stored: pulumi.Resource[] = [];
+  private readonly store: (
+    what: string,
+    object: Omit<aws.s3.BucketObjectv2Args, "bucket">,
+    options?: pulumi.CustomResourceOptions,
+  ) => pulumi.Resource;
+
+  constructor(name: string, args: BucketPlan, parent: pulumi.Resource) {
+    // After the program's present turn, in which it may add members and issue certificates.
+    const beforeVersioning = pulumi.output(setImmediate(true)).apply(() => after(this.stored));
+    const rules = { policy: bucketPolicy, lifecycleRules: lifecycleRules(args.keepDays) };
+    const made = lockedBucket(name, { ...args, ...rules, beforeVersioning }, parent);
+    this.bucketName = made.bucketName;
+    this.bucketArn = made.bucketArn;
+    this.keyArn = args.keyArn;
+    this.versioning = made.versioning;
+    this.store = (what, object, options = {}) => {
+      const all = { bucket: this.bucketName, ...object, ...args.object };
+      const stored = new aws.s3.BucketObjectv2(`${name}-${what}`, all, { parent, ...options });
+      this.stored.push(stored);
+      return stored;
     };
-    this.noteExpiry = (client, endsAt) => {
-      const time = endsAt.apply((text) => new Date(text).toISOString().slice(0, 10));
-      const object = {
-        bucket: this.bucketName,
-        key: pulumi.interpolate`${storage.certificates}${time}/${client}`,
-        contentType: "text/plain",
-        content: `The certificate of ${client} expires on the day in this object's key.\n`,
-        ...args.furtherTags.object,
-      };
-      expiries.push(
-        new aws.s3.BucketObjectv2(`${name}-expiry-${client}`, object, { parent: this }),
-      );
-    };
-    const { bucketName, bucketArn, versioning } = lockedBucket(
-      name,
-      {
-        ...args,
-        beforeVersioning,
-        policy: bucketPolicy,
-        lifecycleRules: lifecycleRules(args.keepDays),
-      },
-      this,
+  }
+
+  /**
+   * Has versioning wait for these objects too. For 15 minutes after it is enabled S3 may not find new objects, and the provider fails if it
+   * cannot read one that it has just stored.
+   */
+  versionAfter(objects: readonly pulumi.Resource[]): void {
+    this.stored.push(...objects);
+  }
+
+  /** Uploads the files that the machines download; none can boot before they are there. */
+  storeArtifacts(artifacts: Readonly<Record<string, pulumi.Input<Artifact>>>): pulumi.Resource[] {
+    return Object.entries(artifacts).map(([what, artifact]) =>
+      this.store(
+        `artifact-${what}`,
+        {
+          key: pulumi.output(artifact).apply(({ sha256 }) => storage.artifact(sha256)),
+          contentType: "application/octet-stream",
+          source: pulumi.output(artifact).apply(({ path }) => new pulumi.asset.FileAsset(path)),
+        },
+        // Machines that run an older desired state still boot from the artifacts it names.
+        { retainOnDelete: true },
+      ),
     );
-    this.bucketName = bucketName;
-    this.bucketArn = bucketArn;
-    this.versioning = versioning;
-    this.artifacts = Object.entries(args.artifacts).map(
-      ([what, artifact]) =>
-        new aws.s3.BucketObjectv2(
-          `${name}-artifact-${what}`,
-          {
-            bucket: this.bucketName,
-            key: pulumi.output(artifact).apply(({ sha256 }) => storage.artifact(sha256)),
-            contentType: "application/octet-stream",
-            source: pulumi.output(artifact).apply(({ path }) => new pulumi.asset.FileAsset(path)),
-            ...args.furtherTags.object,
-          },
-          // Machines that run an older desired state still boot from the artifacts it names.
-          { parent: this, retainOnDelete: true },
-        ),
-    );
-    this.registerOutputs({ bucketName: this.bucketName, bucketArn: this.bucketArn });
+  }
+
+  /** Tells the members when a client's certificate expires, so that their alarm covers it. */
+  noteExpiry(client: string, endsAt: pulumi.Output<string>): void {
+    const time = endsAt.apply((text) => new Date(text).toISOString().slice(0, 10));
+    this.store(`expiry-${client}`, {
+      key: pulumi.interpolate`${storage.certificates}${time}/${client}`,
+      contentType: "text/plain",
+      content: `The certificate of ${client} expires on the day in this object's key.\n`,
+    });
   }
 }

@@ -4,7 +4,7 @@ import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "../engine/aws.ts";
 import { accountDecides, copyBucketPolicy } from "../plan/policies/resourcePolicies.ts";
-import type { BackupBucket } from "./backupBucket.ts";
+import type { BucketResources } from "./backupBucket.ts";
 import { keyWithAlias } from "./clusterKey.ts";
 import { recoveryPrefixes } from "../contract/storage.ts";
 import { identityTags } from "../contract/tags.ts";
@@ -23,7 +23,7 @@ export interface BackupCopyArgs {
   /** The region of the copy. */
   secondRegion: string;
   /** The bucket that is copied. */
-  original: BackupBucket;
+  original: BucketResources;
   /** ARN of the key that encrypts the original. */
   keyArn: pulumi.Output<string>;
   partition: pulumi.Output<string>;

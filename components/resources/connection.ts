@@ -18,6 +18,12 @@ export interface EtcdConnection {
   key: string;
 }
 
+/** A client's own certificate and key, and everything else that its library needs. */
+export interface ClientCertificate extends IssuedCertificate {
+  /** Endpoints, authorities, certificate and key in one object; a secret. */
+  connection: pulumi.Output<EtcdConnection>;
+}
+
 /** The endpoints of a cluster, and the certificate authority of its members. */
 export interface ClientEndpoints {
   clientEndpoints: pulumi.Output<string[]>;

@@ -17,6 +17,8 @@ export interface FirewallArgs {
   /** Fails when the requested change of the cluster is not allowed. */
   allowed: pulumi.Output<pulumi.Resource[]>;
   vpcId: pulumi.Input<string>;
+  /** Security group of a balancer that has its own. */
+  balancerGroupId: pulumi.Output<string> | undefined;
   /** Whether the VPC was there before the cluster. */
   existingVpc?: boolean;
   region: string;
@@ -31,6 +33,26 @@ export interface FirewallArgs {
   tags: Record<string, pulumi.Input<string>>;
 }
 
+/** Creates one of the cluster's security groups, without rules. Returns its id. */
+export function securityGroup(
+  name: string,
+  part: GroupName,
+  args: Pick<FirewallArgs, "vpcId" | "clusterName" | "tags" | "allowed">,
+  parent: pulumi.Resource,
+): pulumi.Output<string> {
+  return new aws.ec2.SecurityGroup(
+    `${name}-${part}`,
+    {
+      vpcId: args.vpcId,
+      name: `${args.clusterName}-${part}`,
+      description: securityGroups[part],
+      tags: { ...args.tags, Name: `${args.clusterName}-${part}` },
+    },
+    // AWS cannot change a description. Replacing the group would delete its rules first, and cut a running cluster off.
+    { parent, ignoreChanges: ["description"], dependsOn: args.allowed },
+  ).id;
+}
+
 /**
  * The cluster's security groups, for members, balancer, bastion and clients, and the rules of plan/network/firewall.ts. Groups name each
  * other instead of addresses, and rules are resources of their own, so that others may add theirs.
@@ -43,21 +65,10 @@ export class Firewall extends pulumi.ComponentResource {
 
   constructor(name: string, args: FirewallArgs, opts?: pulumi.ComponentResourceOptions) {
     super("etcd-cluster:index:Firewall", name, {}, opts);
-    const group = (part: GroupName): pulumi.Output<string> =>
-      new aws.ec2.SecurityGroup(
-        `${name}-${part}`,
-        {
-          vpcId: args.vpcId,
-          name: `${args.clusterName}-${part}`,
-          description: securityGroups[part],
-          tags: { ...args.tags, Name: `${args.clusterName}-${part}` },
-        },
-        // AWS cannot change a description. Replacing the group would delete its rules first, and cut a running cluster off.
-        { parent: this, ignoreChanges: ["description"] },
-      ).id;
+    const group = (part: GroupName) => securityGroup(name, part, args, this);
     this.groupIds = {
       members: group("members"),
-      balancer: group("balancer"),
+      balancer: args.balancerGroupId ?? group("balancer"),
       bastion: group("bastion"),
       clients: group("clients"),
     };

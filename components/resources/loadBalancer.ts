@@ -7,15 +7,17 @@ import { balancerCheck } from "../contract/balancerCheck.ts";
 import { ports } from "../contract/ports.ts";
 import { after } from "../engine/order.ts";
 
-/** What a LoadBalancer needs. */
-export interface LoadBalancerArgs {
+/** What a balancer is built from. */
+export interface BalancerPlan {
+  /** Fails when the requested change is not allowed. */
+  allowed: pulumi.Output<pulumi.Resource[]>;
   /** Name of the balancer; at most 32 characters. */
   balancerName: string;
   /** Name of its target group; at most 32 characters. */
   targetGroupName: string;
   vpcId: pulumi.Input<string>;
   /** One subnet per zone. */
-  subnetIds: pulumi.Input<string[]>;
+  subnetIds: pulumi.Input<pulumi.Input<string>[]>;
   /** Its security group. A network balancer that is created without one can never get one. */
   securityGroupId: pulumi.Input<string>;
   tags: Record<string, pulumi.Input<string>>;
@@ -37,17 +39,20 @@ const drainSeconds = 20;
  *
  * Clients do better with the members' own endpoints; this is for discovery, and for clients that can have only one.
  */
-export class LoadBalancer extends pulumi.ComponentResource {
+export class BalancerResources {
   /** DNS name of the balancer. */
   readonly dnsName: pulumi.Output<string>;
   /** `https://<name>:2379` */
   readonly endpoint: pulumi.Output<string>;
 
-  private readonly base: string;
-  private readonly targetGroup: aws.lb.TargetGroup;
+  /** ARN of its target group. */
+  readonly targetGroupArn: pulumi.Output<string>;
 
-  constructor(name: string, args: LoadBalancerArgs, opts?: pulumi.ComponentResourceOptions) {
-    super("etcd-cluster:index:LoadBalancer", name, {}, opts);
+  private readonly base: string;
+  private readonly parent: pulumi.Resource;
+
+  constructor(name: string, args: BalancerPlan, parent: pulumi.Resource) {
+    this.parent = parent;
     this.base = name;
     const balancer = new aws.lb.LoadBalancer(
       name,
@@ -60,9 +65,9 @@ export class LoadBalancer extends pulumi.ComponentResource {
         enableCrossZoneLoadBalancing: true,
         tags: args.tags,
       },
-      { parent: this },
+      { parent, dependsOn: args.allowed },
     );
-    this.targetGroup = new aws.lb.TargetGroup(
+    const targetGroup = new aws.lb.TargetGroup(
       name,
       {
         name: args.targetGroupName,
@@ -88,7 +93,7 @@ export class LoadBalancer extends pulumi.ComponentResource {
         ],
         tags: args.tags,
       },
-      { parent: this },
+      { parent, dependsOn: args.allowed },
     );
     new aws.lb.Listener(
       name,
@@ -97,14 +102,14 @@ export class LoadBalancer extends pulumi.ComponentResource {
         protocol: "TCP",
         port: ports.client,
         tcpIdleTimeoutSeconds: idleTimeoutSeconds,
-        defaultActions: [{ type: "forward", targetGroupArn: this.targetGroup.arn }],
+        defaultActions: [{ type: "forward", targetGroupArn: targetGroup.arn }],
         tags: args.tags,
       },
-      { parent: this },
+      { parent: this.parent },
     );
     this.dnsName = balancer.dnsName;
     this.endpoint = pulumi.interpolate`https://${balancer.dnsName}:${ports.client}`;
-    this.registerOutputs({ dnsName: this.dnsName, endpoint: this.endpoint });
+    this.targetGroupArn = targetGroup.arn;
   }
 
   /** Adds a member's address to the targets, once it is in service. */
@@ -115,8 +120,8 @@ export class LoadBalancer extends pulumi.ComponentResource {
   ): aws.lb.TargetGroupAttachment {
     return new aws.lb.TargetGroupAttachment(
       `${this.base}-${member}`,
-      { targetGroupArn: this.targetGroup.arn, targetId: address, port: ports.client },
-      { parent: this, dependsOn: after(inService) },
+      { targetGroupArn: this.targetGroupArn, targetId: address, port: ports.client },
+      { parent: this.parent, dependsOn: after(inService) },
     );
   }
 }

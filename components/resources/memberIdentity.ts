@@ -14,7 +14,7 @@ import { physicalNames } from "../plan/names.ts";
 import type { ResolvedOptions } from "../plan/settings/options.ts";
 import { memberTags, type GivenTags } from "./tags.ts";
 import type { Allowed } from "../guards/transition.ts";
-import { ofAuthority, type IssuedForMember, type TlsAuthority } from "./tlsAuthority.ts";
+import { ofAuthority, type IssuedForMember, type CertificateIssuer } from "./tlsAuthority.ts";
 
 /** The secrets that belong to a certificate. */
 const memberKeys = ["serverKey", "peerKey", "agentKey"] as const;
@@ -29,7 +29,7 @@ export interface MemberFoundation {
   kmsKeyArn: pulumi.Output<string>;
   bucketArn: pulumi.Output<string>;
   securityGroupId: pulumi.Output<string>;
-  authority: TlsAuthority;
+  authority: CertificateIssuer;
   /** DNS name of the load balancer, which is in every server certificate. */
   balancerName: pulumi.Output<string>;
   tags: GivenTags;

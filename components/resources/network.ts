@@ -6,12 +6,12 @@ import * as aws from "../engine/aws.ts";
 import type { ExistingNetworkArgs } from "../etcdClusterArgs.ts";
 import { zoneSubnets, type Places } from "../plan/network/layout.ts";
 import { endpointService } from "../plan/network/regions.ts";
-import { Egress } from "../plan/settings/options.ts";
+import { Egress } from "../plan/settings/choices.ts";
 import { ports } from "../contract/ports.ts";
 import { foundation } from "../guards/replacements.ts";
 
-/** What a Network needs. */
-export interface NetworkArgs {
+/** What a network is built from. */
+export interface NetworkPlan {
   region: string;
   /** The configured availability zones. */
   zones: readonly string[];
@@ -22,7 +22,7 @@ export interface NetworkArgs {
   /** Fails when the requested change of the cluster is not allowed; nothing is created or remembered before it resolves. */
   allowed: pulumi.Output<pulumi.Resource[]>;
   /** The places of subnets and members. */
-  places: pulumi.Output<Places>;
+  places: pulumi.Output<Omit<Places, "zoneOf">>;
   /** An existing VPC, to use instead of a new one. */
   existing?: ExistingNetworkArgs | undefined;
   /** Name, for the Name tags. */
@@ -59,7 +59,7 @@ interface Zones {
  * A zone that was removed from the settings keeps its subnets: members may be there, and the load balancer cannot give up its address there
  * without being replaced.
  */
-export class Network extends pulumi.ComponentResource {
+export class NetworkResources {
   /** Id of the VPC. */
   readonly vpcId: pulumi.Output<string>;
   /** Ids of the private subnets by zone, for the configured zones. */
@@ -71,10 +71,14 @@ export class Network extends pulumi.ComponentResource {
   /** What a machine needs, beside its subnet, before it can call AWS. */
   readonly waysOut: pulumi.Resource[];
 
-  private readonly base: string;
+  /** What the next run has to know. */
+  readonly remembered: pulumi.Output<object>;
 
-  constructor(name: string, args: NetworkArgs, opts?: pulumi.ComponentResourceOptions) {
-    super("etcd-cluster:index:Network", name, {}, opts);
+  private readonly base: string;
+  private readonly parent: pulumi.Resource;
+
+  constructor(name: string, args: NetworkPlan, parent: pulumi.Resource) {
+    this.parent = parent;
     this.base = name;
     const { existing, places } = args;
     let asked: Zones["asked"];
@@ -120,7 +124,7 @@ export class Network extends pulumi.ComponentResource {
       privateSubnetIds: this.idsOf("privateSubnetId"),
       publicSubnetIds: this.idsOf("publicSubnetId"),
     };
-    this.registerOutputs(places.blocks.apply((blocks) => ({ ...ids, blocks })));
+    this.remembered = places.blocks.apply((blocks) => ({ ...ids, blocks }));
   }
 
   /** Id of a subnet of a zone that is known only later. */
@@ -131,19 +135,18 @@ export class Network extends pulumi.ComponentResource {
     return pulumi.all([zone, this.subnets]).apply(([name, zones]) => zones[name]?.[which] ?? "");
   }
 
-  private idsOf(
-    which: "privateSubnetId" | "publicSubnetId",
-  ): pulumi.Output<Record<string, string>> {
+  /** Ids of the private or the public subnets by zone. */
+  idsOf(which: "privateSubnetId" | "publicSubnetId"): pulumi.Output<Record<string, string>> {
     return this.subnets.apply((zones) =>
       Object.fromEntries(Object.entries(zones).map(([name, zone]) => [name, zone[which]])),
     );
   }
 
-  private tags(args: NetworkArgs, part: string): Record<string, pulumi.Input<string>> {
+  private tags(args: NetworkPlan, part: string): Record<string, pulumi.Input<string>> {
     return { ...args.tags, Name: `${args.clusterName}-${part}` };
   }
 
-  private vpc(args: NetworkArgs): aws.ec2.Vpc {
+  private vpc(args: NetworkPlan): aws.ec2.Vpc {
     return new aws.ec2.Vpc(
       this.base,
       {
@@ -154,26 +157,26 @@ export class Network extends pulumi.ComponentResource {
         tags: this.tags(args, "vpc"),
       },
       // Everything else here needs the VPC, and so waits with it.
-      { parent: this, dependsOn: args.allowed, ...foundation },
+      { parent: this.parent, dependsOn: args.allowed, ...foundation },
     );
   }
 
   /** The public subnets' route to the internet. */
-  private internet(vpc: aws.ec2.Vpc, args: NetworkArgs): PublicSide {
+  private internet(vpc: aws.ec2.Vpc, args: NetworkPlan): PublicSide {
     const gateway = new aws.ec2.InternetGateway(
       `${this.base}-internet`,
       { vpcId: vpc.id, tags: this.tags(args, "internet") },
-      { parent: this },
+      { parent: this.parent },
     );
     const table = new aws.ec2.RouteTable(
       `${this.base}-public`,
       { vpcId: vpc.id, tags: this.tags(args, "public") },
-      { parent: this },
+      { parent: this.parent },
     );
     const route = new aws.ec2.Route(
       `${this.base}-public-internet`,
       { routeTableId: table.id, destinationCidrBlock: "0.0.0.0/0", gatewayId: gateway.id },
-      { parent: this },
+      { parent: this.parent },
     );
     return { table, ways: [route] };
   }
@@ -182,7 +185,7 @@ export class Network extends pulumi.ComponentResource {
     vpc: aws.ec2.Vpc,
     zone: string,
     { open, closed }: { open: PublicSide; closed: pulumi.Resource[] },
-    args: NetworkArgs,
+    args: NetworkPlan,
   ): Zone {
     const letter = letterOf(zone, args.region);
     const subnet = (side: "public" | "private", table: aws.ec2.RouteTable) => {
@@ -198,12 +201,12 @@ export class Network extends pulumi.ComponentResource {
           mapPublicIpOnLaunch: false,
           tags: this.tags(args, part),
         },
-        { parent: this },
+        { parent: this.parent },
       );
       const association = new aws.ec2.RouteTableAssociation(
         `${this.base}-${part}`,
         { subnetId: made.id, routeTableId: table.id },
-        { parent: this },
+        { parent: this.parent },
       );
       return { id: made.id, association };
     };
@@ -211,7 +214,7 @@ export class Network extends pulumi.ComponentResource {
     const table = new aws.ec2.RouteTable(
       `${this.base}-private-${letter}`,
       { vpcId: vpc.id, tags: this.tags(args, `private-${letter}`) },
-      { parent: this },
+      { parent: this.parent },
     );
     const inside = subnet("private", table);
     open.ways.push(outside.association);
@@ -219,7 +222,7 @@ export class Network extends pulumi.ComponentResource {
     return { publicSubnetId: outside.id, privateSubnetId: inside.id, tableId: table.id };
   }
 
-  private s3Endpoint(vpc: aws.ec2.Vpc, args: NetworkArgs): aws.ec2.VpcEndpoint {
+  private s3Endpoint(vpc: aws.ec2.Vpc, args: NetworkPlan): aws.ec2.VpcEndpoint {
     return new aws.ec2.VpcEndpoint(
       `${this.base}-s3`,
       {
@@ -231,7 +234,7 @@ export class Network extends pulumi.ComponentResource {
         ),
         tags: this.tags(args, "s3"),
       },
-      { parent: this },
+      { parent: this.parent },
     );
   }
 
@@ -239,7 +242,7 @@ export class Network extends pulumi.ComponentResource {
     vpc: aws.ec2.Vpc,
     zones: Zones,
     open: pulumi.Resource[],
-    args: NetworkArgs,
+    args: NetworkPlan,
   ): { waysOut: pulumi.Resource[]; endpointGroup?: aws.ec2.SecurityGroup } {
     const gateway = (part: string, zone: pulumi.Input<string>) =>
       this.natGateway(part, this.subnetOf(zone, "publicSubnetId"), open, args);
@@ -263,13 +266,13 @@ export class Network extends pulumi.ComponentResource {
     part: string,
     subnetId: pulumi.Input<string>,
     open: pulumi.Resource[],
-    args: NetworkArgs,
+    args: NetworkPlan,
   ): aws.ec2.NatGateway {
     const address = new aws.ec2.Eip(
       `${this.base}-${part}`,
       { domain: "vpc", tags: this.tags(args, part) },
       // AWS refuses an elastic address in a VPC that has no route to the internet yet.
-      { parent: this, dependsOn: open },
+      { parent: this.parent, dependsOn: open },
     );
     return new aws.ec2.NatGateway(
       `${this.base}-${part}`,
@@ -279,13 +282,13 @@ export class Network extends pulumi.ComponentResource {
         connectivityType: "public",
         tags: this.tags(args, part),
       },
-      { parent: this, dependsOn: open },
+      { parent: this.parent, dependsOn: open },
     );
   }
 
   private routes(
     { asked, kept }: Zones,
-    args: NetworkArgs,
+    args: NetworkPlan,
     gatewayOf: (zone: string) => aws.ec2.NatGateway,
   ): aws.ec2.Route[] {
     const route = ([zone, { tableId = "" }]: [string, Zone]): aws.ec2.Route =>
@@ -296,7 +299,7 @@ export class Network extends pulumi.ComponentResource {
           destinationCidrBlock: "0.0.0.0/0",
           natGatewayId: gatewayOf(zone).id,
         },
-        { parent: this },
+        { parent: this.parent },
       );
     kept.apply((zones) => Object.entries(zones).map(route));
     return Object.entries(asked).map(route);
@@ -304,7 +307,7 @@ export class Network extends pulumi.ComponentResource {
 
   private interfaceEndpoints(
     vpc: aws.ec2.Vpc,
-    args: NetworkArgs,
+    args: NetworkPlan,
   ): { waysOut: pulumi.Resource[]; endpointGroup: aws.ec2.SecurityGroup } {
     const endpointGroup = new aws.ec2.SecurityGroup(
       `${this.base}-endpoints`,
@@ -315,7 +318,7 @@ export class Network extends pulumi.ComponentResource {
         tags: this.tags(args, "endpoints"),
       },
       // Another description would replace the group, as in firewall.ts.
-      { parent: this, ignoreChanges: ["description"] },
+      { parent: this.parent, ignoreChanges: ["description"] },
     );
     const rule = new aws.vpc.SecurityGroupIngressRule(
       `${this.base}-endpoints-https`,
@@ -328,7 +331,7 @@ export class Network extends pulumi.ComponentResource {
         cidrIpv4: args.vpcCidr,
         tags: args.tags,
       },
-      { parent: this },
+      { parent: this.parent },
     );
     const endpoints = endpointServices.map(
       (service) =>
@@ -343,7 +346,7 @@ export class Network extends pulumi.ComponentResource {
             securityGroupIds: [endpointGroup.id],
             tags: this.tags(args, service),
           },
-          { parent: this },
+          { parent: this.parent },
         ),
     );
     return { waysOut: [rule, ...endpoints], endpointGroup };
@@ -362,7 +365,7 @@ function letterOf(zone: string, region: string): string {
 }
 
 /** All zones by name, in an order that does not depend on the settings. */
-function all({ asked, kept }: Zones): Network["subnets"] {
+function all({ asked, kept }: Zones): NetworkResources["subnets"] {
   return pulumi
     .all([kept, pulumi.output(asked)])
     .apply((zones) =>

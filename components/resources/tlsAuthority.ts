@@ -3,7 +3,9 @@
 import * as pulumi from "@pulumi/pulumi";
 import * as tls from "@pulumi/tls";
 
+import { consumerNameProblem } from "../contract/accessControl.ts";
 import { authoritiesOf, type Authorities } from "../contract/authorities.ts";
+import type { ClientCertificateOptions } from "../etcdClusterArgs.ts";
 
 /** How long a certificate lasts. */
 export interface Lifetime {
@@ -12,8 +14,10 @@ export interface Lifetime {
   readonly renewalDays: number;
 }
 
-/** What a TlsAuthority needs. */
-export interface TlsAuthorityArgs {
+/** What the authorities are built from. */
+export interface AuthorityPlan {
+  /** Fails when the requested change is not allowed. */
+  allowed: pulumi.Output<pulumi.Resource[]>;
   /** Name of the cluster; it becomes part of the subjects. */
   clusterName: string;
   /** Of members' certificates: server, peer and agent. */
@@ -48,15 +52,6 @@ export interface CertificateRequest {
   dnsNames?: pulumi.Input<string>[];
   /** IP addresses it is valid for. */
   ipAddresses?: pulumi.Input<string>[];
-}
-
-/** Options of a client's certificate. */
-export interface ClientCertificateOptions {
-  /**
-   * Signed by the root itself, for clients that present only their own certificate and not its authority's (as .NET's do): etcd answers
-   * others with `unknown certificate authority`. Dropping an authority does not revoke it; it is valid until it expires. Off by default.
-   */
-  leafOnly?: boolean | undefined;
 }
 
 /** A cluster has two trees of certificates. */
@@ -105,7 +100,7 @@ export function ofAuthority(number: number, separator: "-" | "@" = "-"): string 
  *
  * Keys are ECDSA P-256. They are stored as secrets in Pulumi's state and, for members, as SecureStrings, and nowhere else.
  */
-export class TlsAuthority extends pulumi.ComponentResource {
+export class CertificateIssuer {
   /** Root of the client tree, PEM: what members trust on 2379. */
   readonly clientRootPem: pulumi.Output<string>;
   /** Root of the peer tree, PEM: what members trust on 2380. */
@@ -118,12 +113,15 @@ export class TlsAuthority extends pulumi.ComponentResource {
   readonly authorities: Authorities;
 
   private readonly base: string;
-  private readonly args: TlsAuthorityArgs;
+  private readonly parent: pulumi.Resource;
+  private readonly args: AuthorityPlan;
+  private readonly consumers = new Map<string, { leafOnly: boolean; issued: IssuedForMember }>();
+  private onConsumer: (name: string, issued: IssuedForMember) => void = () => undefined;
   private readonly signers: Readonly<Record<Tree, Authority>>;
   private readonly clientRoot: Authority;
 
-  constructor(name: string, args: TlsAuthorityArgs, opts?: pulumi.ComponentResourceOptions) {
-    super("etcd-cluster:index:TlsAuthority", name, {}, opts);
+  constructor(name: string, args: AuthorityPlan, parent: pulumi.Resource) {
+    this.parent = parent;
     this.base = name;
     this.args = args;
     this.authorities = authoritiesOf(args.authorities);
@@ -164,11 +162,6 @@ export class TlsAuthority extends pulumi.ComponentResource {
       )
       .apply((pems) => pems.join(""));
     this.revokedPems = pulumi.all(revoked);
-    this.registerOutputs({
-      clientRootPem: this.clientRootPem,
-      peerRootPem: this.peerRootPem,
-      caBundlePem: this.caBundlePem,
-    });
   }
 
   /** A certificate for a member's client port. It is also valid for client authentication, because in places etcd calls itself with it. */
@@ -203,11 +196,39 @@ export class TlsAuthority extends pulumi.ComponentResource {
     });
   }
 
+  /** The certificate of a named client; the same one each time. Throws if the name cannot be a client's. */
+  issueConsumer(
+    name: string,
+    { leafOnly = false }: ClientCertificateOptions = {},
+  ): IssuedForMember {
+    const known = this.consumers.get(name);
+    const problem =
+      known !== undefined && known.leafOnly !== leafOnly
+        ? { rule: "it has a certificate with another leafOnly", remedy: "choose another name" }
+        : consumerNameProblem(name);
+    if (problem !== undefined) {
+      const reason = `${JSON.stringify(name)}: ${problem.rule}; ${problem.remedy}`;
+      throw new pulumi.InputPropertyError({ propertyPath: "consumer", reason });
+    }
+    const issued =
+      known?.issued ?? this.issueClient(`consumer-${name}`, { commonName: name }, { leafOnly });
+    this.consumers.set(name, { leafOnly, issued });
+    if (known === undefined) this.onConsumer(name, issued);
+    return issued;
+  }
+
+  /** Has something called for every named client, also for those that have their certificates already. */
+  forEachConsumer(listener: (name: string, issued: IssuedForMember) => void): void {
+    this.onConsumer = listener;
+    for (const [name, { issued }] of this.consumers) listener(name, issued);
+  }
+
   private key(what: string): tls.PrivateKey {
     return new tls.PrivateKey(
       `${this.base}-${what}`,
       { algorithm: "ECDSA", ecdsaCurve: "P256" },
-      { parent: this },
+      // Every certificate needs a key, and so waits with it.
+      { parent: this.parent, dependsOn: this.args.allowed },
     );
   }
 
@@ -233,7 +254,7 @@ export class TlsAuthority extends pulumi.ComponentResource {
         validityPeriodHours,
         allowedUses: signing,
       },
-      { parent: this },
+      { parent: this.parent },
     );
   }
 
@@ -248,7 +269,7 @@ export class TlsAuthority extends pulumi.ComponentResource {
     const request = new tls.CertRequest(
       `${this.base}-${what}`,
       { privateKeyPem: key.privateKeyPem, subject: this.subject(what) },
-      { parent: this },
+      { parent: this.parent },
     );
     const certificate = new tls.LocallySignedCert(
       `${this.base}-${what}`,
@@ -261,7 +282,7 @@ export class TlsAuthority extends pulumi.ComponentResource {
         allowedUses: signing,
         validityPeriodHours: authorityValidityHours,
       },
-      { parent: this },
+      { parent: this.parent },
     );
     return { key, certificate };
   }
@@ -290,7 +311,7 @@ export class TlsAuthority extends pulumi.ComponentResource {
         ...(request.dnsNames === undefined ? {} : { dnsNames: request.dnsNames }),
         ...(request.ipAddresses === undefined ? {} : { ipAddresses: request.ipAddresses }),
       },
-      { parent: this },
+      { parent: this.parent },
     );
     const authority = root ?? this.signers[tree];
     const certificate = new tls.LocallySignedCert(
@@ -304,7 +325,7 @@ export class TlsAuthority extends pulumi.ComponentResource {
         // The provider compares with the clock at every update, not only at a refresh, so any `up` within this time renews the certificate.
         earlyRenewalHours: lifetime.renewalDays * 24,
       },
-      { parent: this },
+      { parent: this.parent },
     );
     return {
       certificatePem:

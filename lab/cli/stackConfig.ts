@@ -2,7 +2,7 @@
 
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { parse, stringify } from "yaml";
+import { isMap, parse, parseDocument, type Document } from "yaml";
 import { labState } from "../paths.ts";
 import { defaultEtcd, ensureEtcd, ensureNodeArchive, isBuildable } from "../toolchain/artifacts.ts";
 import { standardError, type Log } from "../toolchain/progress.ts";
@@ -47,9 +47,6 @@ export function saltFile(name: StackName): string {
 
 interface StackFile {
   readonly config?: Readonly<Record<string, unknown>>;
-  readonly encryptionsalt?: string;
-  readonly encryptedkey?: string;
-  readonly secretsprovider?: string;
 }
 
 function parsedStack(tracked: string): StackFile {
@@ -103,13 +100,18 @@ export function mergeConfig(
   salt: string | undefined,
   artifacts: Artifacts,
 ): string {
-  const { encryptionsalt, encryptedkey, secretsprovider, config, ...rest } = parsedStack(tracked);
-  const isLabs = salt !== undefined && !hasSecrets(config);
-  return stringify({
-    ...rest,
-    ...(isLabs ? { encryptionsalt: salt } : { encryptionsalt, encryptedkey, secretsprovider }),
-    config: { [`${project}:artifacts`]: artifacts, ...config },
-  });
+  // Without types, so that every value stays as it was typed, and Pulumi converts it as it would on AWS.
+  const merged: Document = parseDocument(tracked, { schema: "failsafe" });
+  if (!isMap(merged.contents)) merged.contents = merged.createNode({});
+  if (salt !== undefined && !hasSecrets(parsedStack(tracked).config)) {
+    merged.delete("encryptedkey");
+    merged.delete("secretsprovider");
+    merged.set("encryptionsalt", salt);
+  }
+  if (!isMap(merged.get("config"))) merged.set("config", merged.createNode({}));
+  const path = ["config", `${project}:artifacts`];
+  if (!merged.hasIn(path)) merged.setIn(path, merged.createNode(artifacts));
+  return merged.toString();
 }
 
 /** The archives for a version of etcd, built when they are asked for; without etcd where the lab has no sources of it. */

@@ -87,12 +87,12 @@ export async function ensureEngine(log: Log, release = pulumiRelease): Promise<s
 
 /** The versions of the providers that the program uses: those of their npm packages. */
 export function providerVersions(): Readonly<Record<"aws" | "command" | "tls", string>> {
-  const { dependencies } = JSON.parse(readFileSync(join(repository, "package.json"), "utf8")) as {
-    dependencies: Record<string, string>;
+  const { packages } = JSON.parse(readFileSync(join(repository, "package-lock.json"), "utf8")) as {
+    packages: Record<string, { version: string } | undefined>;
   };
   const versionOf = (name: string): string => {
-    const version = dependencies[`@pulumi/${name}`];
-    if (version === undefined) throw new Error(`package.json does not pin @pulumi/${name}`);
+    const version = packages[`node_modules/@pulumi/${name}`]?.version;
+    if (version === undefined) throw new Error(`package-lock.json does not pin @pulumi/${name}`);
     return version;
   };
   return { aws: versionOf("aws"), command: versionOf("command"), tls: versionOf("tls") };

@@ -40,14 +40,6 @@ try {
     if (name.includes("/") && !(name in files)) rmSync(join(output, name), { force: true });
   }
 } catch (error) {
-  if (error?.code === "ERR_MODULE_NOT_FOUND") {
-    console.error(
-      "etcd-cluster: not built, because the development dependencies are not installed",
-    );
-  } else {
-    console.error(
-      `etcd-cluster: ${error instanceof Error ? error.message.split("\n", 1)[0] : String(error)}`,
-    );
-    process.exitCode = 1;
-  }
+  console.error(`etcd-cluster: ${String(error?.message ?? error).split("\n", 1)[0]}`);
+  process.exitCode = 1;
 }

@@ -1,12 +1,10 @@
 // Builds components/dist, all that `npm pack` puts into the package: the compiled component with its types, and beside it what machines
-// run. `npm pack` runs it (prepack). JavaScript, because npm runs it with the host's Node.
+// run. `npm ci` and `npm pack` run it. JavaScript, because npm runs it with the host's Node.
 import { execFileSync } from "node:child_process";
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { transformFileSync } from "@swc/core";
-import { build } from "esbuild";
 
 const repository = resolve(dirname(fileURLToPath(import.meta.url)), "..", "..");
 const components = join(repository, "components");
@@ -21,7 +19,8 @@ function node(...args) {
  * Writes CommonJS beside every declaration, because Pulumi's own template and jest load packages with `require()`. The sources are ES
  * modules, whose `import.meta` TypeScript's compiler does not translate.
  */
-function compile() {
+async function compile() {
+  const { transformFileSync } = await import("@swc/core");
   writeFileSync(join(dist, "package.json"), '{ "type": "commonjs" }\n');
   for (const name of readdirSync(dist, { recursive: true })) {
     if (!name.endsWith(".d.ts")) continue;
@@ -47,12 +46,13 @@ async function compileStackProgram() {
     path: path.replace("./components/", "./").replace(/\.ts$/, ".js"),
     external: true,
   });
+  const { build } = await import("esbuild");
   await build({
     absWorkingDir: repository,
     entryPoints: ["index.ts"],
     outfile: join(dist, "stackProgram.js"),
     bundle: true,
-    packages: "external",
+    external: ["@pulumi/*"],
     platform: "node",
     format: "cjs",
     define: { "import.meta.url": "__filename" },
@@ -76,7 +76,7 @@ try {
   node(join(repository, "scripts", "build", "cli.mjs"));
   const tsc = createRequire(import.meta.url).resolve("typescript/lib/tsc.js");
   node(tsc, "-p", components);
-  compile();
+  await compile();
   await compileStackProgram();
   for (const name of ["boot.sh", "bastion.sh", "wait.py", "reach.mjs"]) {
     copyFileSync(join(repository, "scripts/machine", name), join(dist, name));

@@ -1,5 +1,5 @@
-// Makes the reference of settings, arguments and make targets in docs/reference/ from the code: names, types and texts of the component's source, defaults as
-// `resolveOptions` fills them in, targets of the Makefile. Usage: node scripts/build/reference.mjs [--check]; with --check nothing is
+// Makes the reference of settings, arguments and make targets in docs/reference/ from the code: names, types and texts of the component's source, defaults,
+// limits and effects of the table of settings, targets of the Makefile. Usage: node scripts/build/reference.mjs [--check]; with --check nothing is
 // written, and what is stale is an error.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
@@ -17,6 +17,12 @@ const declarations = new Map();
 for (const path of [
   "etcdClusterArgs.ts",
   "etcdCluster.ts",
+  "parts/network.ts",
+  "parts/tlsAuthority.ts",
+  "parts/backupBucket.ts",
+  "parts/loadBalancer.ts",
+  "parts/etcdNodeGroup.ts",
+  "parts/etcdNodeGroupArgs.ts",
   "resources/connection.ts",
   "resources/tlsAuthority.ts",
   "contract/accessControl.ts",
@@ -115,56 +121,34 @@ const kinds = {
   fixed: "refused",
 };
 
-/** What changing a setting does to a running cluster; listed per field if an object's fields differ. */
-async function effects() {
-  const { changes } = await loaded("components/plan/settings/changes.ts");
-  return (name) => {
-    const told = ({ kind, note }) => (note === undefined ? kinds[kind] : `${kinds[kind]}: ${note}`);
-    if (Object.hasOwn(changes, name)) return told(changes[name]);
-    const parts = Object.entries(changes).filter(([part]) => part.startsWith(`${name}.`));
-    const texts = new Set(parts.map(([, change]) => told(change)));
-    return texts.size === 1
-      ? [...texts][0]
-      : parts.map(([part, change]) => `\`${part.split(".")[1]}\` ${told(change)}`).join("; ");
-  };
+/** The declaration of a setting, or of a field of one. */
+function memberAt(path) {
+  const named = (owner, name) => membersOf(owner).find((each) => each.name.getText() === name);
+  const [name, field] = path.split(".");
+  const member = named("EtcdClusterArgs", name);
+  return field === undefined ? member : named(namedIn(typeOf(member.type))[0], field);
 }
 
-/** The defaults for a minimal set of arguments. */
-async function defaults() {
-  const { resolveOptions } = await loaded("components/plan/settings/options.ts");
-  const { defaultEtcdVersion } = await loaded("components/contract/etcdVersions.ts");
-  const resolved = (name, region) => resolveOptions(name, { region, adminCidrs: [] });
-  const [here, there] = [resolved("<name>", "eu-central-1"), resolved("<other>", "eu-west-1")];
-  const show = (value) =>
-    value === undefined ||
-    value === "" ||
-    JSON.stringify(value) === "[]" ||
-    JSON.stringify(value) === "{}"
-      ? "none"
-      : typeof value === "object" && !Array.isArray(value)
-        ? Object.values(value).map(show).join(", ")
-        : Array.isArray(value)
-          ? value.map(show).join(", ")
-          : String(value);
-  const worded = {
-    region: "required",
-    adminCidrs: "required",
-    clusterName: "the component's name",
-    zones: "the region's first three",
-    artifacts: "the publishers' releases",
-    domain: "`<clusterName>.internal`",
-    amiId: "newest Debian 13 at creation",
-    etcdVersion: `${defaultEtcdVersion}; what runs stays`,
-    memberAddresses: "AWS picks",
-    certificateRenewalDays: "a third of the validity",
-    accessControl: "off",
-  };
-  return (name) => {
-    if (Object.hasOwn(worded, name)) return worded[name];
-    if (show(here[name]) !== show(there[name]))
-      throw new Error(`${name}: say its default in words`);
-    return show(here[name]);
-  };
+/** A row for every setting and every field of one, but for the region. */
+async function settingRows() {
+  const { settings } = await loaded("components/plan/settings/table.ts");
+  const { entriesOf } = await loaded("components/plan/settings/entry.ts");
+  return entriesOf(settings)
+    .filter(([path]) => path !== "region")
+    .map(([path, { default: value, otherwise, range, most, change }]) => {
+      const member = memberAt(path);
+      const plain = value === undefined || typeof value === "object" ? "none" : String(value);
+      const [least, greatest, step] = range ?? [];
+      const limits = range ? `${least} to ${greatest}${step ? `, in steps of ${step}` : ""}` : "";
+      return [
+        code(`etcd-cluster:${path}`),
+        code(typeOf(member.type)),
+        cell(otherwise ?? plain),
+        most ? `${most[0]} entries` : limits,
+        cell(withoutDefault(textOf(member), plain)),
+        cell([kinds[change.kind], change.note ?? []].flat().join(": ")),
+      ];
+    });
 }
 
 /** A table for an interface, followed by those of the interfaces it names. */
@@ -196,14 +180,6 @@ const withoutDefault = (text, value) =>
 const note = "<!-- Made by scripts/build/reference.mjs from the code. -->";
 
 async function pages() {
-  const defaultOf = await defaults();
-  const effectOf = await effects();
-  const settings = membersOf("EtcdClusterArgs").map((member) => ({
-    name: member.name.getText(),
-    type: typeOf(member.type),
-    text: textOf(member),
-  }));
-  const own = settings.filter(({ name }) => name !== "region");
   const seen = new Set();
   const outputs = interfaces("EtcdCluster", seen);
   const targets = [...read("Makefile").matchAll(/^([a-z-]+):.*?## (.*)$/gm)];
@@ -226,16 +202,22 @@ async function pages() {
       [
         "# Settings of a stack",
         note,
-        "The checkout's own program takes every argument of the component but the region from the stack's config. Texts are written as they are, everything else as YAML in the stack's file or as JSON in `pulumi config set`; parts are set by `--path`. The region is Pulumi's own `aws:region`. [etcdCluster.md](etcdCluster.md) describes the fields of objects.",
+        "The checkout's own program takes every argument of the component from the stack's config; the region is Pulumi's own `aws:region`. Write them as YAML in the stack's file, or use `pulumi config set`, with `--path` for a key that has a dot.",
+        "What is unambiguous is taken: a list as `a, b`; `yes`, `no`, `on` and `off`; one address for its /32; any case in instance types, zones, DNS names and choices; `bastion: false`, `monitoring: false` or `compaction: off` for the first field of such an object. A value without quotes, like `010` or `2026-12-26`, is taken as the stack's file has it. Still, put it in quotes: `pulumi config set` and `pulumi stack init` rewrite it as 8, or with a time of day, and then a number among the tags gets a warning and a date is refused. Everything else is refused, with the command that corrects it. A message lists up to five problems of a setting, and twenty in all.",
         table(
-          ["key", "form", "default", "meaning", "a change in a running cluster"],
-          own.map(({ name, type, text }) => [
-            code(`etcd-cluster:${name}`),
-            code(type),
-            cell(defaultOf(name)),
-            cell(withoutDefault(text, defaultOf(name))),
-            cell(effectOf(name)),
-          ]),
+          ["key", "form", "default", "limits", "meaning", "a change in a running cluster"],
+          await settingRows(),
+        ),
+      ].join("\n\n"),
+    ],
+    [
+      "docs/reference/components.md",
+      [
+        "# The five components",
+        note,
+        "`new Network(name, args, opts)` and the others, from the package `etcd-cluster`. [How they fit together](../package.md#the-five-components). [etcdCluster.md](etcdCluster.md) has the types that `EtcdCluster` has too.",
+        ...["Network", "TlsAuthority", "BackupBucket", "LoadBalancer", "EtcdNodeGroup"].flatMap(
+          (part) => [...interfaces(part, seen), ...interfaces(`${part}Args`, seen)],
         ),
       ].join("\n\n"),
     ],

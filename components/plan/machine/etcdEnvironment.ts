@@ -4,22 +4,31 @@ import { etcdMinor, type EtcdMinor } from "../../contract/etcdVersions.ts";
 import { dataDirectory, pkiFiles } from "../../contract/machinePaths.ts";
 import { ports } from "../../contract/ports.ts";
 
+/** etcd's own defaults. */
+export const etcdDefaults = {
+  maxRequestMiB: 1.5,
+  maxTxnOps: 128,
+  electionTimeoutMs: 1000,
+  heartbeatIntervalMs: 100,
+  watchProgressSeconds: 600,
+};
+
 /** The inputs of etcd's settings. */
-export interface EtcdSettings {
+export interface EtcdSettings extends Readonly<Partial<typeof etcdDefaults>> {
   readonly version: string;
   readonly member: string;
   readonly address: string;
   readonly backendQuotaGiB: number;
   /** Whether clients may use JSON over HTTP. */
   readonly grpcGateway: boolean;
-  /** Largest request in MiB. */
-  readonly maxRequestMiB?: number;
-  /** Most operations in a transaction. */
-  readonly maxTxnOps?: number;
+  /** Which old revisions etcd removes; by default those older than an hour. */
+  readonly compaction?: {
+    readonly mode: "periodic" | "revision" | "off";
+    readonly retentionMinutes?: number | undefined;
+    readonly retentionRevisions?: number | undefined;
+  };
+  readonly logLevel?: string;
 }
-
-/** etcd's own defaults. */
-export const etcdLimits = { maxRequestMiB: 1.5, maxTxnOps: 128 } as const;
 
 /** Forward-secret suites with authenticated encryption for ECDSA certificates; TLS 1.3 has no others and ignores the list. */
 const cipherSuites = [
@@ -50,14 +59,38 @@ const checks: Readonly<Record<EtcdMinor, Readonly<Record<string, string>>>> = {
   },
 };
 
-/** Limits that differ from etcd's defaults. The others are left out, because adding them would restart every existing cluster. */
-function limits(settings: EtcdSettings): Record<string, string> {
-  const { maxRequestMiB, maxTxnOps } = { ...etcdLimits, ...settings };
+/** Settings that differ from etcd's defaults. The others are left out, because adding them would restart every existing cluster. */
+function tuning(settings: EtcdSettings): Record<string, string> {
+  const given = { ...etcdDefaults, ...settings };
+  const experimental = etcdMinor(settings.version) === "3.5" ? "EXPERIMENTAL_" : "";
+  const variables: Record<keyof typeof etcdDefaults, [string, string | number]> = {
+    maxRequestMiB: ["ETCD_MAX_REQUEST_BYTES", given.maxRequestMiB * 2 ** 20],
+    maxTxnOps: ["ETCD_MAX_TXN_OPS", given.maxTxnOps],
+    electionTimeoutMs: ["ETCD_ELECTION_TIMEOUT", given.electionTimeoutMs],
+    heartbeatIntervalMs: ["ETCD_HEARTBEAT_INTERVAL", given.heartbeatIntervalMs],
+    watchProgressSeconds: [
+      `ETCD_${experimental}WATCH_PROGRESS_NOTIFY_INTERVAL`,
+      `${given.watchProgressSeconds}s`,
+    ],
+  };
+  return Object.fromEntries(
+    (Object.keys(variables) as (keyof typeof variables)[])
+      .filter((name) => given[name] !== etcdDefaults[name])
+      .map((name) => [variables[name][0], String(variables[name][1])]),
+  );
+}
+
+/** A retention of 0 turns compaction off. An hour is written as running clusters have it. */
+function compaction({ compaction: given }: EtcdSettings): Record<string, string> {
+  const { mode = "periodic", retentionMinutes = 60, retentionRevisions = 0 } = given ?? {};
+  const retention = {
+    periodic: retentionMinutes === 60 ? "1h" : `${retentionMinutes}m`,
+    revision: String(retentionRevisions),
+    off: "0",
+  };
   return {
-    ...(maxRequestMiB !== etcdLimits.maxRequestMiB && {
-      ETCD_MAX_REQUEST_BYTES: String(maxRequestMiB * 2 ** 20),
-    }),
-    ...(maxTxnOps !== etcdLimits.maxTxnOps && { ETCD_MAX_TXN_OPS: String(maxTxnOps) }),
+    ETCD_AUTO_COMPACTION_MODE: mode === "revision" ? mode : "periodic",
+    ETCD_AUTO_COMPACTION_RETENTION: retention[mode],
   };
 }
 
@@ -86,18 +119,17 @@ export function etcdEnvironment(settings: EtcdSettings): Record<string, string> 
     ETCD_TLS_MIN_VERSION: "TLS1.2",
     ETCD_CIPHER_SUITES: cipherSuites.join(","),
     ETCD_QUOTA_BACKEND_BYTES: String(settings.backendQuotaGiB * 2 ** 30),
-    ETCD_AUTO_COMPACTION_MODE: "periodic",
-    ETCD_AUTO_COMPACTION_RETENTION: "1h",
+    ...compaction(settings),
     ETCD_STRICT_RECONFIG_CHECK: "true",
     ETCD_PRE_VOTE: "true",
     ETCD_ENABLE_GRPC_GATEWAY: String(settings.grpcGateway),
-    ...limits(settings),
+    ...tuning(settings),
     // Below the load balancer's idle timeout, so that a quiet watch is not cut; etcd's own default is two hours.
     ETCD_GRPC_KEEPALIVE_MIN_TIME: "5s",
     ETCD_GRPC_KEEPALIVE_INTERVAL: "60s",
     ETCD_GRPC_KEEPALIVE_TIMEOUT: "20s",
     ETCD_LOGGER: "zap",
-    ETCD_LOG_LEVEL: "info",
+    ETCD_LOG_LEVEL: settings.logLevel ?? "info",
     ETCD_LOG_OUTPUTS: "stderr",
     ...checks[etcdMinor(settings.version)],
   };

@@ -1,23 +1,14 @@
 /** Defaults and limits of the monitoring settings. */
 
 import type { Problem } from "../../contract/problems.ts";
+import type { Filled } from "./entry.ts";
+import { range } from "./range.ts";
+import type { settings } from "./table.ts";
 
-/** The settings of monitoring; EtcdClusterArgs documents each. */
-export interface MonitoringOptions {
-  enabled?: boolean | undefined;
-  topicArn?: unknown;
-  email?: string | undefined;
-  backupAgeMinutes?: number | undefined;
-  drillAgeHours?: number | undefined;
-  certificateDaysLeft?: number | undefined;
-}
+type Given = Filled<typeof settings.monitoring.fields>;
 
-/** The same with every default filled in. */
-export interface ResolvedMonitoring {
-  readonly enabled: boolean;
-  /** An existing topic; may not be known yet. */
-  readonly topicArn: unknown;
-  readonly email: string | undefined;
+/** The settings of monitoring, with every default filled in. */
+export interface ResolvedMonitoring extends Given {
   readonly backupAgeMinutes: number;
   readonly drillAgeHours: number;
   readonly certificateDaysLeft: number;
@@ -35,13 +26,11 @@ const certificateDays = 30;
 
 /** Fills in the defaults. An alarm is raised after two missed backups or drills, with some time for running one. */
 export function resolveMonitoring(
-  options: MonitoringOptions = {},
+  options: Given,
   { backup, certificateRenewalDays }: Omit<MonitoringBasis, "region">,
 ): ResolvedMonitoring {
   return {
-    enabled: options.enabled ?? true,
-    topicArn: options.topicArn,
-    email: options.email,
+    ...options,
     backupAgeMinutes: options.backupAgeMinutes ?? 2 * backup.everyMinutes + 15,
     drillAgeHours: options.drillAgeHours ?? 2 * backup.drillEveryHours + 1,
     certificateDaysLeft:
@@ -55,41 +44,26 @@ export function validateMonitoring(
   monitoring: ResolvedMonitoring,
   { region, backup, certificateRenewalDays }: MonitoringBasis,
 ): Problem[] {
-  const { topicArn, email } = monitoring;
-  const limits = [
-    {
-      field: "backupAgeMinutes",
-      least: backup.everyMinutes + 1,
-      most: 14_400,
-      what: "the age of the newest backup that raises an alarm, in minutes and above backup.everyMinutes,",
-    },
-    {
-      field: "drillAgeHours",
-      least: backup.drillEveryHours + 1,
-      most: 2160,
-      what: "the time without a proven backup that raises an alarm, in hours and above backup.drillEveryHours,",
-    },
-    {
-      field: "certificateDaysLeft",
-      least: 1,
-      most: Math.max(1, certificateRenewalDays),
-      what: "the days before a certificate's expiry at which an alarm is raised, within certificateRenewalDays (earlier, no `up` renews it),",
-    },
-  ] as const;
+  const { topicArn, email, backupAgeMinutes, drillAgeHours, certificateDaysLeft } = monitoring;
   return [
-    ...limits.flatMap(({ field, least, most, what }): Problem[] => {
-      const value = monitoring[field];
-      return Number.isSafeInteger(value) && value >= least && value <= most
-        ? []
-        : [
-            {
-              path: `monitoring.${field}`,
-              value,
-              rule: `${what} is a whole number from ${least} to ${most}`,
-              remedy: "choose one in that range, or leave it out",
-            },
-          ];
-    }),
+    ...range(
+      "monitoring.backupAgeMinutes",
+      backupAgeMinutes,
+      [backup.everyMinutes + 1, 14_400],
+      "the age is above backup.everyMinutes",
+    ),
+    ...range(
+      "monitoring.drillAgeHours",
+      drillAgeHours,
+      [backup.drillEveryHours + 1, 2160],
+      "the age is above backup.drillEveryHours",
+    ),
+    ...range(
+      "monitoring.certificateDaysLeft",
+      certificateDaysLeft,
+      [1, Math.max(1, certificateRenewalDays)],
+      "before certificateRenewalDays, no `up` would end the alarm",
+    ),
     ...topicProblems(topicArn, region),
     ...(email !== undefined && !/^[^\s@,;<>]{1,64}@[^\s@,;<>]+\.[^\s@,;<>.]+$/.test(email)
       ? [

@@ -80,7 +80,7 @@ export interface PlaceSettings {
 /** Decides where everything is placed. */
 export function placesFor(home: Home, { size, zones }: PlaceSettings): Places {
   const living = Object.fromEntries(home.members.map(({ name, zone }) => [name, zone]));
-  const { privateSubnetIds, publicSubnetIds } = home.network;
+  const { privateSubnetIds } = home.network;
   const places = memberPlaces(size, zones, living);
   return {
     zoneOf: Object.fromEntries(places.map(({ name, zone }) => [name, zone])),
@@ -90,15 +90,17 @@ export function placesFor(home: Home, { size, zones }: PlaceSettings): Places {
       home.network.blocks ?? blocksOf(home),
     ),
     // While a network has no members, everything in it may change.
-    subnets: Object.fromEntries(
-      (home.members.length === 0 ? [] : Object.entries(privateSubnetIds)).map(
-        ([zone, privateSubnetId]) => [
-          zone,
-          { privateSubnetId, publicSubnetId: publicSubnetIds[zone] ?? "" },
-        ],
-      ),
-    ),
+    subnets: home.members.length === 0 ? {} : subnetsOf(home.network),
   };
+}
+
+function subnetsOf({ privateSubnetIds, publicSubnetIds }: Home["network"]): Places["subnets"] {
+  return Object.fromEntries(
+    Object.entries(privateSubnetIds).map(([zone, privateSubnetId]) => [
+      zone,
+      { privateSubnetId, publicSubnetId: publicSubnetIds[zone] ?? "" },
+    ]),
+  );
 }
 
 /** Derived from the members' addresses if the network's outputs do not have it. */
@@ -150,19 +152,38 @@ export function askedValues(asked: PlaceSettings): SettingValues {
   };
 }
 
+/** Where the subnets of a network without a cluster are placed, by its outputs of the last run. */
+export function networkPlaces(last: object, zones: readonly string[]): Omit<Places, "zoneOf"> {
+  const before = rememberedNetwork.extend({ first: z.string().optional() }).parse(last);
+  return {
+    first: before.first ?? zones[0] ?? "",
+    blocks: zoneBlocks(zones, before.blocks),
+    subnets: subnetsOf(before),
+  };
+}
+
+/** What is wrong with the number of zones, old and new. */
+export function zoneCountProblems(
+  { blocks }: Pick<Places, "blocks">,
+  zones: readonly string[],
+): Problem[] {
+  const kept = Object.keys(blocks).filter((zone) => !zones.includes(zone));
+  return Object.keys(blocks).length <= maxZones
+    ? []
+    : [
+        {
+          path: "zones",
+          value: zones,
+          rule: `together with the zones that already have subnets (${kept.join(", ")}) there are more than the ${maxZones} that fit into the VPC`,
+          remedy: "name fewer new ones",
+        },
+      ];
+}
+
 /** What is wrong with the places of new members and zones. */
 export function placeProblems(home: Home, places: Places, asked: PlaceSettings): Problem[] {
-  if (Object.keys(places.blocks).length > maxZones) {
-    return [
-      {
-        path: "zones",
-        value: asked.zones,
-        rule: `together with the zones that already have subnets (${Object.keys(home.network.privateSubnetIds).join(", ")}) there are more than the ${maxZones} that fit into the VPC`,
-        remedy: "name fewer new ones",
-      },
-    ];
-  }
-  return asked.vpcId === "" ? newAddresses(home, places, asked) : [];
+  const tooMany = zoneCountProblems(places, asked.zones);
+  return tooMany.length > 0 || asked.vpcId !== "" ? tooMany : newAddresses(home, places, asked);
 }
 
 function newAddresses(home: Home, places: Places, asked: PlaceSettings): Problem[] {

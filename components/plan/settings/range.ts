@@ -1,28 +1,26 @@
-/** Checks that a number is within its limits. */
+/** Checks that numbers are within their limits. */
 
 import type { Problem } from "../../contract/problems.ts";
+import { entriesOf, valueAt, type Entry, type Table } from "./entry.ts";
 
-/** A number within limits. */
-interface Range {
-  readonly path: string;
-  readonly value: number;
-  readonly least: number;
-  readonly most: number;
-  /** The step between valid values; 1 when absent. */
-  readonly step?: number;
-  readonly what: string;
-}
-
-/** The problem of a number that is outside its limits, or between two steps. */
-export function range({ path, value, least, most, what, step = 1 }: Range): Problem[] {
+/** The problem of a number that is outside its limits, or between two steps. `why` explains limits that depend on other settings. */
+export function range(
+  path: string,
+  value: number,
+  [least, most, step = 1]: NonNullable<Entry["range"]>,
+  why?: string,
+): Problem[] {
+  const kind = step === 1 ? "whole number" : `multiple of ${step}`;
+  const rule = `${why === undefined ? "" : `${why}: `}it is a ${kind} from ${least} to ${most}`;
   return Number.isSafeInteger(value / step) && value >= least && value <= most
     ? []
-    : [
-        {
-          path,
-          value,
-          rule: `${what} is a ${step === 1 ? "whole number" : `multiple of ${step}`} from ${least} to ${most}`,
-          remedy: `choose one in that range`,
-        },
-      ];
+    : [{ path, value, rule, remedy: "choose one in that range, or leave it out" }];
+}
+
+/** The problems of all numbers that have a range in a table. */
+export function ranges(table: Table, values: object): Problem[] {
+  return entriesOf(table).flatMap(([path, entry]) => {
+    const value = valueAt(values, path.split("."));
+    return entry.range && typeof value === "number" ? range(path, value, entry.range) : [];
+  });
 }

@@ -1,19 +1,19 @@
-/** The limits of the cluster's settings. */
+/** The rules that settings have to follow, beyond their form. */
 
-import { accessProblems } from "../../contract/accessControl.ts";
+import { accessProblems, consumerNameProblem } from "../../contract/accessControl.ts";
 import { authoritiesProblem } from "../../contract/authorities.ts";
-import { etcdVersionProblem } from "../../contract/etcdVersions.ts";
 import { expiryTag } from "../../contract/storage.ts";
-import { mostObjectTags } from "../../contract/tags.ts";
 import { kmsKeyProblem } from "./kmsKey.ts";
 import { quorum, sizes, toleratedFailures } from "../network/layout.ts";
 import { validateMonitoring } from "./monitoring.ts";
 import { clusterNameProblem } from "../names.ts";
-import { RecoveryMode, type ResolvedOptions } from "./options.ts";
+import type { ResolvedOptions } from "./options.ts";
 import type { Problem } from "../../contract/problems.ts";
 import { isKnownRegion, isRegionName, knownRegions, partitionOf } from "../network/regions.ts";
-import { range } from "./range.ts";
+import { range, ranges } from "./range.ts";
+import { settings } from "./table.ts";
 import { validateArtifacts } from "./validateArtifacts.ts";
+import { validateEtcd } from "./validateEtcd.ts";
 import { validateMachines } from "./validateMachines.ts";
 import { validateNetwork } from "./validateNetwork.ts";
 
@@ -23,53 +23,19 @@ export function validate(options: ResolvedOptions): Problem[] {
     ...clusterName(options),
     ...size(options),
     ...region(options),
+    ...ranges(settings, options),
     ...validateNetwork(options),
     ...validateMachines(options),
-    ...etcdVersion(options),
-    ...authorities(options),
+    ...validateEtcd(options),
+    ...certificates(options),
     ...accessProblems(options.accessControl),
-    ...gateway(options),
-    ...requests(options),
     ...validateArtifacts(options, options.etcdVersion),
-    ...recovery(options),
-    ...backup(options),
+    ...secondRegion(options.backup.secondRegion, options.region),
     ...validateMonitoring(options.monitoring, options),
     ...kmsKey(options),
     ...roles(options),
-    ...tags(options),
-  ];
-}
-
-function gateway({ grpcGateway, accessControl }: ResolvedOptions): Problem[] {
-  return grpcGateway && accessControl.enabled
-    ? [
-        {
-          path: "grpcGateway",
-          value: grpcGateway,
-          rule: "with access control, etcd refuses every request through the JSON gateway, because the gateway does not pass on the client certificate's name",
-          remedy: "turn one of the two off, or give clients of the gateway a cluster of their own",
-        },
-      ]
-    : [];
-}
-
-function requests({ maxRequestMiB, maxTxnOps }: ResolvedOptions): Problem[] {
-  return [
-    ...range({
-      path: "maxRequestMiB",
-      value: maxRequestMiB,
-      least: 1.5,
-      most: 10,
-      step: 0.5,
-      what: "the largest request in MiB (etcd advises against more than 10)",
-    }),
-    ...range({
-      path: "maxTxnOps",
-      value: maxTxnOps,
-      least: 128,
-      most: 10_000,
-      what: "the largest number of operations in a transaction",
-    }),
+    ...tagProblems("tags", options.tags),
+    ...tagProblems("objectTags", options.objectTags),
   ];
 }
 
@@ -123,86 +89,16 @@ function region({ region: value, zones }: ResolvedOptions): Problem[] {
       ];
 }
 
-function etcdVersion({ etcdVersion: value }: ResolvedOptions): Problem[] {
-  const problem = value === undefined ? undefined : etcdVersionProblem(value);
-  return problem === undefined ? [] : [{ path: "etcdVersion", value, ...problem }];
-}
-
-function authorities({ certificateAuthorities }: ResolvedOptions): Problem[] {
-  const problem = authoritiesProblem(certificateAuthorities);
-  return problem === undefined ? [] : [problem];
-}
-
-function recovery(options: ResolvedOptions): Problem[] {
-  const { mode, quorumLossSeconds, volumeLossSeconds } = options.recovery;
-  const modes: readonly string[] = Object.values(RecoveryMode);
-  const found = [
-    ...range({
-      path: "recovery.quorumLossSeconds",
-      value: quorumLossSeconds,
-      least: 10,
-      most: 86_400,
-      what: "the time without a quorum after which members report, in seconds,",
-    }),
-    ...range({
-      path: "recovery.volumeLossSeconds",
-      value: volumeLossSeconds,
-      least: 30,
-      most: 86_400,
-      what: "the time after which a volume that EC2 does not know is replaced, in seconds,",
-    }),
-  ];
-  return modes.includes(mode)
-    ? found
-    : [
-        ...found,
-        {
-          path: "recovery.mode",
-          value: mode,
-          rule: `recovery is ${modes.join(" or ")}`,
-          remedy: "choose one of them, or leave it out for automatic",
-        },
-      ];
-}
-
-function backup({ backup: given, region }: ResolvedOptions): Problem[] {
+function certificates(options: ResolvedOptions): Problem[] {
+  const { certificateRenewalDays: renewal, certificateValidityDays: validity } = options;
   return [
-    ...range({
-      path: "backup.everyMinutes",
-      value: given.everyMinutes,
-      least: 1,
-      most: 1440,
-      what: "the time between two backups in minutes",
+    ...range("certificateRenewalDays", renewal, [1, validity], "renewal is within the validity"),
+    ...[authoritiesProblem(options.certificateAuthorities) ?? []].flat(),
+    ...Object.keys(options.clientCertificates).flatMap((name) => {
+      const problem = consumerNameProblem(name);
+      const path = `clientCertificates[${JSON.stringify(name)}]`;
+      return problem === undefined ? [] : [{ path, value: name, ...problem }];
     }),
-    ...range({
-      path: "backup.keepLast",
-      value: given.keepLast,
-      least: 2,
-      most: 10_000,
-      what: "the number of backups that never expire",
-    }),
-    ...range({
-      path: "backup.keepDays",
-      value: given.keepDays,
-      least: 1,
-      most: 3650,
-      what: "the age after which older backups expire, in days,",
-    }),
-    ...range({
-      path: "backup.drillEveryHours",
-      value: given.drillEveryHours,
-      least: 1,
-      most: 720,
-      what: "the time between two restore drills in hours",
-    }),
-    ...range({
-      path: "backup.journalSeconds",
-      value: given.journalSeconds,
-      least: 0,
-      most: 60,
-      what: "the time until a write is in the bucket in seconds (0: only backups go there)",
-    }),
-    ...secondRegion(given.secondRegion, region),
   ];
 }
 
@@ -266,27 +162,12 @@ function roles({ iamPath, permissionsBoundary }: ResolvedOptions): Problem[] {
   ];
 }
 
-function tags({ tags: given, objectTags }: ResolvedOptions): Problem[] {
-  return [
-    ...tagProblems("tags", given, {
-      most: 45,
-      rule: "a resource can have 50 tags, of which this program needs up to 5",
-    }),
-    ...tagProblems("objectTags", objectTags, {
-      most: mostObjectTags - 1,
-      rule: `an object in S3 can have ${mostObjectTags} tags, of which a backup needs one to expire`,
-    }),
-  ];
-}
-
 function tagProblems(
   path: "tags" | "objectTags",
   given: Readonly<Record<string, unknown>>,
-  { most, rule }: { readonly most: number; readonly rule: string },
 ): Problem[] {
-  const entries = Object.entries(given);
   const keys = new Map([["name", "Name"]]);
-  const found = entries.flatMap(([key, value]): Problem[] => {
+  return Object.entries(given).flatMap(([key, value]): Problem[] => {
     const other = keys.get(key.toLowerCase()) ?? key;
     keys.set(key.toLowerCase(), other);
     const bad =
@@ -341,7 +222,4 @@ function tagProblems(
         : []),
     ];
   });
-  return entries.length <= most
-    ? found
-    : [...found, { path, value: entries.length, rule, remedy: `give at most ${most}` }];
 }

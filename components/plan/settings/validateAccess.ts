@@ -1,6 +1,7 @@
 /** Checks who may reach the cluster, and through which bastion. */
 
 import {
+  enclosingCidr,
   formatCidr,
   overlaps,
   parseAddress,
@@ -11,9 +12,6 @@ import {
 import { isCertificateName } from "../names.ts";
 import type { ResolvedOptions } from "./options.ts";
 import type { Problem } from "../../contract/problems.ts";
-
-/** Most entries in a list of blocks; a security group can have 60 rules in each direction. */
-const maxBlocks = 40;
 
 /** Checks the administrators' blocks. */
 export function adminCidrs(options: ResolvedOptions): Problem[] {
@@ -60,7 +58,7 @@ export function adminCidrs(options: ResolvedOptions): Problem[] {
 
 /** Checks the bastion's settings. */
 export function bastion({ bastion: given }: ResolvedOptions): Problem[] {
-  const { create, host, port = 22, user = "admin", hostKey, privateKey } = given;
+  const { create, host, user = "admin", hostKey, privateKey } = given;
   const problem = (
     part: string,
     shown: { readonly value?: unknown },
@@ -93,10 +91,6 @@ export function bastion({ bastion: given }: ResolvedOptions): Problem[] {
         "this is neither a host name nor an IPv4 address",
         "write it like bastion.corp.example",
       ),
-    ],
-    [
-      !Number.isSafeInteger(port) || port < 1 || port > 65_535,
-      problem("port", { value: port }, "a port is a number from 1 to 65535", "leave it out for 22"),
     ],
     [
       !/^[a-z_][a-z0-9_.-]{0,31}$/.test(user),
@@ -165,23 +159,29 @@ function blocks(path: string, values: readonly string[]): Problem[] {
     }
     seen.push(cidr);
   });
-  if (values.length > maxBlocks) {
-    found.push({
-      path,
-      value: `${values.length} blocks`,
-      rule: `a security group has room for ${maxBlocks} blocks`,
-      remedy: "join neighbouring blocks",
-    });
-  }
   return found;
 }
 
 /** The problem of a text that is not a block. */
 export function malformed(path: string, value: string): Problem {
+  if (/^[0-9a-f]*:[0-9a-f]*:/i.test(value)) {
+    const remedy = "give an IPv4 block";
+    return { path, value, rule: "this is IPv6, and the cluster's network is IPv4 only", remedy };
+  }
+  const around = enclosingCidr(value);
+  if (around !== undefined) {
+    return {
+      path,
+      value,
+      rule: "the bits after the prefix are not zero, so it is neither a block nor one address",
+      remedy: "for one address use /32; the block around it is",
+      instead: formatCidr(around),
+    };
+  }
   return {
     path,
     value,
-    rule: "a CIDR is four numbers up to 255, a slash and a prefix length, with all bits after the prefix zero",
+    rule: "a CIDR is four numbers up to 255 without leading zeros, a slash and a prefix length",
     remedy: "write it like 10.42.0.0/16, or 203.0.113.7/32 for one address",
   };
 }

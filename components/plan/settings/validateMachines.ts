@@ -4,7 +4,6 @@ import { architectureOf } from "../machine/artifacts.ts";
 import type { ResolvedOptions } from "./options.ts";
 import type { Problem } from "../../contract/problems.ts";
 import { hasDebianImages } from "../network/regions.ts";
-import { range } from "./range.ts";
 
 /** Checks instance types, image and volumes. */
 export function validateMachines(options: ResolvedOptions): Problem[] {
@@ -85,58 +84,7 @@ function image(options: ResolvedOptions): Problem[] {
 
 function disks(options: ResolvedOptions): Problem[] {
   const { volumeSizeGiB, backendQuotaGiB, volumeIops, volumeThroughputMiBps } = options;
-  const found = [
-    ...range({
-      path: "rootVolumeSizeGiB",
-      value: options.rootVolumeSizeGiB,
-      least: 8,
-      most: 1024,
-      what: "a root disk's size in GiB",
-    }),
-    ...range({
-      path: "volumeSizeGiB",
-      value: volumeSizeGiB,
-      least: 3,
-      most: 65_536,
-      what: "a data volume's size in GiB",
-    }),
-    ...range({
-      path: "backendQuotaGiB",
-      value: backendQuotaGiB,
-      least: 0.25,
-      most: 8,
-      step: 0.25,
-      what: "the quota in GiB (etcd is not meant for more than 8)",
-    }),
-    ...range({
-      path: "volumeIops",
-      value: volumeIops,
-      least: 3000,
-      most: 80_000,
-      what: "the IOPS of a gp3 volume",
-    }),
-    ...range({
-      path: "volumeThroughputMiBps",
-      value: volumeThroughputMiBps,
-      least: 125,
-      most: 2000,
-      what: "the throughput of a gp3 volume in MiB/s",
-    }),
-    ...range({
-      path: "certificateValidityDays",
-      value: options.certificateValidityDays,
-      least: 30,
-      most: 1825,
-      what: "the validity of certificates in days",
-    }),
-    ...range({
-      path: "certificateRenewalDays",
-      value: options.certificateRenewalDays,
-      least: 1,
-      most: options.certificateValidityDays,
-      what: "the days before a certificate's end from which on an `up` renews it, within its validity,",
-    }),
-  ];
+  const found: Problem[] = [];
   if (backendQuotaGiB * 3 > volumeSizeGiB) {
     found.push({
       path: "backendQuotaGiB",

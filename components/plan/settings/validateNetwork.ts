@@ -1,9 +1,9 @@
 /** The limits of the network's settings. */
 
+import { administrators, consumerNameProblem } from "../../contract/accessControl.ts";
 import { parseAddress, parseCidr, overlapsText } from "../network/ipv4.ts";
 import {
   blockOfAddress,
-  maxZones,
   memberNames,
   sizes,
   subnetBits,
@@ -11,7 +11,7 @@ import {
   zonesNeeded,
 } from "../network/layout.ts";
 import { domainProblem, isCertificateName } from "../names.ts";
-import { Egress, type ResolvedOptions } from "./options.ts";
+import type { ResolvedOptions } from "./options.ts";
 import type { Problem } from "../../contract/problems.ts";
 import { isKnownRegion, isRegionName, isZoneOf } from "../network/regions.ts";
 import { adminCidrs, bastion, clientCidrs, malformed } from "./validateAccess.ts";
@@ -32,7 +32,6 @@ export function validateNetwork(options: ResolvedOptions): Problem[] {
   return [
     ...zones(options),
     ...(options.existingNetwork === undefined ? vpcCidr(options) : existingNetwork(options)),
-    ...egress(options),
     ...adminCidrs(options),
     ...bastion(options),
     ...clientCidrs(options),
@@ -64,14 +63,6 @@ function zones(options: ResolvedOptions): Problem[] {
       value: options.zones,
       rule: "a zone is listed twice",
       remedy: "list each zone once",
-    });
-  }
-  if (options.zones.length > maxZones) {
-    found.push({
-      path,
-      value: options.zones,
-      rule: `the VPC has room for ${maxZones} zones`,
-      remedy: `list at most ${maxZones}`,
     });
   }
   const isUnknown = options.zones.length === 0 && !isKnownRegion(region);
@@ -128,24 +119,28 @@ function vpcCidr(options: ResolvedOptions): Problem[] {
   );
 }
 
+/** What is wrong with the id of a VPC, a subnet or a security group; nothing while it is not known. */
+export function idProblems(path: string, value: unknown, kind: "vpc" | "subnet" | "sg"): Problem[] {
+  const remedy = `give an id like ${kind}-0123456789abcdef0`;
+  return typeof value === "string" && !new RegExp(`^${kind}-[0-9a-f]{8,17}$`).test(value)
+    ? [
+        {
+          path,
+          value,
+          rule: `this is not the id of a ${kind === "sg" ? "security group" : kind}`,
+          remedy,
+        },
+      ]
+    : [];
+}
+
 function existingNetwork(options: ResolvedOptions): Problem[] {
   const { vpcId, subnets } = options.existingNetwork ?? { vpcId: "", subnets: [] };
   const path = "existingNetwork";
-  const id = (at: string, value: unknown, kind: string): Problem[] =>
-    typeof value === "string" && !new RegExp(`^${kind}-[0-9a-f]{8,17}$`).test(value)
-      ? [
-          {
-            path: at,
-            value,
-            rule: `this is not the id of a ${kind}`,
-            remedy: `give an id like ${kind}-0123456789abcdef0`,
-          },
-        ]
-      : [];
   const found = [
-    ...id(`${path}.vpcId`, vpcId, "vpc"),
+    ...idProblems(`${path}.vpcId`, vpcId ?? "", "vpc"),
     ...subnets.flatMap((each, index) => [
-      ...id(`${path}.subnets[${index}].privateSubnetId`, each.privateSubnetId, "subnet"),
+      ...idProblems(`${path}.subnets[${index}].privateSubnetId`, each.privateSubnetId, "subnet"),
       ...(each.publicSubnetId === undefined && options.bastion.create
         ? [
             {
@@ -155,7 +150,7 @@ function existingNetwork(options: ResolvedOptions): Problem[] {
               remedy: "add one, or go without a bastion: bastion.create or bastion.host",
             },
           ]
-        : id(`${path}.subnets[${index}].publicSubnetId`, each.publicSubnetId, "subnet")),
+        : idProblems(`${path}.subnets[${index}].publicSubnetId`, each.publicSubnetId, "subnet")),
     ]),
   ];
   if (subnets.length === 0) {
@@ -185,20 +180,6 @@ function existingNetwork(options: ResolvedOptions): Problem[] {
     });
   }
   return found;
-}
-
-function egress({ egress: value }: ResolvedOptions): Problem[] {
-  const choices: readonly string[] = Object.values(Egress);
-  return choices.includes(value)
-    ? []
-    : [
-        {
-          path: "egress",
-          value,
-          rule: `it has to be one of ${choices.join(", ")}`,
-          remedy: "choose one of them, or leave it out for nat",
-        },
-      ];
 }
 
 function hostedZone({ hostedZone: value }: ResolvedOptions): Problem[] {
@@ -253,31 +234,27 @@ function domain({ domain: value }: ResolvedOptions): Problem[] {
     : [{ path: "domain", value, rule, remedy: "choose a domain like etcd.internal" }];
 }
 
-/** With more names, certificates would be too long: a desired state has room for 16 KiB each. */
-const mostEndpointNames = 20;
-
 function endpointNames({ endpointNames: names }: ResolvedOptions): Problem[] {
-  const found = names.flatMap((name, index): Problem[] =>
-    isCertificateName(name) || parseAddress(name) !== undefined
-      ? []
-      : [
-          {
-            path: `endpointNames[${index}]`,
-            value: name,
-            rule: "a certificate contains names in lower case, without protocol or port, and IPv4 addresses",
-            remedy: "write it like etcd.corp.example, *.corp.example or 192.0.2.7",
-          },
-        ],
-  );
-  return names.length <= mostEndpointNames
-    ? found
-    : [
-        ...found,
-        {
-          path: "endpointNames",
-          value: names.length,
-          rule: `a certificate can have at most ${mostEndpointNames} names of your own`,
-          remedy: "use one with a wildcard, like *.corp.example",
-        },
-      ];
+  return names.flatMap((name, index) => certificateName(`endpointNames[${index}]`, name));
+}
+
+/** What is wrong with the names for a server's certificate. */
+export function serverNameProblems(server: string, furtherNames: readonly string[]): Problem[] {
+  // Such a certificate is a client's too, and its name is then a user's.
+  const reserved = administrators.includes(server) ? consumerNameProblem(server) : undefined;
+  return [
+    ...(reserved
+      ? [{ path: "server", value: server, ...reserved }]
+      : certificateName("server", server)),
+    ...furtherNames.flatMap((name, index) => certificateName(`furtherNames[${index}]`, name)),
+  ];
+}
+
+function certificateName(path: string, value: string): Problem[] {
+  const rule =
+    "a certificate contains names in lower case, without protocol or port, and IPv4 addresses";
+  const remedy = "write it like etcd.corp.example, *.corp.example or 192.0.2.7";
+  return isCertificateName(value) || parseAddress(value) !== undefined
+    ? []
+    : [{ path, value, rule, remedy }];
 }

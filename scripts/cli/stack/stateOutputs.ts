@@ -7,18 +7,34 @@ import { z } from "zod";
 import { memberNames } from "../../../components/contract/storage.ts";
 import { resourcesOf, type Checkpoint, type StateResource } from "./deployment.ts";
 
-/** The resources inside one `EtcdCluster`, which comes first. */
+/** The resources of one cluster. Its component comes first: an `EtcdCluster`, or an `EtcdNodeGroup` that is in none. */
 export type ClusterState = readonly StateResource[];
 
-/** The clusters of a stack. */
+const component = (name: string): string => `etcd-cluster:index:${name}`;
+
+/** The resources with these URNs and everything inside them, with the first URN's at the front. */
+function subtrees(resources: ClusterState, urns: readonly unknown[]): StateResource[] {
+  const parents = new Map(resources.map(({ urn, parent }) => [urn, parent]));
+  const isInside = (urn: unknown): boolean =>
+    typeof urn === "string" && (urns.includes(urn) || isInside(parents.get(urn)));
+  const found = resources.filter(({ urn }) => isInside(urn));
+  return [
+    ...found.filter(({ urn }) => urn === urns[0]),
+    ...found.filter(({ urn }) => urn !== urns[0]),
+  ];
+}
+
+/** The clusters of a stack. A node group names its authority and its bucket in its inputs. */
 export function clustersOf(checkpoint: Checkpoint): ClusterState[] {
   const resources = resourcesOf(checkpoint).filter((each) => each.delete !== true);
-  const parents = new Map(resources.map(({ urn, parent }) => [urn, parent]));
-  const isBelow = (urn: unknown, cluster: string): boolean =>
-    typeof urn === "string" && (parents.get(urn) === cluster || isBelow(parents.get(urn), cluster));
+  const isCluster = ({ type, inputs }: StateResource): boolean =>
+    type === component("EtcdCluster") ||
+    (type === component("EtcdNodeGroup") && inputs?.["authority"] !== undefined);
   return resources
-    .filter(({ type }) => type === "etcd-cluster:index:EtcdCluster")
-    .map((cluster) => [cluster, ...resources.filter(({ urn }) => isBelow(urn, cluster.urn))]);
+    .filter(isCluster)
+    .map(({ urn, inputs }) =>
+      subtrees(resources, [urn, inputs?.["authority"], inputs?.["bucket"]]),
+    );
 }
 
 /** A resource's name in its program. */
@@ -45,17 +61,28 @@ const output = (resource: StateResource | undefined, key: string): unknown =>
 /** Finds a cluster's resource by its type, and by its name after the cluster's. */
 type Find = (type: string, name: string) => StateResource | undefined;
 
+/** What the names inside a component begin with. */
+const prefixOf = ([first]: ClusterState): string => (first ? `${nameOf(first)}-` : "");
+
+function finder(resources: ClusterState): Find {
+  const prefix = prefixOf(resources);
+  return (type, name) =>
+    resources.find((each) => each.type === type && nameOf(each) === prefix + name);
+}
+
 const privateKey = "tls:index/privateKey:PrivateKey";
 
 /** A cluster's values, under the names that the checkout's program exports. The caller checks whether they are enough. */
 export function outputsFromState(cluster: ClusterState): Record<string, unknown> {
-  const base = cluster[0] === undefined ? "" : nameOf(cluster[0]);
-  const find: Find = (type, name) =>
-    cluster.find((each) => each.type === type && nameOf(each) === `${base}-${name}`);
+  // A part's resources are named after it, and parts that stand alone may all have the same name.
+  const partOf = (kind: string): ClusterState =>
+    subtrees(cluster, [cluster.find(({ type }) => type === component(kind))?.urn]);
+  const [authority, bucket] = [partOf("TlsAuthority"), partOf("BackupBucket")];
+  const find = finder(cluster.filter((each) => !authority.includes(each)));
   const members = memberNames.flatMap((name) => memberOf(name, cluster, find));
   const hostKey = (owner: string): unknown =>
     output(find(privateKey, `${owner}-ssh-host`), "publicKeyOpenssh");
-  const { operator, ...consumers } = certificatesOf(cluster, `${base}-tls-`, find);
+  const { operator, ...consumers } = certificatesOf(authority);
   const address = find("aws:ec2/eip:Eip", "bastion");
   return {
     ...(address === undefined
@@ -64,9 +91,9 @@ export function outputsFromState(cluster: ClusterState): Record<string, unknown>
     members,
     memberHostKeys: Object.fromEntries(members.map(({ name }) => [name, hostKey(name)])),
     sshPrivateKey: output(find(privateKey, "operator"), "privateKeyOpenssh"),
-    backupBucket: find("aws:s3/bucket:Bucket", "backup")?.id,
-    caCertificate: output(find("etcd-cluster:index:TlsAuthority", "tls"), "caBundlePem"),
-    issued: issuedIn(cluster, `${base}-tls-`),
+    backupBucket: bucket.find(({ type }) => type === "aws:s3/bucket:Bucket")?.id,
+    caCertificate: output(authority[0], "caBundlePem"),
+    issued: issuedIn(authority),
     clientCertificate: operator?.certificate,
     clientKey: operator?.key,
     userCertificates: Object.fromEntries(
@@ -108,18 +135,17 @@ function otherBastion(find: Find): Record<string, unknown> {
 
 /** The clients' certificates, each followed by its authority's, as `operator` and `consumer-<name>`. */
 function certificatesOf(
-  cluster: ClusterState,
-  prefix: string,
-  find: Find,
+  authority: ClusterState,
 ): Record<string, { certificate: string; key: unknown }> {
-  const entries = cluster.flatMap((each) => {
+  const [prefix, find] = [prefixOf(authority), finder(authority)];
+  const entries = authority.flatMap((each) => {
     const name = nameOf(each).slice(prefix.length);
     const isClient = /^(operator(@\d+)?$|consumer-)/.test(name);
     if (each.type !== "tls:index/locallySignedCert:LocallySignedCert" || !isClient) return [];
     const chain = z
       .array(z.string())
       .safeParse([output(each, "certPem"), output(each, "caCertPem")]);
-    const key = output(find(privateKey, `tls-${name}`), "privateKeyPemPkcs8");
+    const key = output(find(privateKey, name), "privateKeyPemPkcs8");
     // After a rotation the name ends with the authority's number.
     const owner = name.replace(/@\d+$/, "");
     return chain.success ? [[owner, { certificate: chain.data.join(""), key }] as const] : [];
@@ -128,8 +154,9 @@ function certificatesOf(
 }
 
 /** Every member's and client's certificate by its name, and those of the authorities that have signed them. */
-function issuedIn(cluster: ClusterState, prefix: string): Record<string, unknown> {
-  const entries = cluster
+function issuedIn(authority: ClusterState): Record<string, unknown> {
+  const prefix = prefixOf(authority);
+  const entries = authority
     .filter(({ type }) => type === "tls:index/locallySignedCert:LocallySignedCert")
     .filter((each) => output(each, "isCaCertificate") !== true)
     .flatMap((each) => {

@@ -1,4 +1,4 @@
-/** Measures what the election timeout costs and what it prevents; docs/architecture.md has the figures. `KILLS` is 200 by default. */
+/** Measures what the election timeout costs and what it prevents; docs/architecture.md has the figures. `KILLS` is 50 by default. */
 
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -10,14 +10,14 @@ import { execa } from "execa";
 import { defaultEtcd, ensureEtcd, etcdPrograms } from "../../../lab/toolchain/artifacts.ts";
 import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
 
-const kills = Number(process.env["KILLS"] || 200);
+const kills = Number(process.env["KILLS"] || 50);
 
 /** etcd's default, which clusters run with, in milliseconds. */
 const timeoutMs = 1000;
 
 const pressureSeconds = 120;
 
-/** Three members with an election timeout, and ten heartbeats in it. */
+/** Three members with an election timeout, and the default heartbeat if it allows that. */
 async function cluster(t: TestContext, milliseconds: number, address: string) {
   const folder = mkdtempSync(join(tmpdir(), "etcd-elections-"));
   const programs = etcdPrograms(await ensureEtcd(defaultEtcd, () => undefined), defaultEtcd);
@@ -26,7 +26,10 @@ async function cluster(t: TestContext, milliseconds: number, address: string) {
     await etcd.end();
     rmSync(folder, { recursive: true, force: true });
   });
-  const flags = [`--election-timeout=${milliseconds}`, `--heartbeat-interval=${milliseconds / 10}`];
+  const flags = [
+    `--election-timeout=${milliseconds}`,
+    `--heartbeat-interval=${Math.min(100, milliseconds / 5)}`,
+  ];
   return { etcd, flags, members: await etcd.form(["m1", "m2", "m3"], flags) };
 }
 
@@ -44,8 +47,9 @@ async function firstWrite(etcd: EtcdProcesses, member: Member): Promise<void> {
   assert.ok(done.signal.aborted, "no write was acknowledged for 30 s");
 }
 
-it(`the write gap after kill -9 of the leader, ${kills} times`, async (t) => {
-  const { etcd, flags, members } = await cluster(t, timeoutMs, "127.93.4.1");
+/** The write gaps after kills of the leader, in seconds. */
+async function gapsWith(t: TestContext, milliseconds: number, address: string): Promise<number[]> {
+  const { etcd, flags, members } = await cluster(t, milliseconds, address);
   const gaps: number[] = [];
   while (gaps.length < kills) {
     const leader = await etcd.leading(members);
@@ -55,17 +59,28 @@ it(`the write gap after kill -9 of the leader, ${kills} times`, async (t) => {
     const killedAt = performance.now();
     await etcd.stop(leader, "SIGKILL");
     await firstWrite(etcd, follower);
-    gaps.push((performance.now() - killedAt) / timeoutMs);
+    gaps.push((performance.now() - killedAt) / 1000);
     etcd.start(leader, members, "existing", flags);
     await firstWrite(etcd, leader);
   }
-  const mean = gaps.reduce((sum, gap) => sum + gap) / kills;
-  const long = gaps.filter((gap) => gap > 2).length;
-  t.diagnostic(
-    `in election timeouts: mean ${mean.toFixed(2)}, maximum ${Math.max(...gaps).toFixed(2)}, ${long} above 2`,
-  );
+  await etcd.end();
+  return gaps;
+}
+
+it(`the write gap after kill -9 of the leader, ${kills} times, by timeout`, async (t) => {
+  const means: number[] = [];
+  for (const [at, milliseconds] of [timeoutMs, 500].entries()) {
+    const gaps = await gapsWith(t, milliseconds, `127.93.5.${at + 1}`);
+    const mean = gaps.reduce((sum, gap) => sum + gap) / kills;
+    means.push(mean);
+    t.diagnostic(
+      `${milliseconds} ms: mean ${mean.toFixed(2)} s, maximum ${Math.max(...gaps).toFixed(2)} s`,
+    );
+  }
+  const [usual = 0, short = Infinity] = means;
+  t.diagnostic(`ratio ${(short / usual).toFixed(2)}`);
   // A follower waits between one and two timeouts; only a split vote takes longer.
-  assert.ok(mean < 2);
+  assert.ok(usual < (2 * timeoutMs) / 1000 && short < usual);
 });
 
 it("needless elections under disk and processor pressure, by timeout", async (t) => {

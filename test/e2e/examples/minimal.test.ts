@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { example } from "./harness/example.ts";
+import { assertUsable } from "./harness/installed.ts";
 
 /** Ten lines in an empty project: every member was verified when `up` ended, and the cluster keeps what it is given. */
 example("minimal", async (stack) => {
@@ -13,6 +14,7 @@ example("minimal", async (stack) => {
   );
   assert.equal(health.filter(({ role }) => role === "leader").length, 1);
   assert.equal((outputs["clientEndpoints"] as string[]).length, 3);
+  await assertUsable(stack);
   await stack.etcdctl("put", "greeting", "hello");
   assert.equal(await stack.etcdctl("get", "greeting", "--print-value-only"), "hello");
 });

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import {
+  appendFileSync,
   cpSync,
   existsSync,
   mkdtempSync,
@@ -15,6 +16,7 @@ import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { repository } from "../../../lab/toolchain/engine.ts";
+import { hasStaleAgent } from "../../../scripts/program/agentSources.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "etcd-checkout-"));
 const [origin, clone] = [join(scratch, "origin"), join(scratch, "clone")];
@@ -97,4 +99,27 @@ test("a checkout that has CRLF nevertheless builds the same agent", async () => 
     return readFileSync(output);
   };
   assert.ok((await build("\r\n")).equals(await build("\n")), "the archives differ");
+});
+
+test("an agent of other sources is noticed, and without its bundler the build says what to do", async () => {
+  const build = () =>
+    execa(process.execPath, ["scripts/build/agent.mjs"], { cwd: origin, reject: false });
+  const refused = await build();
+  assert.deepEqual(
+    [refused.exitCode, /run `npm ci --include=dev`/.test(refused.stderr)],
+    [1, true],
+  );
+  symlinkSync(join(repository, "node_modules"), join(origin, "node_modules"));
+  const seen = [hasStaleAgent(origin)];
+  await build();
+  seen.push(hasStaleAgent(origin));
+  appendFileSync(join(origin, "scripts/agent/main.ts"), "// Pulled.\n");
+  assert.deepEqual([...seen, hasStaleAgent(origin)], [true, false, true]);
+});
+
+test("npm installs what builds the agent even with NODE_ENV=production", async () => {
+  const plan = ["ci", "--dry-run", "--ignore-scripts", "--offline", "--json"];
+  const env = { NODE_ENV: "production" };
+  rmSync(join(origin, "node_modules"), { force: true });
+  assert.match((await execa("npm", plan, { cwd: origin, env })).stdout, /"name": "esbuild"/);
 });

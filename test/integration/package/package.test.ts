@@ -2,7 +2,15 @@
 
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -87,8 +95,10 @@ function nodeIn(cwd: string, ...args: readonly string[]): { status: number | nul
 }
 
 describe("the packed component", () => {
+  let tarball: string;
   before(async () => {
-    await unpack(await pack(scratch), own);
+    tarball = await pack(scratch);
+    await unpack(tarball, own);
     for (const name of ["@pulumi", "ipaddr.js", "zod"]) {
       symlinkSync(join(modules, name), join(scratch, "node_modules", name));
     }
@@ -123,6 +133,46 @@ describe("the packed component", () => {
       assert.ok(paths.includes(file), file);
   });
 
+  test("publint and arethetypeswrong find nothing, and it has at most 3 MB", () => {
+    for (const [tool = "", ...args] of [
+      ["publint", "run", "--strict"],
+      ["attw", "--no-color"],
+    ]) {
+      const { status, said } = node(join(modules, ".bin", tool), ...args, tarball);
+      assert.equal(status, 0, said);
+    }
+    assert.ok(statSync(tarball).size <= 3e6, `${statSync(tarball).size} bytes`);
+  });
+
+  test("the repository's manifest, which a git URL installs, describes the same package", () => {
+    const manifest = (folder: string) =>
+      JSON.parse(readFileSync(join(folder, "package.json"), "utf8")) as Record<string, unknown>;
+    const fields = [
+      "name",
+      "version",
+      "engines",
+      "os",
+      "type",
+      "main",
+      "types",
+      "exports",
+      "bin",
+      "dependencies",
+      "peerDependencies",
+      "optionalDependencies",
+    ];
+    const described = (folder: string): string =>
+      JSON.stringify(fields.map((field) => manifest(folder)[field]));
+    assert.equal(described(repository).replaceAll("components/", ""), described(own));
+    const files = (manifest(repository)["files"] as string[]).map((file) =>
+      file.replace("components/", ""),
+    );
+    assert.deepEqual(
+      files.sort(),
+      [...(manifest(own)["files"] as string[]), "package.json"].sort(),
+    );
+  });
+
   test("a strict TypeScript project compiles with it", () => {
     writeFileSync(join(scratch, "consumer.ts"), consumer);
     writeFileSync(join(scratch, "tsconfig.json"), JSON.stringify({ compilerOptions: settings }));
@@ -154,7 +204,19 @@ describe("the packed component", () => {
   }
 
   test("it is imported by CommonJS and by ES modules, and importing it does nothing", () => {
-    const names = ["Egress", "EtcdCluster", "MemberRole", "RecoveryMode"];
+    const names = [
+      "BackupBucket",
+      "CompactionMode",
+      "Egress",
+      "EtcdCluster",
+      "EtcdNodeGroup",
+      "LoadBalancer",
+      "LogLevel",
+      "MemberRole",
+      "Network",
+      "RecoveryMode",
+      "TlsAuthority",
+    ];
     const look = `
       const required = require("etcd-cluster");
       import("etcd-cluster").then((imported) => {

@@ -5,6 +5,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { test } from "node:test";
+import { components as served } from "../../../components/provider.ts";
 import { repository } from "../../../lab/toolchain/engine.ts";
 
 /** Pulumi's own reading of a component's types, which it does when a program in another language asks for the package. */
@@ -31,9 +32,9 @@ const load = createRequire(import.meta.url);
 const experimental = "@pulumi/pulumi/provider/experimental";
 const { Analyzer } = load(`${experimental}/analyzer.js`) as Pick<Inference, "Analyzer">;
 const { generateSchema } = load(`${experimental}/schema.js`) as Pick<Inference, "generateSchema">;
-const golden = join(repository, "test/integration/package/golden/schema.json");
+const golden = join(repository, "components/schema.json");
 
-test("Pulumi infers the recorded schema from the component, so that other languages can use it", () => {
+test("Pulumi infers from the sources the schema that the package serves to other languages", () => {
   const folder = join(repository, "components");
   const manifest = JSON.parse(readFileSync(join(folder, "package.json"), "utf8")) as {
     name: string;
@@ -41,7 +42,7 @@ test("Pulumi infers the recorded schema from the component, so that other langua
     description: string;
   };
   const { name, version, description } = manifest;
-  const found = new Analyzer(folder, name, manifest, new Set(["EtcdCluster"])).analyze();
+  const found = new Analyzer(folder, name, manifest, new Set(Object.keys(served))).analyze();
   const { components, typeDefinitions, dependencies } = found;
   const schema = generateSchema(
     name,

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";
 
-import { describeProblems } from "../../../components/contract/problems.ts";
+import { describeProblems, remedyOf } from "../../../components/contract/problems.ts";
 import { publishedSums } from "../../../components/plan/machine/releases.ts";
 import { describeUnseen, readConfig, type RawConfig } from "../../../config.ts";
 
@@ -74,10 +74,10 @@ const bad: Bad[] = [
   ],
   [
     { endpointNames: Array.from({ length: 21 }, (_, n) => `e${n}.example`) },
-    /at most 20/,
-    /wildcard/,
+    /at most 20.*wildcard/,
+    /leave out 1$/,
     "endpointNames",
-    21,
+    "21 entries",
   ],
   [{ size: 2 }, /even size/, /choose 1/],
   [{ size: 4 }, /even size/, /choose 3/],
@@ -85,7 +85,7 @@ const bad: Bad[] = [
   [{ size: 9 }, /1, 3, 5 or 7.*slower/, /choose 7/],
   [{ size: 0 }, /1, 3, 5 or 7/, /choose 3/],
   [{ size: 2.5 }, /1, 3, 5 or 7/, /choose 1/],
-  [{ size: "three" }, /form.*number/, /stack's file/],
+  [{ size: "three" }, /a number is expected/, /correct it/],
   [
     { zones: ["eu-central-1a", "eu-central-1b"] },
     /3 members tolerate 1 failures.*need 3 zones/,
@@ -143,7 +143,11 @@ const bad: Bad[] = [
     "aws:region",
   ],
   [{ vpcCidr: "10.42.0.0" }, /four numbers.*slash/, /10\.42\.0\.0\/16/],
-  [{ vpcCidr: "10.42.1.0/16" }, /bits after the prefix zero/, /10\.42\.0\.0\/16/],
+  [
+    { vpcCidr: "10.42.1.0/16" },
+    /bits after the prefix are not zero/,
+    /around it is 10\.42\.0\.0\/16/,
+  ],
   [{ vpcCidr: "10.42.0.256/24" }, /up to 255/, /10\.42\.0\.0\/16/],
   [{ vpcCidr: "10.0.0.0/8" }, /\/16 at most/, /smaller/],
   [{ vpcCidr: "10.42.0.0/26" }, /\/30, which is too small: AWS's smallest is \/28/, /\/24/],
@@ -157,7 +161,59 @@ const bad: Bad[] = [
     /allowAdminFromAnywhere/,
     "adminCidrs[1]",
   ],
-  [{ adminCidrs: ["198.51.100.7"] }, /slash/, /\/32/, "adminCidrs[0]"],
+  [{ adminCidrs: ["198.51.100.7/24"] }, /not zero/, /198\.51\.100\.0\/24$/, "adminCidrs[0]"],
+  [{ adminCidrs: ["2001:db8::/32"] }, /IPv4 only/, /IPv4 block/, "adminCidrs[0]"],
+  [{ adminCidrs: ["198.051.100.7"] }, /without leading zeros/, /\/32/, "adminCidrs[0]"],
+  [
+    { adminCidrs: [null, "198.51.100.7"] },
+    /a later index was set first/,
+    /give it a value/,
+    "adminCidrs[0]",
+    undefined,
+  ],
+  [{ volumeSizeGiB: "20GiB" }, /without a unit/, /correct it/],
+  [
+    { bastion: { host: "b.example", hostKey: "ssh-rsa AAAA", privateKey: "-----BEGIN ", port: 0 } },
+    /1 to 65535/,
+    /range/,
+  ],
+  [{ backup: "daily" }, /an object with everyMinutes, keepLast/, /correct it/, "backup", undefined],
+  [{ electionTimeoutMs: 499 }, /500 to 5000/, /range/],
+  [
+    { electionTimeoutMs: 999, heartbeatIntervalMs: 200 },
+    /which is 999, is at least five/,
+    /at most 199$/,
+  ],
+  [
+    { compaction: { mode: "off", retentionMinutes: 5 } },
+    /for the mode periodic, and the mode is off/,
+    /leave it out/,
+  ],
+  [
+    { compaction: { retentionRevisions: 500, retentionMinutes: 5 } },
+    /the mode is revision/,
+    /leave it out/,
+  ],
+  [
+    { compaction: "revision" },
+    /needs the number/,
+    /10000/,
+    "compaction.retentionRevisions",
+    undefined,
+  ],
+  [{ logLevel: "verbose" }, /one of debug, info, warn, error/, /correct it/],
+  [
+    { clientCertificates: ["root"] },
+    /full access/,
+    /another name/,
+    'clientCertificates["root"]',
+    "root",
+  ],
+  [
+    { tags: { Since: "2026-12-26 00:00:00 +0000 UTC" } },
+    /converted a date: put it in quotes/,
+    /correct it/,
+  ],
   [
     { adminCidrs: ["198.51.100.0/24", "198.51.100.7/32"] },
     /overlaps 198\.51\.100\.0\/24/,
@@ -179,10 +235,10 @@ const bad: Bad[] = [
   ],
   [
     { adminCidrs: Array.from({ length: 41 }, (_, i) => `198.51.100.${i}/32`) },
-    /room for 40/,
-    /join/,
+    /at most 40/,
+    /leave out 1$/,
     "adminCidrs",
-    "41 blocks",
+    "41 entries",
   ],
   [{ etcdVersion: "3.6.13" }, /oldest supported patch of 3\.6 is 3\.6\.14/, /3\.6\.17/],
   [{ etcdVersion: "3.5.26" }, /oldest supported patch of 3\.5 is 3\.5\.33.*3\.5\.32/, /3\.5\.36/],
@@ -304,7 +360,7 @@ const bad: Bad[] = [
   [{ clusterName: "etcd--dev" }, /two hyphens/, /etcd-dev/],
   [{ domain: "etcd" }, /two or more labels/, /etcd\.internal/],
   [{ domain: "etcd.internal." }, /final dot/, /etcd\.internal/],
-  [{ egress: "proxy" }, /form.*natPerZone/, /stack's file/],
+  [{ egress: "proxy" }, /one of nat, natPerZone/, /correct it/],
   [
     { etcdVersion: "3.6.99" },
     /known SHA-256.*none for https:\/\/github\.com\/etcd-io\/.*\/etcd-v3\.6\.99-linux-amd64\.tar\.gz$/,
@@ -351,7 +407,7 @@ const bad: Bad[] = [
   [{ artifacts: { node: { sha256: "abc" } } }, /64 lower-case/, /sha256sum/],
   [{ artifacts: { node: { sha256: hash, url: "http://x/y" } } }, /https/, /https/],
   [{ artifacts: { node: { path: "/nowhere" } } }, /cannot be read.*no such file/, /absolute path/],
-  [{ amiId: "debian" }, /ami-0123/, /stack's file/],
+  [{ amiId: "debian" }, /ami-0123/, /correct it/],
   [{ certificateValidityDays: 7 }, /30 to 1825/, /range/],
   [{ recovery: { quorumLossSeconds: 5 } }, /10 to 86400/, /range/],
   [{ recovery: { volumeLossSeconds: 29 } }, /30 to 86400/, /range/],
@@ -385,7 +441,7 @@ const bad: Bad[] = [
     /subscribe/,
     "monitoring.email",
   ],
-  [{ recovery: { mode: "magic" } }, /form.*automatic/, /stack's file/],
+  [{ recovery: { mode: "magic" } }, /one of automatic, manual/, /correct it/],
   [{ tags: { "aws:x": "y" } }, /does not begin with aws:/, /rename/, 'tags["aws:x"]', "aws:x"],
   [{ tags: { x: "a\nb" } }, /at most 256/, /unusual/, 'tags["x"]', "a\nb"],
   [
@@ -397,14 +453,14 @@ const bad: Bad[] = [
   ],
   [
     { tags: Object.fromEntries(Array.from({ length: 46 }, (_, i) => [`t${i}`, "x"])) },
-    /50 tags/,
-    /45/,
+    /at most 45.*50 tags/,
+    /leave out 1$/,
     "tags",
-    46,
+    "46 entries",
   ],
   [{ sise: 3 }, /no such setting/, /valid names: clusterName, size/, "sise", undefined],
-  [{ tags: { release: 1.1 } }, /expected text: put it in quotes/, /stack's file/],
-  [{ deletionProtection: "yes" }, /form.*boolean/, /stack's file/],
+  [{ tags: { release: 1.1 } }, /put it in quotes/, /correct it/],
+  [{ deletionProtection: "maybe" }, /true or false/, /correct it/],
 ];
 
 describe("refused, with path, value, rule and remedy", () => {
@@ -415,7 +471,7 @@ describe("refused, with path, value, rule and remedy", () => {
     expect(problem?.path).toBe(path.startsWith("aws:") ? path : `etcd-cluster:${path}`);
     expect(problem?.value).toEqual(value.length > 0 ? value[0] : valueAt(values, path));
     expect(problem?.rule).toMatch(rule);
-    expect(problem?.remedy).toMatch(remedy);
+    expect(problem && remedyOf(problem)).toMatch(remedy);
   });
 
   test("an even size comes with the table of size, quorum and tolerated failures", () => {
@@ -425,9 +481,11 @@ describe("refused, with path, value, rule and remedy", () => {
   });
 
   test("a region must be set", () => {
-    const [problem] = readConfig(raw({ ...base, "aws:region": undefined }), noFiles).problems;
-    expect(problem?.path).toBe("aws:region");
-    expect(problem?.remedy).toContain("pulumi config set aws:region");
+    const { problems } = readConfig(raw({ ...base, "aws:region": undefined }), noFiles);
+    expect(problems.map(({ path }) => path)).toEqual(["aws:region"]);
+    expect(describeUnseen(problems, {}, [])).toMatch(
+      /\n +pulumi config set aws:region eu-central-1$/,
+    );
   });
 
   test("all problems come in one message, each once", () => {

@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { parse } from "yaml";
 
 import type { EtcdClusterArgs } from "../../../components/index.ts";
-import { Egress, resolveOptions } from "../../../components/plan/settings/options.ts";
+import { Egress } from "../../../components/plan/settings/choices.ts";
+import { resolveOptions } from "../../../components/plan/settings/options.ts";
 import { describeProblems } from "../../../components/contract/problems.ts";
 import { readConfig } from "../../../config.ts";
 import { leaderDrillHours } from "../../../scripts/agent/decisions/drill.ts";

@@ -45,11 +45,11 @@ describe("docs/upgrades.md", () => {
   });
 
   test("names the default, and the versions that are pinned", () => {
-    const { dependencies } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
-      dependencies: Record<string, string>;
+    const { devDependencies } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
+      devDependencies: Record<string, string>;
     };
     expect(page).toContain(`the default, ${defaultEtcdVersion}`);
-    expect(page).toMatch(new RegExp(`@pulumi/pulumi\` +\\| ${dependencies["@pulumi/pulumi"]} `));
+    expect(page).toMatch(new RegExp(`@pulumi/pulumi\` +\\| ${devDependencies["@pulumi/pulumi"]} `));
     expect(page).toMatch(new RegExp(`Node on the machines +\\| ${nodeVersion} `));
   });
 });

@@ -49,6 +49,34 @@ describe("etcd's settings", () => {
     expect(output({ maxTxnOps: 200 })).toEqual([undefined, "200"]);
   });
 
+  test.each<[ClusterOptions, string, Record<string, string>]>([
+    [{ electionTimeoutMs: 1000, compaction: { retentionMinutes: 60 } }, "3.6.17", {}],
+    [
+      { electionTimeoutMs: 500, heartbeatIntervalMs: 50 },
+      "3.6.17",
+      { ETCD_ELECTION_TIMEOUT: "500", ETCD_HEARTBEAT_INTERVAL: "50" },
+    ],
+    [
+      { watchProgressSeconds: 5 },
+      "3.5.36",
+      { ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL: "5s" },
+    ],
+    [{ watchProgressSeconds: 5 }, "3.7.3", { ETCD_WATCH_PROGRESS_NOTIFY_INTERVAL: "5s" }],
+    [{ compaction: { retentionMinutes: 5 } }, "3.6.17", { ETCD_AUTO_COMPACTION_RETENTION: "5m" }],
+    [{ compaction: { mode: "off" } }, "3.6.17", { ETCD_AUTO_COMPACTION_RETENTION: "0" }],
+    [
+      { compaction: { retentionRevisions: 500 } },
+      "3.6.17",
+      { ETCD_AUTO_COMPACTION_MODE: "revision", ETCD_AUTO_COMPACTION_RETENTION: "500" },
+    ],
+    [{ logLevel: "warn" }, "3.6.17", { ETCD_LOG_LEVEL: "warn" }],
+  ])("%j changes exactly its variables in %s", (tuning, version, variables) => {
+    expect(etcdEnvironment({ ...resolveOptions("etcd", tuning), ...settings, version })).toEqual({
+      ...etcdEnvironment({ ...settings, version }),
+      ...variables,
+    });
+  });
+
   test("refused versions have no settings", () => {
     for (const version of ["3.4.45", "3.8.0", "constructor", "3.6"]) {
       expect(etcdVersionProblem(version)).toBeDefined();

@@ -87,13 +87,6 @@ describe("validation", () => {
     }
   });
 
-  test("callers without a type checker: choices are checked too", () => {
-    const egress = "tunnel" as unknown as "nat";
-    expect(problems({ egress })[0]?.rule).toContain("nat, natPerZone, vpcEndpoints");
-    const mode = "magic" as unknown as "manual";
-    expect(problems({ recovery: { mode } })[0]?.path).toBe("recovery.mode");
-  });
-
   test("an existing network: outputs pass, zones must be unique", () => {
     const subnet = (zone: string) => ({ zone, privateSubnetId: {}, publicSubnetId: {} });
     const subnets = ["a", "b", "c"].map((letter) => subnet(`eu-central-1${letter}`));

@@ -12,7 +12,7 @@ import { machineUser, type JumpHost } from "./jumpHost.ts";
 import { machineScript } from "../artifacts/machineFiles.ts";
 import { MemberIdentity, type MemberFoundation } from "./memberIdentity.ts";
 import { MemberMachine, type MachineFoundation } from "./memberMachine.ts";
-import type { Network } from "./network.ts";
+import type { NetworkResources } from "./network.ts";
 import { after } from "../engine/order.ts";
 import { physicalNames } from "../plan/names.ts";
 import { keepVolumes } from "../guards/replacements.ts";
@@ -27,14 +27,14 @@ export interface SshAccess {
   privateKey: pulumi.Output<string>;
 }
 
-/** What an EtcdNodeGroup needs. */
-export interface EtcdNodeGroupArgs {
+/** What the members are built from. */
+export interface MembersPlan {
   /** What the members share before any machine exists. */
   foundation: MemberFoundation;
   /** What their machines share. */
   machines: MachineFoundation;
   /** Zones and addresses of the members. */
-  network: Network;
+  network: NetworkResources;
   /** How the commands reach them. */
   ssh: SshAccess;
 }
@@ -65,7 +65,7 @@ const dialling = { dialErrorLimit: 10, perDialTimeout: 5 };
  * cluster by themselves, before the first turn. New members' machines boot and wait until `resize` adds them. Resources of removed members
  * are deleted at the end of the same run, and only if everything before has succeeded.
  */
-export class EtcdNodeGroup extends pulumi.ComponentResource {
+export class Members {
   /** The members' identities, m1 first. */
   readonly identities: readonly MemberIdentity[];
   /** The members, as soon as each has a volume and an address. */
@@ -83,19 +83,21 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
 
   private readonly base: string;
   private readonly region: string;
+  private readonly parent: pulumi.Resource;
 
-  constructor(name: string, args: EtcdNodeGroupArgs, opts?: pulumi.ComponentResourceOptions) {
-    super("etcd-cluster:index:EtcdNodeGroup", name, {}, opts);
+  constructor(name: string, args: MembersPlan, parent: pulumi.Resource) {
+    this.parent = parent;
     this.base = name;
     const { allowed, options } = args.foundation;
     this.region = options.region;
+    const inside = { parent, dependsOn: allowed.apply((): pulumi.Resource[] => []) };
     this.identities = memberNames(options.size).map((member) => {
       const zone = allowed.apply(({ places }) => places.zoneOf[member] ?? "");
       const subnetId = args.network.subnetOf(zone, "privateSubnetId");
       return new MemberIdentity(
         `${name}-${member}`,
         { ...args.foundation, member, zone, subnetId },
-        { parent: this },
+        inside,
       );
     });
     const names = physicalNames(options.clusterName, options.region);
@@ -122,7 +124,7 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
             .all([place(identity), first])
             .apply(([own, remembered]) => firstMembersFor(own, remembered)),
         },
-        { parent: this },
+        inside,
       ),
     }));
     this.documents = machines.flatMap(({ machine }) => machine.documents);
@@ -163,7 +165,6 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
     this.health = pulumi.all(
       verified.map(({ member, run }) => run.stdout.apply((stdout) => parseHealth(member, stdout))),
     );
-    this.registerOutputs({ members: this.members, health: this.health });
   }
 
   /**
@@ -174,14 +175,14 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
     const stash = new pulumi.Stash(
       `${this.base}-first-members`,
       { input: present },
-      { parent: this, ignoreChanges: ["input"] },
+      { parent: this.parent, ignoreChanges: ["input"] },
     );
     return stash.output as pulumi.Output<FirstMember[]>;
   }
 
   /** Runs before any other remote command, so that a refused address or a missing bastion is reported once and at once. */
   private reach(
-    { ssh, foundation, machines }: EtcdNodeGroupArgs,
+    { ssh, foundation, machines }: MembersPlan,
     triggers: pulumi.Input<string | number>[],
   ): command.local.Command[] {
     const { jumpHost, bastionId } = ssh;
@@ -206,7 +207,7 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
           addPreviousOutputInEnv: false,
           triggers,
         },
-        { parent: this, dependsOn: after(machines.bootNeeds) },
+        { parent: this.parent, dependsOn: after(machines.bootNeeds) },
       ),
     ];
   }
@@ -220,7 +221,7 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
     attempt: pulumi.Output<string | number>,
   ): pulumi.Resource {
     const name = `${this.base}-${identity.member}-${what}`;
-    const options = { parent: this, dependsOn: after(earlier) };
+    const options = { parent: this.parent, dependsOn: after(earlier) };
     const run = {
       create: pulumi
         .all([identity.address, identity.hostKey, machine.groupName])
@@ -263,7 +264,7 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
         addPreviousOutputInEnv: false,
         triggers: [machine.configSha256, ...idOf(attempt)],
       },
-      { parent: this, dependsOn: after(earlier) },
+      { parent: this.parent, dependsOn: after(earlier) },
     );
   }
 
@@ -281,7 +282,7 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
         create: members.apply((list) => resize(list, timeouts.resizeSeconds)),
         addPreviousOutputInEnv: false,
       },
-      { parent: this, dependsOn: after(earlier) },
+      { parent: this.parent, dependsOn: after(earlier) },
     );
   }
 
@@ -300,7 +301,7 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
         // Any change of a member is followed by a verification of all.
         triggers: attempts,
       },
-      { parent: this, dependsOn: after(earlier) },
+      { parent: this.parent, dependsOn: after(earlier) },
     );
   }
 }

@@ -1,0 +1,114 @@
+/** The component `BackupBucket`. */
+
+import * as pulumi from "@pulumi/pulumi";
+
+import type { Account } from "../assembly/context.ts";
+import { createKey } from "../assembly/foundation.ts";
+import * as aws from "../engine/aws.ts";
+import { Inventory } from "../guards/inventory.ts";
+import { Replacements } from "../guards/replacements.ts";
+import { only } from "../plan/settings/entry.ts";
+import { settings } from "../plan/settings/table.ts";
+import { BucketResources } from "../resources/backupBucket.ts";
+import { furtherTags } from "../resources/tags.ts";
+import { checkPart, clusterOf, ownContext, type Inside, type OwnContext } from "./context.ts";
+
+/** The arguments of a BackupBucket. */
+export interface BackupBucketArgs {
+  /** The bucket is named `<clusterName>-<account>-<region>`. Defaults to the component's name. It cannot change. */
+  clusterName?: string | undefined;
+  /** Region of the AWS provider in use. Defaults to `aws:region`. It cannot change. */
+  region?: string | undefined;
+  /** ARN of an existing KMS key. By default one is created. It cannot change. */
+  kmsKeyArn?: pulumi.Input<string> | undefined;
+  /** Age in days at which backups expire that are tagged for it, 1 to 3650. Defaults to 30. */
+  keepDays?: number | undefined;
+  /** Keep bucket and key when the stack is destroyed. Defaults to true. */
+  deletionProtection?: boolean | undefined;
+  /** Tags for bucket and key. Defaults to none beside the cluster's name. */
+  tags?: Record<string, pulumi.Input<string>> | undefined;
+  /** Tags for every object that a node group stores, at most 9. Defaults to none. */
+  objectTags?: Record<string, string> | undefined;
+}
+
+const table = {
+  ...only(settings, [
+    "clusterName",
+    "region",
+    "kmsKeyArn",
+    "deletionProtection",
+    "tags",
+    "objectTags",
+  ]),
+  ...only(settings.backup.fields, ["keepDays"]),
+};
+
+/**
+ * The buckets that were built.
+ * @internal
+ */
+export const buckets = new WeakMap<BackupBucket, Inside<BucketResources>>();
+
+/** A versioned bucket for backups, encrypted with a KMS key, that allows neither public access nor access without TLS. */
+export class BackupBucket extends pulumi.ComponentResource {
+  /** Name of the bucket. It resolves once all access rules are in place. */
+  readonly bucketName: pulumi.Output<string>;
+  /** ARN of the bucket. */
+  readonly bucketArn: pulumi.Output<string>;
+  /** ARN of its key, with which a node group also encrypts disks and secrets. */
+  readonly kmsKeyArn: pulumi.Output<string>;
+
+  constructor(name: string, args: BackupBucketArgs = {}, opts?: pulumi.ComponentResourceOptions) {
+    const replacements = new Replacements();
+    super("etcd-cluster:index:BackupBucket", name, {}, replacements.watching(opts));
+    const context = clusterOf(args) ?? contextAlone(this, name, args);
+    const { options, names, tags, allowed, defaultTags } = context;
+    // In a cluster, the key is beside the bucket.
+    const keyArn =
+      "last" in context
+        ? createKey(name, context, { parent: this, dependsOn: allowed })
+        : pulumi.output(args.kmsKeyArn ?? "");
+    const resources = new BucketResources(
+      name,
+      {
+        bucketName: context.accountId.apply(names.bucket),
+        keyArn,
+        keepDays: options.backup.keepDays,
+        deletionProtection: options.deletionProtection,
+        tags,
+        object: furtherTags(tags, options.objectTags, defaultTags, keyArn).object,
+      },
+      this,
+    );
+    buckets.set(this, { resources, context, replacements });
+    this.bucketName = resources.bucketName;
+    this.bucketArn = resources.bucketArn;
+    this.kmsKeyArn = keyArn;
+    const outputs = { bucketName: this.bucketName, bucketArn: this.bucketArn };
+    this.registerOutputs("last" in context ? context.remember(outputs) : outputs);
+  }
+}
+
+function contextAlone(
+  component: BackupBucket,
+  name: string,
+  given: BackupBucketArgs,
+): OwnContext & Account {
+  const checked = checkPart(component, name, given, {
+    table,
+    // The key's policy admits whatever a node group may need: spot instances too.
+    asSettings: ({ keepDays, ...values }) => ({ ...values, backup: { keepDays }, spot: true }),
+  });
+  const { clusterName, region } = checked.options;
+  const kmsKeyArn = checked.args.kmsKeyArn ?? "";
+  const context = ownContext(component, checked, { clusterName, region, kmsKeyArn });
+  const inventory = new Inventory(component);
+  const accountId = context.allowed.apply(async () => (await inventory.accountId()) ?? "");
+  const dependsOn = accountId.apply((): pulumi.Resource[] => []);
+  return {
+    ...context,
+    accountId,
+    partition: aws.getPartitionOutput({}, { parent: component, dependsOn }).partition,
+    defaultTags: accountId.apply(() => inventory.defaultTags()),
+  };
+}

@@ -1,0 +1,130 @@
+/** The component `EtcdNodeGroup`. */
+
+import * as pulumi from "@pulumi/pulumi";
+
+import { compareWithLastRun, contextOf } from "../assembly/context.ts";
+import { createFirewall, type Foundation } from "../assembly/foundation.ts";
+import { createMachines } from "../assembly/machines.ts";
+import { outputsOf, type ClusterOutputs } from "../assembly/outputs.ts";
+import { protect } from "../assembly/protection.ts";
+import { createMonitoring, publishMembers } from "../assembly/service.ts";
+import { urnOf } from "../engine/lastRun.ts";
+import type { ClientCertificateOptions } from "../etcdClusterArgs.ts";
+import { Replacements } from "../guards/replacements.ts";
+import type { MemberHealth } from "../plan/machine/health.ts";
+import type { MemberSummary } from "../plan/network/layout.ts";
+import {
+  connectionOf,
+  type ClientCertificate,
+  type EtcdConnection,
+} from "../resources/connection.ts";
+import type { Firewall } from "../resources/firewall.ts";
+import { buckets } from "./backupBucket.ts";
+import { clusterOf, insideOf } from "./context.ts";
+import { checkGroup, partProblems, type EtcdNodeGroupArgs } from "./etcdNodeGroupArgs.ts";
+import { balancers } from "./loadBalancer.ts";
+import { networks } from "./network.ts";
+import { authorities } from "./tlsAuthority.ts";
+
+/**
+ * What an `EtcdCluster` has made for its node group, by the group's arguments: the balancer needs its security group earlier.
+ * @internal
+ */
+export const madeByCluster = new WeakMap<
+  EtcdNodeGroupArgs,
+  { readonly firewall: Firewall; readonly replacements: Replacements }
+>();
+
+const built = new WeakMap<EtcdNodeGroup, { foundation: Foundation; outputs: ClusterOutputs }>();
+
+/**
+ * What was built for a node group.
+ * @internal
+ */
+export function builtFor(group: EtcdNodeGroup): {
+  foundation: Foundation;
+  outputs: ClusterOutputs;
+} {
+  const found = built.get(group);
+  if (found === undefined) throw new Error("the cluster was not built");
+  return found;
+}
+
+/**
+ * The members of a self-healing etcd cluster, on a `Network`, a `TlsAuthority`, a `BackupBucket` and a `LoadBalancer`. It also creates
+ * their security groups, the bastion, DNS names and alarms.
+ */
+export class EtcdNodeGroup extends pulumi.ComponentResource {
+  /** The members' endpoints, `https://<address>:2379`. */
+  readonly clientEndpoints: pulumi.Output<string[]>;
+  /** The operators' connection: endpoints, authorities, certificate and key in one object; a secret. */
+  readonly connection: pulumi.Output<EtcdConnection>;
+  /** The same for each of the authority's `clientCertificates`; a secret. */
+  readonly clientConnections: pulumi.Output<Record<string, EtcdConnection>>;
+  /** Id of the security group whose machines may reach etcd. */
+  readonly clientSecurityGroup: pulumi.Output<string>;
+  /** The members. */
+  readonly members: pulumi.Output<MemberSummary[]>;
+  /** ARN of the topic that gets the alarms' notifications; undefined without monitoring. */
+  readonly alarmTopicArn: pulumi.Output<string> | undefined;
+  /** Every member's health at its last verification; resolves only after all are verified. */
+  readonly health: pulumi.Output<MemberHealth[]>;
+
+  constructor(name: string, args: EtcdNodeGroupArgs, opts?: pulumi.ComponentResourceOptions) {
+    const made = madeByCluster.get(args);
+    const replacements = made?.replacements ?? new Replacements();
+    const options = made ? opts : replacements.watching(opts);
+    super("etcd-cluster:index:EtcdNodeGroup", name, made ? {} : partsInState(args), options);
+    const context = clusterOf(args) ?? contextOf(this, name, checkGroup(this, name, args));
+    const parts = {
+      network: insideOf(networks, args.network),
+      authority: insideOf(authorities, args.authority),
+      bucket: insideOf(buckets, args.bucket),
+      balancer: insideOf(balancers, args.balancer),
+    };
+    const network = parts.network.resources;
+    if (made === undefined) {
+      // The network's own outputs do not wait for this group's guards, so the group remembers its network itself.
+      compareWithLastRun(context, Promise.resolve({}));
+      replacements.include(Object.values(parts).map((part) => part.replacements));
+    }
+    const foundation: Foundation = {
+      network,
+      authority: parts.authority.resources,
+      bucket: parts.bucket.resources,
+      balancer: parts.balancer.resources,
+      firewall: made?.firewall ?? createFirewall(context, network, args.balancer.securityGroupId),
+    };
+    const machines = createMachines(context, foundation, this);
+    const { nodes } = machines;
+    publishMembers(context, foundation, nodes);
+    const monitoring = createMonitoring(context, foundation, nodes);
+    const outputs = outputsOf(context, foundation, machines, monitoring);
+    built.set(this, { foundation, outputs });
+    context.transition.settle(nodes.homes, made ? undefined : network.remembered);
+    protect(context, foundation, nodes, replacements);
+
+    this.clientEndpoints = outputs.clientEndpoints;
+    this.connection = outputs.connection;
+    this.clientConnections = outputs.clientConnections;
+    this.clientSecurityGroup = outputs.clientSecurityGroup;
+    this.members = outputs.members;
+    this.alarmTopicArn = outputs.alarmTopicArn;
+    this.health = outputs.health;
+    this.registerOutputs({ members: this.members, health: this.health });
+  }
+
+  /** Issues a client certificate, as the authority does, and adds everything else that the client needs. */
+  issueClientCertificate(consumer: string, options?: ClientCertificateOptions): ClientCertificate {
+    const { foundation, outputs } = builtFor(this);
+    const issued = foundation.authority.issueConsumer(consumer, options);
+    const { certificatePem, privateKeyPem } = issued;
+    return { certificatePem, privateKeyPem, connection: connectionOf(outputs, issued) };
+  }
+}
+
+/** The group's inputs in the state, by which the operator's command finds the parts, also after a first `up` that has failed. */
+function partsInState(args: EtcdNodeGroupArgs): pulumi.Inputs {
+  const isWhole = partProblems(args).length === 0;
+  return isWhole ? { authority: urnOf(args.authority), bucket: urnOf(args.bucket) } : {};
+}

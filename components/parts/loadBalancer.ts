@@ -1,0 +1,163 @@
+/** The component `LoadBalancer`. */
+
+import * as pulumi from "@pulumi/pulumi";
+
+import { ports } from "../contract/ports.ts";
+import type { Problem } from "../contract/problems.ts";
+import * as aws from "../engine/aws.ts";
+import { Replacements } from "../guards/replacements.ts";
+import { parseAddress } from "../plan/network/ipv4.ts";
+import { only, type Given } from "../plan/settings/entry.ts";
+import * as is from "../plan/settings/forms.ts";
+import { settings } from "../plan/settings/table.ts";
+import { idProblems } from "../plan/settings/validateNetwork.ts";
+import { securityGroup } from "../resources/firewall.ts";
+import { BalancerResources } from "../resources/loadBalancer.ts";
+import { checkPart, clusterOf, ownContext, type Inside, type OwnContext } from "./context.ts";
+
+/** The arguments of a LoadBalancer. */
+export interface LoadBalancerArgs {
+  /** Id of the VPC. */
+  vpcId: pulumi.Input<string>;
+  /** Ids of its subnets, one for each zone. */
+  subnetIds: pulumi.Input<pulumi.Input<string>[]>;
+  /** Name of the balancer. Defaults to the component's name. It cannot change. */
+  clusterName?: string | undefined;
+  /** Id of an existing security group for it. By default one is created. */
+  securityGroupId?: pulumi.Input<string> | undefined;
+  /** Addresses of your own etcd members by name. Defaults to none: a node group adds its members itself. */
+  targets?: Record<string, pulumi.Input<string>> | undefined;
+  /** Blocks from which clients reach `targets`, at most 40. Defaults to none: a node group has its own `clientCidrs`. */
+  clientCidrs?: string[] | undefined;
+  /** Tags for all resources. Defaults to none beside the cluster's name. */
+  tags?: Record<string, pulumi.Input<string>> | undefined;
+}
+
+const change = { kind: "inPlace" } as const;
+const table = {
+  vpcId: { form: is.input(is.word), change },
+  subnetIds: { form: is.input(is.words(is.input(is.word))), most: [32], change },
+  securityGroupId: { form: is.input(is.word), change },
+  targets: { form: is.map(is.input(is.word)), most: [9], change },
+  ...only(settings, ["clusterName", "clientCidrs", "tags"]),
+} as const;
+
+/**
+ * The balancers that were built, and whether they have clients or targets of their own.
+ * @internal
+ */
+export const balancers = new WeakMap<
+  LoadBalancer,
+  Inside<BalancerResources> & { isInUse: boolean }
+>();
+
+/**
+ * An internal network load balancer that passes TCP on 2379 through, so that TLS stays between client and member. It checks its targets at
+ * `http://<address>:2381/readyz`, which etcd answers with `--listen-metrics-urls`.
+ */
+export class LoadBalancer extends pulumi.ComponentResource {
+  /** DNS name of the balancer, which has to be in the targets' certificates. */
+  readonly dnsName: pulumi.Output<string>;
+  /** `https://<dnsName>:2379` */
+  readonly endpoint: pulumi.Output<string>;
+  /** Id of its security group, which targets have to admit on 2379 and 2381. */
+  readonly securityGroupId: pulumi.Output<string>;
+  /** ARN of its target group. */
+  readonly targetGroupArn: pulumi.Output<string>;
+
+  constructor(name: string, args: LoadBalancerArgs, opts?: pulumi.ComponentResourceOptions) {
+    const replacements = new Replacements();
+    super("etcd-cluster:index:LoadBalancer", name, {}, replacements.watching(opts));
+    const context = clusterOf(args) ?? contextAlone(this, name, args);
+    const given = "last" in context ? context.given : args;
+    const { vpcId, subnetIds, targets = {}, clientCidrs = [] } = given;
+    const { options, names, tags, allowed } = context;
+    const group =
+      given.securityGroupId ??
+      securityGroup(name, "balancer", { ...options, vpcId, tags, allowed }, this);
+    this.securityGroupId = pulumi.output(group);
+    const resources = new BalancerResources(
+      name,
+      {
+        balancerName: names.balancer,
+        targetGroupName: names.targetGroup,
+        allowed,
+        vpcId,
+        subnetIds,
+        securityGroupId: this.securityGroupId,
+        tags,
+      },
+      this,
+    );
+    const isInUse = Object.keys(targets).length + clientCidrs.length > 0;
+    balancers.set(this, { resources, context, replacements, isInUse });
+    for (const [target, address] of Object.entries(targets)) resources.attach(target, address, []);
+    admit(name, { targets, clientCidrs, tags }, this);
+    this.dnsName = resources.dnsName;
+    this.endpoint = resources.endpoint;
+    this.targetGroupArn = resources.targetGroupArn;
+    const outputs = { dnsName: this.dnsName, endpoint: this.endpoint };
+    this.registerOutputs("last" in context ? context.remember(outputs) : outputs);
+  }
+}
+
+/** Creates the rules for the balancer's own clients and targets. */
+function admit(
+  name: string,
+  { targets = {}, clientCidrs = [], tags = {} }: Partial<LoadBalancerArgs>,
+  parent: LoadBalancer,
+): void {
+  const rule = (port: number, cidrIpv4: pulumi.Input<string>) => {
+    const { securityGroupId } = parent;
+    return { securityGroupId, ipProtocol: "tcp", fromPort: port, toPort: port, cidrIpv4, tags };
+  };
+  for (const cidr of clientCidrs) {
+    new aws.vpc.SecurityGroupIngressRule(`${name}-from-${cidr}`, rule(ports.client, cidr), {
+      parent,
+    });
+  }
+  for (const [target, address] of Object.entries(targets)) {
+    for (const port of [ports.client, ports.metrics]) {
+      const to = rule(port, pulumi.interpolate`${address}/32`);
+      new aws.vpc.SecurityGroupEgressRule(`${name}-to-${target}-${port}`, to, { parent });
+    }
+  }
+}
+
+function contextAlone(
+  component: LoadBalancer,
+  name: string,
+  given: LoadBalancerArgs,
+): OwnContext & { readonly given: LoadBalancerArgs } {
+  const { values, ...checked } = checkPart(component, name, given, {
+    table,
+    asSettings: ({ clusterName, clientCidrs, tags }) => ({ clusterName, clientCidrs, tags }),
+    problems,
+  });
+  const context = ownContext(component, checked, { clusterName: checked.options.clusterName });
+  return { ...context, given: values as LoadBalancerArgs };
+}
+
+function problems({
+  vpcId = "",
+  subnetIds = [],
+  securityGroupId,
+  targets = {},
+}: Given<typeof table>): Problem[] {
+  const subnets = Array.isArray(subnetIds) ? subnetIds : [subnetIds];
+  return [
+    ...idProblems("vpcId", vpcId, "vpc"),
+    ...(subnets.length === 0 ? [""] : subnets).flatMap((id, index) =>
+      idProblems(`subnetIds[${index}]`, id, "subnet"),
+    ),
+    ...idProblems("securityGroupId", securityGroupId, "sg"),
+    ...Object.entries(targets)
+      .filter(([, value]) => typeof value === "string" && parseAddress(value) === undefined)
+      .map(([target, value]) => ({
+        path: `targets[${JSON.stringify(target)}]`,
+        value,
+        rule: "this is not an IPv4 address",
+        remedy: "write it like 10.42.0.10",
+      })),
+  ];
+}

@@ -1,0 +1,106 @@
+/** The component `Network`. */
+
+import * as pulumi from "@pulumi/pulumi";
+
+import { lastOutputs } from "../engine/lastRun.ts";
+import { refuse } from "../engine/refusal.ts";
+import { compareWithLastRun } from "../assembly/context.ts";
+import type { ExistingNetworkArgs } from "../etcdClusterArgs.ts";
+import { Replacements } from "../guards/replacements.ts";
+import type { Egress } from "../plan/settings/choices.ts";
+import { only } from "../plan/settings/entry.ts";
+import { networkPlaces, zoneCountProblems } from "../plan/settings/places.ts";
+import { settings } from "../plan/settings/table.ts";
+import { NetworkResources, type NetworkPlan } from "../resources/network.ts";
+import { checkPart, clusterOf, ownContext, type Inside, type OwnContext } from "./context.ts";
+
+/** The arguments of a Network. */
+export interface NetworkArgs {
+  /** Name in the resources' tags. Defaults to the component's name. */
+  clusterName?: string | undefined;
+  /** Region of the AWS provider in use. Defaults to `aws:region`. It cannot change. */
+  region?: string | undefined;
+  /** Availability zones, at most eight. Defaults to the region's first three. A zone that is no longer named keeps its subnets. */
+  zones?: string[] | undefined;
+  /** CIDR of the VPC, /16 to /24. Defaults to `10.42.0.0/16`. It cannot change. */
+  vpcCidr?: string | undefined;
+  /** How private subnets reach the AWS API: `nat`, `natPerZone` or `vpcEndpoints`. Defaults to `nat`. */
+  egress?: Egress;
+  /** A VPC and subnets to pass on, so that nothing is created. By default a VPC is created. */
+  existingNetwork?: ExistingNetworkArgs | undefined;
+  /** Tags for all resources. Defaults to none beside the cluster's name. */
+  tags?: Record<string, pulumi.Input<string>> | undefined;
+}
+
+const table = only(settings, [
+  "clusterName",
+  "region",
+  "zones",
+  "vpcCidr",
+  "egress",
+  "existingNetwork",
+  "tags",
+]);
+
+/**
+ * The networks that were built.
+ * @internal
+ */
+export const networks = new WeakMap<Network, Inside<NetworkResources>>();
+
+/** A VPC with a public and a private subnet in each zone, S3's gateway endpoint, and a way from the private subnets to the AWS API. */
+export class Network extends pulumi.ComponentResource {
+  /** Id of the VPC. */
+  readonly vpcId: pulumi.Output<string>;
+  /** Ids of all private subnets, in the order of their zones' names. */
+  readonly subnetIds: pulumi.Output<string[]>;
+  /** Ids of the private subnets by zone. */
+  readonly privateSubnetIds: pulumi.Output<Record<string, string>>;
+  /** Ids of the public subnets by zone. */
+  readonly publicSubnetIds: pulumi.Output<Record<string, string>>;
+
+  constructor(name: string, args: NetworkArgs = {}, opts?: pulumi.ComponentResourceOptions) {
+    const replacements = new Replacements();
+    super("etcd-cluster:index:Network", name, {}, replacements.watching(opts));
+    const cluster = clusterOf(args);
+    const context = cluster ?? contextAlone(this, name, args);
+    const places = "last" in context ? placesAlone(context) : context.transition.allowed.places;
+    const { options, allowed, tags } = context;
+    const existing = context.args.existingNetwork;
+    const resources = new NetworkResources(
+      name,
+      { ...options, existing, allowed, places, tags },
+      this,
+    );
+    networks.set(this, { resources, context, replacements });
+    this.vpcId = resources.vpcId;
+    this.privateSubnetIds = resources.idsOf("privateSubnetId");
+    this.publicSubnetIds = resources.idsOf("publicSubnetId");
+    this.subnetIds = this.privateSubnetIds.apply((ids) => Object.values(ids));
+    if ("last" in context) {
+      const outputs = (all: object) => context.remember({ ...all, first: places.first });
+      this.registerOutputs(resources.remembered.apply(outputs));
+    } else {
+      compareWithLastRun(context, lastOutputs(this));
+      this.registerOutputs(resources.remembered);
+    }
+  }
+}
+
+function contextAlone(component: Network, name: string, given: NetworkArgs): OwnContext {
+  const checked = checkPart(component, name, given, {
+    table,
+    // The node group says whether there are enough zones, and public subnets for a bastion.
+    asSettings: (values) => ({ ...values, size: 1, bastion: { create: false } }),
+  });
+  const { region, vpcCidr, existingNetwork } = checked.options;
+  return ownContext(component, checked, { region, ...(!existingNetwork && { vpcCidr }) });
+}
+
+function placesAlone({ allowed, last, options }: OwnContext): NetworkPlan["places"] {
+  return allowed.apply(async () => {
+    const places = networkPlaces(await last, options.zones);
+    refuse(zoneCountProblems(places, options.zones));
+    return places;
+  });
+}

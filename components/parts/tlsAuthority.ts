@@ -1,0 +1,122 @@
+/** The component `TlsAuthority`. */
+
+import * as pulumi from "@pulumi/pulumi";
+
+import { refuseArguments } from "../assembly/checks.ts";
+import type { ClientCertificateOptions } from "../etcdClusterArgs.ts";
+import { Replacements } from "../guards/replacements.ts";
+import { only } from "../plan/settings/entry.ts";
+import { settings } from "../plan/settings/table.ts";
+import { serverNameProblems } from "../plan/settings/validateNetwork.ts";
+import { parseAddress } from "../plan/network/ipv4.ts";
+import { CertificateIssuer, type IssuedCertificate } from "../resources/tlsAuthority.ts";
+import {
+  checkPart,
+  clusterOf,
+  insideOf,
+  ownContext,
+  type Inside,
+  type OwnContext,
+} from "./context.ts";
+
+/** The arguments of a TlsAuthority. */
+export interface TlsAuthorityArgs {
+  /** Name in the certificates' subjects. Defaults to the component's name. It cannot change. */
+  clusterName?: string | undefined;
+  /** Validity of certificates in days, 30 to 1825. Defaults to 1825 for servers' certificates, and to 365 for clients'. */
+  certificateValidityDays?: number | undefined;
+  /** Days before their expiry from which on an `up` renews certificates. Defaults to a third of their validity. */
+  certificateRenewalDays?: number | undefined;
+  /** Which authorities sign and are trusted; one is replaced in the steps `1+2`, `2+1`, `2`. Defaults to `1`. */
+  certificateAuthorities?: string | undefined;
+  /** Client certificates to issue, by the client's name. Defaults to none. */
+  clientCertificates?: Record<string, ClientCertificateOptions> | undefined;
+}
+
+/** A certificate and its key, PEM. */
+export interface CertificateAndKey {
+  /** The certificate, followed by that of the authority that signed it. */
+  certificate: string;
+  /** The private key, PKCS 8. */
+  key: string;
+}
+
+const table = only(settings, [
+  "clusterName",
+  "certificateValidityDays",
+  "certificateRenewalDays",
+  "certificateAuthorities",
+  "clientCertificates",
+]);
+
+/**
+ * The authorities that were built.
+ * @internal
+ */
+export const authorities = new WeakMap<TlsAuthority, Inside<CertificateIssuer>>();
+
+/** Certificate authorities for mutual TLS, which can be rotated without restarting a server. Their keys are only in Pulumi's state. */
+export class TlsAuthority extends pulumi.ComponentResource {
+  /** The authorities by which clients check servers, PEM: one, or two while one is being replaced. */
+  readonly caCertificate: pulumi.Output<string>;
+  /** The root by which servers check clients, PEM. */
+  readonly rootCertificate: pulumi.Output<string>;
+  /** The certificates of `clientCertificates` by name; a secret. */
+  readonly certificates: pulumi.Output<Record<string, CertificateAndKey>>;
+
+  constructor(name: string, args: TlsAuthorityArgs = {}, opts?: pulumi.ComponentResourceOptions) {
+    const replacements = new Replacements();
+    super("etcd-cluster:index:TlsAuthority", name, {}, replacements.watching(opts));
+    const context = clusterOf(args) ?? contextAlone(this, name, args);
+    const { options, allowed } = context;
+    const { clusterName, certificateValidityDays, certificateRenewalDays } = options;
+    const resources = new CertificateIssuer(
+      name,
+      {
+        allowed,
+        clusterName,
+        members: options.memberCertificates,
+        clients: { validityDays: certificateValidityDays, renewalDays: certificateRenewalDays },
+        authorities: options.certificateAuthorities,
+      },
+      this,
+    );
+    authorities.set(this, { resources, context, replacements });
+    const { clientRootPem, peerRootPem, caBundlePem } = resources;
+    this.caCertificate = caBundlePem;
+    this.rootCertificate = clientRootPem;
+    const issued = Object.entries(options.clientCertificates).map(([client, how]) => {
+      const { certificatePem, privateKeyPem } = resources.issueConsumer(client, how);
+      return [client, { certificate: certificatePem, key: privateKeyPem }] as const;
+    });
+    this.certificates = pulumi.secret(Object.fromEntries(issued));
+    const outputs = { clientRootPem, peerRootPem, caBundlePem };
+    this.registerOutputs("last" in context ? context.remember(outputs) : outputs);
+  }
+
+  /** Issues a certificate for a client, with its name as the common name. */
+  issueClientCertificate(client: string, options?: ClientCertificateOptions): IssuedCertificate {
+    const { resources } = insideOf(authorities, this);
+    const { certificatePem, privateKeyPem } = resources.issueConsumer(client, options);
+    return { certificatePem, privateKeyPem };
+  }
+
+  /** Issues a certificate for a server, which is valid for its name and for further DNS names and IPv4 addresses. It is a client's too. */
+  issueServerCertificate(server: string, furtherNames: string[] = []): IssuedCertificate {
+    const names = [server, ...furtherNames];
+    refuseArguments(serverNameProblems(server, furtherNames));
+    const isAddress = (each: string): boolean => parseAddress(each) !== undefined;
+    const { resources } = insideOf(authorities, this);
+    const { certificatePem, privateKeyPem } = resources.issueServer(`server-${server}`, {
+      commonName: server,
+      dnsNames: names.filter((each) => !isAddress(each)),
+      ipAddresses: names.filter(isAddress),
+    });
+    return { certificatePem, privateKeyPem };
+  }
+}
+
+function contextAlone(component: TlsAuthority, name: string, given: TlsAuthorityArgs): OwnContext {
+  const checked = checkPart(component, name, given, { table, asSettings: (values) => values });
+  return ownContext(component, checked, { clusterName: checked.options.clusterName });
+}

@@ -1,0 +1,40 @@
+/** The settings that take one of a few words. */
+
+/** How machines in private subnets reach the AWS API. */
+export const Egress = {
+  /** One NAT gateway for all zones: cheap, but if its zone fails, the others cannot reach AWS either. */
+  nat: "nat",
+  /** One NAT gateway per zone. */
+  natPerZone: "natPerZone",
+  /** No access to the internet: endpoints inside the VPC for the few APIs that are called. */
+  vpcEndpoints: "vpcEndpoints",
+} as const;
+/** How machines in private subnets reach the AWS API. */
+export type Egress = (typeof Egress)[keyof typeof Egress];
+
+/** What happens when a quorum is lost for good. */
+export const RecoveryMode = {
+  /** The members hold a roll call and begin a new generation from the best surviving copy. */
+  automatic: "automatic",
+  /** They hold the roll call, and then wait for the operator's `restore`. */
+  manual: "manual",
+} as const;
+/** What happens when a quorum is lost for good. */
+export type RecoveryMode = (typeof RecoveryMode)[keyof typeof RecoveryMode];
+
+/** Which old revisions etcd removes by itself. */
+export const CompactionMode = {
+  /** Those older than a time. */
+  periodic: "periodic",
+  /** All but a number of the newest, every five minutes. */
+  revision: "revision",
+  /** None: a client compacts, as kube-apiserver does. */
+  off: "off",
+} as const;
+/** Which old revisions etcd removes by itself. */
+export type CompactionMode = (typeof CompactionMode)[keyof typeof CompactionMode];
+
+/** How much etcd logs. */
+export const LogLevel = { debug: "debug", info: "info", warn: "warn", error: "error" } as const;
+/** How much etcd logs. */
+export type LogLevel = (typeof LogLevel)[keyof typeof LogLevel];

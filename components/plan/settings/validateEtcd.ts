@@ -1,0 +1,72 @@
+/** Checks the settings of etcd itself against each other. */
+
+import { etcdVersionProblem } from "../../contract/etcdVersions.ts";
+import type { Problem } from "../../contract/problems.ts";
+import { CompactionMode } from "./choices.ts";
+import type { ResolvedOptions } from "./options.ts";
+
+/** Checks version, gateway, election timeout and compaction. */
+export function validateEtcd(options: ResolvedOptions): Problem[] {
+  return [...version(options), ...gateway(options), ...elections(options), ...compaction(options)];
+}
+
+function version({ etcdVersion: value }: ResolvedOptions): Problem[] {
+  const problem = value === undefined ? undefined : etcdVersionProblem(value);
+  return problem === undefined ? [] : [{ path: "etcdVersion", value, ...problem }];
+}
+
+function gateway({ grpcGateway, accessControl }: ResolvedOptions): Problem[] {
+  return grpcGateway && accessControl.enabled
+    ? [
+        {
+          path: "grpcGateway",
+          value: grpcGateway,
+          rule: "with access control, etcd refuses every request through the JSON gateway, because the gateway does not pass on the client certificate's name",
+          remedy: "turn one of the two off, or give clients of the gateway a cluster of their own",
+        },
+      ]
+    : [];
+}
+
+function elections({ electionTimeoutMs, heartbeatIntervalMs }: ResolvedOptions): Problem[] {
+  // A timeout below its own limit is the problem, not the heartbeat.
+  return electionTimeoutMs >= 5 * heartbeatIntervalMs || electionTimeoutMs < 500
+    ? []
+    : [
+        {
+          path: "heartbeatIntervalMs",
+          value: heartbeatIntervalMs,
+          rule: `etcd does not start unless electionTimeoutMs, which is ${electionTimeoutMs}, is at least five heartbeats`,
+          remedy: "raise electionTimeoutMs, or lower this to at most",
+          instead: String(Math.floor(electionTimeoutMs / 5)),
+        },
+      ];
+}
+
+function compaction({ compaction: { mode, ...given } }: ResolvedOptions): Problem[] {
+  const owners = [
+    ["retentionMinutes", CompactionMode.periodic],
+    ["retentionRevisions", CompactionMode.revision],
+  ] as const;
+  const unused = owners
+    .filter(([field, owner]) => given[field] !== undefined && mode !== owner)
+    .map(([field, owner]): Problem => ({
+      path: `compaction.${field}`,
+      value: given[field],
+      rule: `it is for the mode ${owner}, and the mode is ${mode}`,
+      remedy: "leave it out",
+      command: "rm",
+    }));
+  return mode === CompactionMode.revision && given.retentionRevisions === undefined
+    ? [
+        ...unused,
+        {
+          path: "compaction.retentionRevisions",
+          value: undefined,
+          rule: "the mode revision needs the number of revisions to keep",
+          remedy: "give one, such as",
+          instead: "10000",
+        },
+      ]
+    : unused;
+}

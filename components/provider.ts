@@ -1,0 +1,32 @@
+/** Serves the components to programs in other languages. `schema.json` is what Pulumi infers from their sources. */
+
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+
+import * as pulumi from "@pulumi/pulumi";
+
+import { BackupBucket, EtcdCluster, LoadBalancer, Network, TlsAuthority } from "./index.ts";
+
+/** The components of the schema. `EtcdNodeGroup` is not one: it takes other components, which a schema from sources cannot describe. */
+export const components = { EtcdCluster, Network, TlsAuthority, BackupBucket, LoadBalancer };
+
+interface Schema {
+  readonly version: string;
+  readonly resources: Readonly<Record<string, { readonly properties: object } | undefined>>;
+}
+
+/** Runs the provider until the engine ends it. Compiled, this file is in `dist`, beside which the schema is. */
+export function serve(argv: string[]): Promise<void> {
+  const schema = readFileSync(join(import.meta.dirname, "..", "schema.json"), "utf8");
+  const { version, resources } = JSON.parse(schema) as Schema;
+  const construct: pulumi.provider.Provider["construct"] = (name, type, inputs, options) => {
+    const outputs = resources[type]?.properties;
+    if (outputs === undefined) throw new Error(`this package has no component ${type}`);
+    const Component = components[type.replace(/^.*:/, "") as keyof typeof components];
+    // Each component checks its arguments itself.
+    const made = new Component(name, inputs as never, options);
+    const state = Object.entries(made).filter(([field]) => field in outputs);
+    return Promise.resolve({ urn: made.urn, state: Object.fromEntries(state) });
+  };
+  return pulumi.provider.main({ version, schema, construct }, argv);
+}

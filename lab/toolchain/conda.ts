@@ -1,0 +1,33 @@
+/** Installs programs from conda-forge. */
+
+import { join } from "node:path";
+import { execa } from "execa";
+import { cacheEntry, contentKey } from "./cacheEntry.ts";
+import { repository } from "./engine.ts";
+import type { Log } from "./progress.ts";
+
+/** A package of conda-forge for linux-64. */
+export interface CondaPackage {
+  readonly name: string;
+  readonly version: string;
+  readonly sha256: string;
+}
+
+const tool = join(repository, "tools", "conda");
+
+/** The folder with a package's programs. Its dependencies are not installed. */
+export async function ensureCondaPackage(
+  { name, version, sha256 }: CondaPackage,
+  log: Log,
+): Promise<string> {
+  const entry = await cacheEntry(name, contentKey([sha256]), log, async (folder, logFile) => {
+    const output = { file: logFile, append: true };
+    const site = join(folder, "site");
+    const env = { PYTHONPATH: site, RATTLER_CACHE_DIR: join(folder, "packages") };
+    const python = execa({ stdout: output, stderr: output, env });
+    const requirements = join(tool, "requirements.txt");
+    await python`python3 -m pip install --no-deps --target ${site} --requirement ${requirements}`;
+    await python`python3 ${join(tool, "install.py")} ${join(folder, "prefix")} ${`${name}==${version}`} ${sha256}`;
+  });
+  return join(entry, "prefix", "bin");
+}

@@ -1,0 +1,31 @@
+/** Notices an agent that was built from other sources than the checkout has, as after a `git pull` without `npm ci`. */
+
+import { createHash } from "node:crypto";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+
+/** Where the build notes its sources, in the checkout. */
+export const sourcesFile = "components/dist/agent.tar.gz.sources";
+
+const folders = ["scripts/agent", "components/contract", "scripts/machine/systemd"];
+
+/** The hash of all that the agent is built from. */
+export function sourcesHash(checkout: string): string {
+  const hash = createHash("sha256");
+  const files = folders.flatMap((folder) =>
+    readdirSync(join(checkout, folder), { recursive: true, encoding: "utf8" })
+      .filter((name) => /\.(ts|service|timer|path)$/.test(name))
+      .map((name) => join(folder, name)),
+  );
+  for (const file of [...files.sort(), "scripts/machine/start-in-turn.py"]) {
+    hash.update(readFileSync(join(checkout, file)));
+  }
+  return hash.digest("hex");
+}
+
+/** Whether a folder is a checkout whose agent is not that of its sources. */
+export function hasStaleAgent(checkout: string): boolean {
+  if (!existsSync(join(checkout, "scripts/agent"))) return false;
+  const file = join(checkout, sourcesFile);
+  return !existsSync(file) || readFileSync(file, "utf8") !== sourcesHash(checkout);
+}

@@ -1,0 +1,73 @@
+/**
+ * Restores values that Pulumi converts when it reads a stack's file: without quotes, `010` reaches a program as 8, and `2026-12-26` with a
+ * time of day.
+ */
+
+import { isMap, isScalar, isSeq, parseDocument } from "yaml";
+
+import { isRecord } from "../../components/plan/settings/forms.ts";
+
+/**
+ * The settings with what the stack's file says in the place of what Pulumi made of it. A value that the file does not account for stays:
+ * it may come from another file, or from the command line.
+ * @param received values by key, with their namespace
+ */
+export function asTyped(
+  received: Readonly<Record<string, unknown>>,
+  stackFile: string,
+  project: string,
+): Record<string, unknown> {
+  const config = parseDocument(stackFile, { version: "1.1" }).get("config");
+  const nodeOf = (key: string): unknown =>
+    isMap(config)
+      ? (config.get(key, true) ?? config.get(key.replace(`${project}:`, ""), true))
+      : undefined;
+  return Object.fromEntries(
+    Object.entries(received).map(([key, value]) => [key, restored(value, nodeOf(key))]),
+  );
+}
+
+function restored(value: unknown, node: unknown): unknown {
+  if (Array.isArray(value) && isSeq(node)) {
+    return value.map((each: unknown, index) => restored(each, node.items[index]));
+  }
+  if (isRecord(value) && isMap(node)) {
+    const pairs = new Map(
+      node.items.flatMap((pair) =>
+        isScalar(pair.key)
+          ? [pair.key.source, String(pair.key.value)].map((name) => [name, pair] as const)
+          : [],
+      ),
+    );
+    return Object.fromEntries(
+      Object.entries(value).map(([name, each]) => {
+        const pair = pairs.get(name);
+        return [restored(name, pair?.key), restored(each, pair?.value)];
+      }),
+    );
+  }
+  if (!isScalar(node) || node.type !== "PLAIN" || node.source === undefined) return value;
+  const isSame =
+    node.value instanceof Date
+      ? typeof value === "string" && /^\d{4}-\d\d-\d\d \d\d:/.test(value)
+      : String(value) === String(node.value) || value === Number(node.source);
+  return isSame && node.value !== null ? node.source : value;
+}
+
+/**
+ * Warnings about tags that are numbers. `pulumi config set` and `pulumi stack init` write the converted values into the stack's file, and
+ * then nothing shows what was typed.
+ * @param clean the tags as they are used
+ */
+export function numberWarnings(
+  key: string,
+  received: unknown,
+  clean: Readonly<Record<string, unknown>> = {},
+): string[] {
+  return Object.entries(isRecord(received) ? received : {})
+    .filter(([name, value]) => typeof value === "number" && clean[name] === String(value))
+    .map(
+      ([name, value]) =>
+        `${key}: ${name} is the number ${String(value)}. Pulumi converts what has no quotes, so 010 becomes 8: check it, and put it in quotes`,
+    );
+}

@@ -1,0 +1,66 @@
+/** Tests examples/python, with the SDK that Pulumi generates from the package's schema. */
+
+import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
+import { cpSync, mkdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { ensureCondaPackage } from "../../../lab/toolchain/conda.ts";
+import { must, shellBlocks, source } from "../lab/support.ts";
+import { example } from "./harness/example.ts";
+import type { ExampleStack } from "./harness/stack.ts";
+
+/** Pulumi's language host for Python. A Pulumi that was compiled has none beside it. */
+const languageHost = {
+  name: "pulumi-sdk-python",
+  version: "3.125.0",
+  sha256: "7eb2ddff2c79a037aaa7d361311f50c5bb29c3e8bd1b2931f3aa8cf0fe72b552",
+};
+
+/**
+ * The steps of `pulumi package add` and `pulumi install`. The lab's language host for Node cannot start a plugin, so a script runs the SDK's
+ * plugin runner as that would.
+ */
+async function prepare(stack: ExampleStack): Promise<void> {
+  const plugins = join(stack.environment["PULUMI_HOME"] ?? "", "plugins");
+  const host = await ensureCondaPackage(languageHost, () => undefined);
+  cpSync(host, join(plugins, `language-python-v${languageHost.version}`), { recursive: true });
+  const modules = join(dirname(stack.folder), "node_modules");
+  const { version } = JSON.parse(source("components/package.json")) as { version: string };
+  const launcher = join(
+    plugins,
+    `resource-etcd-cluster-v${version}`,
+    "pulumi-resource-etcd-cluster",
+  );
+  mkdirSync(dirname(launcher), { recursive: true });
+  const runner = `node '${modules}/@pulumi/pulumi/cmd/run-plugin' '${modules}/etcd-cluster'`;
+  writeFileSync(launcher, `#!/bin/sh\nexec ${runner} "$@"\n`, { mode: 0o755 });
+  await stack.pulumi(["package", "gen-sdk", launcher, "--language=python", "--out=sdks"], 120);
+  const place = { cwd: stack.folder, timeoutSeconds: 300 };
+  await must("python3", ["-m", "venv", "--without-pip", "venv"], place);
+  const packages = ["pip", "--requirement=requirements.txt", "./sdks/python"];
+  await must("python3", ["-m", "pip", "--python=venv/bin/python", "install", ...packages], place);
+}
+
+example(
+  "python",
+  async (stack) => {
+    const { stdout } = await stack.shell(
+      shellBlocks(source("examples/python/README.md")).join("\n"),
+    );
+    assert.match(stdout, /^OK\ngreeting\nhello$/);
+    const { app, endpoints } = await stack.outputs();
+    const connection = app as { certificate: string; endpoints: string[] };
+    assert.match(new X509Certificate(connection.certificate).subject, /^CN=app$/m);
+    assert.deepEqual([connection.endpoints.length, connection.endpoints], [3, endpoints]);
+    assert.equal((await stack.pulumi(["stack", "output", "app"])).stdout, "[secret]");
+
+    // Wrong arguments, and the guards of a running cluster, reach a Python program's user too.
+    await stack.set("size", "4");
+    assert.match(await stack.refusedPreview(), /an even size tolerates no more failures/);
+    await stack.pulumi(["config", "rm", "size"]);
+    await stack.set("volumeSizeGiB", "10");
+    assert.match(await stack.refusedPreview(), /the volumes have 20 GiB/);
+    await stack.pulumi(["config", "rm", "volumeSizeGiB"]);
+  },
+  { prepare },
+);

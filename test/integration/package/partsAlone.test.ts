@@ -1,0 +1,153 @@
+/** Runs the components that stand alone, and the checkout's program, with the real engine against the lab's API. */
+
+import assert from "node:assert/strict";
+import { appendFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+
+import { repository } from "../../../lab/toolchain/engine.ts";
+import { clientsOf, region, startTestLab, type TestLab } from "../../support/lab/frontSupport.ts";
+import { RealEngine } from "../../support/lab/realEngine.ts";
+
+let lab: TestLab;
+let engine: RealEngine;
+before(async () => {
+  lab = await startTestLab();
+  engine = await RealEngine.create(lab.lab.endpoint);
+});
+after(async () => {
+  await lab.stop();
+  engine.remove();
+});
+
+type Run = (command: string, args?: object, env?: Record<string, string>) => Promise<string>;
+
+/** A stack of a program, in which `etcd` is the package and `args` what a run is given. A run answers its output, after `ok` or `failed`. */
+async function stackOf(name: string, program: string, config = ""): Promise<Run> {
+  const place = join(engine.folder, name);
+  mkdirSync(place);
+  for (const shared of ["node_modules", "tsconfig.json"])
+    symlinkSync(join(repository, shared), join(place, shared));
+  const files = {
+    "Pulumi.yaml": JSON.stringify({ name, runtime: "nodejs" }),
+    "package.json": JSON.stringify({ name, type: "module", main: "index.ts" }),
+    "index.ts": `import * as etcd from ${JSON.stringify(join(repository, "components/index.ts"))};
+      const args = JSON.parse(process.env.ARGS);
+      ${program}`,
+  };
+  for (const [file, text] of Object.entries(files)) writeFileSync(join(place, file), text);
+  const init = await engine.pulumi(place, ["stack", "init", "dev"]);
+  assert.ok(!init.failed, init.said);
+  // Afterwards, because `stack init` would rewrite it.
+  appendFileSync(join(place, "Pulumi.dev.yaml"), `config:\n  aws:region: ${region}\n${config}`);
+  return async (command, args = {}, env = {}) => {
+    const { failed, said } = await engine.pulumi(place, command.split(" "), {
+      ARGS: JSON.stringify(args),
+      ...env,
+    });
+    return `${failed ? "failed" : "ok"}\n${said}`;
+  };
+}
+
+const up = "up --yes --skip-preview";
+
+test("a balancer and an authority preview alone", async () => {
+  const balancer = await stackOf("balancer", `new etcd.LoadBalancer("alone", args);`);
+  const place = {
+    vpcId: "vpc-01234567",
+    subnetIds: ["subnet-01234567"],
+    targets: { a: "10.0.0.4" },
+  };
+  assert.match(await balancer("preview", place), /^ok[^]*\+ 9 to create/);
+  const authority = await stackOf("authority", `new etcd.TlsAuthority("alone", args);`);
+  assert.match(
+    await authority("preview", { clientCertificates: ["app"] }),
+    /^ok[^]*\+ 16 to create/,
+  );
+});
+
+test("a network alone keeps its VPC and its subnets, even in a run without a preview", async () => {
+  const run = await stackOf("network", `new etcd.Network("alone", args);`);
+  const subnets = async () => {
+    const Filters = [{ Name: "tag:etcd-cluster:cluster", Values: ["alone"] }];
+    const { Subnets = [] } = await clientsOf(lab.lab.endpoint).ec2.describeSubnets({ Filters });
+    return Subnets.map(({ SubnetId }) => SubnetId).sort();
+  };
+  assert.match(await run("preview"), /^ok[^]*aws:ec2:Vpc alone create/);
+  assert.match(await run(up, { zones: [`${region}a`, `${region}b`] }), /^ok/);
+  const before = await subnets();
+  assert.equal(before.length, 4);
+  const refused = await run(up, { vpcCidr: "10.50.0.0/16" });
+  assert.match(
+    refused,
+    /^failed[^]*vpcCidr is "10.50.0.0\/16": the cluster was created with 10.42/,
+  );
+  assert.match(await run(`${up} --expect-no-changes`, { zones: [`${region}b`] }), /^ok/);
+  assert.deepEqual(await subnets(), before);
+});
+
+test("a bucket alone keeps its name, even in a run without a preview", async () => {
+  const run = await stackOf(
+    "bucket",
+    `new etcd.BackupBucket("alone", { deletionProtection: false, ...args });`,
+  );
+  assert.match(await run("preview"), /^ok[^]*aws:s3:Bucket alone create/);
+  assert.match(await run(up), /^ok/);
+  assert.match(await run(up, { clusterName: "other" }), /^failed[^]*clusterName is "other"/);
+  assert.match(await run(`${up} --expect-no-changes`), /^ok/);
+});
+
+test("wrong credentials and an API that cannot be reached are one sentence", async () => {
+  const run = await stackOf("keys", `new etcd.EtcdCluster("keys", args);`);
+  const file = { path: import.meta.filename };
+  const args = { region, adminCidrs: ["192.0.2.7"], artifacts: { node: file, etcd: file } };
+  const cases = [
+    [
+      { AWS_ACCESS_KEY_ID: "test", AWS_SECRET_ACCESS_KEY: "wrong" },
+      /not able to validate the provided access credentials/,
+    ],
+    [{ AWS_ENDPOINT_URL: "http://127.0.0.1:1" }, /ECONNREFUSED/],
+  ] as const;
+  for (const [env, cause] of cases) {
+    const said = await run("preview", args, env);
+    const [line = "", ...more] =
+      said
+        .split(/^Diagnostics:/m)
+        .at(-1)
+        ?.split("\n")
+        .filter((each) => cause.test(each)) ?? [];
+    assert.match(
+      line,
+      /^ +error: (Error: )?AWS refuses the provider's request, or cannot be reached: /,
+      said,
+    );
+    assert.deepEqual([more, said.length < 2000], [[], true], said);
+  }
+});
+
+test("the checkout's program reads its stack's file as it was typed", async () => {
+  const config = `  etcd-cluster:adminCidrs: 192.0.2.7, 198.51.100.0/24
+  etcd-cluster:deletionProtection: no
+  etcd-cluster:backup: { keepDays: 010 }
+  etcd-cluster:tags: { Account: 012345670123, Since: 2026-12-26, Release: 1.0, 010: 0x1F, Code: 8 }
+`;
+  const program = `const { readStackConfig } = await import(${JSON.stringify(join(repository, "config.ts"))});
+    console.log("args", JSON.stringify(readStackConfig().args));`;
+  const said = await (await stackOf("etcd-cluster", program, config))("preview");
+  assert.deepEqual([...new Set(said.match(/\w+ is the number \d+/g))], ["Code is the number 8"]);
+  assert.deepEqual(JSON.parse(/args (\{.*)/.exec(said)?.[1] ?? assert.fail(said)), {
+    clusterName: "etcd",
+    region,
+    adminCidrs: ["192.0.2.7/32", "198.51.100.0/24"],
+    artifacts: {},
+    deletionProtection: false,
+    backup: { keepDays: 10 },
+    tags: {
+      Account: "012345670123",
+      Since: "2026-12-26",
+      Release: "1.0",
+      "010": "0x1F",
+      Code: "8",
+    },
+  });
+});

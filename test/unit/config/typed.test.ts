@@ -1,0 +1,181 @@
+/** Tests settings as people type them: what is unambiguous equals its clean form, and the rest names cause and command. */
+
+import fc from "fast-check";
+
+import { settings } from "../../../components/plan/settings/table.ts";
+import { describeUnseen, readConfig } from "../../../config.ts";
+
+type Values = Record<string, unknown>;
+
+/** Pulumi hands over text; lists and objects as JSON. */
+function raw(values: Values): Record<string, string> {
+  return Object.fromEntries(
+    Object.entries({
+      "aws:region": "eu-central-1",
+      adminCidrs: ["198.51.100.0/24"],
+      ...values,
+    }).map(([key, value]) => [
+      key.includes(":") ? key : `etcd-cluster:${key}`,
+      typeof value === "string" ? value : JSON.stringify(value),
+    ]),
+  );
+}
+
+const read = (values: Values, stackFile = "", project = "etcd-cluster") =>
+  readConfig(raw(values), () => "", { stackFile, project });
+
+const message = (values: Values, encrypted: string[] = [], project?: string): string =>
+  describeUnseen(read(values, "", project).problems, raw(values), encrypted);
+
+const blocks = ["203.0.113.7/32", "192.0.2.0/24"];
+const login = { host: "b.example", privateKey: "-----BEGIN " };
+
+test.each<[Values, Values]>([
+  [{ deletionProtection: "no" }, { deletionProtection: false }],
+  [{ grpcGateway: " Yes\r\n" }, { grpcGateway: true }],
+  [{ monitoring: { enabled: "OFF" } }, { monitoring: { enabled: false } }],
+  [{ monitoring: "false" }, { monitoring: { enabled: false } }],
+  [{ bastion: "true" }, { bastion: { create: true } }],
+  [{ recovery: "Manual" }, { recovery: { mode: "manual" } }],
+  [{ compaction: "off" }, { compaction: { mode: "off" } }],
+  [{ adminCidrs: "203.0.113.7/32" }, { adminCidrs: ["203.0.113.7/32"] }],
+  [{ adminCidrs: "203.0.113.7\n" }, { adminCidrs: ["203.0.113.7/32"] }],
+  [{ adminCidrs: "203.0.113.7, 192.0.2.0/24," }, { adminCidrs: blocks }],
+  [{ adminCidrs: "['203.0.113.7/32', 192.0.2.0/24]" }, { adminCidrs: blocks }],
+  [{ clientCidrs: ["203.0.113.7 192.0.2.0/24"] }, { clientCidrs: blocks }],
+  [{ clientCidrs: "" }, { clientCidrs: [] }],
+  [{ instanceType: "T3.Small" }, { instanceType: "t3.small" }],
+  [{ endpointNames: "Etcd.Corp.Example" }, { endpointNames: ["etcd.corp.example"] }],
+  [{ egress: "natperzone" }, { egress: "natPerZone" }],
+  [{ etcdVersion: "v3.6.17" }, { etcdVersion: "3.6.17" }],
+  [{ hostedZone: "/hostedzone/Z0123" }, { hostedZone: "Z0123" }],
+  [
+    { volumeIops: "4_000", size: " 5 " },
+    { volumeIops: 4000, size: 5 },
+  ],
+  [{ clientCertificates: "app, web" }, { clientCertificates: { app: {}, web: {} } }],
+  [
+    { bastion: { ...login, hostKey: "ssh-ed25519 AAAA root@b\r\n" } },
+    { bastion: { ...login, hostKey: "ssh-ed25519 AAAA" } },
+  ],
+  [{ tags: { Team: " Data Platform " } }, { tags: { Team: " Data Platform " } }],
+])("%j is taken for %j", (typed, clean) => {
+  const { config, problems } = read(typed);
+  expect(problems).toEqual([]);
+  expect(config.args).toEqual({ ...read({}).config.args, ...clean });
+});
+
+describe("values that Pulumi converts", () => {
+  const stackFile = `\uFEFFconfig:\r
+  etcd-cluster:tags: { Account: 012345670123, Code: 010, Since: 2026-12-26, Release: 1.10, Live: True, 007: x, Quoted: "8" }\r
+  backup:\r
+    keepDays: 010\r
+`;
+
+  test("are taken as they were typed", () => {
+    const since = "2026-12-26 00:00:00 +0000 UTC";
+    const tags = { Account: 1402433619, Code: 8, Since: since, Release: 1.1, Live: true, 7: "x" };
+    const { config, problems } = read(
+      { tags: { ...tags, Quoted: "8" }, backup: { keepDays: 8 } },
+      stackFile,
+    );
+    expect(problems).toEqual([]);
+    expect(config.args.backup).toEqual({ keepDays: 10 });
+    expect(config.args.tags).toEqual({
+      Account: "012345670123",
+      Code: "010",
+      Since: "2026-12-26",
+      Release: "1.10",
+      Live: "True",
+      "007": "x",
+      Quoted: "8",
+    });
+  });
+
+  test("stay as they are if they come from elsewhere", () => {
+    const { config } = read({ tags: { Code: 9 }, backup: { keepDays: 20 } }, stackFile);
+    expect([config.args.tags, config.args.backup]).toEqual([{ Code: "9" }, { keepDays: 20 }]);
+  });
+});
+
+test.each<[Values, string, string]>([
+  [{ "etcd:size": 5 }, "and set etcd-cluster:size.", "rm etcd:size"],
+  [
+    { "etcd_cluster:instance-type": "x" },
+    "and set etcd-cluster:instanceType.",
+    "rm etcd_cluster:instance-type",
+  ],
+  [{ "aws:tags": {} }, "and set etcd-cluster:tags.", "rm aws:tags"],
+  [{ "etcd:region": "x" }, "and set aws:region.", "rm etcd:region"],
+  [{ region: "eu-west-1" }, "Remedy: set aws:region.", "rm etcd-cluster:region"],
+  [{ "monitoring.enabled": "false" }, "set without --path", "rm etcd-cluster:monitoring.enabled"],
+  [{ "adminCidrs[1]": "x" }, "set without --path", "rm 'etcd-cluster:adminCidrs[1]'"],
+  [{ keepDays: 3 }, "you may mean backup.keepDays.", "rm etcd-cluster:keepDays"],
+  [
+    { backup: { keep_days: 3 } },
+    "you may mean keepDays.",
+    "rm --path etcd-cluster:backup.keep_days",
+  ],
+  [{ "it's $(x)": 1 }, "no such setting", "rm 'etcd-cluster:it'\\''s $(x)'"],
+  [
+    { adminCidrs: "203.0.113.7/24" },
+    "is 203.0.113.0/24.",
+    "set --path 'etcd-cluster:adminCidrs[0]' 203.0.113.0/24",
+  ],
+  [{ size: 4 }, "even size", "set etcd-cluster:size VALUE"],
+])("%j is refused with its cause and a command", (values, cause, command) => {
+  const text = message(values);
+  expect(text).toContain("(1 problem)");
+  expect(text).toContain(cause);
+  expect(text.split("\n").at(-1)).toBe(`      pulumi config ${command}`);
+});
+
+test("a setting without a namespace is noticed in a project that was renamed", () => {
+  expect(message({ "platform:size": 5 }, [], "platform")).toContain("set etcd-cluster:size");
+  expect(read({ "platform:size": 5, "etcd:endpoints": "x", "gcp:region": "x" }).problems).toEqual(
+    [],
+  );
+});
+
+test("what is derived from an encrypted setting is not shown", () => {
+  const values = { adminCidrs: "203.0.113.7/24,192.0.2.0/24,192.0.2.9", instanceType: "HUNTER2" };
+  const text = message(values, ["etcd-cluster:adminCidrs", "etcd-cluster:instanceType"]);
+  expect(text).toContain("(3 problems)");
+  expect(text).not.toMatch(/203\.0|192\.0|hunter2/i);
+});
+
+describe("a message is short", () => {
+  const many = (count: number, prefix: string): Values =>
+    Object.fromEntries(Array.from({ length: count }, (_, at) => [`${prefix}${at}`, "x"]));
+
+  test.each<[string, Values, string]>([
+    [
+      "10,000 wrong tags",
+      { tags: many(10_000, "aws:") },
+      'tags is "10000 entries": it has at most 45',
+    ],
+    ["45 wrong tags", { tags: many(45, "aws:") }, "  - and 40 more."],
+    ["10,000 unknown settings", many(10_000, "x"), "  - and 9980 more."],
+    ["100,000 blocks", { adminCidrs: "10.0.0.1,".repeat(100_000) }, '"100000 entries"'],
+    ["a name of a megabyte", { tags: many(1, "x".repeat(1e6)) }, "a name of over 250 characters"],
+  ])("with %s", (_, values, part) => {
+    const text = message(values);
+    expect(text).toContain(part);
+    expect(text.split("\n").length).toBeLessThanOrEqual(62);
+    expect(text.length).toBeLessThan(25_000);
+  });
+});
+
+test("no value of any setting makes the reader throw", () => {
+  const name = fc.constantFrom(...Object.keys(settings));
+  const fields = Object.values(settings).flatMap((row) =>
+    "fields" in row ? Object.keys(row.fields) : [],
+  );
+  const value = fc.oneof(fc.jsonValue(), fc.dictionary(fc.constantFrom(...fields), fc.jsonValue()));
+  fc.assert(
+    fc.property(fc.dictionary(name, value), (values) => {
+      expect(message(values)).toMatch(/^The etcd cluster cannot be built/);
+    }),
+    { seed: 38, numRuns: 500 },
+  );
+});
