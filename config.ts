@@ -12,7 +12,7 @@ import { resolveOptions, type ClusterOptions } from "./components/plan/settings/
 import { parseSettings, withoutBroken } from "./components/plan/settings/parse.ts";
 import { settings } from "./components/plan/settings/table.ts";
 import { validate } from "./components/plan/settings/validate.ts";
-import { asTyped, numberWarnings } from "./scripts/program/asTyped.ts";
+import { asTyped, dateProblems, numberWarnings } from "./scripts/program/asTyped.ts";
 import { configPath, keyProblem, namespace } from "./scripts/program/configKeys.ts";
 import { configMessage } from "./scripts/program/configMessage.ts";
 
@@ -88,6 +88,8 @@ export function readConfig(
     ...form.problems,
     ...(region === undefined ? [noRegion] : []),
     ...hashed.problems,
+    ...dateProblems("tags", args.tags),
+    ...dateProblems("objectTags", args.objectTags),
   ];
   const found = [...broken, ...withoutBroken(validate(resolveOptions(logicalName, args)), broken)];
   return {

@@ -7,6 +7,7 @@ import { type Artifact, sourcesOf } from "../plan/machine/artifacts.ts";
 import { identityTags } from "../contract/tags.ts";
 import { agentArtifact, resolveArtifact } from "../artifacts/machineFiles.ts";
 import { physicalNames } from "../plan/names.ts";
+import { unusedSettings } from "../plan/settings/unused.ts";
 import { knownRegion } from "../guards/providerRegion.ts";
 import { Transition } from "../guards/transition.ts";
 import { askedOf } from "../guards/asked.ts";
@@ -63,6 +64,7 @@ export function contextOf(
 ): ClusterContext {
   const { options } = checked;
   const agent = agentArtifact();
+  for (const text of unusedSettings(checked.args)) void pulumi.log.warn(text, component);
   const transition = new Transition(name, component);
   const allowed = transition.allowed.apply((): pulumi.Resource[] => []);
   const inside = { parent: component, dependsOn: allowed };

@@ -7,7 +7,7 @@ import * as aws from "../engine/aws.ts";
 import { Bastion } from "../resources/bastion.ts";
 import { ports } from "../contract/ports.ts";
 import type { BastionOptions } from "../etcdClusterArgs.ts";
-import { Members } from "../resources/members.ts";
+import { Members, type MembersOptions } from "../resources/members.ts";
 import { furtherTags } from "../resources/tags.ts";
 import { machineUser, type JumpHost } from "../resources/jumpHost.ts";
 import { machineScript } from "../artifacts/machineFiles.ts";
@@ -27,11 +27,11 @@ export interface Machines {
   readonly nodes: Members;
 }
 
-/** Creates the operators' key, the bastion and the members, which are children of `group`. */
+/** Creates the operators' key, the bastion and the members. */
 export function createMachines(
   context: ClusterContext,
   foundation: Foundation,
-  group: pulumi.Resource,
+  inGroup: MembersOptions,
 ): Machines {
   const { name, args, options, names, tags, inside, transition, partition, accountId, artifacts } =
     context;
@@ -98,7 +98,7 @@ export function createMachines(
       network,
       ssh: { jumpHost, bastionId: bastion?.instanceId, privateKey: operator.privateKeyOpenssh },
     },
-    group,
+    inGroup,
   );
   bucket.versionAfter(nodes.documents);
   return { operator, keyPair, bastion, jumpHost, nodes };

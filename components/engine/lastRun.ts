@@ -9,7 +9,7 @@ import * as pulumi from "@pulumi/pulumi";
  */
 export class LastRun extends pulumi.ComponentResource {
   constructor(
-    type: "Begun" | "Places" | "Transition",
+    type: "Begun" | "Built" | "Places" | "Transition",
     name: string,
     opts: pulumi.ComponentResourceOptions,
   ) {

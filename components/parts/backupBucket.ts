@@ -85,7 +85,8 @@ export class BackupBucket extends pulumi.ComponentResource {
     this.bucketArn = resources.bucketArn;
     this.kmsKeyArn = keyArn;
     const outputs = { bucketName: this.bucketName, bucketArn: this.bucketArn };
-    this.registerOutputs("last" in context ? context.remember(outputs) : outputs);
+    this.registerOutputs(outputs);
+    if ("last" in context) context.remember();
   }
 }
 
@@ -101,7 +102,7 @@ function contextAlone(
   });
   const { clusterName, region } = checked.options;
   const kmsKeyArn = checked.args.kmsKeyArn ?? "";
-  const context = ownContext(component, checked, { clusterName, region, kmsKeyArn });
+  const context = ownContext(component, name, checked, { clusterName, region, kmsKeyArn });
   const inventory = new Inventory(component);
   const accountId = context.allowed.apply(async () => (await inventory.accountId()) ?? "");
   const dependsOn = accountId.apply((): pulumi.Resource[] => []);

@@ -6,7 +6,7 @@ import { z } from "zod";
 import { refuseArguments, type Checked } from "../assembly/checks.ts";
 import { labelsOf, type ClusterContext, type PartContext } from "../assembly/context.ts";
 import { rootOf, type Problem } from "../contract/problems.ts";
-import { lastOutputs } from "../engine/lastRun.ts";
+import { LastRun } from "../engine/lastRun.ts";
 import { refuse } from "../engine/refusal.ts";
 import type { EtcdClusterArgs } from "../etcdClusterArgs.ts";
 import { Inventory } from "../guards/inventory.ts";
@@ -78,22 +78,32 @@ const noRegion: Problem = {
 
 /** The context of a part that stands alone. */
 export interface OwnContext extends PartContext {
-  /** The part's outputs of the last run. */
+  /** What the part has left for this run. */
   readonly last: Promise<object>;
-  /** The outputs with what the next run compares, once the change is allowed. The part has to register these. */
-  readonly remember: (outputs: pulumi.Inputs) => pulumi.Output<pulumi.Inputs>;
+  /** Leaves values for the next run, and the fixed settings, once the change is allowed. The part has to call it once. */
+  readonly remember: (values?: pulumi.Inputs) => void;
 }
 
 const rememberedFixed = z.object({ fixed: z.record(z.string(), z.string()).default({}) });
 
-/** Refuses a change of the settings in `fixed`, and a provider of another region, before anything of the part changes. */
+type Fixed = Readonly<Partial<Record<Setting, pulumi.Input<string>>>>;
+
+/**
+ * Refuses a provider of another region, and settings that differ from those that the last run has fixed, before anything of the part changes.
+ * @param asked settings that are compared
+ * @param fixed those of them that the next run cannot change
+ */
 export function ownContext(
   component: pulumi.ComponentResource,
+  name: string,
   checked: Checked,
-  fixed: Readonly<Partial<Record<Setting, pulumi.Input<string>>>>,
+  asked: Fixed,
+  fixed: Fixed = asked,
 ): OwnContext {
-  const last = lastOutputs(component);
-  const allowed = pulumi.output(fixed).apply(async (now): Promise<pulumi.Resource[]> => {
+  // Not in the component's own outputs, which are lost in a run with a wrong argument.
+  const built = new LastRun("Built", `${name}-built`, { parent: component });
+  const last = built.last();
+  const allowed = pulumi.output(asked).apply(async (now): Promise<pulumi.Resource[]> => {
     if (now.region !== undefined && knownRegion(component) === undefined) {
       refuse(regionProblems(now.region, await new Inventory(component).region()));
     }
@@ -105,7 +115,9 @@ export function ownContext(
     ...labelsOf(checked),
     allowed,
     last,
-    remember: (outputs) => allowed.apply((): pulumi.Inputs => ({ ...outputs, fixed })),
+    remember: (values = {}) => {
+      built.leave(allowed.apply((): pulumi.Inputs => ({ ...values, fixed })));
+    },
   };
 }
 

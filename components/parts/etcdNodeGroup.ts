@@ -11,6 +11,7 @@ import { createMonitoring, publishMembers } from "../assembly/service.ts";
 import { urnOf } from "../engine/lastRun.ts";
 import type { ClientCertificateOptions } from "../etcdClusterArgs.ts";
 import { Replacements } from "../guards/replacements.ts";
+import { sameAuthority } from "../guards/sameAuthority.ts";
 import type { MemberHealth } from "../plan/machine/health.ts";
 import type { MemberSummary } from "../plan/network/layout.ts";
 import {
@@ -73,7 +74,7 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
   constructor(name: string, args: EtcdNodeGroupArgs, opts?: pulumi.ComponentResourceOptions) {
     const made = madeByCluster.get(args);
     const replacements = made?.replacements ?? new Replacements();
-    const options = made ? opts : replacements.watching(opts);
+    const options = made ? opts : replacements.watching(withoutParts(args, opts));
     super("etcd-cluster:index:EtcdNodeGroup", name, made ? {} : partsInState(args), options);
     const context = clusterOf(args) ?? contextOf(this, name, checkGroup(this, name, args));
     const parts = {
@@ -95,7 +96,9 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
       balancer: parts.balancer.resources,
       firewall: made?.firewall ?? createFirewall(context, network, args.balancer.securityGroupId),
     };
-    const machines = createMachines(context, foundation, this);
+    const { clientRootPem } = foundation.authority;
+    const dependsOn = made ? context.allowed : sameAuthority(name, clientRootPem, context.inside);
+    const machines = createMachines(context, foundation, { parent: this, dependsOn });
     const { nodes } = machines;
     publishMembers(context, foundation, nodes);
     const monitoring = createMonitoring(context, foundation, nodes);
@@ -127,4 +130,16 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
 function partsInState(args: EtcdNodeGroupArgs): pulumi.Inputs {
   const isWhole = partProblems(args).length === 0;
   return isWhole ? { authority: urnOf(args.authority), bucket: urnOf(args.bucket) } : {};
+}
+
+/** The group adds resources to its parts, so it would wait for itself if it depended on one as a whole. It waits for what it needs of them. */
+function withoutParts(
+  { network, authority, bucket, balancer }: EtcdNodeGroupArgs,
+  opts: pulumi.ComponentResourceOptions = {},
+): pulumi.ComponentResourceOptions {
+  const parts: readonly unknown[] = [network, authority, bucket, balancer];
+  const given = parts.includes(opts.dependsOn) ? [] : opts.dependsOn;
+  return Array.isArray(given)
+    ? { ...opts, dependsOn: given.filter((each) => !parts.includes(each)) }
+    : opts;
 }

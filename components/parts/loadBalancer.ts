@@ -97,7 +97,8 @@ export class LoadBalancer extends pulumi.ComponentResource {
     this.endpoint = resources.endpoint;
     this.targetGroupArn = resources.targetGroupArn;
     const outputs = { dnsName: this.dnsName, endpoint: this.endpoint };
-    this.registerOutputs("last" in context ? context.remember(outputs) : outputs);
+    this.registerOutputs(outputs);
+    if ("last" in context) context.remember();
   }
 }
 
@@ -134,7 +135,9 @@ function contextAlone(
     asSettings: ({ clusterName, clientCidrs, tags }) => ({ clusterName, clientCidrs, tags }),
     problems,
   });
-  const context = ownContext(component, checked, { clusterName: checked.options.clusterName });
+  const context = ownContext(component, name, checked, {
+    clusterName: checked.options.clusterName,
+  });
   return { ...context, given: values as LoadBalancerArgs };
 }
 

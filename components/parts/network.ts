@@ -77,13 +77,9 @@ export class Network extends pulumi.ComponentResource {
     this.privateSubnetIds = resources.idsOf("privateSubnetId");
     this.publicSubnetIds = resources.idsOf("publicSubnetId");
     this.subnetIds = this.privateSubnetIds.apply((ids) => Object.values(ids));
-    if ("last" in context) {
-      const outputs = (all: object) => context.remember({ ...all, first: places.first });
-      this.registerOutputs(resources.remembered.apply(outputs));
-    } else {
-      compareWithLastRun(context, lastOutputs(this));
-      this.registerOutputs(resources.remembered);
-    }
+    if ("last" in context) context.remember({ network: resources.remembered, first: places.first });
+    else compareWithLastRun(context, lastOutputs(this));
+    this.registerOutputs(resources.remembered);
   }
 }
 
@@ -93,13 +89,18 @@ function contextAlone(component: Network, name: string, given: NetworkArgs): Own
     // The node group says whether there are enough zones, and public subnets for a bastion.
     asSettings: (values) => ({ ...values, size: 1, bastion: { create: false } }),
   });
-  const { region, vpcCidr, existingNetwork } = checked.options;
-  return ownContext(component, checked, { region, ...(!existingNetwork && { vpcCidr }) });
+  const { region, vpcCidr } = checked.options;
+  const vpcId = checked.args.existingNetwork?.vpcId;
+  const own = { region, vpcCidr, "existingNetwork.vpcId": "" };
+  // Nothing was created in an existing network, so it may become another one.
+  return vpcId === undefined
+    ? ownContext(component, name, checked, own)
+    : ownContext(component, name, checked, { region, "existingNetwork.vpcId": vpcId }, { region });
 }
 
-function placesAlone({ allowed, last, options }: OwnContext): NetworkPlan["places"] {
-  return allowed.apply(async () => {
-    const places = networkPlaces(await last, options.zones);
+function placesAlone({ allowed, last, args, options }: OwnContext): NetworkPlan["places"] {
+  return pulumi.all([args.existingNetwork?.vpcId ?? "", allowed]).apply(async ([vpcId]) => {
+    const places = networkPlaces(await last, options.zones, vpcId);
     refuse(zoneCountProblems(places, options.zones));
     return places;
   });

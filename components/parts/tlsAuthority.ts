@@ -91,7 +91,8 @@ export class TlsAuthority extends pulumi.ComponentResource {
     });
     this.certificates = pulumi.secret(Object.fromEntries(issued));
     const outputs = { clientRootPem, peerRootPem, caBundlePem };
-    this.registerOutputs("last" in context ? context.remember(outputs) : outputs);
+    this.registerOutputs(outputs);
+    if ("last" in context) context.remember();
   }
 
   /** Issues a certificate for a client, with its name as the common name. */
@@ -118,5 +119,5 @@ export class TlsAuthority extends pulumi.ComponentResource {
 
 function contextAlone(component: TlsAuthority, name: string, given: TlsAuthorityArgs): OwnContext {
   const checked = checkPart(component, name, given, { table, asSettings: (values) => values });
-  return ownContext(component, checked, { clusterName: checked.options.clusterName });
+  return ownContext(component, name, checked, { clusterName: checked.options.clusterName });
 }

@@ -39,6 +39,12 @@ export interface MembersPlan {
   ssh: SshAccess;
 }
 
+/** The members' component, and the guards that they wait for. */
+export interface MembersOptions {
+  readonly parent: pulumi.Resource;
+  readonly dependsOn: pulumi.Output<pulumi.Resource[]>;
+}
+
 /**
  * How a remote command connects. The first two commands of every run wait for the bastion and for the members' machines, and say why one
  * does not come up. So a failure here either passes within seconds or ends within two minutes.
@@ -85,12 +91,11 @@ export class Members {
   private readonly region: string;
   private readonly parent: pulumi.Resource;
 
-  constructor(name: string, args: MembersPlan, parent: pulumi.Resource) {
-    this.parent = parent;
+  constructor(name: string, args: MembersPlan, inside: MembersOptions) {
+    this.parent = inside.parent;
     this.base = name;
     const { allowed, options } = args.foundation;
     this.region = options.region;
-    const inside = { parent, dependsOn: allowed.apply((): pulumi.Resource[] => []) };
     this.identities = memberNames(options.size).map((member) => {
       const zone = allowed.apply(({ places }) => places.zoneOf[member] ?? "");
       const subnetId = args.network.subnetOf(zone, "privateSubnetId");

@@ -3,8 +3,9 @@
  * time of day.
  */
 
-import { isMap, isScalar, isSeq, parseDocument } from "yaml";
+import { isMap, isScalar, isSeq, parseDocument, visit } from "yaml";
 
+import type { Problem } from "../../components/contract/problems.ts";
 import { isRecord } from "../../components/plan/settings/forms.ts";
 
 /**
@@ -17,7 +18,11 @@ export function asTyped(
   stackFile: string,
   project: string,
 ): Record<string, unknown> {
-  const config = parseDocument(stackFile, { version: "1.1" }).get("config");
+  const document = parseDocument(stackFile, { version: "1.1" });
+  visit(document, {
+    Alias: (_, alias, path) => [alias.resolve(document)].find((to) => to && !path.includes(to)),
+  });
+  const config = document.get("config");
   const nodeOf = (key: string): unknown =>
     isMap(config)
       ? (config.get(key, true) ?? config.get(key.replace(`${project}:`, ""), true))
@@ -70,4 +75,17 @@ export function numberWarnings(
       ([name, value]) =>
         `${key}: ${name} is the number ${String(value)}. Pulumi converts what has no quotes, so 010 becomes 8: check it, and put it in quotes`,
     );
+}
+
+/** The problems of tags that are dates which Pulumi has rewritten in the stack's file. */
+export function dateProblems(
+  path: string,
+  tags: Readonly<Record<string, unknown>> = {},
+): Problem[] {
+  return Object.entries(tags).flatMap(([name, value]) => {
+    const day = /^(\d{4}-\d\d-\d\d) 00:00:00 \+0000 UTC$/.exec(String(value))?.[1];
+    const rule = "Pulumi adds a time of day to a date without quotes";
+    const problem = { path: `${path}[${JSON.stringify(name)}]`, value, rule };
+    return day === undefined ? [] : [{ ...problem, remedy: "put it in quotes, as", instead: day }];
+  });
 }

@@ -30,14 +30,19 @@ export function keyProblem(key: string, project: string): Problem | undefined {
       remedy: "remove it, and run `pulumi config set --path` with the same key",
     };
   }
-  const isNear = space === project || space === "aws" || /etcd|ectd|etdc|^cluster$/i.test(space);
   const isOurs =
     meant !== undefined || meantBy(name.replace(/[.[].*/s, ""), settings) !== undefined;
-  return space === namespace || key === "aws:region" || !isNear || !isOurs
+  // These two have keys of their own.
+  const isAstray = [project, "aws"].includes(space)
+    ? isOurs
+    : /etcd|ectd|etdc|^cluster$/i.test(space);
+  return space === namespace || key === "aws:region" || !isAstray
     ? undefined
     : {
         ...common,
         rule: `the cluster reads no settings from the namespace ${space}`,
-        remedy: `remove it, and set ${configPath(meant ?? name)}`,
+        remedy: isOurs
+          ? `remove it, and set ${configPath(meant ?? name)}`
+          : `remove it; the cluster's settings begin with ${namespace}:`,
       };
 }

@@ -6,6 +6,7 @@ import {
   rootOf,
   type Problem,
 } from "../../components/contract/problems.ts";
+import { listed } from "../../components/plan/settings/forms.ts";
 
 /**
  * The message about all problems, without anything of the settings that are encrypted. Pulumi itself blots these out only as a whole.
@@ -21,36 +22,56 @@ export function configMessage(
     const isSecret = encrypted.includes(rootOf(problem.path));
     const hidden = { value: "[secret]", ...("instead" in problem && { instead: "[secret]" }) };
     const shown = isSecret ? { ...problem, ...hidden } : problem;
-    const command = commandFor(problem, Object.hasOwn(given, problem.path), isSecret);
-    return describeProblem(shown) + (command.length > 400 ? "" : `\n      ${command}`);
+    const command = commandFor(problem, given, isSecret);
+    // A rule may quote a list's other entries.
+    const entries = isSecret ? textsIn(listed(given[rootOf(problem.path)])) : [];
+    const described = describeProblem({ ...shown, rule: blotted(shown.rule, entries) });
+    return described + (command.length > 400 ? "" : `\n      ${command}`);
   };
-  return encrypted
-    .flatMap((key) => textsIn(given[key] ?? ""))
+  const secrets = encrypted.flatMap((key) => textsIn(given[key] ?? ""));
+  return blotted(describeProblems(problems, describe), secrets);
+}
+
+function blotted(message: string, secrets: readonly string[]): string {
+  return secrets
     .flatMap((text) => [text, JSON.stringify(text).slice(1, -1), text.trim().toLowerCase()])
-    .reduce((all, text) => all.replaceAll(text, "[secret]"), describeProblems(problems, describe));
+    .reduce((all, text) => all.replaceAll(text, "[secret]"), message);
 }
 
 /** A secret's value is asked for, so that it is in no shell's history. */
 function commandFor(
-  { path, command, instead }: Problem,
-  isKey: boolean,
+  problem: Problem,
+  given: Readonly<Record<string, unknown>>,
   isSecret: boolean,
 ): string {
-  const key = `${!isKey && /[.[]/.test(path) ? "--path " : ""}${quoted(path)}`;
-  if (command === "rm") return `pulumi config rm ${key}`;
+  const { path, instead } = inWholeList(problem, given[rootOf(problem.path)]);
+  const key = `${!Object.hasOwn(given, path) && /[.[]/.test(path) ? "--path " : ""}${quoted(path)}`;
+  if (problem.command === "rm") return `pulumi config rm ${key}`;
   if (path.endsWith(".privateKey")) return `pulumi config set --secret ${key} < FILE`;
   if (isSecret) return `pulumi config set --secret ${key}`;
   return `pulumi config set ${key} ${instead === undefined ? "VALUE" : quoted(instead)}`;
 }
 
-function quoted(text: string): string {
-  return /^[\w:./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
+/** The correction of an entry as that of its whole list, if the list was typed with commas, and so has no such index. */
+function inWholeList(problem: Problem, typed: unknown): Pick<Problem, "path" | "instead"> {
+  const [, path, index] = /^([^.[]+)\[(\d+)\]$/.exec(problem.path) ?? [];
+  const entries = listed(typed);
+  const hasIndex =
+    Array.isArray(typed) && Array.isArray(entries) && typed.length === entries.length;
+  if (path === undefined || hasIndex || !Array.isArray(entries)) return problem;
+  const { instead } = problem;
+  return instead === undefined
+    ? { path }
+    : { path, instead: entries.with(Number(index), instead).join(",") };
 }
 
-/** All texts in a value, and the entries of those that are lists, but the shortest, which would be found everywhere. */
+function quoted(text: string): string {
+  return /^[\w:.,/-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
+}
+
+/** All texts in a value but the shortest, which would be found everywhere. */
 function textsIn(value: unknown): string[] {
-  if (typeof value === "object" && value !== null) return Object.values(value).flatMap(textsIn);
-  const text = String(value);
-  const entries = text.includes("\n") ? [] : text.split(/[\s,[\]"']+/);
-  return [text, ...entries].filter((each) => each.trim().length > 2);
+  return typeof value === "object" && value !== null
+    ? Object.values(value).flatMap(textsIn)
+    : [String(value)].filter((text) => text.trim().length > 2);
 }

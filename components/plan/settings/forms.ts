@@ -49,20 +49,15 @@ function cleaned<Value>(
   return z.preprocess((value) => (typeof value === "string" ? clean(value.trim()) : value), form);
 }
 
-/** What Pulumi makes of a date without quotes. */
-const convertedDate = /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(\.\d+)? [+-]\d{4} \S+$/;
-
 /** Text, exactly as it is given. */
 export const text: z.ZodType<string> = z.preprocess(
   (value) => (typeof value === "boolean" || Number.isSafeInteger(value) ? String(value) : value),
-  z
-    .string({
-      error: ({ input: given }) =>
-        typeof given === "number"
-          ? "text is expected, and a number may have lost digits: put it in quotes"
-          : "text is expected",
-    })
-    .refine((value) => !convertedDate.test(value), "Pulumi has converted a date: put it in quotes"),
+  z.string({
+    error: ({ input: given }) =>
+      typeof given === "number"
+        ? "text is expected, and a number may have lost digits: put it in quotes"
+        : "text is expected",
+  }),
 );
 
 /** A name or an id, without the spaces and line ends that came with it. */
@@ -98,10 +93,11 @@ export const imageId = word.refine(
 /** A number, as YAML writes it; leading zeros do not make it octal. */
 export const number = cleaned(
   (typed) =>
-    /^([+-]?(\d+(_\d+)*(\.\d*)?|\.\d+)(e[+-]?\d+)?|0x[0-9a-f]+)$/i.test(typed)
+    // `1.000` may be a thousand.
+    /^(?![1-9]\d{0,2}\.000$)([+-]?(\d+(_\d+)*(\.\d*)?|\.\d+)(e[+-]?\d+)?|0x[0-9a-f]+)$/i.test(typed)
       ? Number(typed.replaceAll("_", ""))
       : typed,
-  z.number("a number is expected, in digits and without a unit"),
+  z.number("a number is expected, in digits, without a unit or a separator of thousands"),
 );
 
 const flags = new Map([
@@ -174,8 +170,17 @@ export function map<Value>(value: z.ZodType<Value>): z.ZodType<Record<string, Va
 export function named<Value>(value: z.ZodType<Value>): z.ZodType<Record<string, Value>> {
   return z.preprocess((given) => {
     const names = listed(given);
-    return Array.isArray(names) && names.every((name) => typeof name === "string")
-      ? Object.fromEntries(names.map((name) => [name, {}]))
+    const isName = (name: unknown): name is string =>
+      typeof name === "string" && !flags.has(name.toLowerCase());
+    if (Array.isArray(names) && names.every(isName)) {
+      return Object.fromEntries(names.map((name) => [name, {}]));
+    }
+    // YAML's `name:` without a value.
+    const isEmpty = (each: unknown): boolean => each === null || each === "";
+    return isRecord(given)
+      ? Object.fromEntries(
+          Object.entries(given).map(([name, each]) => [name, isEmpty(each) ? {} : each]),
+        )
       : given;
   }, map(value));
 }

@@ -45,12 +45,17 @@ const refused = (problem: Problem): Parsed<unknown> => ({ values: undefined, pro
 function parseGroup(path: string, group: Group, value: unknown, thing: Thing): Parsed<unknown> {
   const { fields, short } = group;
   if (isRecord(value)) return parseSettings(fields, value, thing, `${path}.`);
-  if (short !== undefined && fields[short]?.form.safeParse(value).success === true) {
-    return parseSettings(fields, { [short]: value }, thing, `${path}.`);
-  }
-  const rule = `an object with ${Object.keys(fields).join(", ")} is expected`;
+  const alone = short === undefined ? undefined : fields[short]?.form.safeParse(value);
+  if (alone?.success === true) return { values: { [short ?? ""]: alone.data }, problems: [] };
+  const instead =
+    alone === undefined
+      ? ""
+      : `; for ${short ?? ""} alone, ${alone.error.issues[0]?.message ?? ""}`;
+  const rule = `an object with ${Object.keys(fields).join(", ")} is expected${instead}`;
   // A text in its place may be all of its fields, with a secret among them.
-  return refused(wrongForm(path, isLater(value) ? value : {}, rule));
+  const problem = wrongForm(path, isLater(value) ? value : {}, rule);
+  const remedy = "remove it, and set its fields";
+  return refused(isLater(value) ? problem : { ...problem, remedy, command: "rm" });
 }
 
 function parseEntry(path: string, { form, most }: Entry, value: unknown): Parsed<unknown> {

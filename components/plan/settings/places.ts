@@ -152,14 +152,26 @@ export function askedValues(asked: PlaceSettings): SettingValues {
   };
 }
 
-/** Where the subnets of a network without a cluster are placed, by its outputs of the last run. */
-export function networkPlaces(last: object, zones: readonly string[]): Omit<Places, "zoneOf"> {
-  const before = rememberedNetwork.extend({ first: z.string().optional() }).parse(last);
-  return {
-    first: before.first ?? zones[0] ?? "",
-    blocks: zoneBlocks(zones, before.blocks),
-    subnets: subnetsOf(before),
-  };
+/** What a network that stands alone has left for the next run. */
+const rememberedAlone = z.object({
+  network: rememberedNetwork.prefault({}),
+  first: z.string().optional(),
+  fixed: z.object({ vpcCidr: z.string().optional() }).default({}),
+});
+
+/**
+ * Where the subnets of a network without a cluster are placed. Those of the last run stay, unless they are in another VPC.
+ * @param vpcId id of an existing VPC; empty for the network's own
+ */
+export function networkPlaces(
+  last: object,
+  zones: readonly string[],
+  vpcId: string,
+): Omit<Places, "zoneOf"> {
+  const before = rememberedAlone.parse(last);
+  const isSame = vpcId === "" ? before.fixed.vpcCidr !== undefined : before.network.vpcId === vpcId;
+  const { network, first = zones[0] ?? "" } = isSame ? before : rememberedAlone.parse({});
+  return { first, blocks: zoneBlocks(zones, network.blocks), subnets: subnetsOf(network) };
 }
 
 /** What is wrong with the number of zones, old and new. */

@@ -207,7 +207,12 @@ export const settings = {
     short: "enabled",
     fields: {
       enabled: flag(false, inPlace),
-      users: { form: is.map(is.list(permission, 1000)), default: {}, most: [100], change: inPlace },
+      users: {
+        form: is.map(is.list(permission, 1000)),
+        default: {},
+        most: [100, "the members' agents read no more"],
+        change: inPlace,
+      },
     },
   },
   recovery: {

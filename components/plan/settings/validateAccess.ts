@@ -69,9 +69,15 @@ export function bastion({ bastion: given }: ResolvedOptions): Problem[] {
     const about = (["port", "user", "hostKey", "privateKey"] as const).filter(
       (part) => given[part] !== undefined,
     );
-    return about.map((part) =>
-      problem(part, {}, "it is only for a bastion of your own", "set bastion.host"),
-    );
+    return about.map((part) => ({
+      ...problem(
+        part,
+        {},
+        "it is only for a bastion of your own",
+        "set bastion.host, or leave it out",
+      ),
+      command: "rm",
+    }));
   }
   const checks: readonly (readonly [boolean, Problem])[] = [
     [

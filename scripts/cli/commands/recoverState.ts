@@ -122,7 +122,11 @@ async function clustersOf(checkpoint: Checkpoint): Promise<string[]> {
     ...resourcesOf(checkpoint),
     ...pendingOperations(checkpoint).map(({ resource }) => resource),
   ];
-  const names = all.flatMap((resource) => wantedTags(resource)[identityTags.cluster] ?? []);
+  // A network that stands alone has a name too, so those with members come first.
+  const volumes = all.filter(({ type }) => type === "aws:ebs/volume:Volume");
+  const names = [...volumes, ...all].flatMap(
+    (resource) => wantedTags(resource)[identityTags.cluster] ?? [],
+  );
   const setting = await pulumi("config", "get", "etcd-cluster:clusterName").catch(() => "");
   return [...new Set([...names, setting.trim()])].filter((name) => name !== "");
 }

@@ -58,11 +58,11 @@ test("a balancer and an authority preview alone", async () => {
     subnetIds: ["subnet-01234567"],
     targets: { a: "10.0.0.4" },
   };
-  assert.match(await balancer("preview", place), /^ok[^]*\+ 9 to create/);
+  assert.match(await balancer("preview", place), /^ok[^]*\+ 10 to create/);
   const authority = await stackOf("authority", `new etcd.TlsAuthority("alone", args);`);
   assert.match(
     await authority("preview", { clientCertificates: ["app"] }),
-    /^ok[^]*\+ 16 to create/,
+    /^ok[^]*\+ 17 to create/,
   );
 });
 
@@ -77,6 +77,16 @@ test("a network alone keeps its VPC and its subnets, even in a run without a pre
   assert.match(await run(up, { zones: [`${region}a`, `${region}b`] }), /^ok/);
   const before = await subnets();
   assert.equal(before.length, 4);
+  // A run with a wrong argument does not make it forget.
+  assert.match(await run(up, { zone: "a" }), /^failed[^]*no such argument/);
+  const existingNetwork = {
+    vpcId: "vpc-01234567",
+    subnets: [{ zone: `${region}a`, privateSubnetId: "subnet-01234567" }],
+  };
+  assert.match(
+    await run(up, { existingNetwork }),
+    /^failed[^]*existingNetwork.vpcId is "vpc-01234567"/,
+  );
   const refused = await run(up, { vpcCidr: "10.50.0.0/16" });
   assert.match(
     refused,

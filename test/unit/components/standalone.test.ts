@@ -13,6 +13,7 @@ import {
 import { answers, outputs } from "../../support/awsMocks.ts";
 import { recordCluster } from "../../support/cluster.ts";
 import { record, resolve, type Recording } from "../../support/recordingMocks.ts";
+import { unhandled } from "../../support/unhandled.ts";
 
 const region = "eu-central-1";
 const zones = (letters: string): string[] => Array.from(letters, (letter) => region + letter);
@@ -26,17 +27,24 @@ function run<T>(build: () => T, last: Record<string, Record<string, unknown>> = 
   return record(build, outputs, answers, Object.fromEntries(byType));
 }
 
-function compose(args: Partial<EtcdNodeGroupArgs> = {}): EtcdNodeGroup {
+function compose(
+  args: Partial<EtcdNodeGroupArgs> = {},
+  opts: pulumi.ComponentResourceOptions = {},
+): EtcdNodeGroup {
   const network = args.network ?? new Network("etcd", { region });
   const { vpcId, subnetIds } = network;
-  return new EtcdNodeGroup("etcd", {
-    network,
-    authority: args.authority ?? new TlsAuthority("etcd", { clientCertificates: { app: {} } }),
-    bucket: args.bucket ?? new BackupBucket("etcd", { region }),
-    balancer: args.balancer ?? new LoadBalancer("etcd", { vpcId, subnetIds }),
-    adminCidrs: ["198.51.100.0/24"],
-    ...args,
-  });
+  return new EtcdNodeGroup(
+    "etcd",
+    {
+      network,
+      authority: args.authority ?? new TlsAuthority("etcd", { clientCertificates: { app: {} } }),
+      bucket: args.bucket ?? new BackupBucket("etcd", { region }),
+      balancer: args.balancer ?? new LoadBalancer("etcd", { vpcId, subnetIds }),
+      adminCidrs: ["198.51.100.0/24"],
+      ...args,
+    },
+    opts,
+  );
 }
 
 const types = ({ resources }: Recording<unknown>): string[] =>
@@ -45,7 +53,8 @@ const types = ({ resources }: Recording<unknown>): string[] =>
 test("the five parts make the resources of an EtcdCluster", async () => {
   const parts = await run(compose);
   const whole = await recordCluster({ clientCertificates: { app: {} } });
-  expect(types(parts)).toEqual(types(whole));
+  // One more remembers the authority.
+  expect(types(parts)).toEqual([...types(whole), "pulumi:index:Stash"].sort());
   const protection = parts.all("pulumi:index:Stash").find(({ protect }) => protect);
   const custom = parts.resources.filter((each) => each.custom && each !== protection);
   expect(protection?.typedDependencies).toHaveLength(custom.length);
@@ -68,9 +77,13 @@ test("a client's certificate is the same by argument and by method, and the memb
 });
 
 test("a network keeps its zones' blocks and its NAT gateway when the zones change", async () => {
-  const last = { blocks: { [`${region}a`]: 0, [`${region}b`]: 1 }, first: `${region}a` };
+  const last = {
+    network: { blocks: { [`${region}a`]: 0, [`${region}b`]: 1 } },
+    first: `${region}a`,
+    fixed: { vpcCidr: "10.42.0.0/16" },
+  };
   const made = await run(() => new Network("net", { region, zones: zones("cb") }), {
-    Network: last,
+    Built: last,
   });
   const blockOf = (letter: string) =>
     made.find("aws:ec2/subnet:Subnet", `net-private-${letter}`).inputs["cidrBlock"];
@@ -79,6 +92,40 @@ test("a network keeps its zones' blocks and its NAT gateway when the zones chang
   expect(made.find("aws:ec2/natGateway:NatGateway", "net-nat").inputs["subnetId"]).toBe(
     value[`${region}a`],
   );
+});
+
+test("a network forgets the subnets of another existing VPC", async () => {
+  const subnets = [{ zone: `${region}a`, privateSubnetId: "subnet-0000000a" }];
+  const build = () =>
+    new Network("net", { region, existingNetwork: { vpcId: "vpc-01234567", subnets } });
+  const after = async (vpcId: string) => {
+    const network = { vpcId, privateSubnetIds: { [`${region}b`]: "subnet-0000000b" } };
+    return (await resolve((await run(build, { Built: { network } })).result.subnetIds)).value;
+  };
+  expect(await after("vpc-01234567")).toEqual(["subnet-0000000a", "subnet-0000000b"]);
+  expect(await after("vpc-76543210")).toEqual(["subnet-0000000a"]);
+});
+
+test("a node group that depends on its parts does not wait for itself", async () => {
+  const made = await run(() => {
+    const bucket = new BackupBucket("etcd", { region });
+    return compose({ bucket }, { dependsOn: [bucket] });
+  });
+  expect(made.all("aws:autoscaling/group:Group")).toHaveLength(3);
+});
+
+test("another authority is refused before anything of a member changes", async () => {
+  const made: string[] = [];
+  const noting = Object.entries(outputs).map(([type, make]): [string, typeof make] => [
+    type,
+    (name, inputs) => {
+      made.push(name);
+      return name === "etcd-first-root" ? { output: "the earlier root" } : make(name, inputs);
+    },
+  ]);
+  const refusal = await unhandled(() => record(compose, Object.fromEntries(noting), answers));
+  expect(refusal).toMatch(/- authority: it is not the one that has issued/);
+  expect(made.filter((name) => /^etcd-m\d(-config|-server-key)?$/.test(name))).toEqual([]);
 });
 
 test("an authority issues a server's certificate for names and addresses", async () => {

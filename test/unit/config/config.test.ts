@@ -177,7 +177,22 @@ const bad: Bad[] = [
     /1 to 65535/,
     /range/,
   ],
-  [{ backup: "daily" }, /an object with everyMinutes, keepLast/, /correct it/, "backup", undefined],
+  [
+    { backup: "daily" },
+    /an object with everyMinutes, keepLast/,
+    /set its fields/,
+    "backup",
+    undefined,
+  ],
+  [{ backup: { keepDays: "1.000" } }, /separator of thousands/, /correct it/],
+  [
+    { compaction: "1h" },
+    /for mode alone, one of periodic, revision, off/,
+    /set its fields/,
+    "compaction",
+    undefined,
+  ],
+  [{ clientCertificates: "false" }, /names with values/, /correct it/],
   [{ electionTimeoutMs: 499 }, /500 to 5000/, /range/],
   [
     { electionTimeoutMs: 999, heartbeatIntervalMs: 200 },
@@ -211,8 +226,10 @@ const bad: Bad[] = [
   ],
   [
     { tags: { Since: "2026-12-26 00:00:00 +0000 UTC" } },
-    /converted a date: put it in quotes/,
-    /correct it/,
+    /adds a time of day/,
+    /in quotes, as 2026-12-26$/,
+    'tags["Since"]',
+    "2026-12-26 00:00:00 +0000 UTC",
   ],
   [
     { adminCidrs: ["198.51.100.0/24", "198.51.100.7/32"] },

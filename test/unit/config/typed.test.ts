@@ -3,6 +3,7 @@
 import fc from "fast-check";
 
 import { settings } from "../../../components/plan/settings/table.ts";
+import { unusedSettings } from "../../../components/plan/settings/unused.ts";
 import { describeUnseen, readConfig } from "../../../config.ts";
 
 type Values = Record<string, unknown>;
@@ -53,6 +54,7 @@ test.each<[Values, Values]>([
     { volumeIops: "4_000", size: " 5 " },
     { volumeIops: 4000, size: 5 },
   ],
+  [{ clientCertificates: { app: "" } }, { clientCertificates: { app: {} } }],
   [{ clientCertificates: "app, web" }, { clientCertificates: { app: {}, web: {} } }],
   [
     { bastion: { ...login, hostKey: "ssh-ed25519 AAAA root@b\r\n" } },
@@ -92,6 +94,11 @@ describe("values that Pulumi converts", () => {
     });
   });
 
+  test("are taken as typed through an alias too", () => {
+    const aliased = "config:\n  other:tags: &all { Code: 010 }\n  etcd-cluster:tags: *all\n";
+    expect(read({ tags: { Code: 8 } }, aliased).config.args.tags).toEqual({ Code: "010" });
+  });
+
   test("stay as they are if they come from elsewhere", () => {
     const { config } = read({ tags: { Code: 9 }, backup: { keepDays: 20 } }, stackFile);
     expect([config.args.tags, config.args.backup]).toEqual([{ Code: "9" }, { keepDays: 20 }]);
@@ -120,8 +127,19 @@ test.each<[Values, string, string]>([
   [
     { adminCidrs: "203.0.113.7/24" },
     "is 203.0.113.0/24.",
+    "set etcd-cluster:adminCidrs 203.0.113.0/24",
+  ],
+  [
+    { adminCidrs: "192.0.2.1 203.0.113.7/24" },
+    "not zero",
+    "set etcd-cluster:adminCidrs 192.0.2.1,203.0.113.0/24",
+  ],
+  [
+    { adminCidrs: ["203.0.113.7/24"] },
+    "not zero",
     "set --path 'etcd-cluster:adminCidrs[0]' 203.0.113.0/24",
   ],
+  [{ "etcd:version": "3.6.17" }, "begin with etcd-cluster:", "rm etcd:version"],
   [{ size: 4 }, "even size", "set etcd-cluster:size VALUE"],
 ])("%j is refused with its cause and a command", (values, cause, command) => {
   const text = message(values);
@@ -132,9 +150,7 @@ test.each<[Values, string, string]>([
 
 test("a setting without a namespace is noticed in a project that was renamed", () => {
   expect(message({ "platform:size": 5 }, [], "platform")).toContain("set etcd-cluster:size");
-  expect(read({ "platform:size": 5, "etcd:endpoints": "x", "gcp:region": "x" }).problems).toEqual(
-    [],
-  );
+  expect(read({ "platform:size": 5, "gcp:region": "x" }).problems).toEqual([]);
 });
 
 test("what is derived from an encrypted setting is not shown", () => {
@@ -142,6 +158,22 @@ test("what is derived from an encrypted setting is not shown", () => {
   const text = message(values, ["etcd-cluster:adminCidrs", "etcd-cluster:instanceType"]);
   expect(text).toContain("(3 problems)");
   expect(text).not.toMatch(/203\.0|192\.0|hunter2/i);
+});
+
+test("the words of an encrypted setting stay in the messages about others", () => {
+  const text = message({ tags: { Team: "etcd cluster team" }, size: 4 }, ["etcd-cluster:tags"]);
+  expect(text).not.toContain("[secret]");
+});
+
+test("settings without an effect get a warning", () => {
+  const monitoring = { enabled: false, email: "a@example.com" };
+  expect(
+    unusedSettings({ vpcCidr: "10.0.0.0/16", monitoring: { email: "a@example.com" } }),
+  ).toEqual([]);
+  expect(unusedSettings({ existingNetwork: {}, egress: "nat", monitoring })).toEqual([
+    "egress has no effect with existingNetwork: leave it out",
+    "monitoring.email has no effect while monitoring.enabled is false",
+  ]);
 });
 
 describe("a message is short", () => {

@@ -1,0 +1,23 @@
+/** Finds settings that have no effect beside others. They are not refused, because running clusters may have them. */
+
+import type { ClusterOptions } from "./options.ts";
+
+/** A warning for each. */
+export function unusedSettings({
+  existingNetwork,
+  vpcCidr,
+  egress,
+  monitoring = {},
+}: ClusterOptions): string[] {
+  const { enabled, ...others } = monitoring;
+  const given = (values: object): string[] =>
+    Object.entries(values).flatMap(([name, value]) => (value === undefined ? [] : [name]));
+  return [
+    ...given(existingNetwork === undefined ? {} : { vpcCidr, egress }).map(
+      (name) => `${name} has no effect with existingNetwork: leave it out`,
+    ),
+    ...given(enabled === false ? others : {}).map(
+      (name) => `monitoring.${name} has no effect while monitoring.enabled is false`,
+    ),
+  ];
+}
