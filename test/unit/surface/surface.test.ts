@@ -3,10 +3,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
-import * as pulumi from "@pulumi/pulumi";
 import { MockMonitor } from "@pulumi/pulumi/runtime/mocks.js";
 
 import type { EtcdClusterArgs } from "../../../components/index.ts";
+import { readConfig } from "../../../config.ts";
 import { jsonOf } from "../../../scripts/accept/report.ts";
 import { stepNames } from "../../../scripts/accept/stepList.ts";
 import type { AgentState } from "../../../scripts/agent/adapters/machine/agentState.ts";
@@ -38,19 +38,12 @@ test("the stack's settings, whose types are those of the component's arguments",
   const names = linesOf(golden("package")).flatMap(
     (line) => /(?<=^EtcdCluster\(2\)\.)\w+(?=\??:)/.exec(line) ?? [],
   );
-  const keys = [...names, "nonsense"].map((name) => `etcd-cluster:${name}`);
+  const keys = names.map((name) => `etcd-cluster:${name}`);
   // No setting takes this value, so the program refuses each: for its value, or as unknown.
-  const config = Object.fromEntries(keys.map((key) => [key, "[[null]]"]));
-  pulumi.runtime.setAllConfig({ ...config, "aws:region": "eu-central-1" });
-  let refusal = "";
-  try {
-    jest.requireActual("../../../index.ts");
-  } catch (error) {
-    refusal = String(error);
-  } finally {
-    pulumi.runtime.setAllConfig({});
-  }
-  const isKnown = (key: string): boolean => !new RegExp(`${key}\\b.*no such setting`).test(refusal);
+  const isKnown = (key: string): boolean =>
+    readConfig({ [key]: "[[null]]" }, String).problems.every(
+      ({ rule }) => !rule.includes("no such"),
+    );
   expect(isKnown("etcd-cluster:nonsense")).toBe(false);
   const own = keys.filter((key) => key !== "etcd-cluster:region");
   assertOnlyGrows(golden("settings"), own.filter(isKnown));
