@@ -8,6 +8,7 @@ import { markChecked } from "./components/assembly/checks.ts";
 import type { Problem } from "./components/contract/problems.ts";
 import type { EtcdClusterArgs } from "./components/index.ts";
 import { sha256 } from "./components/plan/machine/artifacts.ts";
+import { only } from "./components/plan/settings/entry.ts";
 import { resolveOptions, type ClusterOptions } from "./components/plan/settings/options.ts";
 import { parseSettings, withoutBroken } from "./components/plan/settings/parse.ts";
 import { settings } from "./components/plan/settings/table.ts";
@@ -26,6 +27,12 @@ export interface StackConfig {
 
 /** Pulumi's configuration: keys like `etcd-cluster:size`, values as text (lists and objects as JSON). */
 export type RawConfig = Readonly<Record<string, string>>;
+
+/** Every setting but the region, which is Pulumi's own. */
+const table = only(
+  settings,
+  (Object.keys(settings) as (keyof typeof settings)[]).filter((name) => name !== "region"),
+);
 
 /** Name of the component in every stack. The cluster's own name is a setting: a stack's resources keep their URNs whatever it is. */
 const logicalName = "etcd";
@@ -72,7 +79,6 @@ export function readConfig(
   const own = Object.entries(asTyped(decoded(raw), stackFile, project))
     .filter(([key]) => key.startsWith(`${namespace}:`) && keyProblem(key, project) === undefined)
     .map(([key, value]) => [key.slice(namespace.length + 1), value] as const);
-  const { region: _, ...table } = settings;
   const form = parseSettings(table, Object.fromEntries(own), "setting");
   const region = raw["aws:region"];
   const { adminCidrs = [], clusterName = logicalName } = form.values;

@@ -35,22 +35,7 @@ const ofOthers = [
 ] as const;
 
 /** The arguments of an EtcdNodeGroup: its four parts, and those settings of `EtcdCluster` that are about members, with the same defaults. */
-export interface EtcdNodeGroupArgs extends Omit<
-  EtcdClusterArgs,
-  | "region"
-  | "zones"
-  | "vpcCidr"
-  | "egress"
-  | "existingNetwork"
-  | "memberAddresses"
-  | "certificateValidityDays"
-  | "certificateRenewalDays"
-  | "certificateAuthorities"
-  | "clientCertificates"
-  | "kmsKeyArn"
-  | "objectTags"
-  | "backup"
-> {
+export interface EtcdNodeGroupArgs extends Omit<EtcdClusterArgs, (typeof ofOthers)[number]> {
   /** The network, in whose zones the members are. */
   network: Network;
   /** The authority that issues all certificates; for this cluster only. */
@@ -129,10 +114,18 @@ export function checkGroup(
   const { kmsKeyArn, objectTags, backup } = ofBucket.args;
   const args = {
     ...form.values,
-    ...{ region, zones, vpcCidr, egress, existingNetwork },
-    ...{ certificateValidityDays, certificateRenewalDays, certificateAuthorities },
+    region,
+    zones,
+    vpcCidr,
+    egress,
+    existingNetwork,
+    certificateValidityDays,
+    certificateRenewalDays,
+    certificateAuthorities,
     clientCertificates: ofAuthority.args.clientCertificates,
-    ...{ kmsKeyArn, objectTags, backup: { ...form.values.backup, ...backup } },
+    kmsKeyArn,
+    objectTags,
+    backup: { ...form.values.backup, ...backup },
   };
   const options = resolveOptions(name, args);
   const found = [
