@@ -67,7 +67,8 @@ test("clients' certificates come with their authority's, also after a rotation",
   const inside = (type: string, name: string, values: object) => ({
     urn: `urn:pulumi:dev::x::${type}::etcd-tls${name}`,
     type,
-    parent: one[0]?.urn,
+    parent:
+      name === "" ? one[0]?.urn : "urn:pulumi:dev::x::etcd-cluster:index:TlsAuthority::etcd-tls",
     outputs: values,
   });
   const issued = (name: string) => [

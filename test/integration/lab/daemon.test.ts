@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { spawn, type ChildProcess } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { createServer, type AddressInfo } from "node:net";
+import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
@@ -30,12 +30,9 @@ async function isFree(candidate: number): Promise<boolean> {
 }
 
 before(async () => {
-  const server = createServer();
-  await new Promise<void>((resolve) => {
-    server.listen(0, "127.0.0.1", resolve);
-  });
-  port = (server.address() as AddressInfo).port;
-  await new Promise((resolve) => server.close(resolve));
+  // The daemon takes the next port too, for moto. Both are below those that the kernel gives to other tests' connections.
+  port = 20_000 + 2 * (process.pid % 5000);
+  while (!(await isFree(port)) || !(await isFree(port + 1))) port += 2;
 });
 const children: ChildProcess[] = [];
 after(() => {
