@@ -81,7 +81,7 @@ delete-kept: node_modules/.package-lock.json ## list what a destroyed cluster le
 fence: node_modules/.package-lock.json ## take members' machines away: make fence MEMBER=m2,m3 ARGS="--confirm NAME"; ARGS=--release gives them back
 	@$(LAB) operator fence --members "$${MEMBER:$(if $(HELP),-,?)which ones? for example MEMBER=m2,m3}"
 
-restore: node_modules/.package-lock.json ## list the copies of the data; ARGS="--confirm NAME" restores the cluster from one, see docs/operations.md
+restore: node_modules/.package-lock.json ## list the copies of the data; ARGS="--confirm NAME" restores the cluster from one, see docs/runbooks/restore.md
 	@$(LAB) operator restore
 
 history: node_modules/.package-lock.json ## who changed which key when, from the log in the bucket: make history ARGS="--prefix /app --since 1h"; --values too

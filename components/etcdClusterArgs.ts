@@ -155,7 +155,7 @@ export interface EtcdClusterArgs {
   /**
    * Which certificate authorities sign and are trusted, the signing one first. Defaults to `1`. An authority is replaced in three steps, an
    * `up` for each: `1+2` (both are trusted), `2+1` (the new one signs), `2` (the old one is rejected). Skipping a step is refused;
-   * docs/operations.md has what clients do meanwhile.
+   * docs/runbooks/certificates.md has the clients' part.
    */
   certificateAuthorities?: string | undefined;
   /**

@@ -61,7 +61,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "The member sends no metrics, or does not answer a linearizable read."
-          description: "`etcd-cluster status` and `etcd-cluster logs <name>`. A dead machine is replaced by its auto scaling group; if the new one does not start, `etcd-cluster status` says why (docs/operations.md#no-machine-starts)."
+          description: "`etcd-cluster status` and `etcd-cluster logs <name>`. A dead machine is replaced by its auto scaling group; if the new one does not start, `etcd-cluster status` says why (docs/runbooks/diagnose.md#no-machine-starts)."
           runbook: "docs/operations.md#member-down"
       - alert: EtcdMemberDistrusted
         expr: "etcdcluster_distrusted_maximum{cluster=\"etcd\",member!=\"\"} > 0"
@@ -71,7 +71,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "Backups under this member's name cannot have come from its agent: an attacker may have its machine or its role. The other members ignore them."
-          description: "Run `etcd-cluster logs` for any other member to find the suspicious object. If it was put there by hand, delete it. Otherwise evict the member (docs/operations.md#evict-a-compromised-member). If all members have this alarm, an old cluster record was put back."
+          description: "Run `etcd-cluster logs` for any other member to find the suspicious object. If it was put there by hand, delete it. Otherwise evict the member (docs/runbooks/members.md#evict-a-compromised-member). If all members have this alarm, an old cluster record was put back."
           runbook: "docs/operations.md#member-distrusted"
       - alert: EtcdVolumeHangs
         expr: "max(etcdcluster_volume_hangs_maximum{cluster=\"etcd\",member=\"\"}) > 0 or absent(etcdcluster_volume_hangs_maximum{cluster=\"etcd\",member=\"\"})"
@@ -81,7 +81,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "A member's data volume has not answered for 30 s."
-          description: "`etcd-cluster status` names the member. While the others have a quorum it heals by itself: after two minutes it gets another machine, and if the volume hangs there too, another volume (docs/operations.md#after-a-volume-was-lost). If a majority hangs, they get other machines too, but no volume is given up, because their data may still come back: look at `aws ec2 describe-volume-status`, and either wait or run `etcd-cluster replace-volume`."
+          description: "`etcd-cluster status` names the member. While the others have a quorum it heals by itself: after two minutes it gets another machine, and if the volume hangs there too, another volume (docs/runbooks/members.md#after-a-volume-was-lost). If a majority hangs, they get other machines too, but no volume is given up, because their data may still come back: look at `aws ec2 describe-volume-status`, and either wait or run `etcd-cluster replace-volume`."
           runbook: "docs/operations.md#volume-hangs"
       - alert: EtcdWaiting
         expr: "max(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"}) > 0 or absent(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"})"
@@ -111,7 +111,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "etcd has raised its CORRUPT alarm and accepts no writes: the members' data differs."
-          description: "After `etcd-cluster migrate out` this alarm is expected: leave it. Otherwise, do not take a backup or move the leader, and follow docs/operations.md#repair-a-corrupt-member."
+          description: "After `etcd-cluster migrate out` this alarm is expected: leave it. Otherwise, do not take a backup or move the leader, and follow docs/runbooks/members.md#repair-a-corrupt-member."
           runbook: "docs/operations.md#corrupt"
       - alert: EtcdDbNearQuota
         expr: "max(etcd_mvcc_db_total_size_in_bytes{job=\"etcd\"} / etcd_server_quota_backend_bytes{job=\"etcd\"}) > 0.8"
@@ -141,7 +141,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "The slowest member's disk takes too long to sync the write-ahead log. Every write waits for it, and the leader may lose leadership."
-          description: "Compare the members on the dashboard. If one is slow, replace its volume (docs/membership.md, \"Another volume\"). If all are, raise `volumeIops`, or use an instance type that is not burstable."
+          description: "Compare the members on the dashboard. If one is slow, replace its volume (docs/runbooks/members.md#replace-a-members-volume). If all are, raise `volumeIops`, or use an instance type that is not burstable."
           runbook: "docs/operations.md#fsync-slow"
       - alert: EtcdCommitSlow
         expr: "max(histogram_quantile(0.99, rate(etcd_disk_backend_commit_duration_seconds_bucket{job=\"etcd\"}[5m]))) > 0.025"
@@ -201,5 +201,5 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "A member's or a client's certificate expires soon. Once it has expired, its owner cannot connect."
-          description: "`etcd-cluster status` names it. `pulumi up` renews every certificate that expires within `certificateRenewalDays`, without restarting etcd; then give the clients their new ones. If it is a certificate authority's, follow docs/operations.md#rotate-a-certificate-authority."
+          description: "`etcd-cluster status` names it. `pulumi up` renews every certificate that expires within `certificateRenewalDays`, without restarting etcd; then give the clients their new ones. If it is a certificate authority's, follow docs/runbooks/certificates.md#rotate-a-certificate-authority."
           runbook: "docs/operations.md#certificate-ending"

@@ -62,7 +62,7 @@ type Tree = "client" | "peer";
  * root is valid for much longer.
  */
 const rootValidityHours = 30 * 365 * 24;
-/** Replacing an authority is an operation of its own (docs/operations.md), never a side effect of an `up`. */
+/** Replacing an authority is an operation of its own (docs/runbooks/certificates.md), never a side effect of an `up`. */
 const authorityValidityHours = 10 * 365 * 24;
 
 const signing = ["cert_signing", "crl_signing", "digital_signature"];

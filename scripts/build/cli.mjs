@@ -7,6 +7,7 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
@@ -24,6 +25,15 @@ function write(name, content) {
   renameSync(temporary, file);
 }
 
+/** The files of docs/ and of its folders, by their names in the bundle. */
+function pages() {
+  const folders = readdirSync(join(repository, "docs"), { withFileTypes: true })
+    .filter((entry) => entry.isDirectory())
+    .map(({ name }) => `docs/${name}`);
+  const each = ["docs", ...folders].map((folder) => filesOf(join(repository, folder), folder));
+  return Object.assign({}, ...each);
+}
+
 try {
   const { "lib/main.js": entry, ...rest } = await bundle({
     entryPoints: ["scripts/bin/main.ts"],
@@ -34,10 +44,12 @@ try {
     minifySyntax: true,
   });
   // The entry last, when all that it imports is there.
-  const files = { ...rest, ...filesOf(join(repository, "docs"), "docs"), "lib/main.js": entry };
+  const files = { ...rest, ...pages(), "lib/main.js": entry };
   for (const [name, content] of Object.entries(files)) write(name, content);
   for (const name of readdirSync(output, { recursive: true })) {
-    if (name.includes("/") && !(name in files)) rmSync(join(output, name), { force: true });
+    if (!name.includes("/") || name in files) continue;
+    const file = join(output, name);
+    if (statSync(file, { throwIfNoEntry: false })?.isFile()) rmSync(file, { force: true });
   }
 } catch (error) {
   console.error(`etcd-cluster: ${String(error?.message ?? error).split("\n", 1)[0]}`);

@@ -50,8 +50,8 @@ export async function commandsPage(): Promise<string> {
   const parts = [
     "# The command etcd-cluster",
     "<!-- Made by scripts/build/commands.ts from the code. -->",
-    `${program.description()} [How to get it on your PATH](../operations.md).`,
-    "Results go to standard output, progress to standard error. What destroys something shows its plan and asks for the cluster's name; `--confirm` answers, and without it and without a terminal nothing happens. Every command that needs a stack takes:",
+    `${program.description()} [How to get it on your PATH](../operations.md#set-up-your-shell).`,
+    "Results go to standard output, progress to standard error. A destructive command shows its plan and asks for the cluster's name. `--confirm` gives that answer in advance; without a terminal and without `--confirm`, the command changes nothing. Every command that needs a stack takes:",
     ...optionTable(program.options.filter(isSelection)),
     [
       "| exit code | meaning |",

@@ -1,4 +1,4 @@
-// Makes the reference of settings, arguments and make targets in docs/reference/ from the code: names, types and texts of the component's source, defaults,
+// Makes the reference of settings, arguments, policies and make targets in docs/reference/ from the code: names, types and texts of the component's source, defaults,
 // limits and effects of the table of settings, targets of the Makefile. Usage: node scripts/build/reference.mjs [--check]; with --check nothing is
 // written, and what is stale is an error.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -152,7 +152,7 @@ async function settingRows() {
 }
 
 /** A table for an interface, followed by those of the interfaces it names. */
-function interfaces(first, seen = new Set(), columns = ["name", "type", "what it is"]) {
+function interfaces(first, seen = new Set(), columns = ["name", "type", "description"]) {
   if (seen.has(first)) return [];
   seen.add(first);
   const members = membersOf(first);
@@ -184,7 +184,9 @@ async function pages() {
   const outputs = interfaces("EtcdCluster", seen);
   const targets = [...read("Makefile").matchAll(/^([a-z-]+):.*?## (.*)$/gm)];
   const { suitesOf } = await loaded("scripts/build/suites.ts");
+  const { policyParagraphs } = await loaded("scripts/build/policies.ts");
   return new Map([
+    ["docs/reference/policies.md", ["# Policies", note, ...policyParagraphs()].join("\n\n")],
     [
       "docs/reference/etcdCluster.md",
       [
@@ -203,7 +205,8 @@ async function pages() {
         "# Settings of a stack",
         note,
         "The checkout's own program takes every argument of the component from the stack's config; the region is Pulumi's own `aws:region`. Write them as YAML in the stack's file, or use `pulumi config set`, with `--path` for a key that has a dot.",
-        "What is unambiguous is taken: a list as `a, b`; `yes`, `no`, `on` and `off`; one address for its /32; any case in instance types, zones, DNS names and choices; `bastion: false`, `monitoring: false` or `compaction: off` for the first field of such an object. A value without quotes, like `010` or `2026-12-26`, is taken as the stack's file has it. Still, put it in quotes: `pulumi config set` and `pulumi stack init` rewrite it as 8, or with a time of day, and then a number among the tags gets a warning and a date is refused. Everything else is refused, with the command that corrects it. A message lists up to five problems of a setting, and twenty in all.",
+        "Unambiguous shorthands are accepted: a list written as `a, b`; `yes`, `no`, `on` and `off`; a single address for its /32; upper or lower case in instance types, zones, DNS names and choices; and `bastion: false`, `monitoring: false` or `compaction: off` for the first field of that object. Any other wrong value is refused, with the command that corrects it. One message lists up to five problems for each setting, and twenty in all.",
+        "An unquoted value such as `010` or `2026-12-26` is read exactly as it stands in the stack's file. Quote it anyway, because `pulumi config set` and `pulumi stack init` rewrite the first as 8 and add a time of day to the second. A number among the tags then gets a warning, and a date is refused.",
         table(
           ["key", "form", "default", "limits", "meaning", "a change in a running cluster"],
           await settingRows(),
@@ -215,7 +218,7 @@ async function pages() {
       [
         "# The five components",
         note,
-        "`new Network(name, args, opts)` and the others, from the package `etcd-cluster`. [How they fit together](../package.md#the-five-components). [etcdCluster.md](etcdCluster.md) has the types that `EtcdCluster` has too.",
+        "`new Network(name, args, opts)` and the others, from the package `etcd-cluster`. [How they fit together](../package.md#the-five-components). [etcdCluster.md](etcdCluster.md) describes the types that they share with `EtcdCluster`.",
         ...["Network", "TlsAuthority", "BackupBucket", "LoadBalancer", "EtcdNodeGroup"].flatMap(
           (part) => [...interfaces(part, seen), ...interfaces(`${part}Args`, seen)],
         ),
@@ -226,9 +229,9 @@ async function pages() {
       [
         "# Targets of make",
         note,
-        "Without a target, `make` prints this list. To operate a cluster, use [`etcd-cluster`](cli.md). [commands.md](../commands.md) has more about tests and toolchain.",
+        "Without a target, `make` prints this list. To operate a cluster, use [`etcd-cluster`](cli.md). See also [Tests](../contributing/tests.md) and [Toolchain](../contributing/toolchain.md).",
         table(
-          ["target", "what it does"],
+          ["target", "description"],
           targets.map(([, name, text]) => [code(`make ${name}`), cell(text.replaceAll("$$", "$"))]),
         ),
         "## Test suites",

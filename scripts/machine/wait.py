@@ -29,7 +29,7 @@ look_every = 10
 # Remedies, by words in AWS's message.
 remedies = {
     # First, because what AWS encodes in such a message may contain any letters.
-    "not authorized": "A policy of the account denies it: see docs/operations.md#denied-by-a-policy",
+    "not authorized": "A policy of the account denies it: see docs/runbooks/diagnose.md#denied-by-a-policy",
     "vCPU": "Ask for more at Service Quotas (EC2, Running On-Demand Standard instances), or choose a smaller instanceType",
     "requested Availability Zone": "Choose an instanceType that this zone has",
     "not currently supported": "Choose an instanceType that this region has",
@@ -121,7 +121,7 @@ def main():
             machine, reason = machine_or_reason()
             stuck = (stuck or now) if reason else None
             if reason and now - stuck >= patience:
-                return f"{member} has no machine: {reason}, and then run `pulumi up` again (docs/operations.md#no-machine-comes)."
+                return f"{member} has no machine: {reason}, and then run `pulumi up` again (docs/runbooks/diagnose.md#no-machine-starts)."
         if now - started >= int(seconds):
             break
         time.sleep(0.5)

@@ -1,4 +1,4 @@
-/** Simulates the runbook that evicts a compromised member (docs/operations.md). */
+/** Simulates the runbook that evicts a compromised member (docs/runbooks/members.md). */
 
 import { compareRanks, type Rank } from "../../scripts/agent/cluster/logPosition.ts";
 import type { ClusterRecord } from "../../scripts/agent/cluster/record.ts";

@@ -7,7 +7,7 @@ import { nextAction } from "../../scripts/agent/decisions/nextAction.ts";
 import { switchStep } from "../../scripts/agent/decisions/operatorRestore.ts";
 import { resizeStep } from "../../scripts/agent/decisions/resize.ts";
 
-/** How effects order their steps; docs/membership.md promises each of these. */
+/** How effects order their steps; docs/internals/recovery.md promises each of these. */
 export interface Order {
   /** All agent processes of a machine take one lock from read to act. */
   readonly lock: boolean;

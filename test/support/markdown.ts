@@ -3,26 +3,35 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
+/** A fenced block. */
+export interface Block {
+  readonly language: string;
+  readonly text: string;
+  /** The HTML comment just above it, if there is one. */
+  readonly comment: string | undefined;
+}
+
 /** One page. */
 export interface Page {
   /** Path from the checkout's root. */
   readonly path: string;
-  /** Ids of its headings, as GitHub makes them. */
+  /** Ids of its headings, as GitHub makes them, and of its `<a id>` tags. */
   readonly anchors: readonly string[];
   /** Targets of its links. */
   readonly links: readonly string[];
   /** Its fenced blocks. */
-  readonly blocks: readonly { readonly language: string; readonly text: string }[];
+  readonly blocks: readonly Block[];
   /** Its inline code spans. */
   readonly spans: readonly string[];
 }
 
-const fence = /^ *```([a-z]*)\n(.*?)^ *```$/gms;
+const fence = /^(?:<!-- ([^\n]*) -->\n\n)? *```([a-z]*)\n(.*?)^ *```$/gms;
 
 /** Reads a page. */
 export function readPage(root: string, path: string): Page {
   const text = readFileSync(join(root, path), "utf8");
-  const blocks = [...text.matchAll(fence)].map(([, language = "", block = ""]) => ({
+  const blocks = [...text.matchAll(fence)].map(([, comment, language = "", block = ""]) => ({
+    comment,
     language,
     text: block,
   }));
@@ -33,17 +42,20 @@ export function readPage(root: string, path: string): Page {
   return {
     path,
     // GitHub numbers headings that repeat.
-    anchors: headings.map((each, at) => {
-      const before = headings.slice(0, at).filter((other) => other === each).length;
-      return before === 0 ? each : `${each}-${before}`;
-    }),
+    anchors: headings
+      .map((each, at) => {
+        const before = headings.slice(0, at).filter((other) => other === each).length;
+        return before === 0 ? each : `${each}-${before}`;
+      })
+      .concat([...outside.matchAll(/<a id="([^"]+)">/g)].map(([, id = ""]) => id)),
     links: [...outside.matchAll(/\]\(([^)\s]+)\)/g)].map(([, target = ""]) => target),
     blocks,
     spans,
   };
 }
 
-function slug(title: string): string {
+/** The id that GitHub gives a heading. */
+export function slug(title: string): string {
   return title
     .replace(/\[([^\]]*)\]\([^)]*\)/g, "$1")
     .trim()

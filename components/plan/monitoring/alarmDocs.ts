@@ -56,16 +56,14 @@ function condition({
 }
 
 /**
- * Turns references to pages of docs/ into links: `docs/membership.md`, `docs/operations.md#no-machine-starts`, `docs/membership.md, "Another
- * volume"`.
+ * Turns references to pages of docs/ into links: `docs/membership.md`, `docs/runbooks/diagnose.md#no-machine-starts`.
  */
 function linked(text: string): string {
   return text.replace(
-    /docs\/(\w+\.md)(?:#([a-z-]+)|, "?([A-Z][a-z ]+)"?)?/g,
-    (_, page: string, anchor?: string, title?: string) => {
-      const id = anchor ?? title?.toLowerCase().replaceAll(" ", "-");
-      const to = `${page === "operations.md" ? "" : page}${id === undefined ? "" : `#${id}`}`;
-      return `[${title ?? anchor?.replaceAll("-", " ") ?? page}](${to})`;
+    /docs\/([\w/-]+\.md)(?:#([a-z-]+))?/g,
+    (address, page: string, anchor?: string) => {
+      const words = anchor?.replaceAll("-", " ").replace("a members ", "a member's ") ?? page;
+      return `[${words}](${address.slice("docs/".length)})`;
     },
   );
 }

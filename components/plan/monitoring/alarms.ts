@@ -127,7 +127,7 @@ function memberAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
       severity: Severity.warning,
       meaning: "The member sends no metrics, or does not answer a linearizable read.",
       action:
-        "`etcd-cluster status` and `etcd-cluster logs <name>`. A dead machine is replaced by its auto scaling group; if the new one does not start, `etcd-cluster status` says why (docs/operations.md#no-machine-starts).",
+        "`etcd-cluster status` and `etcd-cluster logs <name>`. A dead machine is replaced by its auto scaling group; if the new one does not start, `etcd-cluster status` says why (docs/runbooks/diagnose.md#no-machine-starts).",
       metric: "healthy",
       scope: "eachMember",
       statistic: "Maximum",
@@ -149,7 +149,7 @@ function memberAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
             meaning:
               "Backups under this member's name cannot have come from its agent: an attacker may have its machine or its role. The other members ignore them.",
             action:
-              "Run `etcd-cluster logs` for any other member to find the suspicious object. If it was put there by hand, delete it. Otherwise evict the member (docs/operations.md#evict-a-compromised-member). If all members have this alarm, an old cluster record was put back.",
+              "Run `etcd-cluster logs` for any other member to find the suspicious object. If it was put there by hand, delete it. Otherwise evict the member (docs/runbooks/members.md#evict-a-compromised-member). If all members have this alarm, an old cluster record was put back.",
             metric: "distrusted",
             scope: "eachMember",
             statistic: "Maximum",
@@ -168,7 +168,7 @@ function memberAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
       severity: Severity.critical,
       meaning: "A member's data volume has not answered for 30 s.",
       action:
-        "`etcd-cluster status` names the member. While the others have a quorum it heals by itself: after two minutes it gets another machine, and if the volume hangs there too, another volume (docs/operations.md#after-a-volume-was-lost). If a majority hangs, they get other machines too, but no volume is given up, because their data may still come back: look at `aws ec2 describe-volume-status`, and either wait or run `etcd-cluster replace-volume`.",
+        "`etcd-cluster status` names the member. While the others have a quorum it heals by itself: after two minutes it gets another machine, and if the volume hangs there too, another volume (docs/runbooks/members.md#after-a-volume-was-lost). If a majority hangs, they get other machines too, but no volume is given up, because their data may still come back: look at `aws ec2 describe-volume-status`, and either wait or run `etcd-cluster replace-volume`.",
       metric: "volumeHangs",
       scope: "cluster",
       statistic: "Maximum",
@@ -220,7 +220,7 @@ function memberAlarms({ clusterName, size }: AlarmBasis): Alarm[] {
       meaning:
         "etcd has raised its CORRUPT alarm and accepts no writes: the members' data differs.",
       action:
-        "After `etcd-cluster migrate out` this alarm is expected: leave it. Otherwise, do not take a backup or move the leader, and follow docs/operations.md#repair-a-corrupt-member.",
+        "After `etcd-cluster migrate out` this alarm is expected: leave it. Otherwise, do not take a backup or move the leader, and follow docs/runbooks/members.md#repair-a-corrupt-member.",
       metric: "corrupt",
       scope: "cluster",
       statistic: "Maximum",

@@ -49,7 +49,7 @@ export function diskAlarms({ clusterName, backendQuotaGiB }: AlarmBasis): Alarm[
       meaning:
         "The slowest member's disk takes too long to sync the write-ahead log. Every write waits for it, and the leader may lose leadership.",
       action:
-        'Compare the members on the dashboard. If one is slow, replace its volume (docs/membership.md, "Another volume"). If all are, raise `volumeIops`, or use an instance type that is not burstable.',
+        "Compare the members on the dashboard. If one is slow, replace its volume (docs/runbooks/members.md#replace-a-members-volume). If all are, raise `volumeIops`, or use an instance type that is not burstable.",
       metric: "fsyncP99",
       scope: "cluster",
       statistic: "Maximum",
@@ -171,7 +171,7 @@ export function copyAlarms({ clusterName, monitoring, backup }: AlarmBasis): Ala
       meaning:
         "A member's or a client's certificate expires soon. Once it has expired, its owner cannot connect.",
       action:
-        "`etcd-cluster status` names it. `pulumi up` renews every certificate that expires within `certificateRenewalDays`, without restarting etcd; then give the clients their new ones. If it is a certificate authority's, follow docs/operations.md#rotate-a-certificate-authority.",
+        "`etcd-cluster status` names it. `pulumi up` renews every certificate that expires within `certificateRenewalDays`, without restarting etcd; then give the clients their new ones. If it is a certificate authority's, follow docs/runbooks/certificates.md#rotate-a-certificate-authority.",
       metric: "certificateDaysLeft",
       scope: "cluster",
       statistic: "Minimum",

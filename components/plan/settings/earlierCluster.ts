@@ -39,7 +39,7 @@ export function earlierClusterProblems(
           path,
           value: name,
           rule: `a cluster of this name was destroyed here, and its data was kept: ${kept.join(", ")}`,
-          remedy: `to bring the data back, follow "Destroy a cluster, and bring its data back" in docs/operations.md; to delete it for good: \`node <etcd-cluster's checkout>/scripts/operator/delete-kept.ts --cluster ${name} --region ${region}\``,
+          remedy: `to bring the data back, follow docs/runbooks/destroy.md; to delete it for good: \`node <etcd-cluster's checkout>/scripts/operator/delete-kept.ts --cluster ${name} --region ${region}\``,
         },
       ];
 }

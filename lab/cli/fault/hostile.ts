@@ -129,7 +129,7 @@ export async function takeOver(
   };
 }
 
-/** Evicts a member, as docs/operations.md says. */
+/** Evicts a member, as docs/runbooks/members.md says. */
 async function evict(
   member: Member,
   region: string,

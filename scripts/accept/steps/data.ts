@@ -57,7 +57,7 @@ export async function stopLeader({ stack, signal, answer }: Context): Promise<vo
 
 const backupSchema = z.object({ key: z.string() });
 
-/** Takes a backup, writes more, and restores the cluster from the backup, as docs/operations.md describes. */
+/** Takes a backup, writes more, and restores the cluster from the backup, as docs/runbooks/restore.md describes. */
 export async function restoreBackup({ stack }: Context): Promise<void> {
   const { key } = backupSchema.parse(
     JSON.parse(await stack.operator("backup", "create", "--json")),

@@ -1,5 +1,5 @@
 /**
- * Decides what the agent does next, from durable facts alone: the table in docs/membership.md. Pure, so every row can be tested. A row
+ * Decides what the agent does next, from durable facts alone: the table in docs/internals/recovery.md. Pure, so every row can be tested. A row
  * without an action is a wait, whose text says what ends it.
  */
 

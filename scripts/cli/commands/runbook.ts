@@ -1,60 +1,111 @@
 /** Prints a section of the manual. */
 
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { readdirSync, readFileSync } from "node:fs";
+import { join, posix } from "node:path";
 import { UsageError } from "../terminal/errors.ts";
 import { pagesFolder } from "../terminal/installation.ts";
 import { exitCodes, print } from "../terminal/output.ts";
 
 /** The pages whose sections can be printed; of two sections with one name, the first page's counts. */
-const pages = ["operations", "membership", "backups", "moving", "security", "upgrades"];
+function pages(): string[] {
+  return [
+    "operations.md",
+    ...readdirSync(join(pagesFolder, "runbooks"))
+      .sort()
+      .map((name) => `runbooks/${name}`),
+    "self-healing.md",
+    "membership.md",
+    "backups.md",
+    "disk-space.md",
+    "moving.md",
+    "security.md",
+    "upgrades.md",
+    "internals/recovery.md",
+    "internals/rolling-updates.md",
+    "reference/bucket.md",
+    "reference/glossary.md",
+  ];
+}
+
+/** Sections that earlier releases printed, on pages that are otherwise not for operators. */
+const formerSections: Readonly<Record<string, string>> = {
+  "rehearsals.md": "try-it-in-the-lab",
+  "internals/invariants.md": "crash-points",
+  "reference/measurements.md": "a-restore-by-an-operator",
+};
 
 /** A heading and the text below it. */
 export interface Section {
+  /** Its page, relative to the manual's folder. */
+  readonly page: string;
   /** Its anchor, which for an alarm is the alarm's name. */
   readonly name: string;
+  /** Its names in earlier releases, each an `<a id>` on a line of its own. */
+  readonly aliases: readonly string[];
   readonly isAlarm: boolean;
   readonly text: string;
 }
 
-/** The sections of a page, without what only rehearses an incident in the lab. */
+/** The sections of a page, without its comments, anchors and pictures. */
 function sectionsOf(page: string): Section[] {
-  return page
-    .replace(/^\*\*Lab only\*\*.*\n\n```sh\n[^]*?^```\n\n/gm, "")
-    .replace(/^.*# lab only\n|^<!--.*\n/gm, "")
-    .split(/^(?=#{2,4} )/m)
-    .slice(1)
-    .map((text) => {
-      const [, level, title = ""] = /^(#+) (.*)/.exec(text) ?? [];
-      const name = title
+  const source = readFileSync(join(pagesFolder, page), "utf8");
+  // Only the first line is a title: later lines that begin like one are comments in shell blocks.
+  return source.split(/^(?=#{2,4} )/m).map((text) => {
+    const [, level, title = ""] = /^(#+) (.*)/.exec(text) ?? [];
+    return {
+      page,
+      name: title
         .toLowerCase()
         .replace(/[^a-z0-9 -]/g, "")
-        .replaceAll(" ", "-");
-      return { name, isAlarm: level === "####", text: text.trim() };
-    });
+        .replaceAll(" ", "-"),
+      aliases: [...text.matchAll(/^<a id="([^"]+)"><\/a>$/gm)].map(([, id = ""]) => id),
+      isAlarm: level === "####",
+      text: text
+        .replace(/<a id="[^"]+"><\/a>|^<!--.*|^!\[.*|^```mermaid\n[^]*?^```$/gm, "")
+        .replace(/^ *# needs an AWS account\n/gm, "")
+        .replace(/\n{3,}/g, "\n\n")
+        .trim(),
+    };
+  });
 }
 
 /** All sections that the command can print. */
 export function allSections(): Section[] {
-  return pages.flatMap((page) => sectionsOf(readFileSync(join(pagesFolder, `${page}.md`), "utf8")));
+  const former = Object.entries(formerSections).flatMap(([page, wanted]) =>
+    sectionsOf(page).filter(({ name }) => name === wanted),
+  );
+  return [...pages().flatMap(sectionsOf), ...former];
+}
+
+/** How a terminal's user follows a link of a page: a command, a file or a URL. Undefined if the target is not installed. */
+function followed(from: string, link: string, all: readonly Section[]): string | undefined {
+  if (/^https?:/.test(link)) return link;
+  const [file = "", anchor] = link.split("#");
+  const page = file === "" ? from : posix.join(posix.dirname(from), file);
+  const ofPage = all.filter((each) => each.page === page);
+  // A link to a whole page is a command only if that prints all of the page.
+  const target =
+    anchor === undefined && ofPage.length === 1 && pages().includes(page)
+      ? ofPage[0]
+      : ofPage.find(({ name }) => name === anchor);
+  if (target !== undefined && sectionNamed(target.name, all) === target) {
+    return `\`etcd-cluster runbook ${target.name}\``;
+  }
+  return page.startsWith("../") ? undefined : join(pagesFolder, page);
 }
 
 /** A section for the terminal: links become the commands that print them, and tables lose their padding. */
-function forTerminal({ text }: Section, all: readonly Section[]): string {
+export function forTerminal({ page, text }: Section, all: readonly Section[]): string {
   return text
-    .replace(
-      /\[([^\]]+)\]\(([^)#]*)(?:#([^)]+))?\)/g,
-      (_, words: string, page: string, anchor?: string) => {
-        if (all.some(({ name }) => name === anchor))
-          return `${words} (\`etcd-cluster runbook ${anchor}\`)`;
-        return /^\w+\.md$/.test(page) ? `${words} (${join(pagesFolder, page)})` : words;
-      },
-    )
+    .replace(/\[([^\]]+)\]\(([^)]+)\)/g, (_, words: string, link: string) => {
+      const target = followed(page, link, all);
+      return target === undefined ? words : `${words} (${target})`;
+    })
     .replace(/^\|.*/gm, (row) => row.replace(/ {2,}/g, " ").replace(/-{4,}/g, "---"));
 }
 
 /** The section that is meant. An alarm may be named as in CloudWatch: after its cluster, and before its member. */
-function sectionNamed(typed: string, all: readonly Section[]): Section | undefined {
+export function sectionNamed(typed: string, all: readonly Section[]): Section | undefined {
   const wanted = typed
     .trim()
     .toLowerCase()
@@ -62,6 +113,7 @@ function sectionNamed(typed: string, all: readonly Section[]): Section | undefin
     .replace(/-m\d$/, "");
   return (
     all.find(({ name }) => name === wanted) ??
+    all.find(({ aliases }) => aliases.includes(wanted)) ??
     all.find(({ name, isAlarm }) => isAlarm && wanted.endsWith(`-${name}`))
   );
 }

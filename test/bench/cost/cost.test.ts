@@ -55,7 +55,7 @@ function cost(name: string, work: (context: TestContext) => Promise<void>): void
   if (isWanted(name)) test(name, work);
 }
 
-/** A figure for people and for docs/architecture.md. */
+/** A figure for people and for docs/reference/measurements.md. */
 function show(
   context: TestContext,
   name: string,

@@ -1,4 +1,4 @@
-/** Measures what the election timeout costs and what it prevents; docs/architecture.md has the figures. `KILLS` is 50 by default. */
+/** Measures what the election timeout costs and what it prevents; docs/reference/measurements.md has the figures. `KILLS` is 50 by default. */
 
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";

@@ -57,7 +57,7 @@ async function copied(bucket: string, copy: string): Promise<void> {
 }
 
 /**
- * docs/operations.md, "When a region is down". The new cluster has every key of the first one, also those after its newest backup. The
+ * docs/runbooks/restore.md, "When a region is down". The new cluster has every key of the first one, also those after its newest backup. The
  * first one is unchanged when its region is back.
  */
 example("restore-into-new-cluster", async (first) => {

@@ -212,7 +212,7 @@ export function source(path: string): string {
 }
 
 /**
- * The shell blocks of a page, those marked `sh`, in their order. Blocks marked `console` are for an AWS account and are not run.
+ * The shell blocks of a page, those marked `sh`, in their order. Blocks marked `console` are not run (docs/contributing/pages.md).
  */
 export function shellBlocks(markdown: string): string[] {
   return [...markdown.matchAll(/^```sh\n(.*?)^```$/gms)].map((match) => match[1] ?? "");

@@ -1,4 +1,4 @@
-/** Tests the table of client errors in docs/operations.md: a real etcd gives the error, and the named setting fixes it. */
+/** Tests the table of client errors in docs/runbooks/client-errors.md: a real etcd gives the error, and the named setting fixes it. */
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -19,7 +19,7 @@ import { programsOf } from "../../support/etcd/etcdPrograms.ts";
 import { etcdEnvironment } from "../../support/etcd/settingsLibrary.ts";
 
 const programs = (await programsOf(defaultEtcd)) ?? "";
-const page = readFileSync(join(repository, "docs", "operations.md"), "utf8");
+const page = readFileSync(join(repository, "docs", "runbooks", "client-errors.md"), "utf8");
 const authority = await testAuthority("clients");
 const { certificate, key } = await authority.sign("m1", []);
 const operations = Array.from({ length: 200 }, (_, n) => `put k${n} v`).join("\n");

@@ -1,4 +1,4 @@
-/** Tests the links and commands of all pages. */
+/** Tests the links, commands and length of all pages. */
 
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
@@ -44,7 +44,7 @@ function madeBy(line: string): string[] {
 
 test("there are pages", () => {
   expect(paths).toEqual(
-    expect.arrayContaining(["README.md", "CONTRIBUTING.md", "docs/architecture.md"]),
+    expect.arrayContaining(["README.md", "CONTRIBUTING.md", "docs/internals/architecture.md"]),
   );
 });
 
@@ -63,17 +63,33 @@ test.each(pages.map((page) => [page.path, page] as const))(
   },
 );
 
+/** The words of a page, its blocks included. Link targets and the generated parts of the reference do not count. */
+function wordsOf(path: string): number {
+  const text = readFileSync(join(root, path), "utf8");
+  const generated = /^<!-- Made by [^]*|^<!-- (\w+): [^]*?^<!-- \/\1 -->/gm;
+  return (path.startsWith("docs/reference/") ? text.replace(generated, "") : text)
+    .replace(/\]\([^)]*\)|<a id="[^"]*"><\/a>/g, "")
+    .split(/\s+/)
+    .filter((word) => /[\p{L}\p{N}]/u.test(word)).length;
+}
+
+test("no page has more than 2,500 words, generated reference aside", () => {
+  const lengths = paths.map((path) => ({ path, words: wordsOf(path) }));
+  expect(wordsOf("docs/operations.md")).toBeGreaterThan(1000);
+  expect(lengths.filter(({ words }) => words > 2500)).toEqual([]);
+});
+
 test("ssh with a key offers no others: with six of an agent's, sshd has enough", () => {
   const lines = pages.flatMap(commands).filter((line) => /\bssh .*-i /.test(line));
   expect(lines.length).toBeGreaterThan(1);
   expect(lines.filter((line) => / -i \S+ (?!-o IdentitiesOnly=yes )/.test(line))).toEqual([]);
 });
 
-test("README leads to every page of docs/, and to CONTRIBUTING", () => {
+test("README leads to every page of docs/, and to the other pages beside it", () => {
   const linked = readPage(root, "README.md").links.map((link) =>
     normalize(link.replace(/#.*/, "")),
   );
-  const wanted = paths.filter((path) => /^docs\/[^/]*\.md$|^CONTRIBUTING\.md$/.test(path));
+  const wanted = paths.filter((path) => /^docs\/|^(?!README)[A-Z]+\.md$/.test(path));
   expect(wanted.filter((path) => !linked.includes(path))).toEqual([]);
 });
 
@@ -83,22 +99,26 @@ test("docs/reference/make.md tells of every target that tests", () => {
   expect(wanted.filter((target) => !named.includes(target ?? ""))).toEqual([]);
 });
 
-describe.each(["CONTRIBUTING.md", "docs/review.md", "docs/upgrades.md"])("%s", (path) => {
+const forContributors = paths.filter((path) =>
+  /^(CONTRIBUTING|docs\/(contributing|internals)\/|docs\/upgrades)/.test(path),
+);
+
+describe.each(forContributors)("%s", (path) => {
   const page = readPage(root, path);
-  const folders = /^(components|scripts|lab|test|docs|tools|examples|\.ci)\//;
+  const folders = /^(components|scripts|lab|test|docs|tools|examples|\.ci|\.github)\//;
 
   test("every file that it names exists", () => {
     const words = commands(page)
       .flatMap((line) => line.split(/[\s'"=,]+/))
       .filter((word) => folders.test(word) && !/[<*{…]/.test(word));
-    expect(words.length).toBeGreaterThan(0);
+    expect(words.length > 0 || path.endsWith("/architecture.md")).toBe(true);
     expect(words.filter((word) => !existsSync(join(root, word)))).toEqual([]);
   });
 
   test("every variable that it hands to make is known to the Makefile", () => {
     const known = [...makefile.matchAll(/^export (.*)$/gm)]
       .flatMap(([, names = ""]) => names.split(/[\s?=]+/))
-      .concat("UPDATE_GOLDEN");
+      .concat("UPDATE_GOLDEN", "RUNBOOK");
     const given = commands(page)
       .filter((line) => /\bmake /.test(line))
       .flatMap((line) => [...line.matchAll(/\b([A-Z][A-Z_]+)=/g)].map(([, name = ""]) => name));

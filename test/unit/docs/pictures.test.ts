@@ -26,7 +26,7 @@ function arrows(picture: string): { from: string; to: string; label: string }[] 
   });
 }
 
-const pictures = ["docs/architecture.md", "docs/lab.md"].flatMap((path) =>
+const pictures = ["docs/internals/architecture.md", "docs/lab.md"].flatMap((path) =>
   readPage(root, path).blocks.filter(({ language }) => language === "mermaid"),
 );
 const charts = pictures.filter(({ text }) => text.startsWith("flowchart"));

@@ -1,0 +1,55 @@
+/** Makes the text of docs/reference/policies.md from the functions that make the deployed policies. */
+
+import { copyRolePolicy } from "../../components/plan/policies/copyPolicies.ts";
+import {
+  bastionRolePolicy,
+  memberRolePolicy,
+} from "../../components/plan/policies/iamDocuments.ts";
+import type { PolicyDocument } from "../../components/plan/policies/policyDocument.ts";
+import { keyPolicy } from "../../components/plan/policies/resourcePolicies.ts";
+
+const example = {
+  partition: "aws",
+  region: "eu-central-1",
+  accountId: "123456789012",
+  cluster: "etcd-dev",
+  keyArn: "arn:aws:kms:eu-central-1:123456789012:key/KEY-ID",
+  member: "m1",
+  zone: "eu-central-1a",
+  bucketArn: "arn:aws:s3:::BUCKET",
+  volumeSizeGiB: 20,
+  journal: true,
+  secondRegion: "eu-west-1",
+  copyArn: "arn:aws:s3:::BUCKET-OF-THE-COPY",
+  copyKeyArn: "arn:aws:kms:eu-west-1:123456789012:key/KEY-ID-OF-THE-COPY",
+};
+
+const section = (title: string, about: string, policy: PolicyDocument): string =>
+  `## ${title}\n\n${about}\n\n\`\`\`json\n${JSON.stringify(policy, undefined, 2)}\n\`\`\``;
+
+/** The page's paragraphs, below its title. */
+export function policyParagraphs(): string[] {
+  return [
+    `These are the policies of the cluster \`${example.cluster}\` in account ${example.accountId}, in ${example.region}. A \`permissionsBoundary\` must allow everything that the roles' policies allow. [Controls](controls.md) lists the requests against which they are tested.`,
+    section(
+      "The KMS key",
+      "Use this as the model for the policy of your own `kmsKeyArn`. `AWSServiceRoleForEC2Spot` is needed only with `spot`, and the statement for CloudWatch only if the cluster creates the alarms' topic.",
+      keyPolicy(example, example, true),
+    ),
+    section(
+      "A member's role",
+      `Every member has its own role. This is ${example.member}'s, with a volume of ${example.volumeSizeGiB} GiB.`,
+      memberRolePolicy(example),
+    ),
+    section(
+      "The bastion's role",
+      "The bastion reads its host key, and asks Auto Scaling why a member has no machine.",
+      bastionRolePolicy(example),
+    ),
+    section(
+      "The replication role",
+      "S3 assumes this role to copy the bucket. It exists only with `backup.secondRegion`.",
+      copyRolePolicy(example),
+    ),
+  ];
+}
