@@ -1,7 +1,7 @@
 /** Computes the monthly AWS bill from counted resources, assumed usage and one price table. Pure. */
 
 import type { Counted } from "./count.ts";
-import { hoursPerMonth, instances, prices, type Price } from "./prices.ts";
+import { hoursPerMonth, instances, isEstimate, prices, type Price } from "./prices.ts";
 
 /** Usage that the resources do not show. These are assumptions, and the page lists them. */
 export interface Usage {
@@ -32,6 +32,8 @@ export interface Line {
   readonly what: string;
   readonly how: string;
   readonly usd: number;
+  /** Whether its price has no source. */
+  readonly isEstimate: boolean;
 }
 
 /** Calls per minute of a healthy member, counted in the lab's call log, except those to KMS, which AWS makes for S3. */
@@ -59,6 +61,7 @@ function line(
       price.usd < 0.001 ? `${shown(price.usd * 1000)} / 1000` : shown(price.usd),
     ].join(" × "),
     usd: factors.reduce((product, [value]) => product * value, price.usd),
+    isEstimate: isEstimate(price),
   };
 }
 
@@ -115,18 +118,18 @@ function network(counted: Counted, { writtenGB, balancedGB }: Usage): Line[] {
   const natGB = natGateways === 0 ? 0 : members.length * assumed.natGB;
   return [
     line("NAT gateways", prices.natHour, [natGateways, ""], hours),
-    line("data through them", prices.natData, [natGB, "GB"]),
+    line("NAT data", prices.natData, [natGB, "GB"]),
     line("public addresses (NAT, bastion)", prices.publicIpv4, [publicAddresses, ""], hours),
     line("interface endpoints, by zone", prices.endpointHour, [endpointZones, ""], hours),
     line("load balancer", prices.balancerHour, [balancers, ""], hours),
-    line("its capacity units", prices.balancerUnit, [balancers * balancedGB, "GB"]),
+    line("load balancer capacity units", prices.balancerUnit, [balancers * balancedGB, "GB"]),
     // To every other member, as if each were in another zone.
     line("replication between zones", prices.betweenZones, many(members.length - 1, "follower"), [
       writtenGB,
       "GB",
     ]),
     line("private zone", prices.hostedZone, [counted.zones, ""]),
-    line("its queries", prices.dnsQuery, [assumed.dnsQueries, ""]),
+    line("DNS queries", prices.dnsQuery, [assumed.dnsQueries, ""]),
   ];
 }
 
@@ -144,21 +147,21 @@ function storage(counted: Counted, usage: Usage, agents: AgentWork): Line[] {
     line("lists of clients' certificates", prices.s3Write, members, minutes, [0.1, ""]),
     line("puts of events", prices.s3Write, [assumed.events, ""]),
     line(
-      "etcd's log in the bucket",
+      "log archive",
       prices.s3Storage,
       [usage.writtenGB, "GB a month"],
       [(agents.logDays * 12) / 365, "months"],
     ),
     // One for each second, and for each minute a lasting one that is later marked for expiry.
     line(
-      "its put and tag requests",
+      "log archive puts and tags",
       prices.s3Write,
       [(60 * usage.secondsWritten) / 100 + 2, ""],
       minutes,
     ),
     line("S3 gets", prices.s3Read, members, minutes, [callsPerMinute.s3Reads, ""]),
     line("KMS key", prices.kmsKey, [counted.keys, ""]),
-    line("its requests", prices.kmsRequest, members, minutes, [callsPerMinute.kms, ""]),
+    line("KMS requests", prices.kmsRequest, members, minutes, [callsPerMinute.kms, ""]),
   ];
 }
 
@@ -171,11 +174,16 @@ function secondRegion({ copies }: Counted, usage: Usage, agents: AgentWork): Lin
       copies * (agents.backupsStored * databaseGiB + monthly.log * writtenGB),
       "GB",
     ]),
-    line("transfer there", prices.interRegion, [
+    line("transfer to the second region", prices.interRegion, [
       copies * (monthly.backups * databaseGiB + 2 * writtenGB),
       "GB",
     ]),
-    line("puts there", prices.s3Write, [copies * ((60 * secondsWritten) / 100 + 2), ""], minutes),
+    line(
+      "puts in the second region",
+      prices.s3Write,
+      [copies * ((60 * secondsWritten) / 100 + 2), ""],
+      minutes,
+    ),
   ];
 }
 
@@ -186,7 +194,7 @@ function watching(counted: Counted, agents: AgentWork): Line[] {
       length * agents.metricsPerMember + agents.metricsPerCluster,
       "",
     ]),
-    line("sending them", prices.metricRequest, many(length, "member"), minutes, [
+    line("metric uploads", prices.metricRequest, many(length, "member"), minutes, [
       callsPerMinute.metrics,
       "",
     ]),

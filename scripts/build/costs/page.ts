@@ -36,15 +36,18 @@ function row(...cells: readonly string[]): string {
 }
 
 function presetTable({ title, about, lines }: Preset): string {
+  const share = (100 * total(lines.filter(({ isEstimate }) => isEstimate))) / total(lines);
   return [
     `### ${title}`,
     "",
-    `${about} **${total(lines).toFixed(0)} USD a month.**`,
+    `${about} **${total(lines).toFixed(0)} USD a month**, of which ${share.toFixed(0)} % rests on prices that have no source (marked †).`,
     "",
     row("what", "arithmetic", "USD a month"),
     row("---", "---", "--:"),
-    ...lines.map(({ what, how, usd }) => row(what, how, money(usd))),
-    row("**together**", "", `**${money(total(lines))}**`),
+    ...lines.map(({ what, how, usd, isEstimate }) =>
+      row(isEstimate ? `${what} †` : what, how, money(usd)),
+    ),
+    row("**total**", "", `**${money(total(lines))}**`),
   ].join("\n");
 }
 
@@ -68,7 +71,7 @@ function priceTable(): string {
   return [
     `Noted on ${notedOn}; a month is ${hoursPerMonth} hours.`,
     "",
-    row("price", "USD", "per", "read in"),
+    row("price", "USD", "per", "source"),
     row("---", "--:", "---", "---"),
     ...rows.map(([name, { usd, per, from }]) =>
       row(

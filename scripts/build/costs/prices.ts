@@ -16,7 +16,10 @@ export interface Price {
 }
 
 /** Marks an estimated price, so that it is not taken for a published one. */
-const unconfirmed = "not found in writing";
+const unconfirmed = "estimate: no source";
+
+/** Whether a price was found in no source. */
+export const isEstimate = ({ from }: Price): boolean => from.startsWith(unconfirmed);
 
 /** On-demand Linux instances, by type. */
 export const instances: Readonly<Record<string, Price>> = {
