@@ -59,7 +59,7 @@ export const bucket: readonly Control<Declared>[] = [
   },
   {
     id: "bucket-no-public-access",
-    what: "public access to the bucket is blocked in all four ways, and access lists do not count",
+    what: "public access to the bucket is blocked in all four ways, and ACLs are disabled",
     sources: ["S3.1", "S3.8", "CT.S3.PR.1"],
     check: (resources) => [
       ...missingOfBuckets(resources, type.bucketAccess, type.bucketOwnership),
@@ -84,7 +84,7 @@ export const bucket: readonly Control<Declared>[] = [
   },
   {
     id: "bucket-versioned",
-    what: "what is overwritten or deleted in the bucket stays as a version",
+    what: "the bucket is versioned, so overwritten and deleted objects are kept",
     sources: ["S3.14", "CT.S3.PR.3"],
     check: (resources) =>
       each(resources, [type.bucketVersioning], {
@@ -97,7 +97,7 @@ export const bucket: readonly Control<Declared>[] = [
   {
     id: "control-never-deleted",
     what: "no one can delete under control/, or write there without a condition",
-    sources: ["DESIGN 3", "RECOVERY"],
+    sources: ["this project"],
     check: (resources) => [
       ...bucketDenies(resources, "NothingUnderControlIsDeleted"),
       // Only S3 writes to the copy.

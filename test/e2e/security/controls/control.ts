@@ -18,7 +18,7 @@ export interface Control<Subject> {
   readonly id: string;
   /** The assertion, for people. */
   readonly what: string;
-  /** `CIS 2.1` (CIS Kubernetes Benchmark, etcd), `CT.EC2.PR.1` (AWS Control Tower), `S3.5` (AWS Security Hub), `DESIGN 3`. */
+  /** `CIS 2.1` (CIS Kubernetes Benchmark, etcd), `CT.EC2.PR.1` (AWS Control Tower), `S3.5` (AWS Security Hub), or `this project`. */
   readonly sources: readonly string[];
   readonly check: (subject: Subject) => Findings;
   /** Changes that make the subject wrong, by description. */

@@ -39,7 +39,7 @@ export const encryption: readonly Control<Declared>[] = [
   {
     id: "kms-secrets",
     what: "every parameter is a SecureString with the cluster's key",
-    sources: ["DESIGN 3"],
+    sources: ["this project"],
     check: (resources) =>
       each(resources, [type.parameter], {
         "a SecureString": (one) => one.inputs["type"] === "SecureString",
@@ -79,7 +79,7 @@ export const encryption: readonly Control<Declared>[] = [
   },
   {
     id: "kms-alarms",
-    what: "the topic of the alarms, and whatever keeps logs, is encrypted with the cluster's key",
+    what: "the alarms' topic and any log store are encrypted with the cluster's key",
     sources: ["SNS.1"],
     check: (resources) => [
       ...each(resources, [type.topic], { encrypted: (one) => isKey(one.inputs["kmsMasterKeyId"]) }),
@@ -94,7 +94,7 @@ export const encryption: readonly Control<Declared>[] = [
   },
   {
     id: "key-rotation",
-    what: "the key rotates every year, and can be had back for some days after its deletion",
+    what: "the key rotates every year, and can be recovered for some days after its deletion",
     sources: ["KMS.4"],
     check: (resources) =>
       each(resources, [type.key], {

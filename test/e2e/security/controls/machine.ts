@@ -82,7 +82,7 @@ const cis: readonly Control<Facts>[] = [
   },
   {
     id: "etcd-no-auto-tls",
-    what: "no certificate that etcd has signed for itself serves clients",
+    what: "etcd serves clients with no self-signed certificate",
     sources: ["CIS 2.3"],
     check: settings({ ETCD_AUTO_TLS: undefined }),
     mutants: { "it does": withSetting("ETCD_AUTO_TLS", "true") },
@@ -120,8 +120,8 @@ const cis: readonly Control<Facts>[] = [
   },
   {
     id: "etcd-revocation",
-    what: "both ports read a list of what was revoked, so that a dropped authority's certificates are turned away",
-    sources: ["DESIGN 5"],
+    what: "both ports check a revocation list, so a dropped authority's certificates are rejected",
+    sources: ["this project"],
     check: settings({
       ETCD_CLIENT_CRL_FILE: `${pki}/revoked.crl`,
       ETCD_PEER_CRL_FILE: `${pki}/revoked.crl`,
@@ -133,7 +133,7 @@ const cis: readonly Control<Facts>[] = [
   },
   {
     id: "etcd-no-peer-auto-tls",
-    what: "no certificate that etcd has signed for itself serves peers",
+    what: "etcd serves peers with no self-signed certificate",
     sources: ["CIS 2.6"],
     check: settings({ ETCD_PEER_AUTO_TLS: undefined }),
     mutants: { "it does": withSetting("ETCD_PEER_AUTO_TLS", "true") },
@@ -155,8 +155,8 @@ const cis: readonly Control<Facts>[] = [
   },
   {
     id: "etcd-tls-version",
-    what: "TLS 1.2 at least, and of its suites only those with forward secrecy and authenticated encryption",
-    sources: ["Trail of Bits 2020 (15)", "DESIGN 3"],
+    what: "TLS 1.2 or newer, and only cipher suites with forward secrecy and authenticated encryption",
+    sources: ["Trail of Bits 2020 (15)", "this project"],
     check: (facts) => [
       ...settings({ ETCD_TLS_MIN_VERSION: "TLS1.2", ETCD_TLS_MAX_VERSION: undefined })(facts),
       ...(facts.etcd["ETCD_CIPHER_SUITES"] ?? "all")
@@ -189,7 +189,7 @@ const cis: readonly Control<Facts>[] = [
 const files: readonly Control<Facts>[] = [
   {
     id: "data-directory",
-    what: "the data directory, and all folders in it, is etcd's alone (700 etcd:etcd)",
+    what: "only etcd can access the data directory and its folders (700 etcd:etcd)",
     sources: ["CIS 1.1.11", "CIS 1.1.12"],
     check: modes(new RegExp(`^${data}(/member(/(snap|wal))?)?$`), "700 etcd:etcd"),
     mutants: {
@@ -200,7 +200,7 @@ const files: readonly Control<Facts>[] = [
   },
   {
     id: "key-files",
-    what: "keys and certificates are etcd's alone (600), in a folder that only etcd may enter (750 root:etcd)",
+    what: "only etcd can read keys and certificates (600), in a folder that only etcd may enter (750 root:etcd)",
     sources: ["CIS 1.1.19", "CIS 1.1.20", "CIS 1.1.21"],
     check: (facts) => [
       ...modes(new RegExp(`^${pki}/.+$`), "600 etcd:etcd")(facts),
@@ -250,7 +250,7 @@ const processes: readonly Control<Facts>[] = [
   {
     id: "etcd-unprivileged",
     what: "etcd runs as etcd, without any capability, and can gain none; its system calls are filtered",
-    sources: ["DESIGN 4"],
+    sources: ["this project"],
     check: ({ process, etcd }) => [
       ...(/^0\b/.test(process["Uid"] ?? "0") || etcd["USER"] !== "etcd"
         ? ["etcd runs as root"]
@@ -272,7 +272,7 @@ const processes: readonly Control<Facts>[] = [
   {
     id: "listeners",
     what: "a member's machine listens on 22, 2379, 2380 and 2381 and on nothing else; etcd on the machine's own address and on loopback",
-    sources: ["DESIGN 3"],
+    sources: ["this project"],
     check: ({ listeners, address }) => {
       const wanted = [
         "127.0.0.1:2379",
@@ -296,8 +296,8 @@ const processes: readonly Control<Facts>[] = [
   },
   {
     id: "sshd",
-    what: "sshd takes keys only, never root, shows the pinned host key only, and forwards no port, agent or screen",
-    sources: ["CIS Debian 5.1", "DESIGN 3"],
+    what: "sshd accepts only keys, refuses root, presents only the pinned host key, and forwards no port, agent or X11",
+    sources: ["CIS Debian 5.1", "this project"],
     check: ({ sshd }) =>
       Object.entries({
         permitrootlogin: "no",

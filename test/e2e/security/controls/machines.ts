@@ -15,7 +15,7 @@ const userData = (text: string) =>
 export const machines: readonly Control<Declared>[] = [
   {
     id: "imds-v2",
-    what: "the metadata service answers with a session token only, on machines of members and bastion",
+    what: "the metadata service requires a session token (IMDSv2), on members and the bastion",
     sources: ["CT.EC2.PR.1", "EC2.8", "EC2.170"],
     check: (resources) =>
       each(resources, [type.template, type.instance], {
@@ -47,7 +47,7 @@ export const machines: readonly Control<Declared>[] = [
   {
     id: "no-public-address",
     what: "no member has a public address: no subnet gives any, no template asks for one, and the one elastic address of a machine is the bastion's",
-    sources: ["CT.EC2.PR.8", "CT.EC2.PR.9", "EC2.9", "EC2.25", "DESIGN 3"],
+    sources: ["CT.EC2.PR.8", "CT.EC2.PR.9", "EC2.9", "EC2.25", "this project"],
     check: (resources) => [
       ...each(resources, [type.template], {
         "without a public address": (one) =>
@@ -79,7 +79,7 @@ export const machines: readonly Control<Declared>[] = [
   {
     id: "no-key-in-user-data",
     what: "user data holds no key, certificate, password or token, and names nothing but cluster, member, bucket and region",
-    sources: ["DESIGN 3"],
+    sources: ["this project"],
     check: (resources) =>
       each(resources, [type.template, type.instance], {
         there: (one) => userDataOf(one).length > 1000,
@@ -99,7 +99,7 @@ export const machines: readonly Control<Declared>[] = [
   {
     id: "no-secret-in-commands",
     what: "no remote command has a key in its text or environment",
-    sources: ["DESIGN 7"],
+    sources: ["this project"],
     check: (resources) =>
       each(resources, [type.command], {
         "without a key": (one) =>

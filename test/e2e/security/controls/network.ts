@@ -11,7 +11,7 @@ export const network: readonly Control<Declared>[] = [
   {
     id: "no-ingress-from-everywhere",
     what: "no rule allows all addresses, and no group has rules outside the table",
-    sources: ["CT.EC2.PR.3", "CT.EC2.PR.4", "EC2.18", "EC2.19", "DESIGN 3"],
+    sources: ["CT.EC2.PR.3", "CT.EC2.PR.4", "EC2.18", "EC2.19", "this project"],
     check: (resources) => [
       ...each(resources, [type.ingress], {
         "from somewhere": (one) =>
@@ -31,7 +31,7 @@ export const network: readonly Control<Declared>[] = [
   {
     id: "one-port-a-rule",
     what: "in the cluster's own VPC every rule is TCP on one port with one peer: clients 2379, peers 2380, the balancer's check 2381, SSH 22 from the bastion, 443 to AWS",
-    sources: ["DESIGN 3"],
+    sources: ["this project"],
     check: (resources) =>
       each(resources, [type.ingress, type.egress], {
         TCP: (one) => one.inputs["ipProtocol"] === "tcp",
@@ -53,7 +53,7 @@ export const network: readonly Control<Declared>[] = [
   {
     id: "ssh-from-the-bastion",
     what: "a member's SSH is open to the bastion's group alone, its peer port to members alone",
-    sources: ["DESIGN 3"],
+    sources: ["this project"],
     check: (resources) => {
       const from = (port: number): (readonly [string, string])[] =>
         ofType(resources, type.ingress)
@@ -97,8 +97,8 @@ export const network: readonly Control<Declared>[] = [
   },
   {
     id: "balancer-inside",
-    what: "the balancer has no address outside the VPC, and a security group",
-    sources: ["DESIGN 3"],
+    what: "the load balancer is internal, and has a security group",
+    sources: ["this project"],
     check: (resources) =>
       each(resources, [type.balancer], {
         internal: (one) => one.inputs["internal"] === true,

@@ -37,7 +37,7 @@ export const roles: readonly Control<Declared>[] = [
   {
     id: "no-wildcard-action",
     what: "no role has an action with a wildcard",
-    sources: ["IAM.21", "DESIGN 3"],
+    sources: ["IAM.21", "this project"],
     check: (resources) =>
       actionsOf(resources)
         .filter(({ action }) => !/^[a-z0-9-]+:[A-Za-z]+$/.test(action))
@@ -50,8 +50,8 @@ export const roles: readonly Control<Declared>[] = [
   },
   {
     id: "no-deletion-in-the-bucket",
-    what: "no role may delete in the bucket, or change what the bucket is",
-    sources: ["DESIGN 3"],
+    what: "no role may delete in the bucket, or change the bucket's configuration",
+    sources: ["this project"],
     check: (resources) =>
       actionsOf(resources)
         .filter(({ action }) =>
@@ -68,8 +68,8 @@ export const roles: readonly Control<Declared>[] = [
   },
   {
     id: "machines-only",
-    what: "only EC2's machines take the roles, and S3 the one for a copy in another region; no role may pass or take another",
-    sources: ["DESIGN 3"],
+    what: "only EC2 instances assume the machines' roles, and only S3 the replication role; no role may pass or assume another",
+    sources: ["this project"],
     check: (resources) => [
       ...each(resources, [type.role], {
         "for machines": (one) => {

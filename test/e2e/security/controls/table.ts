@@ -15,7 +15,7 @@ function table<Subject>(controls: readonly Control<Subject>[]): string {
     [id, what, sources.join(", "), Object.keys(mutants).join("; ")].map(cell),
   );
   return [
-    ["control", "what holds", "from", "mutants that it finds"],
+    ["control", "requirement", "source", "mutants that it detects"],
     ["---", "---", "---", "---"],
     ...rows,
   ]
@@ -25,7 +25,7 @@ function table<Subject>(controls: readonly Control<Subject>[]): string {
 
 const people: Readonly<Record<Asker, string>> = {
   member: "A member's machine",
-  memberAlone: "A member's machine, were the bucket's policy silent,",
+  memberAlone: "A member's machine, even without the bucket's policy,",
   bastion: "The bastion",
   administrator: "The account's administrator",
   scaling: "EC2 Auto Scaling",
