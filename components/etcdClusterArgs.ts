@@ -23,14 +23,14 @@ export interface EtcdClusterArgs {
   /** Number of members: 1, 3, 5 or 7. Defaults to 3. */
   size?: number | undefined;
   /**
-   * Availability zones for new members, each of which gets the zone with the fewest. Defaults to the region's first three, or to those of
-   * `existingNetwork`; in a region that is newer than this package they have to be named. They may change at any time: members stay where
-   * they are, and so do the subnets of zones that are no longer named. A cluster has room for eight zones in its life.
+   * Availability zones for new members; each new member gets the zone with the fewest members. Defaults to the region's first three, or to
+   * those of `existingNetwork`; in a region that is newer than this package they have to be named. They may change at any time: members
+   * stay where they are, and so do the subnets of zones that are no longer named. A cluster has room for eight zones in its life.
    */
   zones?: string[] | undefined;
   /**
-   * CIDR of the new VPC, /16 to /24; each zone gets two sixteenths; it cannot change. Defaults to `10.42.0.0/16`. That is also the range
-   * of k3s and RKE2 for pods: choose another if they are to use this etcd. Not used with `existingNetwork`.
+   * CIDR of the new VPC, /16 to /24; each zone gets two sixteenths; it cannot change. Defaults to `10.42.0.0/16`. The default is also the
+   * pod range of k3s and RKE2: choose another if they are to use this etcd. Not used with `existingNetwork`.
    */
   vpcCidr?: string | undefined;
   /**
@@ -140,22 +140,23 @@ export interface EtcdClusterArgs {
    */
   artifacts?: ArtifactsArgs | undefined;
   /**
-   * Whether a member reboots when an update asks for that, such as a new kernel: in its turn, while all others are healthy, the leader
-   * last. Otherwise `status` reports it. Defaults to true, except in a cluster of one and in clusters from before this setting.
+   * Whether members reboot when an update needs it, as a new kernel does: one at a time, while all others are healthy, the leader last.
+   * Otherwise `status` reports that a reboot is needed. Defaults to true, except in a cluster of one and in clusters from before this
+   * setting.
    */
   rebootForUpdates?: boolean | undefined;
   /** Validity of certificates in days, 30 to 1825. Defaults to 1825 for members' certificates, and to 365 for clients'. */
   certificateValidityDays?: number | undefined;
   /**
-   * Days before their expiry from which on an `up` renews certificates, without a restart of etcd; 1 to `certificateValidityDays`. Defaults
-   * to a third of it. If both are equal, every `up` renews them: that is how to renew at once. Without `certificateValidityDays` it is at
-   * most 365 and counts for clients; members' certificates are renewed five times as early.
+   * `pulumi up` renews certificates that expire within this many days, without a restart of etcd; 1 to `certificateValidityDays`. Defaults
+   * to a third of the validity. To renew at once, set it to the validity. Without `certificateValidityDays`, it is at most 365 and applies
+   * to clients' certificates; members' certificates are renewed five times as early.
    */
   certificateRenewalDays?: number | undefined;
   /**
    * Which certificate authorities sign and are trusted, the signing one first. Defaults to `1`. An authority is replaced in three steps, an
    * `up` for each: `1+2` (both are trusted), `2+1` (the new one signs), `2` (the old one is rejected). Skipping a step is refused;
-   * docs/runbooks/certificates.md has the clients' part.
+   * docs/runbooks/certificates.md says what clients must do.
    */
   certificateAuthorities?: string | undefined;
   /**
@@ -170,7 +171,7 @@ export interface EtcdClusterArgs {
    * leader's agent does it within a minute, and `up` waits for it.
    */
   accessControl?: AccessControlOptions | undefined;
-  /** What happens when a quorum is lost, or a volume. Defaults to automatic recovery. */
+  /** Recovery from a lost quorum or a lost volume. Defaults to automatic recovery. */
   recovery?: RecoveryArgs | undefined;
   /** Backups and their drills. By default one every two hours, proven once a day, and etcd's log every second. */
   backup?: BackupArgs | undefined;
@@ -207,9 +208,9 @@ export interface EtcdClusterArgs {
 /** Which old revisions etcd removes. */
 export interface CompactionArgs {
   /**
-   * `periodic` keeps a time's revisions, `revision` a number of them, and `off` leaves compaction to a client such as kube-apiserver.
-   * Defaults to `periodic`, or to `revision` if `retentionRevisions` is set. In every mode, a database that reaches its quota is compacted
-   * up to the present, so that writes go on.
+   * `periodic` keeps revisions for a time, `revision` keeps a number of revisions, and `off` leaves compaction to a client such as
+   * kube-apiserver. Defaults to `periodic`, or to `revision` if `retentionRevisions` is set. In every mode, a database that reaches its
+   * quota is compacted up to the present, so that writes go on.
    */
   mode?: CompactionMode;
   /** Minutes for which old revisions are kept, in the mode `periodic`. Defaults to 60. */
@@ -230,7 +231,7 @@ export interface ClientCertificateOptions {
 /** How SSH reaches the members. */
 export interface BastionOptions {
   /**
-   * Whether the cluster creates a bastion. Defaults to true, or with `host` to false. Without any, the machine that runs Pulumi needs
+   * Whether the cluster creates a bastion. Defaults to true, or with `host` to false. Without a bastion, the machine that runs Pulumi needs
    * Python 3.7 or later and `ssh-keyscan`.
    */
   create?: boolean | undefined;
@@ -239,17 +240,17 @@ export interface BastionOptions {
    * connections to the members.
    */
   host?: string | undefined;
-  /** Its port. Defaults to 22. */
+  /** SSH port of your own bastion. Defaults to 22. */
   port?: number | undefined;
-  /** User on it. Defaults to `admin`. */
+  /** User on your own bastion. Defaults to `admin`. */
   user?: string | undefined;
-  /** Its SSH host key, `ssh-ed25519 AAAA…`. Required with `host`. */
+  /** SSH host key of your own bastion, `ssh-ed25519 AAAA…`. Required with `host`. */
   hostKey?: string | undefined;
-  /** Private key of the user on it, in OpenSSH's format; a secret. Required with `host`. */
+  /** Private key of the user on your own bastion, in OpenSSH's format; a secret. Required with `host`. */
   privateKey?: pulumi.Input<string> | undefined;
 }
 
-/** Where the programs come from that the machines install. */
+/** The sources of the programs that the machines install. */
 export interface ArtifactsArgs {
   /** Node, with which the agent runs. Defaults to nodejs.org's release. */
   node?: ArtifactSource | undefined;
@@ -257,7 +258,7 @@ export interface ArtifactsArgs {
   etcd?: ArtifactSource | undefined;
 }
 
-/** What happens when a quorum is lost, or a volume. */
+/** Recovery from a lost quorum or a lost volume. */
 export interface RecoveryArgs {
   /**
    * `automatic`: the members begin a new generation from the best surviving copy. `manual`: they wait for the operator. Defaults to
@@ -266,12 +267,12 @@ export interface RecoveryArgs {
   mode?: RecoveryMode;
   /**
    * Seconds without a quorum after which members report their data, 10 to 86400; a low value only causes needless roll calls. By default
-   * 180, and no wait once a majority has reported that its data is lost. A value that you set always counts.
+   * 180, and no wait once a majority has reported that its data is lost. A value that you set always applies.
    */
   quorumLossSeconds?: number | undefined;
   /**
    * Seconds for which EC2 must not know a member's volume before the member creates another one, 30 to 86400. By default 600, and less if
-   * EC2's answers leave no doubt. A value that you set always counts.
+   * EC2's answers leave no doubt. A value that you set always applies.
    */
   volumeLossSeconds?: number | undefined;
 }
@@ -280,13 +281,19 @@ export interface RecoveryArgs {
 export interface BackupArgs {
   /** Minutes between two backups, which the leader puts into the bucket, 1 to 1440. Defaults to 120, and to 15 with `journalSeconds: 0`. */
   everyMinutes?: number | undefined;
-  /** Number of each member's newest backups that never expire, whatever their age, 2 to 10000. All of its last day stay as well. Defaults to 7. */
+  /**
+   * Number of each member's newest backups that never expire, whatever their age, 2 to 10000. All backups of the last day are kept too.
+   * Defaults to 7.
+   */
   keepLast?: number | undefined;
-  /** Age in days at which older backups expire, 1 to 3650. Before that, one of each day stays, and the log in between. Defaults to 30. */
+  /** Age in days at which older backups expire, 1 to 3650. Until then, one backup a day is kept, and the log between them. Defaults to 30. */
   keepDays?: number | undefined;
   /** Hours between two drills, in which a member restores the newest backup and compares it with the cluster, 1 to 720. Defaults to 24. */
   drillEveryHours?: number | undefined;
-  /** Seconds after which a write is in the bucket, 1 to 60, so that hardly any is lost with all volumes. With 0 only backups go there. Defaults to 1. */
+  /**
+   * Seconds after which a write is in the bucket's log archive, 1 to 60; this bounds the loss if all volumes are lost. 0 turns the archive
+   * off. Defaults to 1.
+   */
   journalSeconds?: number | undefined;
   /** Another AWS region, to which S3 copies everything that is needed to recover. Defaults to none. */
   secondRegion?: string | undefined;
@@ -294,17 +301,26 @@ export interface BackupArgs {
 
 /** Alarms and a dashboard in CloudWatch. */
 export interface MonitoringArgs {
-  /** Whether they are created. Defaults to true. */
+  /** Whether the alarms and the dashboard are created. Defaults to true. */
   enabled?: boolean | undefined;
   /** ARN of an existing topic in the cluster's region for the alarms' notifications. Defaults to a new encrypted one. */
   topicArn?: pulumi.Input<string> | undefined;
   /** An e-mail address to subscribe to the new topic; its owner has to confirm. Not with `topicArn`. Defaults to none. */
   email?: string | undefined;
-  /** Age of the newest backup in minutes that raises an alarm, above `backup.everyMinutes`, at most 14400. Defaults to twice that and 15. */
+  /**
+   * Age of the newest backup in minutes that raises an alarm, above `backup.everyMinutes`, at most 14400. Defaults to 2 ×
+   * `backup.everyMinutes` + 15.
+   */
   backupAgeMinutes?: number | undefined;
-  /** Hours without a successful restore drill that raise an alarm, above `backup.drillEveryHours`, at most 2160. Defaults to twice that and 1. */
+  /**
+   * Hours without a successful restore drill that raise an alarm, above `backup.drillEveryHours`, at most 2160. Defaults to 2 ×
+   * `backup.drillEveryHours` + 1.
+   */
   drillAgeHours?: number | undefined;
-  /** Days before a certificate's expiry from which on there is an alarm, 1 to `certificateRenewalDays`. Defaults to 30, or to half of that. */
+  /**
+   * The alarm fires when a certificate expires within this many days, 1 to `certificateRenewalDays`. Defaults to 30, or to half of
+   * `certificateRenewalDays` if that is less.
+   */
   certificateDaysLeft?: number | undefined;
 }
 

@@ -81,7 +81,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "A member's data volume has not answered for 30 s."
-          description: "`etcd-cluster status` names the member. While the others have a quorum it heals by itself: after two minutes it gets another machine, and if the volume hangs there too, another volume (docs/runbooks/members.md#after-a-volume-was-lost). If a majority hangs, they get other machines too, but no volume is given up, because their data may still come back: look at `aws ec2 describe-volume-status`, and either wait or run `etcd-cluster replace-volume`."
+          description: "`etcd-cluster status` names the member. While the others have a quorum it heals by itself: after two minutes it gets another machine, and if the volume hangs there too, another volume (docs/runbooks/members.md#after-a-volume-was-lost). If a majority hangs, they get other machines too, but no volume is abandoned, because its data may still come back: look at `aws ec2 describe-volume-status`, and either wait or run `etcd-cluster replace-volume`."
           runbook: "docs/operations.md#volume-hangs"
       - alert: EtcdWaiting
         expr: "max(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"}) > 0 or absent(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"})"
@@ -161,7 +161,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "Writes no longer reach the bucket. If all volumes were lost now, every write since the newest backup could be lost."
-          description: "`etcd-cluster status` names the leader, and `etcd-cluster logs <leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. After a gap in the log the leader takes a backup, and the alarm stands until that exists. If it cannot keep up, look at its network and for a client that writes too much."
+          description: "`etcd-cluster status` names the leader, and `etcd-cluster logs <leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. After a gap in the log the leader takes a backup, and the alarm stays raised until that backup exists. If the leader cannot keep up, check its network, and look for a client that writes too much."
           runbook: "docs/operations.md#journal-old"
       - alert: EtcdBackupOld
         expr: "max(etcdcluster_backup_age_maximum{cluster=\"etcd\",member=\"\"}) > 15300 or absent(etcdcluster_backup_age_maximum{cluster=\"etcd\",member=\"\"})"
@@ -170,7 +170,7 @@ groups:
           severity: critical
           cluster: "etcd"
         annotations:
-          summary: "The newest backup is too old. If all volumes were lost now, later writes could be recovered only from the journal, if it is on and complete."
+          summary: "The newest backup is too old. If all volumes were lost now, later writes could be recovered only from the log archive, if that is on and complete."
           description: "`etcd-cluster status` names the leader, and `etcd-cluster logs <leader>` shows what failed: usually access to the bucket, the role or the key. Until it is fixed, save a snapshot yourself: `etcd-cluster etcdctl -- snapshot save <file>`."
           runbook: "docs/operations.md#backup-old"
       - alert: EtcdDrillFailed
@@ -201,5 +201,5 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "A member's or a client's certificate expires soon. Once it has expired, its owner cannot connect."
-          description: "`etcd-cluster status` names it. `pulumi up` renews every certificate that expires within `certificateRenewalDays`, without restarting etcd; then give the clients their new ones. If it is a certificate authority's, follow docs/runbooks/certificates.md#rotate-a-certificate-authority."
+          description: "`etcd-cluster status` names the certificate. `pulumi up` renews every certificate that expires within `certificateRenewalDays`, without restarting etcd; then give the clients their new ones. If an authority's certificate is the one expiring, follow docs/runbooks/certificates.md#rotate-a-certificate-authority."
           runbook: "docs/operations.md#certificate-ending"

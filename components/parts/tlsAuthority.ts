@@ -25,7 +25,7 @@ export interface TlsAuthorityArgs {
   clusterName?: string | undefined;
   /** Validity of certificates in days, 30 to 1825. Defaults to 1825 for servers' certificates, and to 365 for clients'. */
   certificateValidityDays?: number | undefined;
-  /** Days before their expiry from which on an `up` renews certificates. Defaults to a third of their validity. */
+  /** `pulumi up` renews certificates that expire within this many days. Defaults to a third of their validity. */
   certificateRenewalDays?: number | undefined;
   /** Which authorities sign and are trusted; one is replaced in the steps `1+2`, `2+1`, `2`. Defaults to `1`. */
   certificateAuthorities?: string | undefined;

@@ -99,7 +99,7 @@ export function copyAlarms({ clusterName, monitoring, backup }: AlarmBasis): Ala
             meaning:
               "Writes no longer reach the bucket. If all volumes were lost now, every write since the newest backup could be lost.",
             action:
-              "`etcd-cluster status` names the leader, and `etcd-cluster logs <leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. After a gap in the log the leader takes a backup, and the alarm stands until that exists. If it cannot keep up, look at its network and for a client that writes too much.",
+              "`etcd-cluster status` names the leader, and `etcd-cluster logs <leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. After a gap in the log the leader takes a backup, and the alarm stays raised until that backup exists. If the leader cannot keep up, check its network, and look for a client that writes too much.",
             metric: "journalAge",
             scope: "cluster",
             statistic: "Maximum",
@@ -116,7 +116,7 @@ export function copyAlarms({ clusterName, monitoring, backup }: AlarmBasis): Ala
       key: "backup-old",
       severity: Severity.critical,
       meaning:
-        "The newest backup is too old. If all volumes were lost now, later writes could be recovered only from the journal, if it is on and complete.",
+        "The newest backup is too old. If all volumes were lost now, later writes could be recovered only from the log archive, if that is on and complete.",
       action:
         "`etcd-cluster status` names the leader, and `etcd-cluster logs <leader>` shows what failed: usually access to the bucket, the role or the key. Until it is fixed, save a snapshot yourself: `etcd-cluster etcdctl -- snapshot save <file>`.",
       metric: "backupAge",
@@ -171,7 +171,7 @@ export function copyAlarms({ clusterName, monitoring, backup }: AlarmBasis): Ala
       meaning:
         "A member's or a client's certificate expires soon. Once it has expired, its owner cannot connect.",
       action:
-        "`etcd-cluster status` names it. `pulumi up` renews every certificate that expires within `certificateRenewalDays`, without restarting etcd; then give the clients their new ones. If it is a certificate authority's, follow docs/runbooks/certificates.md#rotate-a-certificate-authority.",
+        "`etcd-cluster status` names the certificate. `pulumi up` renews every certificate that expires within `certificateRenewalDays`, without restarting etcd; then give the clients their new ones. If an authority's certificate is the one expiring, follow docs/runbooks/certificates.md#rotate-a-certificate-authority.",
       metric: "certificateDaysLeft",
       scope: "cluster",
       statistic: "Minimum",

@@ -182,7 +182,7 @@ export const settings = {
   logLevel: { form: is.choice(LogLevel), default: LogLevel.info, change: rolls },
   etcdVersion: {
     form: is.version,
-    otherwise: `${defaultEtcdVersion}; what runs stays`,
+    otherwise: `${defaultEtcdVersion}; a running cluster keeps its version`,
     change: noted(rolls, "one minor version at a time"),
   },
   artifacts: { fields: { node: artifact, etcd: artifact } },
@@ -239,9 +239,9 @@ export const settings = {
       enabled: flag(true, inPlace),
       topicArn: { form: is.input(is.word), otherwise: "a new topic", change: inPlace },
       email: { form: is.word, change: inPlace },
-      backupAgeMinutes: derived("twice `backup.everyMinutes`, and 15"),
-      drillAgeHours: derived("twice `backup.drillEveryHours`, and 1"),
-      certificateDaysLeft: derived("30, or half of `certificateRenewalDays`"),
+      backupAgeMinutes: derived("2 × `backup.everyMinutes` + 15"),
+      drillAgeHours: derived("2 × `backup.drillEveryHours` + 1"),
+      certificateDaysLeft: derived("30, or half of `certificateRenewalDays` if that is less"),
     },
   },
   kmsKeyArn: {
