@@ -11,6 +11,7 @@ import { identify, Refusal } from "./identify.ts";
 import type { Authorizer } from "./iam/authorize.ts";
 import type { AccessRequest } from "./iam/evaluate.ts";
 import type { Moto } from "./moto.ts";
+import { Pacing } from "./pacing.ts";
 import { checkRequest } from "./published/check.ts";
 import type { Models } from "./published/model.ts";
 import type { Regions } from "./regions.ts";
@@ -42,6 +43,7 @@ export interface FrontParts {
 /** The AWS API: identifies, authorises, checks, corrects and records calls, and leaves the storage to moto. */
 export class Front {
   private readonly parts: FrontParts;
+  private readonly pacing = new Pacing();
   private readonly turns = new Map<string, Promise<unknown>>();
   private readonly volumes = new Map<string, { readonly asked: string; readonly answer: Answer }>();
 
@@ -58,6 +60,7 @@ export class Front {
     let needs: readonly AccessRequest[] | undefined;
     try {
       const known = (call = identify(request, this.parts.credentials));
+      await this.pacing.hold(known);
       await this.parts.regions.check(known);
       answer = await this.parts.weather.through(known, () =>
         this.perform(known, (asked) => {
@@ -96,7 +99,9 @@ export class Front {
     // Exceptions from the front's own look-ups in moto: "not found" there is "not found" here.
     if (thrown instanceof Error && "$metadata" in thrown) {
       const { httpStatusCode } = thrown.$metadata as { httpStatusCode?: number };
-      return new AwsError(thrown.name, thrown.message, httpStatusCode ?? 400);
+      // IAM's client names its errors otherwise than IAM does.
+      const { Code = thrown.name } = (thrown as { Error?: { Code?: string } }).Error ?? {};
+      return new AwsError(Code, thrown.message, httpStatusCode ?? 400);
     }
     const text = thrown instanceof Error ? (thrown.stack ?? thrown.message) : String(thrown);
     this.parts.log(`front: ${text}`);

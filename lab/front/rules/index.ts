@@ -7,6 +7,7 @@ import { capacityRules } from "./capacity.ts";
 import { identityRules } from "./identity.ts";
 import { interfaceRules } from "./interfaces.ts";
 import { machineRules } from "./machines.ts";
+import { missingRules } from "./missing.ts";
 import { monitoringRules } from "./monitoring.ts";
 import { networkRules } from "./network.ts";
 import { policyRules } from "./policies.ts";
@@ -22,6 +23,7 @@ export const rules: Rules = merge(
   identityRules,
   interfaceRules,
   machineRules,
+  missingRules,
   monitoringRules,
   networkRules,
   policyRules,

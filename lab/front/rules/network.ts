@@ -269,7 +269,13 @@ export const networkRules: Rules = {
         if (held?.AssociationId !== undefined && held.AssociationId !== "") {
           await ec2.disassociateAddress({ AssociationId: held.AssociationId });
         }
-        if (NetworkInterfaceId !== undefined) {
+        const left = await interfacesIn(
+          records,
+          call.region,
+          "network-interface-id",
+          NetworkInterfaceId ?? "",
+        );
+        if (left.length > 0) {
           await ec2.deleteNetworkInterface({ NetworkInterfaceId });
         }
       }
