@@ -22,7 +22,7 @@ import { isMadeByCluster, taggedThings, type Tagged } from "../aws/inventory.ts"
 import { printable } from "../terminal/untrustedText.ts";
 import { endPlugins, pulumiProcesses } from "../stateRepair/processes.ts";
 import { useRegionOf } from "../stack/region.ts";
-import { removers, type Removal } from "../stateRepair/remove.ts";
+import { deletedOnce, removers, type Removal } from "../stateRepair/remove.ts";
 import { programFolder, pulumi, selection } from "../stack/pulumi.ts";
 import { exitCodes } from "../terminal/output.ts";
 import type { Confirmation } from "../terminal/confirmation.ts";
@@ -268,9 +268,12 @@ export async function recover({ apply, takesBack, how }: Pass): Promise<number> 
         findings.flatMap(({ settlement }) => settlement ?? []),
       ),
     );
-    if (adopted.length > 0) {
-      // Reads the adopted resources from AWS; the rest of the stack is not touched.
-      const targets = adopted.flatMap((urn) => ["--target", urn]);
+    const deleting = operations
+      .filter(({ type, resource }) => type === "deleting" && deletedOnce.has(resource.type))
+      .map(({ resource }) => resource.urn);
+    // Reads these resources from AWS; the rest of the stack is not touched.
+    const targets = [...adopted, ...deleting].flatMap((urn) => ["--target", urn]);
+    if (targets.length > 0) {
       await pulumi("refresh", "--yes", "--skip-preview", ...targets);
     }
   }

@@ -73,6 +73,14 @@ export function sameRule(rule: ec2.SecurityGroupRule, wanted: StateResource): bo
   );
 }
 
+/** The types whose deletion can fail if the resource is already gone. After an interrupted deletion, a refresh drops them from the state. */
+export const deletedOnce: ReadonlySet<string> = new Set([
+  "aws:cloudwatch/dashboard:Dashboard",
+  "aws:lb/listener:Listener",
+  "aws:lb/targetGroup:TargetGroup",
+  "aws:lb/targetGroupAttachment:TargetGroupAttachment",
+]);
+
 /** The types, by Pulumi's names. */
 export const removers: Readonly<Record<string, Remover>> = {
   "aws:vpc/securityGroupIngressRule:SecurityGroupIngressRule": rules("ingress"),
