@@ -27,7 +27,7 @@ help: ## this list
 preflight: ## check this host for the lab, and install missing Debian and npm packages
 	@bash lab/cli/preflight.sh
 
-up: preflight ## everything: set-up, the lab, `pulumi up`; STACK=dev (three members) or prod (five); PROVIDER=official: the real aws one
+up: preflight ## everything: set-up, the lab, `pulumi up`; STACK=dev (three members) or prod (five); PROVIDER=official: Pulumi's own aws plugin
 	@$(LAB) up
 
 lab: preflight ## only the lab, empty: for other Pulumi projects, see docs/lab.md

@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { execa } from "execa";
 import { parse } from "yaml";
 import { adminCredentials, compileCache, frontEndpoint, labBin, labState } from "../paths.ts";
+import { providerArguments } from "../providers/launch.ts";
 import { ensureEngine, providerVersions, repository } from "../toolchain/engine.ts";
 import { hostPath } from "../toolchain/hostPath.ts";
 import type { Log } from "../toolchain/progress.ts";
@@ -41,12 +42,11 @@ async function installProviders(home: string, engine: string, log: Log): Promise
     const request = process.env["PROVIDER"] ?? "";
     const aws = name === "aws" && (await officialAws(request, launcher, engine, version, log));
     const official = fetchedProvider(engine, name, version);
-    const main = join(repository, "lab", "providers", name, "main.ts");
     const program = aws
       ? `env ${officialSurroundings} ${quoted(aws)}`
       : existsSync(official)
         ? quoted(official)
-        : `${quoted(join(engine, "node"))} --disable-warning=ExperimentalWarning ${quoted(main)}`;
+        : [join(engine, "node"), ...(await providerArguments(name, log))].map(quoted).join(" ");
     mkdirSync(dirname(launcher), { recursive: true });
     writeExecutable(launcher, `#!/bin/sh\nexec ${program} "$@"\n`);
   }

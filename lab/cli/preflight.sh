@@ -164,6 +164,7 @@ main() {
   npm_is_current || what+=("npm packages of package-lock.json (0.7 GB)")
   compgen -G "$cache/engine-*" >/dev/null || what+=("Pulumi and its Node host, unless PATH has a new enough Pulumi: the official release (0.4 GB), or built from tools/ where that cannot be fetched (0.3 GB, and 2 GB in Go's own caches; 3 to 20 minutes)")
   compgen -G "$cache/etcd-*" >/dev/null || what+=("etcd, etcdctl, etcdutl: built from tools/ (0.1 GB; a minute)")
+  compgen -G "$cache/terraform-provider-aws-*" >/dev/null || what+=("terraform-provider-aws and -tls from conda-forge, with py-rattler from PyPI (0.4 GB to download, 1.5 GB on disk; a minute)")
   compgen -G "$cache/moto-*" >/dev/null || what+=("moto from PyPI (0.2 GB; half a minute)")
   compgen -G "$cache/image/*" >/dev/null || what+=("the Debian 13 machine image (0.5 GB; one to three minutes)")
   disk_mib_wanted=$((2048 + 1024 * ${#what[@]}))

@@ -1,11 +1,10 @@
 /** Certificates that have expired. The lab cannot wait for a year, so their authority signs them again with a past expiry date. */
 
 import "reflect-metadata";
-import { createPrivateKey, X509Certificate } from "node:crypto";
+import { createPrivateKey, webcrypto, X509Certificate } from "node:crypto";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import * as x509 from "@peculiar/x509";
 import { execa } from "execa";
-import { signingKey } from "../../providers/tls/keys.ts";
 import { killEtcd } from "./actions.ts";
 import { folderIn, type Member } from "./members.ts";
 
@@ -52,7 +51,9 @@ async function expired(chain: string, keys: readonly string[]): Promise<string> 
   const [first = "", authority = ""] = chain.split(/(?=-----BEGIN CERTIFICATE)/);
   const issuer = new X509Certificate(authority);
   const key = keys.find((each) => issuer.checkPrivateKey(createPrivateKey(each)));
-  const { pair, signing } = await signingKey(key ?? "", `the key of ${issuer.subject}`);
+  if (key === undefined) throw new Error(`the state does not have the key of ${issuer.subject}`);
+  const jwk = createPrivateKey(key).export({ format: "jwk" });
+  const curve = { name: "ECDSA", namedCurve: jwk.crv ?? "" };
   const leaf = new x509.X509Certificate(first);
   const ended = await x509.X509CertificateGenerator.create({
     serialNumber: leaf.serialNumber,
@@ -62,8 +63,8 @@ async function expired(chain: string, keys: readonly string[]): Promise<string> 
     notAfter: new Date(leaf.notBefore.getTime() + 1000),
     publicKey: leaf.publicKey,
     extensions: leaf.extensions,
-    signingKey: pair.privateKey,
-    signingAlgorithm: signing,
+    signingKey: await webcrypto.subtle.importKey("jwk", jwk, curve, false, ["sign"]),
+    signingAlgorithm: { name: "ECDSA", hash: "SHA-256" },
   });
   return `${ended.toString("pem")}\n${authority}`;
 }

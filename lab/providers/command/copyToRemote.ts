@@ -5,10 +5,11 @@ import { dirname } from "node:path/posix";
 
 import type { Client, SFTPWrapper } from "ssh2";
 
-import { define, type AnyResource, type Context } from "../shared/resource.ts";
+import type { Context } from "../shared/provider.ts";
 import { anything, asset, list, object, text, type InputsOf } from "../shared/schema.ts";
 import { connectionFields } from "./arguments.ts";
 import { dial } from "./dial.ts";
+import { define, type Resource } from "./resource.ts";
 
 const fields = {
   connection: object(connectionFields, { required: true }),
@@ -20,7 +21,7 @@ const fields = {
 type Inputs = InputsOf<typeof fields>;
 
 /** command.remote.CopyToRemote: copies a file by SFTP, again when the file or its destination changes. A deletion leaves it there. */
-export const copyToRemote: AnyResource<undefined> = define({
+export const copyToRemote: Resource = define({
   type: "command:remote:CopyToRemote",
   fields,
   computed: [],
@@ -33,10 +34,9 @@ export const copyToRemote: AnyResource<undefined> = define({
     if (changed.has("source") || changed.has("remotePath")) await copy(news, context);
     return {};
   },
-  delete: () => Promise.resolve(),
 });
 
-async function copy({ connection, source, remotePath }: Inputs, context: Context<undefined>) {
+async function copy({ connection, source, remotePath }: Inputs, context: Context) {
   const { path } = source;
   if (path === undefined) {
     throw new Error("source: the lab copies files (FileAsset), not texts or what is elsewhere");

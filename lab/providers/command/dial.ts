@@ -7,7 +7,7 @@ import type { Duplex } from "node:stream";
 import ssh2, { type Client, type ConnectConfig } from "ssh2";
 
 import { messageOf } from "../shared/errors.ts";
-import { privateKeyOpenssh } from "../shared/openssh.ts";
+import { privateKeyOpenssh } from "./openssh.ts";
 import type { Connection, Endpoint } from "./arguments.ts";
 import { withRetry, type Retry } from "./retry.ts";
 

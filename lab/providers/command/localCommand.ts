@@ -4,8 +4,9 @@ import { randomBytes } from "node:crypto";
 
 import { execa } from "execa";
 
-import { define, type AnyResource, type Context } from "../shared/resource.ts";
+import type { Context } from "../shared/provider.ts";
 import { anything, flag, list, map, text, type InputsOf } from "../shared/schema.ts";
+import { define, type Resource } from "./resource.ts";
 
 const fields = {
   interpreter: list(text()),
@@ -21,21 +22,19 @@ const fields = {
 type Inputs = InputsOf<typeof fields>;
 
 /** command.local.Command: a program on the machine that runs Pulumi. It inherits the environment. There is no delete command. */
-export const localCommand: AnyResource<undefined> = define({
+export const localCommand: Resource = define({
   type: "command:local:Command",
   fields,
   computed: ["stdout", "stderr"],
-  normalize: (inputs) => ({ addPreviousOutputInEnv: true, ...inputs }),
-  unsettles: (changed) => (changed.size > 0 ? ["stdout", "stderr"] : []),
+  defaults: { addPreviousOutputInEnv: true },
   create: async (inputs, context) => ({
     id: `${context.name}${randomBytes(4).toString("hex")}`,
     outputs: await run(inputs, inputs.create, context),
   }),
   update: ({ news }, context) => run(news, news.update ?? news.create, context),
-  delete: () => Promise.resolve(),
 });
 
-async function run(inputs: Inputs, command: string | undefined, context: Context<undefined>) {
+async function run(inputs: Inputs, command: string | undefined, context: Context) {
   if (command === undefined) return { stdout: "", stderr: "" };
   if (inputs.addPreviousOutputInEnv !== false) {
     throw new Error("addPreviousOutputInEnv: the lab passes no earlier output on; set it to false");

@@ -2,22 +2,22 @@
 
 import { randomBytes } from "node:crypto";
 
-import { define, type AnyResource, type Context } from "../shared/resource.ts";
+import type { Context } from "../shared/provider.ts";
 import type { Problem } from "../shared/schema.ts";
 import type { Values } from "../shared/value.ts";
 import { commandFields, type CommandInputs } from "./arguments.ts";
+import { define, type Resource } from "./resource.ts";
 import { run, type Output, type Reporter } from "./run.ts";
 
 const loggings = ["stdout", "stderr", "stdoutAndStderr", "none"];
 
 /** command.remote.Command: commands over SSH that run when the resource is created, changed or deleted. */
-export const remoteCommand: AnyResource<undefined> = define({
+export const remoteCommand: Resource = define({
   type: "command:remote:Command",
   fields: commandFields,
   computed: ["stdout", "stderr"],
-  normalize: (inputs) => ({ addPreviousOutputInEnv: true, ...inputs }),
+  defaults: { addPreviousOutputInEnv: true },
   validate,
-  unsettles: (changed) => (changed.size > 0 ? ["stdout", "stderr"] : []),
   create: async (inputs, context) => {
     const outputs = await runIf(inputs, inputs.create, undefined, context);
     return { id: `${context.name}${randomBytes(4).toString("hex")}`, outputs: { ...outputs } };
@@ -27,7 +27,7 @@ export const remoteCommand: AnyResource<undefined> = define({
     const outputs = await runIf(news, news.update ?? news.create, previous, context);
     return { ...outputs };
   },
-  delete: async (_id, state, context) => {
+  delete: async (state, context) => {
     // Everything comes from the state: the connection of the time when the command was created, not today's.
     const inputs = state as unknown as CommandInputs;
     await runIf(inputs, inputs.delete, outputOf(state), context);
@@ -38,7 +38,7 @@ async function runIf(
   inputs: CommandInputs,
   command: string | undefined,
   previous: Output | undefined,
-  context: Context<undefined>,
+  context: Context,
 ): Promise<Output> {
   if (command === undefined) {
     return previous ?? { stdout: "", stderr: "" };

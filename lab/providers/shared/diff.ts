@@ -1,7 +1,7 @@
 /** Compares a resource's old and new arguments. */
 
 import type { AnyField, Fields } from "./schema.ts";
-import { equal, hasUnknown, isList, isMap, reveal, type Value, type Values } from "./value.ts";
+import { equal, isList, isMap, reveal, type Value, type Values } from "./value.ts";
 
 /** One changed place in the arguments. */
 export interface Change {
@@ -45,7 +45,7 @@ function compareValues(
 ): Change[] {
   const left = plain(old);
   const right = plain(now);
-  if (equal(left, right) || (isUnordered(field) && sameMembers(left, right))) {
+  if (equal(left, right)) {
     return [];
   }
   if (left === undefined || right === undefined) {
@@ -55,7 +55,7 @@ function compareValues(
     const inner = field?.kind === "object" ? field.fields : field?.kind === "map" ? field.item : {};
     return compareMaps(inner, left, right, path, replaces);
   }
-  if (isList(left) && isList(right) && !isUnordered(field)) {
+  if (isList(left) && isList(right)) {
     const item = field?.kind === "list" ? field.item : undefined;
     return Array.from({ length: Math.max(left.length, right.length) }, (_, index) => index).flatMap(
       (index) =>
@@ -71,7 +71,7 @@ function compareValues(
   return [{ path, kind: "update", replaces }];
 }
 
-/** Empty lists and maps are as good as absent ones: AWS, and therefore the real provider, cannot tell them apart. */
+/** Empty lists and maps are as good as absent ones. */
 function plain(value: Value | undefined): Value | undefined {
   if (value === undefined || value === null) {
     return undefined;
@@ -85,19 +85,6 @@ function plain(value: Value | undefined): Value | undefined {
 
 function isField(fields: Fields | AnyField): fields is AnyField {
   return typeof fields["kind"] === "string";
-}
-
-function isUnordered(field: AnyField | undefined): boolean {
-  return field?.kind === "list" && field.unordered;
-}
-
-function sameMembers(left: Value | undefined, right: Value | undefined): boolean {
-  if (!isList(left) || !isList(right) || left.length !== right.length || hasUnknown(right)) {
-    return false;
-  }
-  const sorted = (values: readonly Value[]) =>
-    values.map((value) => JSON.stringify(value)).toSorted();
-  return equal(sorted(left), sorted(right));
 }
 
 function pathOf(prefix: string, key: string): string {

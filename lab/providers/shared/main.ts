@@ -5,7 +5,7 @@ import { flushCompileCache } from "node:module";
 import { connectEngine } from "./engineLog.ts";
 import { messageOf } from "./errors.ts";
 import { grpc, providerGrpc } from "./proto.ts";
-import type { ProviderDefinition } from "./resource.ts";
+import type { Provider } from "./provider.ts";
 import { ProviderService } from "./service.ts";
 
 /** Pulumi's own limit for one message. */
@@ -21,15 +21,15 @@ export interface Serving {
 /**
  * Serves a provider on a free loopback port, with messages going to the engine at this address.
  */
-export async function serve<E>(
-  definition: ProviderDefinition<E>,
+export async function serve(
+  provider: Provider,
   engineAddress: string | undefined,
 ): Promise<Serving> {
   const server = new grpc.Server({
     "grpc.max_receive_message_length": maxMessageBytes,
     "grpc.max_send_message_length": maxMessageBytes,
   });
-  const service = new ProviderService(definition, connectEngine(engineAddress));
+  const service = new ProviderService(provider, connectEngine(engineAddress));
   server.addService(providerGrpc.ResourceProviderService, service.methods());
   return new Promise((resolve, reject) => {
     server.bindAsync("127.0.0.1:0", grpc.ServerCredentials.createInsecure(), (error, port) => {
@@ -38,6 +38,7 @@ export async function serve<E>(
           port,
           stop: () => {
             server.forceShutdown();
+            provider.stop();
           },
         });
       } else {
@@ -51,18 +52,18 @@ export async function serve<E>(
  * Serves a provider for the Pulumi process that started this one, and prints the port, which is how Pulumi finds it. Pulumi ends it by
  * a signal; nothing that it has created may depend on this process.
  */
-export async function main<E>(definition: ProviderDefinition<E>): Promise<void> {
+export async function main(provider: Provider): Promise<void> {
   // A broken connection deep in a library must not take down a provider that has other operations under way.
   process.on("uncaughtException", (error) => {
     process.stderr.write(`${messageOf(error)}\n`);
   });
   exitWithParent();
-  const { port } = await serve(definition, engineAddressOf(process.argv));
+  const { port } = await serve(provider, engineAddressOf(process.argv));
   process.stdout.write(`${port}\n`);
   keepCompiled();
 }
 
-/** Node stores what it has compiled when it ends, but Pulumi kills its plugins. Clients of AWS are loaded later than the rest. */
+/** Node stores what it has compiled when it ends, but Pulumi kills its plugins. */
 function keepCompiled(): void {
   setInterval(flushCompileCache, 1000).unref();
 }

@@ -1,15 +1,6 @@
-/** Declares and checks the arguments of resources. */
+/** Declares and checks providers' settings, and the arguments of commands. */
 
-import {
-  Archive,
-  Asset,
-  isList,
-  isMap,
-  Secret,
-  Unknown,
-  type Value,
-  type Values,
-} from "./value.ts";
+import { Asset, isList, isMap, Secret, Unknown, type Value, type Values } from "./value.ts";
 
 /** The options that every argument has. */
 interface Common {
@@ -17,13 +8,11 @@ interface Common {
   readonly required?: boolean;
   /** A change of it replaces the resource. */
   readonly replaces?: boolean;
-  /** The state never shows it. */
-  readonly writeOnly?: boolean;
 }
 
 type Shape =
-  | { readonly kind: "text" | "number" | "flag" | "asset" | "archive" | "anything" }
-  | { readonly kind: "list"; readonly item: AnyField; readonly unordered: boolean }
+  | { readonly kind: "text" | "number" | "flag" | "asset" | "anything" }
+  | { readonly kind: "list"; readonly item: AnyField }
   | { readonly kind: "map"; readonly item: AnyField }
   | { readonly kind: "object"; readonly fields: Fields };
 
@@ -77,32 +66,17 @@ export function asset<const R extends boolean = false>(options?: Options<R>): Fi
   return field({ kind: "asset" }, options);
 }
 
-/** An asset or an archive. */
-export function archive<const R extends boolean = false>(
-  options?: Options<R>,
-): Field<Asset | Archive, R> {
-  return field({ kind: "archive" }, options);
-}
-
 /** Any value at all. */
 export function anything<const R extends boolean = false>(options?: Options<R>): Field<Value, R> {
   return field({ kind: "anything" }, options);
 }
 
-/** A list in which order matters. */
+/** A list. */
 export function list<T, const R extends boolean = false>(
   item: Field<T>,
   options?: Options<R>,
 ): Field<readonly T[], R> {
-  return field({ kind: "list", item, unordered: false }, options);
-}
-
-/** A list in which order does not matter: another order is no change. */
-export function set<T, const R extends boolean = false>(
-  item: Field<T>,
-  options?: Options<R>,
-): Field<readonly T[], R> {
-  return field({ kind: "list", item, unordered: true }, options);
+  return field({ kind: "list", item }, options);
 }
 
 /** A map with free keys. */
@@ -128,7 +102,7 @@ export interface Problem {
   readonly reason: string;
 }
 
-/** The arguments in their own types (a bridge to Terraform also takes "80" for 80), and everything that is wrong with them. */
+/** The arguments in their own types ("80" is taken for 80), and everything that is wrong with them. */
 export interface Checked {
   readonly values: Record<string, Value>;
   readonly problems: readonly Problem[];
@@ -213,10 +187,7 @@ function checkValue(known: AnyField, value: Value, path: string, report: Report)
   return value;
 }
 
-function convert(
-  kind: "text" | "number" | "flag" | "asset" | "archive",
-  value: Value,
-): Value | undefined {
+function convert(kind: "text" | "number" | "flag" | "asset", value: Value): Value | undefined {
   switch (kind) {
     case "text":
       return typeof value === "number" || typeof value === "boolean"
@@ -232,8 +203,6 @@ function convert(
         : whenever(typeof value === "boolean", value);
     case "asset":
       return whenever(value instanceof Asset, value);
-    case "archive":
-      return whenever(value instanceof Asset || value instanceof Archive, value);
   }
 }
 

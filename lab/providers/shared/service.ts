@@ -5,11 +5,10 @@ import type { sendUnaryData, ServerUnaryCall, UntypedServiceImplementation } fro
 import { changedArguments, compare, type Change } from "./diff.ts";
 import type { EngineLog } from "./engineLog.ts";
 import { toStatus, UserError } from "./errors.ts";
-import * as lifecycle from "./lifecycle.ts";
 import { empty, pluginInfo, provider } from "./proto.ts";
-import type { AnyResource, Context, ProviderDefinition } from "./resource.ts";
+import type { Context, DiffOutcome, Provider, Stored, Wanted } from "./provider.ts";
 import { check, type Problem } from "./schema.ts";
-import { hasUnknown, revealAll, type Value, type Values } from "./value.ts";
+import { revealAll, type Value, type Values } from "./value.ts";
 import { fromWire, toWire } from "./wire.ts";
 
 type Message<K extends keyof typeof provider> = (typeof provider)[K] extends new () => infer M
@@ -17,14 +16,13 @@ type Message<K extends keyof typeof provider> = (typeof provider)[K] extends new
   : never;
 
 /** Answers Pulumi's calls for one provider. */
-export class ProviderService<E> {
-  private readonly definition: ProviderDefinition<E>;
+export class ProviderService {
+  private readonly provider: Provider;
   private readonly engine: EngineLog;
   private readonly cancelled = new AbortController();
-  private configuration: { readonly environment: E } | undefined;
 
-  constructor(definition: ProviderDefinition<E>, engine: EngineLog) {
-    this.definition = definition;
+  constructor(served: Provider, engine: EngineLog) {
+    this.provider = served;
     this.engine = engine;
   }
 
@@ -54,7 +52,7 @@ export class ProviderService<E> {
 
   private pluginInfo() {
     const info = new pluginInfo.PluginInfo();
-    info.setVersion(this.definition.version);
+    info.setVersion(this.provider.version);
     return info;
   }
 
@@ -71,7 +69,7 @@ export class ProviderService<E> {
 
   private diffConfig(request: Message<"DiffRequest">): Message<"DiffResponse"> {
     const olds = fromWire(request.hasOldInputs() ? request.getOldInputs() : request.getOlds());
-    const changes = compare(this.definition.config, olds, fromWire(request.getNews()));
+    const changes = compare(this.provider.config, olds, fromWire(request.getNews()));
     return diffResponse({
       changes,
       changed: changes.length > 0,
@@ -80,13 +78,15 @@ export class ProviderService<E> {
     });
   }
 
-  private configure(request: Message<"ConfigureRequest">): Message<"ConfigureResponse"> {
+  private async configure(
+    request: Message<"ConfigureRequest">,
+  ): Promise<Message<"ConfigureResponse">> {
     const { values, problems } = this.parseConfig(fromWire(request.getArgs()));
     const [first] = problems;
     if (first !== undefined) {
       throw new UserError(first.reason);
     }
-    this.configuration = { environment: this.definition.configure(revealAll(values)) };
+    await this.provider.configure(revealAll(values));
     return new provider.ConfigureResponse().setAcceptsecrets(true).setSupportspreview(true);
   }
 
@@ -95,7 +95,7 @@ export class ProviderService<E> {
     const parsed = Object.entries(values)
       .filter(([key]) => !["version", "pluginDownloadURL", "__internal"].includes(key))
       .map(([key, value]) => {
-        const kind = this.definition.config[key]?.kind;
+        const kind = this.provider.config[key]?.kind;
         const structured = kind === "list" || kind === "map" || kind === "object";
         return [
           key,
@@ -103,17 +103,15 @@ export class ProviderService<E> {
         ] as const;
       });
     return check(
-      `provider ${this.definition.name}`,
-      this.definition.config,
+      `provider ${this.provider.name}`,
+      this.provider.config,
       Object.fromEntries(parsed),
     );
   }
 
-  private check(request: Message<"CheckRequest">): Message<"CheckResponse"> {
-    const resource = this.resourceOf(request.getUrn());
-    const { inputs, problems } = lifecycle.checkResource(
-      resource,
-      nameOf(request.getUrn()),
+  private async check(request: Message<"CheckRequest">): Promise<Message<"CheckResponse">> {
+    const { inputs, problems } = await this.provider.check(
+      this.context(request.getUrn()),
       fromWire(request.getOlds()),
       fromWire(request.getNews()),
       request.getRandomseed_asU8(),
@@ -121,121 +119,69 @@ export class ProviderService<E> {
     return checkResponse(inputs, problems);
   }
 
-  private diff(request: Message<"DiffRequest">): Message<"DiffResponse"> {
-    const state = fromWire(request.getOlds());
-    const outcome = lifecycle.diffResource(
-      this.resourceOf(request.getUrn()),
-      request.hasOldInputs() ? fromWire(request.getOldInputs()) : state,
-      state,
-      fromWire(request.getNews()),
-      request.getIgnorechangesList(),
-      this.configured(),
-    );
-    return diffResponse(outcome);
+  private async diff(request: Message<"DiffRequest">): Promise<Message<"DiffResponse">> {
+    const context = this.context(request.getUrn());
+    return diffResponse(await this.provider.diff(context, storedOf(request), wantedOf(request)));
   }
 
   private async create(request: Message<"CreateRequest">): Promise<Message<"CreateResponse">> {
-    const resource = this.resourceOf(request.getUrn());
-    const inputs = fromWire(request.getProperties());
-    const context = this.context(request.getUrn(), request.getTimeout());
-    const response = new provider.CreateResponse();
-    if (request.getPreview()) {
-      const outputs = lifecycle.foreseeCreate(resource, inputs, context.environment);
-      return response.setProperties(toWire(outputs));
-    }
-    refuseUnknown(resource.type, inputs);
-    const { id, outputs } = await lifecycle.createResource(resource, inputs, context);
-    return response.setId(id).setProperties(toWire(outputs));
+    const { id, outputs } = await this.provider.create(
+      this.context(request.getUrn(), request.getTimeout()),
+      fromWire(request.getProperties()),
+      request.getPreview(),
+    );
+    return new provider.CreateResponse().setId(id).setProperties(toWire(outputs));
   }
 
   private async read(request: Message<"ReadRequest">): Promise<Message<"ReadResponse">> {
-    const found = await lifecycle.readResource(
-      this.resourceOf(request.getUrn()),
-      request.getId(),
-      fromWire(request.getProperties()),
-      fromWire(request.getInputs()),
-      this.context(request.getUrn(), 0),
-    );
+    const found = await this.provider.read(this.context(request.getUrn()), {
+      id: request.getId(),
+      inputs: fromWire(request.getInputs()),
+      outputs: fromWire(request.getProperties()),
+    });
     const response = new provider.ReadResponse();
     // An empty answer tells Pulumi that the resource is gone.
     return found === undefined
       ? response
       : response
-          .setId(request.getId())
+          .setId(found.id)
           .setInputs(toWire(found.inputs))
           .setProperties(toWire(found.outputs));
   }
 
   private async update(request: Message<"UpdateRequest">): Promise<Message<"UpdateResponse">> {
-    const resource = this.resourceOf(request.getUrn());
-    const context = this.context(request.getUrn(), request.getTimeout());
-    const state = fromWire(request.getOlds());
-    const olds = request.hasOldInputs() ? fromWire(request.getOldInputs()) : state;
-    const news = fromWire(request.getNews());
-    const response = new provider.UpdateResponse();
-    if (request.getPreview()) {
-      const foreseen = lifecycle.foreseeUpdate(resource, olds, state, news, context.environment);
-      return response.setProperties(toWire(foreseen));
-    }
-    refuseUnknown(resource.type, news);
-    const outputs = await lifecycle.updateResource(
-      resource,
-      request.getId(),
-      olds,
-      state,
-      news,
-      context,
+    const outputs = await this.provider.update(
+      this.context(request.getUrn(), request.getTimeout()),
+      storedOf(request),
+      wantedOf(request),
+      request.getPreview(),
     );
-    return response.setProperties(toWire(outputs));
+    return new provider.UpdateResponse().setProperties(toWire(outputs));
   }
 
   private async delete(request: Message<"DeleteRequest">) {
-    const resource = this.resourceOf(request.getUrn());
-    const state = revealAll(fromWire(request.getProperties()));
-    const context = this.context(request.getUrn(), request.getTimeout());
-    await resource.delete(request.getId(), state, context);
+    await this.provider.delete(this.context(request.getUrn(), request.getTimeout()), {
+      id: request.getId(),
+      inputs: fromWire(request.getOldInputs()),
+      outputs: fromWire(request.getProperties()),
+    });
     return new empty.Empty();
   }
 
   private async invoke(request: Message<"InvokeRequest">): Promise<Message<"InvokeResponse">> {
-    const token = request.getTok();
-    const invoke = this.definition.invokes.find((candidate) => candidate.token === token);
-    if (invoke === undefined) {
-      throw new UserError(`function ${token} is not known to the lab`);
-    }
-    const { values, problems } = check(token, invoke.fields, fromWire(request.getArgs()));
-    const response = new provider.InvokeResponse();
-    if (problems.length > 0) {
-      return response.setFailuresList(problems.map(failure));
-    }
-    const result = await invoke.call(revealAll(values), this.configured());
-    return response.setReturn(toWire(result));
+    const result = await this.provider.invoke(request.getTok(), fromWire(request.getArgs()));
+    return new provider.InvokeResponse().setReturn(toWire(result));
   }
 
-  private resourceOf(urn: string): AnyResource<E> {
-    const type = typeOf(urn);
-    const resource = this.definition.resources.find((candidate) => candidate.type === type);
-    if (resource === undefined) {
-      throw new UserError(
-        `resource type ${type} (${nameOf(urn)}) is not known to the lab's provider ${this.definition.name}`,
-      );
+  private context(urn: string, timeoutSeconds = 0): Context {
+    if (timeoutSeconds > 0) {
+      const ignored = "the lab's providers ignore customTimeouts, and wait as long as by default";
+      this.engine.write("warning", ignored, urn, false);
     }
-    return resource;
-  }
-
-  private configured(): E {
-    if (this.configuration === undefined) {
-      throw new Error(`provider ${this.definition.name} is not configured`);
-    }
-    return this.configuration.environment;
-  }
-
-  private context(urn: string, timeoutSeconds: number): Context<E> {
     return {
-      environment: this.configured(),
       urn,
+      type: typeOf(urn),
       name: nameOf(urn),
-      timeoutSeconds,
       signal: this.cancelled.signal,
       log: (severity, message) => {
         this.engine.write(severity, message, urn, false);
@@ -280,11 +226,13 @@ function parseJson(key: string, value: string): Value {
   }
 }
 
-function refuseUnknown(type: string, inputs: Values): void {
-  const found = Object.entries(inputs).find(([, value]) => hasUnknown(value));
-  if (found !== undefined) {
-    throw new Error(`${type}: argument ${found[0]} is still unknown`);
-  }
+function storedOf(request: Message<"DiffRequest"> | Message<"UpdateRequest">): Stored {
+  const [inputs, outputs] = [fromWire(request.getOldInputs()), fromWire(request.getOlds())];
+  return { id: request.getId(), inputs, outputs };
+}
+
+function wantedOf(request: Message<"DiffRequest"> | Message<"UpdateRequest">): Wanted {
+  return { inputs: fromWire(request.getNews()), ignored: request.getIgnorechangesList() };
 }
 
 function failure({ path, reason }: Problem): Message<"CheckFailure"> {
@@ -297,7 +245,7 @@ function checkResponse(inputs: Values, problems: readonly Problem[]): Message<"C
     .setFailuresList(problems.map(failure));
 }
 
-function diffResponse(outcome: lifecycle.DiffOutcome): Message<"DiffResponse"> {
+function diffResponse(outcome: DiffOutcome): Message<"DiffResponse"> {
   const { DIFF_SOME, DIFF_NONE } = provider.DiffResponse.DiffChanges;
   const response = new provider.DiffResponse()
     .setChanges(outcome.changed ? DIFF_SOME : DIFF_NONE)
@@ -306,7 +254,7 @@ function diffResponse(outcome: lifecycle.DiffOutcome): Message<"DiffResponse"> {
     .setDeletebeforereplace(outcome.deleteBeforeReplace)
     .setHasdetaileddiff(outcome.changes.length > 0);
   for (const change of outcome.changes) {
-    const detail = new provider.PropertyDiff().setKind(kindOf(change)).setInputdiff(true);
+    const detail = new provider.PropertyDiff().setKind(kindOf(change));
     response.getDetaileddiffMap().set(change.path, detail);
   }
   return response;

@@ -89,34 +89,28 @@ export function revealAll(values: Values): Values {
   return Object.fromEntries(Object.entries(values).map(([key, value]) => [key, reveal(value)]));
 }
 
-/** Whether any part of the value is unknown. */
-export function hasUnknown(value: Value): boolean {
-  if (value instanceof Secret) {
-    return hasUnknown(value.value);
-  }
-  if (isList(value)) {
-    return value.some(hasUnknown);
-  }
-  return value instanceof Unknown || (isMap(value) && Object.values(value).some(hasUnknown));
-}
-
 /**
  * Marks outputs secret where the input of the same name is secret, as Pulumi itself does for providers that do not understand
  * secrets. Where an output has the same shape as its input only the secret parts are marked.
  */
-export function markSecrets(outputs: Value, inputs: Value | undefined): Value {
+function markSecrets(outputs: Value, inputs: Value | undefined): Value {
   if (inputs instanceof Secret) {
     return outputs instanceof Secret ? outputs : new Secret(outputs);
   }
   if (isMap(outputs) && isMap(inputs)) {
-    return Object.fromEntries(
-      Object.entries(outputs).map(([key, value]) => [key, markSecrets(value, inputs[key])]),
-    );
+    return markAllSecrets(outputs, inputs);
   }
   if (isList(outputs) && isList(inputs)) {
     return outputs.map((value, index) => markSecrets(value, inputs[index]));
   }
   return outputs;
+}
+
+/** The same for a property map. */
+export function markAllSecrets(outputs: Values, inputs: Values): Values {
+  return Object.fromEntries(
+    Object.entries(outputs).map(([key, value]) => [key, markSecrets(value, inputs[key])]),
+  );
 }
 
 /** Structural equality of revealed values. Unknown equals nothing, because it may become anything. Assets are equal by content. */

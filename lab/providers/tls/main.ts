@@ -1,5 +1,6 @@
-/** The executable that Pulumi starts as its plugin `tls`. */
+/** The executable that Pulumi starts as its plugin `tls`. Its first argument is the Terraform provider's installation. */
 import { main } from "../shared/main.ts";
-import { tls } from "./provider.ts";
+import { bridge } from "../terraform/bridge.ts";
+import { tls } from "./definition.ts";
 
-await main(tls);
+await main(bridge(tls, process.argv[2] ?? ""));

@@ -9,8 +9,11 @@ import {
   providerGrpc,
   status,
 } from "../../../lab/providers/shared/proto.ts";
-import type { ProviderDefinition } from "../../../lab/providers/shared/resource.ts";
+import type { Provider } from "../../../lab/providers/shared/provider.ts";
 import type { Value, Values } from "../../../lab/providers/shared/value.ts";
+import { bridge } from "../../../lab/providers/terraform/bridge.ts";
+import type { Definition } from "../../../lab/providers/terraform/definition.ts";
+import { ensureTerraformProvider } from "../../../lab/providers/terraform/install.ts";
 import { fromWire, toWire } from "../../../lab/providers/shared/wire.ts";
 
 /** A created or updated resource, as Pulumi would keep it. */
@@ -51,12 +54,16 @@ export class ProviderClient {
   }
 
   /** Serves and configures a provider. */
-  static async start<E>(
-    definition: ProviderDefinition<E>,
+  static async start(
+    definition: Provider | Definition,
     config: Values = {},
     engineAddress?: string,
   ): Promise<ProviderClient> {
-    const { port, stop } = await serve(definition, engineAddress);
+    const provider =
+      "conda" in definition
+        ? bridge(definition, await ensureTerraformProvider(definition, () => undefined))
+        : definition;
+    const { port, stop } = await serve(provider, engineAddress);
     const client = new ProviderClient(port, stop);
     const request = new proto.ConfigureRequest().setArgs(toWire(config));
     try {
@@ -179,6 +186,7 @@ export class ProviderClient {
     const request = new proto.DeleteRequest()
       .setUrn(urn(type, "it"))
       .setId(kept.id)
+      .setOldInputs(toWire(kept.inputs))
       .setProperties(toWire(kept.state));
     await promise((callback) => this.grpc.delete(request, callback));
   }
@@ -188,10 +196,6 @@ export class ProviderClient {
     const response = await promise<InstanceType<typeof proto.InvokeResponse>>((callback) =>
       this.grpc.invoke(request, callback),
     );
-    const failures = response.getFailuresList();
-    if (failures.length > 0) {
-      throw new Error(failures.map((failure) => failure.getReason()).join("\n"));
-    }
     return fromWire(response.getReturn());
   }
 }

@@ -6,10 +6,8 @@ import { join } from "node:path";
 
 import { execa } from "execa";
 
-import { aws } from "../../../lab/providers/aws/provider.ts";
-import { command } from "../../../lab/providers/command/provider.ts";
-import { tls } from "../../../lab/providers/tls/provider.ts";
-import { ensureEngine, repository } from "../../../lab/toolchain/engine.ts";
+import { providerArguments } from "../../../lab/providers/launch.ts";
+import { ensureEngine, providerVersions, repository } from "../../../lab/toolchain/engine.ts";
 import { region } from "./frontSupport.ts";
 
 /** The real engine with the lab's three providers as its plugins, and an empty backend of its own. */
@@ -26,7 +24,7 @@ export class RealEngine {
   static async create(endpoint: string): Promise<RealEngine> {
     const engine = await ensureEngine(() => undefined);
     const folder = mkdtempSync(join(tmpdir(), "etcd-cluster-engine-"));
-    installPlugins(join(folder, "home", "plugins"));
+    await installPlugins(join(folder, "home", "plugins"));
     mkdirSync(join(folder, "state"));
     return new RealEngine(folder, {
       PATH: `${engine}:${process.env["PATH"] ?? ""}`,
@@ -59,17 +57,14 @@ export class RealEngine {
   }
 }
 
-function installPlugins(plugins: string): void {
+async function installPlugins(plugins: string): Promise<void> {
   const node = join(repository, "node_modules", ".bin", "node");
-  for (const { name, version } of [aws, command, tls]) {
+  for (const [name, version] of Object.entries(providerVersions())) {
     const plugin = join(plugins, `resource-${name}-v${version}`);
     mkdirSync(plugin, { recursive: true });
     const file = join(plugin, `pulumi-resource-${name}`);
-    const main = join(repository, "lab", "providers", name, "main.ts");
-    writeFileSync(
-      file,
-      `#!/bin/sh\nexec '${node}' --disable-warning=ExperimentalWarning '${main}' "$@"\n`,
-    );
+    const words = [node, ...(await providerArguments(name, () => undefined))];
+    writeFileSync(file, `#!/bin/sh\nexec '${words.join("' '")}' "$@"\n`);
     chmodSync(file, 0o755);
   }
 }

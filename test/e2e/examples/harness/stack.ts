@@ -29,9 +29,9 @@ export class ExampleStack {
     return this.pulumi(["up", ...quiet], timeoutSeconds);
   }
 
-  /** `pulumi up` that must find nothing to do. */
+  /** `pulumi up` that must find nothing to do, even after a refresh. */
   async upWithoutChange(): Promise<void> {
-    await this.pulumi(["up", ...quiet, "--expect-no-changes"], 300);
+    await this.pulumi(["up", ...quiet, "--refresh", "--expect-no-changes"], 300);
   }
 
   /** The output of a `pulumi preview` that must be refused. */

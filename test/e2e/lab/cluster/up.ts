@@ -146,7 +146,10 @@ export function upTests(): void {
       assert.equal(done.code, 0, done.stdout);
     }
     assert.deepEqual(await look(), was);
-    await must("pulumi", ["preview", "--expect-no-changes"], { env: environment });
+    await must("pulumi", ["preview", "--refresh", "--expect-no-changes"], {
+      env: environment,
+      timeoutSeconds: 300,
+    });
   });
 
   test("the working tree is unchanged", async () => {

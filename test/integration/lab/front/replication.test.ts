@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 
 import { PaperReality } from "../../../../lab/daemon/reality.ts";
-import { aws } from "../../../../lab/providers/aws/provider.ts";
+import { aws } from "../../../../lab/providers/aws/definition.ts";
 import type { Values } from "../../../../lab/providers/shared/value.ts";
 import { bundled } from "../../../support/agent/agentLibrary.ts";
 import {
@@ -138,22 +138,36 @@ void describe("replication", { timeout: 120_000 }, () => {
     const placed = await provider.create(type.bucket, args);
     assert.equal((await provider.diff(type.bucket, placed, args)).changed, false);
     assert.deepEqual((await provider.read(type.bucket, placed))?.inputs, placed.inputs);
-    const moved = await provider.diff(type.bucket, placed, { bucket: "etcd-placed" });
+    const moved = await provider.diff(type.bucket, placed, { ...args, region });
     assert.deepEqual(moved.replaces, ["region"]);
   });
 
   void test("both buckets must keep versions, and all that is named must exist", async () => {
     const refused = (args: Values, reason: RegExp) =>
       assert.rejects(provider.create(type.replication, { ...wanted, ...args }), reason);
-    await refused({}, /Versioning must be 'Enabled' on the bucket/);
+    // The provider would repeat these two for minutes.
+    const Rules = [
+      {
+        ID: "all",
+        Status: "Enabled" as const,
+        Priority: 0,
+        Filter: { Prefix: "" },
+        DeleteMarkerReplication: { Status: "Disabled" as const },
+        Destination: { Bucket: `arn:aws:s3:::${to}` },
+      },
+    ];
+    const ReplicationConfiguration = { Role: wanted["role"] as string, Rules };
+    const direct = () =>
+      original().putBucketReplication({ Bucket: from, ReplicationConfiguration });
+    await assert.rejects(direct(), /Versioning must be 'Enabled' on the bucket/);
     await versioned(from, {});
-    await refused({}, /Destination bucket must have versioning enabled/);
+    await assert.rejects(direct(), /Destination bucket must have versioning enabled/);
     await versioned(to, { region: secondRegion });
     await refused({ role: "arn:aws:iam::123456789012:role/other" }, /no role other/);
     const [rule] = wanted["rules"] as Values[];
     const elsewhere = { ...rule, destination: { bucket: "arn:aws:s3:::etcd-nowhere" } };
     await refused({ rules: [elsewhere] }, /ReplicaKmsKeyID must be specified/);
-    const plain = { ...elsewhere, sourceSelectionCriteria: {} };
+    const plain = { ...elsewhere, sourceSelectionCriteria: null };
     await refused({ rules: [plain] }, /Destination bucket must exist/);
     await put("backups/before", "1");
     replication = await provider.create(type.replication, wanted);

@@ -127,7 +127,9 @@ function plugins(): number {
     try {
       const environment = readFileSync(join("/proc", pid, "environ"), "utf8");
       const program = readFileSync(join("/proc", pid, "cmdline"), "utf8");
-      return environment.includes(join(engine.folder, "home")) && program.includes("lab/providers");
+      const isTerraform = environment.includes(`HTTP_PROXY=${lab.lab.endpoint}\0`);
+      const isBridge = environment.includes(engine.folder) && program.includes("lab/providers");
+      return isTerraform || isBridge;
     } catch {
       return false;
     }
@@ -167,15 +169,18 @@ void describe("the providers under the real engine", () => {
     assert.equal((await succeed(place, ["stack", "export"])).includes("vpc-"), false);
   });
 
-  void test("an unknown argument fails the preview and is named", async () => {
+  void test("a wrong argument fails the preview and is named", async () => {
     const place = project(
       "unknown",
-      `new (require("@pulumi/aws").ec2.Vpc)("net", { cidrBlock: "10.0.0.0/16", ipv6CidrBlock: "x" });`,
+      `new (require("@pulumi/aws").ec2.Vpc)("net", { cidrBlock: "10.0.0.0/16", instanceTenancy: "shared" });`,
     );
     await succeed(place, ["stack", "init", "test"]);
     const { failed, said } = await pulumi(place, ["preview"]);
     assert.ok(failed);
-    assert.match(said, /aws:ec2\/vpc:Vpc: argument ipv6CidrBlock is not known to the lab/);
+    assert.match(
+      said,
+      /aws:ec2\/vpc:Vpc: instance_tenancy: expected instance_tenancy to be one of/,
+    );
   });
 
   void test("members after one that refuses stay unchanged, also with --continue-on-error", async () => {

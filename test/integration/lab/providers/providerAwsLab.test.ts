@@ -1,4 +1,4 @@
-/** Tests that the lab's aws provider creates, reads, updates, imports and deletes each resource type. */
+/** Tests that terraform-provider-aws creates, reads, retags and deletes each resource type in the lab. */
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -9,15 +9,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 
-import { aws } from "../../../../lab/providers/aws/provider.ts";
+import { aws } from "../../../../lab/providers/aws/definition.ts";
 import { Asset, Secret, type Value, type Values } from "../../../../lab/providers/shared/value.ts";
-import {
-  clientsOf,
-  region,
-  startTestLab,
-  type TestLab,
-} from "../../../support/lab/frontSupport.ts";
-import { halfMade, ProviderClient, type Kept } from "../../../support/lab/providerClient.ts";
+import { deletedOnce } from "../../../../scripts/cli/stateRepair/remove.ts";
+import { region, startTestLab, type TestLab } from "../../../support/lab/frontSupport.ts";
+import { ProviderClient, type Kept } from "../../../support/lab/providerClient.ts";
 
 let lab: TestLab;
 let provider: ProviderClient;
@@ -78,14 +74,14 @@ const type = {
 class Made {
   private readonly all: { type: string; kept: Kept }[] = [];
 
-  /** Creates, and insists that another look finds nothing changed, nor one after other tags were set. */
+  /** Creates, and insists that a refresh finds no change. The first resource of each type also gets other tags. */
   async make(token: string, args: Values): Promise<Kept> {
     const kept = await provider.create(token, args);
     this.all.push({ type: token, kept });
     const read = await provider.read(token, kept);
     assert.deepEqual(read?.inputs, kept.inputs, `${token}: read back`);
-    assert.equal((await provider.diff(token, kept, args)).changed, false, `${token}: diff`);
-    if (takesTags(token)) await retag(token, kept, args);
+    assert.deepEqual((await provider.diff(token, read, args)).details, {}, `${token}: diff`);
+    if ("tagsAll" in kept.state && !retagged.has(token)) await retag(token, kept, args);
     return kept;
   }
 
@@ -94,19 +90,16 @@ class Made {
     for (const { type: token, kept } of this.all.toReversed()) {
       await provider.delete(token, kept);
       assert.equal(await provider.read(token, kept), undefined, `${token}: gone`);
-      await provider.delete(token, kept);
+      if (!deletedOnce.has(token)) await provider.delete(token, kept);
     }
   }
 }
 
-function takesTags(token: string): boolean {
-  return aws.resources.some(
-    ({ type: one, fields }) => one === token && fields["tags"]?.kind === "map",
-  );
-}
+const retagged = new Set<string>();
 
 /** Other tags, and then the first ones again: each time nothing is left to change. */
 async function retag(token: string, kept: Kept, args: Values): Promise<void> {
+  retagged.add(token);
   let now = kept;
   for (const wanted of [{ ...args, tags: { retagged: "yes" } }, args]) {
     now = await provider.update(token, now, wanted);
@@ -128,9 +121,6 @@ void describe("aws: a network", () => {
     const vpc = await made.make(type.vpc, vpcArgs);
     assert.match(text(vpc, "arn"), /^arn:aws:ec2:eu-central-1:123456789012:vpc\/vpc-/);
     text(vpc, "mainRouteTableId");
-    const imported = await provider.read(type.vpc, { id: vpc.id });
-    assert.equal(imported?.inputs["cidrBlock"], "10.42.0.0/16");
-    assert.deepEqual(imported.inputs["tags"], { Name: "net" });
 
     const vpcId = vpc.id;
     const gateway = await made.make(type.gateway, { vpcId });
@@ -172,59 +162,6 @@ void describe("aws: a network", () => {
     const deletion = provider.delete(type.subnet, subnet);
     await provider.delete(type.eni, eni);
     await deletion;
-    await made.unmake();
-  });
-});
-
-void describe("aws: refresh", () => {
-  void test("changes and deletions outside Pulumi are found, and undone by the next update", async () => {
-    const made = new Made();
-    const vpcArgs = { cidrBlock: "10.44.0.0/16", enableDnsHostnames: true };
-    const vpc = await made.make(type.vpc, vpcArgs);
-    const args = { vpcId: vpc.id };
-    const gateway = await made.make(type.gateway, args);
-    const { ec2 } = clientsOf(lab.lab.endpoint);
-    const detach = { InternetGatewayId: gateway.id, VpcId: vpc.id };
-    await ec2.detachInternetGateway(detach);
-    const found = await provider.read(type.gateway, gateway);
-    assert.ok(found !== undefined && !("vpcId" in found.inputs));
-    const diff = await provider.diff(type.gateway, found, args);
-    assert.deepEqual(diff.details, { vpcId: "ADD" });
-    const repaired = await provider.update(type.gateway, found, args);
-    assert.equal(repaired.state["vpcId"], vpc.id);
-    await made.unmake();
-  });
-
-  void test("a resource that was created but not completed is kept, with the reason", async () => {
-    const args = { vpcId: "vpc-0123456789abcdef0" };
-    const error: unknown = await provider.create(type.gateway, args).then(
-      () => undefined,
-      (reason: unknown) => reason,
-    );
-    const half = halfMade(error);
-    assert.match(half?.id ?? "", /^igw-/);
-    assert.match(half?.reasons.join() ?? "", /InvalidVpcID\.NotFound/);
-    assert.equal(half?.state["vpcId"], args.vpcId);
-    await provider.delete(type.gateway, { id: half.id, inputs: {}, state: {} });
-  });
-
-  void test("an orphan is adopted by its id and the arguments it was made with", async () => {
-    const made = new Made();
-    const args = { cidrBlock: "10.45.0.0/16", enableDnsHostnames: true, tags: { Name: "a" } };
-    const vpc = await made.make(type.vpc, args);
-    const adopted = await provider.read(type.vpc, { id: vpc.id, inputs: vpc.inputs });
-    assert.deepEqual(adopted, vpc);
-    // Created, and killed before its host names were switched on.
-    const half = await provider.create(type.vpc, { cidrBlock: "10.46.0.0/16" });
-    const wanted = await provider.check(type.vpc, {
-      cidrBlock: "10.46.0.0/16",
-      enableDnsHostnames: true,
-    });
-    const found = await provider.read(type.vpc, { id: half.id, inputs: wanted });
-    assert.ok(found !== undefined);
-    const diff = await provider.diff(type.vpc, found, wanted);
-    assert.deepEqual(diff.details, { enableDnsHostnames: "UPDATE" });
-    await provider.delete(type.vpc, half);
     await made.unmake();
   });
 });
@@ -324,7 +261,6 @@ void test("aws: a volume in a machine, which is stopped before the volume leaves
   const attachment = await made.make(type.attachment, {
     ...{ deviceName, instanceId, volumeId, stopInstanceBeforeDetaching },
   });
-  assert.equal(attachment.id, `${volumeId}:${instanceId}`);
   await assert.rejects(
     provider.create(type.attachment, { deviceName: "/dev/sdg", instanceId, volumeId }),
     /VolumeInUse|already attached/,
@@ -497,19 +433,6 @@ void test("aws: a group waits for its new instance profile; an interface in use 
   assert.ok(performance.now() - began < 5000, "it was tried again");
   await provider.delete(type.profile, kept);
   await made.unmake();
-});
-
-void test("aws: in us-east-1 creating one's own bucket again succeeds, so two stacks own it", async () => {
-  const east = await ProviderClient.start(aws, { region: "us-east-1" });
-  try {
-    const args = { bucket: "etcd-test-east" };
-    const first = await east.create(type.bucket, args);
-    const second = await east.create(type.bucket, args);
-    assert.equal(second.id, first.id);
-    await east.delete(type.bucket, first);
-  } finally {
-    east.stop();
-  }
 });
 
 void test("aws: objects are listed and read as by the real provider", async () => {

@@ -11,7 +11,7 @@ import { after, before, describe, test } from "node:test";
 import ssh2 from "ssh2";
 
 import { command } from "../../../../lab/providers/command/provider.ts";
-import { publicBlob } from "../../../../lab/providers/shared/openssh.ts";
+import { publicBlob } from "../../../../lab/providers/command/openssh.ts";
 import { messageOf } from "../../../../lab/providers/shared/errors.ts";
 import { Secret, unknown, Unknown, type Values } from "../../../../lab/providers/shared/value.ts";
 import { ProviderClient } from "../../../support/lab/providerClient.ts";

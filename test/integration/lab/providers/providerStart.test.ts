@@ -13,7 +13,7 @@ import { eventually } from "../../../support/lab/frontSupport.ts";
 
 test("a provider keeps what Node compiled for it before Pulumi kills it", async () => {
   const folder = mkdtempSync(join(tmpdir(), "etcd-cluster-compiled-"));
-  const main = join(repository, "lab", "providers", "tls", "main.ts");
+  const main = join(repository, "lab", "providers", "command", "main.ts");
   const provider = spawn(process.execPath, ["--disable-warning=ExperimentalWarning", main], {
     env: { ...process.env, NODE_COMPILE_CACHE: folder },
     stdio: ["ignore", "pipe", "inherit"],

@@ -1,4 +1,4 @@
-/** Tests the lab's tls provider. */
+/** Tests terraform-provider-tls behind the bridge. */
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -15,7 +15,7 @@ import {
   type Value,
   type Values,
 } from "../../../../lab/providers/shared/value.ts";
-import { tls } from "../../../../lab/providers/tls/provider.ts";
+import { tls } from "../../../../lab/providers/tls/definition.ts";
 import { ProviderClient, type Kept } from "../../../support/lab/providerClient.ts";
 
 const types = {
@@ -240,14 +240,14 @@ void describe("certificates", () => {
     const shown = openssl(plain(certificate.state["certPem"]), "x509", "-noout", "-text");
     assert.match(shown, /Basic Constraints: critical\s+CA:TRUE/);
     assert.match(shown, /Subject Key Identifier/);
-    await assert.rejects(provider.create(types.selfSigned, { ...args, subject: {} }), /subject/);
+    await assert.rejects(provider.create(types.selfSigned, { ...args, subject: {} }), /Subject/);
   });
 
   void test("allowedUses takes snake_case only, and anything else is refused before a resource is created", async () => {
     const { args } = await leaf();
     await assert.rejects(
       provider.check(types.signed, { ...args, allowedUses: ["serverAuth"] }),
-      /Invalid Attribute Value Match\. Attribute allowed_uses\[0\] value must be one of: \["any_extended" "cert_signing" "client_auth"/,
+      /Invalid Attribute Value Match: Attribute allowed_uses\[0\] value must be one of: \["any_extended" "cert_signing" "client_auth"/,
     );
   });
 
@@ -291,7 +291,7 @@ void describe("certificates", () => {
     const again = await provider.diff(types.signed, born.certificate, born.args);
     assert.deepEqual(
       [again.changed, again.replaces, again.details],
-      [true, ["readyForRenewal"], {}],
+      [true, ["readyForRenewal"], { readyForRenewal: "UPDATE_REPLACE" }],
     );
     const early = await leaf();
     assert.equal(early.certificate.state["readyForRenewal"], false);
@@ -313,17 +313,4 @@ void describe("certificates", () => {
     assert.ok(state["certPem"] instanceof Unknown && state["certRequestPem"] instanceof Unknown);
     assert.equal(state["validityPeriodHours"], 24);
   });
-});
-
-void test("unknown types and arguments are errors that name them", async () => {
-  await assert.rejects(
-    provider.check(types.key, { ...p256, passphrase: "x" }),
-    /tls:index\/privateKey:PrivateKey: argument passphrase is not known/,
-  );
-  await assert.rejects(
-    provider.check("tls:index/other:Other", {}),
-    /resource type tls:index\/other:Other \(it\) is not known/,
-  );
-  await assert.rejects(provider.invoke("tls:index/getCertificate:getCertificate", {}), /not known/);
-  await assert.rejects(provider.check(types.key, {}), /argument algorithm is required/);
 });

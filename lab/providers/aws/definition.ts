@@ -1,0 +1,102 @@
+/** Pulumi's provider `aws`, as a wrapper of terraform-provider-aws that reaches only the lab. */
+
+import awsPackage from "@pulumi/aws/package.json" with { type: "json" };
+
+import { adminCredentials, frontEndpoint } from "../../paths.ts";
+import { UserError } from "../shared/errors.ts";
+import { flag, list, map, number, object, text } from "../shared/schema.ts";
+import type { Definition } from "../terraform/definition.ts";
+
+/** Settings that the Terraform provider gets. Any that could lead it elsewhere, such as `endpoints` or `assumeRoles`, is refused. */
+const passedOn = {
+  region: text({ replaces: true }),
+  allowedAccountIds: list(text()),
+  forbiddenAccountIds: list(text()),
+  defaultTags: object({ tags: map(text()) }),
+  ignoreTags: object({ keys: list(text()), keyPrefixes: list(text()) }),
+  maxRetries: number(),
+  retryMode: text(),
+  skipCredentialsValidation: flag(),
+  skipRegionValidation: flag(),
+  skipRequestingAccountId: flag(),
+} as const;
+
+/** Settings for access to a real account. A program may have them, and the lab uses its own. */
+const overridden = {
+  accessKey: text(),
+  secretKey: text(),
+  token: text(),
+  profile: text(),
+  skipMetadataApiCheck: flag(),
+  s3UsePathStyle: flag(),
+} as const;
+
+/** This provider must never reach the real AWS, whatever the shell's environment says. */
+function labEndpoint(): string {
+  const endpoint = process.env["AWS_ENDPOINT_URL"] ?? frontEndpoint;
+  if (!/^(127\.\d+\.\d+\.\d+|localhost|\[::1\])$/.test(new URL(endpoint).hostname)) {
+    throw new UserError(
+      `the lab's aws provider calls a lab on this machine only, but AWS_ENDPOINT_URL is ${endpoint}`,
+    );
+  }
+  return endpoint;
+}
+
+/** The provider `aws`. */
+export const aws: Definition = {
+  name: "aws",
+  version: awsPackage.version,
+  conda: {
+    version: "6.46.0",
+    sha256: "63a69da2df254f8d5c4ce76162ad9b1f56f065877875d35cf95828fa5e6af7a7",
+  },
+  overrides: {
+    "aws:cloudwatch/metricAlarm:MetricAlarm": { renames: { alarm_name: "name" } },
+    "aws:ec2/keyPair:KeyPair": { autoname: { field: "keyName" } },
+    "aws:ec2/routeTableAssociation:RouteTableAssociation": { deleteBeforeReplace: true },
+    "aws:iam/role:Role": { autoname: { maxLength: 64 } },
+    "aws:kms/alias:Alias": { autoname: { prefix: "alias/" } },
+    "aws:lb/loadBalancer:LoadBalancer": { name: "aws_lb", autoname: { maxLength: 32 } },
+    "aws:lb/targetGroup:TargetGroup": { autoname: { maxLength: 32 } },
+    "aws:route53/record:Record": { deleteBeforeReplace: true },
+    "aws:s3/bucket:Bucket": { autoname: { field: "bucket", maxLength: 63, lowerCase: true } },
+    "aws:s3/bucketObjectv2:BucketObjectv2": { name: "aws_s3_object" },
+    "aws:s3/bucketReplicationConfig:BucketReplicationConfig": {
+      name: "aws_s3_bucket_replication_configuration",
+    },
+    "aws:sns/topicSubscription:TopicSubscription": { renames: { topic_arn: "topic" } },
+  },
+  config: { ...passedOn, ...overridden },
+  launch(config) {
+    const { env } = process;
+    const endpoint = labEndpoint();
+    const region = config["region"] ?? env["AWS_REGION"] ?? env["AWS_DEFAULT_REGION"] ?? "";
+    if (region === "") {
+      throw new UserError("no region: set aws:region in the stack's configuration, or AWS_REGION");
+    }
+    return {
+      settings: {
+        // The provider's own 25 attempts would mean an hour of waiting for a lab that has ended.
+        maxRetries: Number(env["AWS_MAX_ATTEMPTS"] ?? (env["WEATHER"] ? 25 : 3)),
+        ...Object.fromEntries(Object.entries(config).filter(([name]) => name in passedOn)),
+        region,
+        skipMetadataApiCheck: true,
+        s3UsePathStyle: true,
+      },
+      environment: {
+        AWS_ACCESS_KEY_ID: env["AWS_ACCESS_KEY_ID"] ?? adminCredentials.accessKeyId,
+        AWS_SECRET_ACCESS_KEY: env["AWS_SECRET_ACCESS_KEY"] ?? adminCredentials.secretAccessKey,
+        AWS_EC2_METADATA_DISABLED: "true",
+        AWS_ENDPOINT_URL: endpoint,
+        // A request for any other host ends at the front too. S3 Control puts the account's number before the endpoint's name.
+        HTTP_PROXY: endpoint,
+        HTTPS_PROXY: endpoint,
+        // The provider's own replayed tests skip the waiters' pauses this way. lab/front/pacing.ts keeps it from polling flat out.
+        VCR_MODE: "REPLAY_ONLY",
+        VCR_PATH: "/nonexistent",
+        TF_LOG_AWS_BASE: "OFF",
+        TF_LOG_PROVIDER_AWS: "OFF",
+      },
+    };
+  },
+};

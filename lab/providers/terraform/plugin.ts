@@ -1,0 +1,185 @@
+/** Starts a Terraform provider, and calls it. */
+
+import { spawn, type ChildProcess } from "node:child_process";
+import { rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { promisify } from "node:util";
+
+import type { Client } from "@grpc/grpc-js";
+import { loadSync, type ServiceDefinition } from "@grpc/proto-loader";
+import { decode, encode, ExtensionCodec } from "@msgpack/msgpack";
+
+import { grpc } from "../shared/proto.ts";
+import { Unknown, unknown } from "../shared/value.ts";
+import type { TfObject } from "./types.ts";
+
+/** A place in a value. Each step has one of the three fields. */
+export interface Path {
+  readonly steps: readonly { attribute?: string; key?: string; index?: number }[];
+}
+
+/** An error (severity 1) or a warning. */
+export interface Diagnostic {
+  readonly severity: number;
+  readonly summary?: string;
+  readonly detail?: string;
+  readonly path?: Path;
+}
+
+/** A block of a provider's schema. An attribute's type is JSON. */
+export interface Block {
+  readonly attributes: readonly ({ name: string; type: Buffer } & Partial<
+    Record<"required" | "optional" | "computed" | "sensitive", boolean>
+  >)[];
+  readonly blocks: readonly { name: string; block: Block; nesting: number }[];
+}
+
+/** A value on the wire. */
+interface Packed {
+  readonly msgpack?: Uint8Array;
+}
+
+/** A resource's state, with data that only the provider reads. */
+export interface Instance {
+  readonly state?: Packed;
+  readonly private?: Buffer;
+}
+
+interface Configuration {
+  readonly type: string;
+  readonly config: Packed;
+}
+
+interface Change extends Configuration {
+  readonly prior: Packed;
+  readonly next: Packed;
+  readonly private?: Buffer | undefined;
+}
+
+type Schemas = Readonly<Record<string, { readonly block: Block }>>;
+
+/** The request and the answer of each method in tfplugin5.proto. */
+interface Methods {
+  GetSchema: [object, { provider: { block: Block }; resources: Schemas; dataSources: Schemas }];
+  Configure: [Configuration, object];
+  ValidateResourceTypeConfig: [Configuration, object];
+  ValidateDataSourceConfig: [Configuration, object];
+  /** `legacy` is set for resources of Terraform's older plugin SDK. */
+  PlanResourceChange: [Change, Instance & { replace: readonly Path[]; legacy?: boolean }];
+  ApplyResourceChange: [Change, Instance];
+  ReadResource: [Instance & { type: string }, Instance];
+  ImportResourceState: [{ type: string; id: string }, { instances: readonly Instance[] }];
+  ReadDataSource: [Configuration, Instance];
+}
+
+/** The answer of a method. */
+export type Answer<M extends keyof Methods> = Methods[M][1] & {
+  readonly diagnostics: readonly Diagnostic[];
+};
+
+/** Extension 0 is an unknown value, and 12 one of which a little is known. */
+const extensionCodec = new ExtensionCodec();
+for (const type of [0, 12]) {
+  extensionCodec.register({
+    type,
+    encode: (value) => (type === 0 && value instanceof Unknown ? new Uint8Array(1) : null),
+    decode: () => unknown,
+  });
+}
+
+/** An object for the wire. */
+export function pack(value: TfObject | null): Packed {
+  return { msgpack: encode(value, { extensionCodec }) };
+}
+
+/** The state in an answer; null if there is no such resource. */
+export function unpack({ state }: Instance): TfObject | null {
+  const bytes = state?.msgpack;
+  return bytes === undefined ? null : (decode(bytes, { extensionCodec }) as TfObject | null);
+}
+
+/** The whole environment of a provider, apart from its own variables: nothing of the shell may lead it to an account or a service. */
+const environment = {
+  HOME: "/nonexistent",
+  PATH: "/usr/bin:/bin",
+  TMPDIR: tmpdir(),
+  // The handshake of every Terraform provider; it is no secret.
+  TF_PLUGIN_MAGIC_COOKIE: "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2",
+  PLUGIN_PROTOCOL_VERSIONS: "5",
+  CHECKPOINT_DISABLE: "1",
+  // Otherwise it formats every request and answer for a log that nobody reads.
+  TF_LOG_SDK: "OFF",
+  TF_LOG_SDK_FRAMEWORK: "OFF",
+  TF_LOG_SDK_HELPER_SCHEMA: "OFF",
+  TF_LOG_SDK_MUX: "OFF",
+  TF_LOG_SDK_PROTO: "OFF",
+};
+
+/** A running Terraform provider. */
+export class Plugin {
+  readonly #child: ChildProcess;
+  readonly #client: Promise<Client>;
+  readonly #service: ServiceDefinition;
+  #stderr = "";
+
+  /** Starts the program. It ends with this process, even if this process is killed. */
+  constructor(program: string, variables: Readonly<Record<string, string>>) {
+    const child = spawn("setpriv", ["--pdeathsig", "KILL", program], {
+      env: { ...environment, ...variables },
+      stdio: ["ignore", "pipe", "pipe"],
+    });
+    child.stderr.on("data", (data: Buffer) => {
+      this.#stderr = (this.#stderr + data.toString()).slice(-8000);
+    });
+    this.#child = child;
+    this.#client = new Promise<string>((resolve, reject) => {
+      createInterface({ input: child.stdout }).once("line", resolve);
+      child.once("error", reject).once("close", () => {
+        reject(new Error(`${program} ended: ${this.#stderr}`));
+      });
+    }).then(connect);
+    const proto = join(import.meta.dirname, "tfplugin5.proto");
+    const definitions = loadSync(proto, { longs: Number, arrays: true, objects: true });
+    this.#service = definitions["tfplugin5.Provider"] as ServiceDefinition;
+  }
+
+  /** Calls a method. The provider's own errors are in the answer's diagnostics. */
+  async call<M extends keyof Methods>(method: M, request: Methods[M][0]): Promise<Answer<M>> {
+    const client = await this.#client;
+    const definition = this.#service[method];
+    if (definition === undefined) throw new Error(`tfplugin5.proto has no method ${method}`);
+    const { path, requestSerialize, responseDeserialize } = definition;
+    return new Promise((resolve, reject) => {
+      client.makeUnaryRequest(
+        path,
+        requestSerialize,
+        responseDeserialize,
+        request,
+        (error, got) => {
+          if (error === null) resolve(got as Answer<M>);
+          else reject(new Error(`${method}: ${error.message}\n${this.#stderr}`));
+        },
+      );
+    });
+  }
+
+  stop(): void {
+    this.#child.kill("SIGKILL");
+  }
+}
+
+/** Connects to the socket in the provider's first line, `1|5|unix|<path>|grpc|`. */
+async function connect(handshake: string): Promise<Client> {
+  const socket = handshake.split("|")[3] ?? "";
+  const client = new grpc.Client(`unix:${socket}`, grpc.credentials.createInsecure(), {
+    "grpc.enable_http_proxy": 0,
+    "grpc.max_receive_message_length": -1,
+    "grpc.client_idle_timeout_ms": 2 ** 31 - 1,
+  });
+  await promisify(client.waitForReady.bind(client))(Date.now() + 60_000);
+  // Pulumi kills its plugins, so nobody could remove the file later. The connection stays open without it.
+  rmSync(socket);
+  return client;
+}
