@@ -130,13 +130,20 @@ export function drillDue(situation: DrillSituation): boolean {
   return isOpen && age >= Math.min(1, everyHours) * hourMs;
 }
 
+/** What a restored backup was compared with, in words. */
+const references = {
+  live: "the live cluster",
+  recorded: "the hash recorded with it",
+  revision: "its revision, and no hash could be compared",
+} as const;
+
 /** A result as `status` shows it. */
 export function drillInWords(result: DrillResult): { at: number; ok: boolean; said: string } {
   const { at, proven, against, seconds, corrupt, log } = result;
   const good =
     proven === undefined
       ? "no backup could be restored"
-      : `${proven} was restored and is good, compared by ${against ?? "revision"} (${seconds} s)`;
+      : `${proven} was restored; it matches ${references[against ?? "revision"]} (${seconds} s)`;
   const bad = corrupt.map(({ key, reason }) => `; ${key} is not good: ${reason}`).join("");
   return { at, ok: drillOk(result), said: `${good}${bad}${logInWords(log)}`.slice(0, 2000) };
 }
@@ -144,7 +151,7 @@ export function drillInWords(result: DrillResult): { at: number; ok: boolean; sa
 function logInWords(log: LogResult | undefined): string {
   if (log === undefined) return "";
   if (log.kind === "restored") {
-    const how = log.isCompared ? "compared by live" : "but could not be compared";
+    const how = log.isCompared ? "and matches the live cluster" : "but could not be compared";
     return `; the log after it was restored up to revision ${log.revision}, ${how}`;
   }
   return `; the log after it ${log.kind === "bad" ? "is not good" : "could not be tried"}: ${log.reason}`;

@@ -56,7 +56,10 @@ describe("the log after a backup", { timeout: 300_000 }, () => {
   it("is restored in a drill and compared with the live member", async () => {
     putLog("value".length);
     const { ok, said } = await drill();
-    assert.match(said, /the log after it was restored up to revision 3, compared by live/);
+    assert.match(
+      said,
+      /the log after it was restored up to revision 3, and matches the live cluster/,
+    );
     assert.ok(ok);
   });
 

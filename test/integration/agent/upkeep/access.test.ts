@@ -115,7 +115,7 @@ void describe("access control", { timeout: 300_000 }, () => {
     cluster.forget(driller);
     const { done, problems } = await cluster.upkeep(driller);
     assert.deepEqual(problems, {});
-    assert.match(done.join("\n"), /drill: backups\/m1\/\S+ was restored and is good, compared by/);
+    assert.match(done.join("\n"), /drill: backups\/m1\/\S+ was restored; it matches/);
   });
 
   void it("other rights: only the differences are changed, and other users and roles are left alone", async () => {

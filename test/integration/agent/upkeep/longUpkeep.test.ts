@@ -54,7 +54,7 @@ describe("a leader", { concurrency: true }, () => {
     }
     const { done, problems } = await upkeep;
     assert.deepEqual(problems, {});
-    assert.match(done.at(-1) ?? "", /^drill: .* was restored and is good/);
+    assert.match(done.at(-1) ?? "", /^drill: .* was restored; it matches/);
   });
 
   it("corrects access control while its backup runs", async (context) => {
