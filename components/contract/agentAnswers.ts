@@ -5,6 +5,8 @@
 
 import { z } from "zod";
 
+import { movedFileSchema } from "./movedData.ts";
+
 import { memberNamePattern } from "./memberName.ts";
 
 /** A name, an id or a version from a machine. It is neither an option nor a special character to a shell into which it is pasted. */
@@ -113,6 +115,9 @@ export const surveyAnswer = z.object({
 export const prepareAnswer = z.object({
   source: z.object({ key: word, sha256: z.string().regex(/^[0-9a-f]{64}$/) }).optional(),
 });
+
+/** The answer of `move-in`: the source, unless it is larger than the quota, and what the file holds, if there is one. */
+export const moveInAnswer = prepareAnswer.extend({ file: movedFileSchema.optional() });
 
 /** The answer of `switch`: the generation that was begun, unless the members were only stopped. */
 export const switchAnswer = z.object({ begun: z.int().optional() });

@@ -68,6 +68,11 @@ export const agentCommands = {
     optional: { copy: copyName, "up-to": number, revision: number, uid: uuid, again: /^yes$/ },
     answer: answers.prepareAnswer,
   },
+  "move-in": {
+    required: {},
+    optional: { file: sha256, above: number },
+    answer: answers.moveInAnswer,
+  },
   "request-restore": {
     required: { generation: number, token: uuid },
     optional: {},

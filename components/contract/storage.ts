@@ -26,6 +26,8 @@ export const storage = {
   backups: (member: string) => `backups/${member}/`,
   /** Prefix of what an operator has copied from another cluster's bucket; below it, everything has the same key as there. */
   imported: (clusterUid: string) => `backups/imported/${clusterUid}/`,
+  /** A database file that an operator has uploaded for a move, named by its hash. */
+  movedFile: (sha256: string) => `backups/imported/files/${sha256}`,
   /** Prefix of the log that one member has put into the bucket while it led. */
   journal: (member: string) => `journal/${member}/`,
   /** Prefix of that log's lasting objects. */

@@ -21,6 +21,7 @@ etcd-agent resize --members m1=ADDRESS=VOLUME,... --timeout-seconds N
 etcd-agent restore [--copy NAME [--up-to ENTRY --revision N]] [--fenced m2,m3] [--timeout-seconds N] [--confirm CLUSTER]
 etcd-agent survey
 etcd-agent prepare --copy NAME [--up-to ENTRY --revision N] | --uid UUID [--copy NAME] [--again yes]
+etcd-agent move-in --file SHA256 | --above REVISION
 etcd-agent request-restore --generation N --token UUID
 etcd-agent stage --key KEY --sha256 SHA256
 etcd-agent switch --token UUID --timeout-seconds N [--source SHA256] [--fenced m2,m3]
@@ -43,6 +44,7 @@ const retryingS3 = [
   "resize",
   "restore",
   "prepare",
+  "move-in",
   "switch",
   "moment",
   "history",

@@ -130,6 +130,14 @@ export const handlers: Readonly<Record<AgentCommand, Handler>> = {
     if (copy === undefined) throw new UsageError("--copy or --uid is missing");
     return bounded(replaySeconds, "prepare", prepare({ copy, cut: cutOf(options), again }));
   }),
+  "move-in": handler("move-in", async ({ file, above }) => {
+    if ((file === undefined) === (above === undefined)) {
+      throw new UsageError("one of --file and --above is needed");
+    }
+    const { moveIn } = await import("./moveIn.ts");
+    const request = file === undefined ? { above: Number(above) } : { file };
+    return bounded(replaySeconds, "move-in", moveIn(request));
+  }),
   "request-restore": handler("request-restore", async ({ generation, token }) => {
     const { requestRestore } = await import("./switch.ts");
     return requestRestore(Number(generation), token);

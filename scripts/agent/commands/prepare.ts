@@ -32,7 +32,7 @@ export interface PrepareAnswer {
   readonly source?: Pick<ProvenSource, "key" | "sha256">;
 }
 
-const provenSchema = namedSourceSchema.extend({ revision: z.int() });
+const provenSchema = namedSourceSchema.extend({ revision: z.int(), above: z.int().optional() });
 
 /** Uploads a source and restores it once, beside the running etcd. Nothing uses it until `switch` names it in the record. */
 export async function prepare(request: PrepareRequest): Promise<PrepareAnswer> {
@@ -62,6 +62,11 @@ export async function prepare(request: PrepareRequest): Promise<PrepareAnswer> {
       `the copy has ${bytes} bytes, more than the quota of ${quotaOf(config)}, so etcd would accept no writes: raise backendQuotaGiB first`,
     );
   }
+  return keepPrepared(source);
+}
+
+/** Remembers a source for `switch`. */
+export async function keepPrepared(source: ProvenSource): Promise<PrepareAnswer> {
   await writeDurably(paths.prepared, `${JSON.stringify(source)}\n`);
   return { source: { key: source.key, sha256: source.sha256 } };
 }

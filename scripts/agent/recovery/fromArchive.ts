@@ -20,7 +20,7 @@ export interface Workshop {
   /** Gets a line whenever a portion of a long log is applied. */
   readonly progress?: (line: string) => void;
   /** Throws if the folder has no room for a backup and this many bytes of log. Without it, nothing is checked beforehand. */
-  readonly checkRoom?: (backup: BackupFact, logBytes: number) => Promise<void>;
+  readonly checkRoom?: (backup: Pick<BackupFact, "key">, logBytes: number) => Promise<void>;
 }
 
 /**

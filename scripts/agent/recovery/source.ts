@@ -22,15 +22,20 @@ import type { Context } from "./context.ts";
 import { recoverFromArchive } from "./fromArchive.ts";
 
 /** A source that is in the bucket and was restored once, and its last key's revision. */
-export type ProvenSource = NamedSource & { readonly revision: number };
+export type ProvenSource = NamedSource & {
+  readonly revision: number;
+  /** A revision that the generation has to begin above, because clients of another etcd may have seen it. */
+  readonly above?: number | undefined;
+};
 
 /** The source as the record names it, with what is added to its revision. */
 export function bumped(
-  { revision, ...named }: ProvenSource,
+  { revision, above = 0, ...named }: ProvenSource,
   record: ClusterRecord,
   evidence: Evidence,
 ): NextSource {
-  return { ...named, bump: revisionBump(revision, record, evidence, Date.now()) };
+  const seen = Math.max(revision, above);
+  return { ...named, bump: seen - revision + revisionBump(seen, record, evidence, Date.now()) };
 }
 
 /** Makes a source from a copy in the bucket. Undefined when a part of its log is damaged, which is remembered. */

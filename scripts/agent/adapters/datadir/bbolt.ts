@@ -8,12 +8,17 @@ import { open, type FileHandle } from "node:fs/promises";
 /** Bytes that are not a bbolt database, or a damaged one. */
 export class MalformedDatabase extends Error {}
 
-const magic = 0xed0cdaed;
-const formatVersion = 2;
-const pageHeader = 16;
+/** What a meta page begins with. */
+export const magic = 0xed0cdaed;
+/** The only version of the format. */
+export const formatVersion = 2;
+/** Bytes before the content of a page. */
+export const pageHeader = 16;
 const metaSize = 64;
-const flags = { branch: 1, leaf: 2, meta: 4 } as const;
-const bucketFlag = 1;
+/** The kinds of pages. */
+export const flags = { branch: 1, leaf: 2, meta: 4 } as const;
+/** Marks a key whose value is a bucket. */
+export const bucketFlag = 1;
 /** A page can hold one value of the largest request that etcd accepts; this is far above. */
 const largestPage = 256 * 2 ** 20;
 /** A page has at least two keys, so a tree of this depth has more pages than a disk. */
@@ -45,7 +50,7 @@ interface Page {
 }
 
 /** FNV-1a, 64 bits. */
-function fnv1a(bytes: Buffer): bigint {
+export function fnv1a(bytes: Buffer): bigint {
   let hash = 0xcbf29ce484222325n;
   for (const byte of bytes) {
     hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
@@ -140,6 +145,11 @@ export class Bolt {
     } finally {
       await file.close();
     }
+  }
+
+  /** The names of all buckets. */
+  async names(): Promise<string[]> {
+    return (await this.#all(await this.#page(this.#meta.root), 0)).map(({ key }) => key.toString());
   }
 
   /** The bucket with a name, if there is one. */

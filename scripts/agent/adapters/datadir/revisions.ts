@@ -80,21 +80,34 @@ function tooMany(what: string): Refusal {
 }
 
 /** A revision is 17 bytes, and a deletion's ends in a `t`. */
-const tombstoneLength = 18;
+export const tombstoneLength = 18;
+
+/** `mvccpb.KeyValue`; its key is a string of bytes. */
+interface KeyValue {
+  readonly key: string;
+  readonly value: Buffer;
+  readonly lease: bigint;
+  readonly created: bigint;
+  readonly changed: bigint;
+  readonly version: bigint;
+}
 
 /** Reads an `mvccpb.KeyValue`. */
-function keyValueOf(bytes: Buffer): { key: string; value: Buffer; lease: bigint } {
+export function keyValueOf(bytes: Buffer): KeyValue {
   let key = "";
   let value: Buffer = Buffer.alloc(0);
-  let lease = 0n;
+  let [lease, created, changed, version] = [0n, 0n, 0n, 0n];
   const reader = new Reader(bytes);
   for (let tag = reader.next(); tag !== undefined; tag = reader.next()) {
     if (tag.field === 1) key = reader.bytes().toString("latin1");
+    else if (tag.field === 2) created = reader.uint64();
+    else if (tag.field === 3) changed = reader.uint64();
+    else if (tag.field === 4) version = reader.uint64();
     else if (tag.field === 5) value = reader.bytes();
     else if (tag.field === 6) lease = reader.uint64();
     else reader.skip(tag.wire);
   }
-  return { key, value, lease };
+  return { key, value, lease, created, changed, version };
 }
 
 function changeOf(

@@ -153,7 +153,7 @@ function expect(wire: number, wanted: number): void {
 const none: Buffer = Buffer.alloc(0);
 
 /** Reads the numbers of a message by field, and skips all others. */
-function numbers(bytes: Buffer, ...fields: readonly number[]): bigint[] {
+export function numbers(bytes: Buffer, ...fields: readonly number[]): bigint[] {
   const values = fields.map(() => 0n);
   const reader = new Reader(bytes);
   for (let tag = reader.next(); tag !== undefined; tag = reader.next()) {
