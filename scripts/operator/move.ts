@@ -5,19 +5,21 @@ import { byFlag } from "../cli/terminal/confirmation.ts";
 import { UsageError } from "../cli/terminal/errors.ts";
 import { script } from "../cli/terminal/script.ts";
 
-const usage = `move.ts --from URL[,URL] | --from FILE | --to URL[,URL] [--switch] [--revisions-go-back]
+const usage = `move.ts --from URL[,URL] | --from FILE | --to URL[,URL] [--switch] [--revisions-go-back] [--check]
 Moves all keys of another etcd into this stack's cluster, or with --to all of this cluster's into another one, while clients keep using the
 old one. The new one has to be empty. It follows the old one until you press Enter, or with --switch until it has caught up; then the old one
 becomes read-only, and you give your clients the new endpoints. Ctrl-C before that leaves the old one as it was; run this again to continue.
 The other etcd has to be reachable from here. It is asked with etcdctl's variables: ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY (files),
 ETCDCTL_USER and ETCDCTL_PASSWORD.
-FILE was written by \`etcdctl snapshot save\`; that needs etcd and etcdutl on this machine.
+This cluster restarts once, to raise its revisions, unless --revisions-go-back is given. --check only lists the problems.
+FILE is restored: one of \`etcdctl snapshot save\`, a member's database, or a folder or an archive with one.
 For a backup of another cluster of this project, with its revisions: import-backup.ts.`;
 
 const flags = {
   from: { type: "string" },
   to: { type: "string" },
   switch: { type: "boolean" },
+  check: { type: "boolean" },
   "revisions-go-back": { type: "boolean" },
 } as const;
 
@@ -28,5 +30,8 @@ await script("move", usage, flags, async ({ from, to, ...rest }) => {
   }
   const direction = from === undefined ? "out" : "in";
   const revisionsGoBack = rest["revisions-go-back"];
-  return moveAll({ direction, there, switch: rest.switch, revisionsGoBack }, byFlag(true));
+  return moveAll(
+    { direction, there, switch: rest.switch, check: rest.check, revisionsGoBack },
+    byFlag(true),
+  );
 });

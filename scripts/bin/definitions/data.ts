@@ -179,9 +179,9 @@ function addMigrate(parent: Command): void {
     "It follows the old one until you press Enter; then the old one becomes read-only, and you give your clients the new endpoints. Ctrl-C before that leaves the old one as it was; run it again to continue. The other etcd has to be reachable from here, and is asked with ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY, ETCDCTL_USER and ETCDCTL_PASSWORD.";
   const commands = {
     in: defineOnCluster(parent, "in <endpoints-or-file>", {
-      summary: "from a running etcd, or from a snapshot",
-      description: `Moves all keys of another etcd into this cluster, which has to be empty. ${how} A file of \`etcdctl snapshot save\` needs etcd and etcdutl on this machine.`,
-      examples: ["migrate in https://10.0.0.4:2379", "migrate in snapshot.db"],
+      summary: "from a running etcd, a snapshot or a member's database",
+      description: `Moves all keys of another etcd into this cluster, which has to be empty. It checks versions, rights and sizes first, and restarts the cluster once, to raise its revisions. ${how} A file is restored instead: one of \`etcdctl snapshot save\`, a member's database, or a folder or an archive with one.`,
+      examples: ["migrate in https://10.0.0.4:2379", "migrate in snapshot.db --check"],
     }),
     out: defineOnCluster(parent, "out <endpoints>", {
       summary: "to another etcd",
@@ -189,10 +189,15 @@ function addMigrate(parent: Command): void {
       examples: ["migrate out https://10.0.0.4:2379"],
     }).addOption(confirm()),
   };
+  const lowerRevisions = {
+    in: "from a running etcd: do not raise the cluster's revisions",
+    out: "move Kubernetes' keys although their revisions become lower",
+  };
   for (const direction of ["in", "out"] as const) {
     commands[direction]
       .option("--switch", "switch as soon as the copy has caught up, without Enter")
-      .option("--revisions-go-back", "move Kubernetes' keys although their revisions become lower")
+      .option("--revisions-go-back", lowerRevisions[direction])
+      .option("--check", "only list the problems, or what would be moved")
       .action(
         exits(async (there: string, options: Common & Pick<MoveOptions, "switch">) => {
           const { moveAll } = await import("../../cli/commands/move.ts");

@@ -22,6 +22,7 @@ const recordSchema = z.object({
   phase: z.enum(["open", "rollCall"]).optional(),
   source: z.object({
     kind: z.enum(["new", "snapshot"]),
+    bump: z.int().optional(),
     key: z
       .string()
       .regex(/^control\/sources\/[0-9a-f]{64}$/)

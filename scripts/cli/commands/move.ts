@@ -1,53 +1,34 @@
-/** Moves all keys from another etcd into this cluster, or the other way. */
+/** Moves all keys from another etcd or a file into this cluster, or from this cluster into another etcd. */
 
-import { readFileSync } from "node:fs";
-import { ChangingLine } from "../terminal/line.ts";
-import { printable } from "../terminal/untrustedText.ts";
-import { UsageError } from "../terminal/errors.ts";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { revisionLead } from "../../../components/contract/movedData.ts";
 import { Etcd, type Access } from "../migration/etcd.ts";
-import { factsOf, introduction, blocker } from "../migration/facts.ts";
-import { move, prove, type Report } from "../migration/move.ts";
-import { withSnapshot } from "../migration/snapshot.ts";
-import { SshSession } from "../remote/sshSession.ts";
-import { readStack, clusterName } from "../stack/outputs.ts";
-import { exitCodes, tell } from "../terminal/output.ts";
-import type { Confirmation } from "../terminal/confirmation.ts";
+import { destinationOf, hasCompacted, originOf } from "../migration/facts.ts";
+import { findDatabase } from "../migration/file.ts";
+import { move, prove, type Proven, type Report } from "../migration/move.ts";
+import { accessOf, isEndpoints, reach } from "../migration/otherEtcd.ts";
 import { accessTo } from "../migration/ownCluster.ts";
-
-type Environment = Readonly<Record<string, string | undefined>>;
-
-/** The other etcd's endpoints, with credentials from etcdctl's variables. */
-export function accessOf(urls: string, environment: Environment): Access {
-  const endpoints = urls.split(",");
-  const schemes = new Set(endpoints.map((url) => /^(https?):\/\/[^\s/@]+$/.exec(url)?.[1]));
-  const [scheme] = schemes;
-  if (schemes.size !== 1 || scheme === undefined) {
-    throw new UsageError(
-      `${urls}: expected https://HOST:2379, or several of one cluster with commas in between`,
-    );
-  }
-  const file = (name: string): Buffer | undefined => {
-    const path = environment[name] ?? "";
-    return path === "" ? undefined : readFileSync(path);
-  };
-  const [certChain, privateKey] = [file("ETCDCTL_CERT"), file("ETCDCTL_KEY")];
-  const credentials = {
-    // The library's type wants one. Without it the system's authorities count.
-    rootCertificate: file("ETCDCTL_CACERT") as Buffer,
-    ...(privateKey && certChain ? { privateKey, certChain } : {}),
-  };
-  return {
-    endpoints: endpoints.map((url) => (/:\d+$/.test(url) ? url : `${url}:2379`)),
-    ...(scheme === "https" ? { credentials } : {}),
-    ...userOf(environment),
-  };
-}
-
-function userOf(environment: Environment): Pick<Access, "auth"> {
-  const [username = "", ...typed] = (environment["ETCDCTL_USER"] ?? "").split(":");
-  const password = environment["ETCDCTL_PASSWORD"] ?? typed.join(":");
-  return username === "" ? {} : { auth: { username, password } };
-}
+import {
+  introduction,
+  mustHaveNone,
+  problemsOf,
+  type Destination,
+  type Origin,
+  type Revisions,
+} from "../migration/problems.ts";
+import { fileAsOrigin, proveRestored } from "../migration/restored.ts";
+import { counted } from "../migration/words.ts";
+import { beginMove, prepareMove, type Cluster, type Prepared } from "../recovery/moveIn.ts";
+import { SshSession } from "../remote/sshSession.ts";
+import { clusterName, readStack } from "../stack/outputs.ts";
+import type { Confirmation } from "../terminal/confirmation.ts";
+import { UsageError } from "../terminal/errors.ts";
+import { ChangingLine } from "../terminal/line.ts";
+import { exitCodes, tell } from "../terminal/output.ts";
+import { progress } from "../terminal/progress.ts";
+import { printable } from "../terminal/untrustedText.ts";
 
 /** Reports progress on stderr: ten times a second in a terminal, else every ten seconds. */
 function reportOn(line: ChangingLine): Report {
@@ -61,7 +42,7 @@ function reportOn(line: ChangingLine): Report {
     },
     say: (text) => {
       line.clear();
-      process.stderr.write(`${printable(text)}\n`);
+      tell(text);
       shown = 0;
     },
   };
@@ -82,23 +63,59 @@ function enter(): () => boolean {
 /** The options of `migrate in` and `migrate out`. */
 export interface MoveOptions {
   readonly direction: "in" | "out";
-  /** The other etcd's endpoints, or a snapshot's file. */
+  /** The other etcd's endpoints, or a file. */
   readonly there: string;
   readonly switch?: boolean | undefined;
   readonly revisionsGoBack?: boolean | undefined;
+  /** Only look at both ends. */
+  readonly check?: boolean | undefined;
+}
+
+/** One run of the command. */
+interface Run extends Cluster {
+  readonly options: MoveOptions;
+  /** This stack's cluster. */
+  readonly own: Etcd;
+  readonly report: Report;
+  readonly interruption: Interruption;
+}
+
+/** Handles Ctrl-C. Until `defer`, it ends the process at once, which any step of a restore survives. */
+class Interruption {
+  readonly #controller = new AbortController();
+  readonly signal = this.#controller.signal;
+  #isDeferred = false;
+
+  constructor() {
+    for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
+      process.on(name, () => {
+        this.#controller.abort(new Error("interrupted"));
+        if (this.#isDeferred) return;
+        tell("\ninterrupted. Run the same command again to continue");
+        process.exit(exitCodes.failed);
+      });
+    }
+  }
+
+  /** From now on it only aborts the signal: the old etcd may have to be given back to its clients. */
+  defer(): void {
+    this.#isDeferred = true;
+  }
 }
 
 /** Runs the command `migrate`; returns its exit code. */
-export async function moveAll(values: MoveOptions, confirmation: Confirmation): Promise<number> {
-  const { direction, there } = values;
-  const isSnapshot = direction === "in" && !/^https?:/.test(there);
-  const access = isSnapshot ? undefined : accessOf(there, process.env);
-  const waits = !isSnapshot && values.switch !== true;
-  if (waits && !process.stdin.isTTY) {
+export async function moveAll(options: MoveOptions, confirmation: Confirmation): Promise<number> {
+  const { direction, there } = options;
+  const isFile = direction === "in" && (existsSync(there) || !isEndpoints(there));
+  if (isFile && options.revisionsGoBack === true) {
+    tell("--revisions-go-back has no effect with a file: a restore always raises the revisions");
+  }
+  const access = isFile ? undefined : accessOf(there, process.env);
+  if (!isFile && options.switch !== true && options.check !== true && !process.stdin.isTTY) {
     throw new UsageError("there is no terminal to press Enter in: add --switch");
   }
   const stack = await readStack();
-  if (direction === "out") {
+  if (direction === "out" && options.check !== true) {
     const cluster = clusterName(stack);
     confirmation.check(cluster);
     tell(
@@ -106,43 +123,123 @@ export async function moveAll(values: MoveOptions, confirmation: Confirmation): 
     );
     if (!(await confirmation.ask(cluster, "move out"))) return exitCodes.notConfirmed;
   }
-  const ended = new AbortController();
-  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
-    process.on(signal, () => {
-      ended.abort(new Error("interrupted"));
-    });
+  const interruption = new Interruption();
+  const session = new SshSession(stack);
+  const own = new Etcd(await accessTo(session, stack), interruption.signal);
+  const report = reportOn(new ChangingLine(process.stderr));
+  const run = { stack, session, options, own, report, interruption };
+  try {
+    const proven = await (access === undefined ? fromFile(run) : withOther(run, access));
+    report.say(proven === undefined ? "No problems; nothing was moved." : summaryOf(proven));
+  } finally {
+    own.close();
   }
-  const run = async (other: Access, isWanted: () => boolean): Promise<void> => {
-    const line = reportOn(new ChangingLine(process.stderr));
-    const both = [
-      new Etcd(other, ended.signal),
-      new Etcd(await accessTo(new SshSession(stack), stack), ended.signal),
-    ] as const;
-    const [from, to] = direction === "out" ? [both[1], both[0]] : both;
-    try {
-      const facts = await factsOf(from, to);
-      line.say(introduction(facts, isSnapshot));
-      const problem = blocker(facts);
-      if (problem !== undefined && values.revisionsGoBack !== true) throw new Error(problem);
-      const hint = isWanted() ? "" : ". Press Enter to switch";
-      const request = { from, to, isWanted, hint, report: line };
-      const moved = await move(request).catch((error: unknown) => {
-        line.say("Not switched: the old etcd still serves. Run this again to continue.");
-        throw error;
-      });
-      line.say(
-        `Switched: ${moved.keys} keys; writes stopped for ${moved.stopMilliseconds} ms. Give your clients the new endpoints now.`,
-      );
-      await prove(request, moved);
-      line.say("Compared again: all keys are the same.");
-    } finally {
-      for (const each of both) each.close();
+  return exitCodes.ok;
+}
+
+function summaryOf({ keys, leases, ended }: Proven): string {
+  const since = ended === 0 ? "" : ` ${counted(ended, "lease")} ended since the switch.`;
+  return `Compared again: all keys are the same (${counted(keys, "key")}, ${counted(leases, "lease")}).${since}`;
+}
+
+/** Restores the cluster. Whatever a client has written to it since it was looked at would be lost, so that is refused. */
+async function restore(run: Run, prepared: Prepared, { keys }: Destination): Promise<bigint> {
+  if ((await run.own.count()) !== keys) {
+    throw new Error(
+      "nothing was moved, because a client is writing to the cluster: stop it, and run this again",
+    );
+  }
+  return beginMove(run, prepared);
+}
+
+async function fromFile(run: Run): Promise<Proven | undefined> {
+  const { options, own, report } = run;
+  const scratch = mkdtempSync(join(tmpdir(), "etcd-move-"));
+  process.once("exit", () => {
+    rmSync(scratch, { recursive: true, force: true });
+  });
+  const database = await progress.during(`reading ${options.there}`, async () =>
+    findDatabase(options.there, scratch),
+  );
+  if (!database.hasHash) {
+    report.say(
+      `${options.there} has no hash, as a member's own database has none: its structure is checked, but a damaged value would go unnoticed. It lacks writes that the member had not applied and saved.`,
+    );
+  }
+  mustHaveNone(problemsOf(undefined, await destinationOf(own, 0), "raised"));
+  report.say("preparing the file's data on a member");
+  const prepared = await prepareMove(run, database);
+  const { file } = prepared;
+  if (file === undefined) throw new Error(`${prepared.worker} has not said what the file holds`);
+  const [from, to] = [fileAsOrigin(file), await destinationOf(own, file.contents.largest.bytes)];
+  mustHaveNone(problemsOf(from, to, "raised"));
+  report.say(introduction(from, to, "raised"));
+  if (options.check === true) return undefined;
+  const before = performance.now();
+  const revision = BigInt(file.newest) + (await restore(run, prepared, to));
+  report.say("Restored. Give your clients the new endpoints now.");
+  return proveRestored(own, file, { revision, before }, report);
+}
+
+async function withOther(run: Run, access: Access): Promise<Proven | undefined> {
+  const { options, own, report, interruption } = run;
+  const other = await progress.during("connecting", async () =>
+    reach(access, interruption.signal, tell),
+  );
+  try {
+    const [from, to] = options.direction === "out" ? [own, other] : [other, own];
+    const origin = await originOf(from, report);
+    const destination = await destinationOf(to, origin.contents?.largest.bytes ?? 0);
+    const revisions = await revisionsOf(run, origin, destination);
+    const problems = problemsOf(origin, destination, revisions);
+    report.say(problems.length > 0 ? "" : introduction(origin, destination, revisions));
+    mustHaveNone(problems);
+    if (options.check === true) return undefined;
+    if (revisions === "raised") {
+      report.say("raising the cluster's revisions");
+      await restore(run, await prepareMove(run, origin.revision), destination);
     }
-  };
-  if (access === undefined) {
-    await withSnapshot(there, userOf(process.env), async (other) => run(other, () => true));
-  } else {
-    await run(access, waits ? enter() : () => true);
+    return await follow(run, from, to);
+  } finally {
+    other.close();
   }
-  return 0;
+}
+
+/** Only this stack's cluster can be raised. A tenth of the lead that it then gets is enough, so that a second run does not raise it again. */
+async function revisionsOf(
+  { options, own }: Run,
+  from: Origin,
+  to: Destination,
+): Promise<Revisions> {
+  const isHigher =
+    options.direction === "in"
+      ? await hasCompacted(own, from.revision + BigInt(revisionLead / 10))
+      : to.revision > from.revision;
+  if (isHigher) return "higher";
+  if (options.revisionsGoBack === true) return "lowerAsAsked";
+  return options.direction === "in" ? "raised" : "lower";
+}
+
+async function follow(
+  { options, report, interruption }: Run,
+  from: Etcd,
+  to: Etcd,
+): Promise<Proven> {
+  const isWanted = options.switch === true ? () => true : enter();
+  const hint = isWanted() ? "" : ". Press Enter to switch";
+  const beforeHandOver = async (revision: bigint): Promise<void> => {
+    if (options.direction === "out" || options.revisionsGoBack === true) return;
+    if (await hasCompacted(to, revision)) return;
+    throw new Error(`the old etcd's revision ${revision} has overtaken the cluster's`);
+  };
+  const request = { from, to, isWanted, hint, report, beforeHandOver };
+  interruption.defer();
+  const moved = await move(request).catch((error: unknown) => {
+    report.say("Not switched: the old etcd still serves, and another run continues from here.");
+    throw error;
+  });
+  report.say(
+    `Switched: writes stopped for ${moved.stopMilliseconds} ms. Give your clients the new endpoints now.`,
+  );
+  return prove(request, moved);
 }

@@ -1,7 +1,6 @@
 /** Restores the cluster from a copy of its data, as its next generation. */
 
-import { surveyAnswer } from "../../../components/contract/agentAnswers.ts";
-import { fenceAll, fencingProblem, release, standing } from "../aws/fencing.ts";
+import { fenceAll, release, standing } from "../aws/fencing.ts";
 import { outdatedBy, planRestore, stepsOf, type Plan, type Surveyed } from "../recovery/plan.ts";
 import {
   findSource,
@@ -9,11 +8,12 @@ import {
   namesSource,
   type SourceOptions,
 } from "../recovery/source.ts";
+import { surveyAll, tooOld } from "../recovery/survey.ts";
 import { lastBackup, switchGeneration } from "../recovery/switch.ts";
 import { askToRestore, describe, restoreWithoutQuorum } from "../recovery/withoutQuorum.ts";
-import { answerOf, SshSession } from "../remote/sshSession.ts";
+import { SshSession } from "../remote/sshSession.ts";
 import { askToVerify, disagreement } from "../remote/verification.ts";
-import { clusterName, membersNamed, readStack, type Member, type Stack } from "../stack/outputs.ts";
+import { clusterName, membersNamed, readStack, type Stack } from "../stack/outputs.ts";
 import { memberBesideLeader } from "../status/members.ts";
 import { byName, type Confirmation } from "../terminal/confirmation.ts";
 import { exitCodes, print, printJson, tell } from "../terminal/output.ts";
@@ -35,19 +35,6 @@ interface Run {
   readonly confirmation: Confirmation;
   /** The members of `--fence`. */
   readonly named: readonly string[];
-}
-
-/** What an agent of an earlier release answers. */
-const tooOld = "its agent is of an earlier release";
-
-async function surveyOf(session: SshSession, member: Member): Promise<Surveyed> {
-  const { name } = member;
-  const outcome = await session.agent(name, "survey", {}, 45);
-  const survey = outcome.stderr.includes("survey is not a command")
-    ? tooOld
-    : answerOf(outcome, surveyAnswer);
-  const isFenced = typeof survey === "string" && (await fencingProblem(member)) === undefined;
-  return { name, survey, isFenced };
 }
 
 /** Runs the command `restore`; returns its exit code. */
@@ -75,10 +62,6 @@ export async function restore(options: RestoreOptions): Promise<number> {
     process.exit(130);
   });
   return carryOut(run, plan);
-}
-
-async function surveyAll({ stack, session }: Run): Promise<Surveyed[]> {
-  return Promise.all(stack.members.map(async (each) => surveyOf(session, each)));
 }
 
 async function carryOut(run: Run, plan: Plan): Promise<number> {

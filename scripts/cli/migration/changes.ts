@@ -9,8 +9,8 @@ export interface Change {
   readonly lease: string;
 }
 
-/** What etcd allows by default: 128 operations, of which one is the mark's, and 1.5 MiB. */
-const most = { operations: 127, bytes: 2 ** 20 };
+/** Within what etcd allows by default: 1.5 MiB, and 128 operations on the way to any one of them, which target.ts nests. */
+const most = { operations: 2048, bytes: 2 ** 20 };
 
 const sizeOf = ({ key, value }: Change): number => key.length + (value?.length ?? 0) + 32;
 const sum = (changes: Iterable<Change>): number => {

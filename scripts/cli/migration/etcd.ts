@@ -3,13 +3,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { InterceptingCall, type Interceptor } from "@grpc/grpc-js";
 import { noop } from "cockatiel";
-import {
-  Etcd3,
-  isRecoverableError,
-  type IKeyValue,
-  type IOptions,
-  type IRangeResponse,
-} from "etcd3";
+import { Etcd3, isRecoverableError, type IKeyValue, type IOptions } from "etcd3";
+import { ownPrefix } from "../../../components/contract/movedData.ts";
+import { firstCursor, nextCursor, rangeAt, type Cursor, type KeyRange } from "./paging.ts";
 
 /** An etcd's endpoints and credentials. */
 export interface Access {
@@ -26,13 +22,10 @@ const timeouts = { attempt: 15_000, call: 60_000 };
 const everything = Buffer.of(0);
 
 /** The agents' own keys, which are not moved, and the first key after them. */
-const own = { first: Buffer.from("etcd-cluster/"), behind: Buffer.from("etcd-cluster0") };
+const own = { first: Buffer.from(ownPrefix), behind: Buffer.from(ownPrefix.replace(/\/$/, "0")) };
 
-/** Keys from the first one up to, but without, the end. */
-interface KeyRange {
-  readonly key: Buffer;
-  readonly range_end: Buffer;
-}
+/** Bytes in one answer. It bounds this process's memory, and is several times the largest value that a cluster can take. */
+const largestAnswer = 64 * 2 ** 20;
 
 /** All keys but the agents' own, as etcd's ranges. */
 const ranges = [
@@ -54,12 +47,15 @@ const requireLeader: Interceptor = (options, next) =>
 
 /** An etcd's clients, one for each endpoint; the one that answers is asked until it fails. */
 export class Etcd {
+  readonly access: Access;
   readonly #clients: readonly Etcd3[];
   readonly #signal: AbortSignal;
   #at = 0;
 
   /** @param signal aborts calls in progress */
-  constructor({ endpoints, credentials, auth }: Access, signal: AbortSignal) {
+  constructor(access: Access, signal: AbortSignal) {
+    const { endpoints, credentials, auth } = access;
+    this.access = access;
     this.#signal = signal;
     this.#clients = endpoints.map(
       (hosts) =>
@@ -74,7 +70,7 @@ export class Etcd {
             ...(isStream ? {} : { deadline: Date.now() + timeouts.attempt }),
           }),
           grpcOptions: {
-            "grpc.max_receive_message_length": -1,
+            "grpc.max_receive_message_length": largestAnswer,
             "grpc.keepalive_time_ms": 10_000,
             "grpc.keepalive_timeout_ms": 5000,
             "grpc.initial_reconnect_backoff_ms": 100,
@@ -87,6 +83,16 @@ export class Etcd {
   /** Ends all connections. */
   close(): void {
     for (const client of this.#clients) client.close();
+  }
+
+  /** Asks every endpoint once. The first that answers is asked from then on. */
+  async askEach<T>(question: (client: Etcd3) => Promise<T>): Promise<PromiseSettledResult<T>[]> {
+    const answers = await Promise.allSettled(this.#clients.map(question));
+    this.#at = Math.max(
+      0,
+      answers.findIndex(({ status }) => status === "fulfilled"),
+    );
+    return answers;
   }
 
   /** Retries until there is an answer; for idempotent calls only. */
@@ -127,49 +133,103 @@ export class Etcd {
     return answers.reduce((sum, { count }) => sum + Number(count), 0);
   }
 
+  /** The ids of all leases. */
+  async leases(): Promise<string[]> {
+    const { leases } = await this.ask(async (client) => {
+      // A member lists its own leases, so it has to have caught up.
+      await client.kv.range({ key: own.first });
+      return client.leaseClient.leaseLeases();
+    });
+    return leases.map(({ ID }) => ID);
+  }
+
+  /** The seconds with which a lease was granted; 0 if there is no such lease. */
+  async leaseSeconds(ID: string): Promise<number> {
+    const lease = await this.ask(async (client) => client.leaseClient.leaseTimeToLive({ ID }));
+    return Number(lease.grantedTTL);
+  }
+
+  /** The keys under the agents' prefix, without their values. */
+  async ownKeys(): Promise<IKeyValue[]> {
+    const range = { key: own.first, range_end: own.behind, keys_only: true };
+    return (await this.ask(async (client) => client.kv.range(range))).kvs;
+  }
+
   /** All keys in their order, in pages, now or at a revision. The next page is on its way while one is being used. */
   async *pages(
     revision = 0n,
     within: readonly KeyRange[] = ranges,
   ): AsyncGenerator<readonly IKeyValue[], undefined> {
-    let limit = firstPage;
-    const page = (key: Buffer, range_end: Buffer): Promise<IRangeResponse> => {
-      const answer = this.ask(async (client) =>
-        client.kv.range({ key, range_end, limit, revision: revision.toString() }),
-      );
+    const begin = (cursor: Cursor | undefined): Promise<Read> | undefined => {
+      const read = cursor && this.#page(cursor, revision);
       // It may fail before it is waited for, or not be waited for at all.
-      answer.catch(() => undefined);
-      return answer;
+      read?.catch(() => undefined);
+      return read;
     };
-    for (const { key, range_end } of within) {
-      let next: Promise<IRangeResponse> | undefined = page(key, range_end);
-      while (next !== undefined) {
-        const answer: IRangeResponse = await next;
-        const { kvs } = answer;
-        const last: IKeyValue | undefined = kvs.at(-1);
-        const size = kvs.reduce((sum, kv) => sum + kv.key.length + kv.value.length, 1);
-        limit = Math.max(1, Math.min(mostKeys, Math.floor((kvs.length * pageBytes) / size)));
-        next =
-          answer.more && last !== undefined
-            ? page(Buffer.concat([last.key, everything]), range_end)
-            : undefined;
+    for (const range of within) {
+      for (let next = begin(firstCursor(range)); next !== undefined;) {
+        const { kvs, cursor } = await next;
+        next = begin(cursor);
         yield kvs;
       }
     }
   }
+
+  async #page(cursor: Cursor, revision: bigint): Promise<Read> {
+    const { limit } = cursor;
+    try {
+      const request = { ...rangeAt(cursor), limit, revision: revision.toString() };
+      const answer = await this.ask(async (client) => client.kv.range(request));
+      return { kvs: answer.kvs, cursor: nextCursor(cursor, answer) };
+    } catch (error) {
+      if (!isTooLarge(error) || limit === 1) throw error;
+      // Large values follow small ones.
+      return this.#page({ ...cursor, limit: Math.ceil(limit / 50) }, revision);
+    }
+  }
 }
 
-/** Number of keys in the first page. Later pages aim at a size in bytes, estimated from the last keys. */
-const firstPage = 100;
-const mostKeys = 5000;
-const pageBytes = 2 * 2 ** 20;
+/** A page, and where the next one begins. */
+interface Read {
+  readonly kvs: readonly IKeyValue[];
+  readonly cursor: Cursor | undefined;
+}
+
+/** Asks about many things, a few hundred at a time. */
+export async function inBatches<T, Answer>(
+  all: readonly T[],
+  ask: (one: T) => Promise<Answer>,
+): Promise<Answer[]> {
+  const answers: Answer[] = [];
+  for (let at = 0; at < all.length; at += 256) {
+    answers.push(...(await Promise.all(all.slice(at, at + 256).map(ask))));
+  }
+  return answers;
+}
+
+/** Whether an error has one of etcd's or gRPC's messages. */
+export function says(error: unknown, message: RegExp): boolean {
+  return error instanceof Error && message.test(error.message);
+}
+
+/** Whether a request or an answer is beyond its limit. */
+export const isTooLarge = (error: unknown): boolean =>
+  says(error, /request is too large|message larger than max/);
+
+/** Whether the database has reached its quota. */
+export const isFull = (error: unknown): boolean => says(error, /database space exceeded/);
+
+/** Whether access control has refused the call. Some versions give these errors no code. */
+export const isDenied = (error: unknown): boolean =>
+  says(error, /permission denied|user name is empty|user name not found|user not found/);
 
 /** Whether another attempt may do better: no member, no leader, no answer in time. */
 export function isPassing(error: unknown): boolean {
-  return error instanceof Error && isRecoverableError(error);
+  const isFinal = isTooLarge(error) || isFull(error) || isDenied(error);
+  return error instanceof Error && isRecoverableError(error) && !isFinal;
 }
 
 /** Whether etcd has dropped the history that was asked for. */
 export function isCompacted(error: unknown): boolean {
-  return error instanceof Error && error.message.includes("has been compacted");
+  return says(error, /has been compacted/);
 }

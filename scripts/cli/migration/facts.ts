@@ -1,69 +1,145 @@
-/** Gathers the facts about both ends before a move, and explains them to the operator. */
+/** Gathers the facts about both ends before a move. Changes nothing. */
 
-import type { Etcd } from "./etcd.ts";
+import { Range } from "etcd3";
+import { z } from "zod";
+import {
+  kubernetesPrefix,
+  named,
+  Tally,
+  type Contents,
+  type Named,
+} from "../../../components/contract/movedData.ts";
+import { isCompacted, isDenied, isTooLarge, says, type Etcd } from "./etcd.ts";
+import { httpGet } from "./http.ts";
+import type { Report } from "./move.ts";
+import type { Destination, Origin } from "./problems.ts";
+import { alarmsOf, tryRightToStop } from "./stop.ts";
+import { markOf, tryWrite } from "./target.ts";
 
-/** One end. */
-interface End {
-  readonly version: string;
-  readonly revision: bigint;
-  readonly keys: number;
+/** The answer, or undefined if access control refuses the question. */
+async function ifAllowed<T>(answer: Promise<T>): Promise<T | undefined> {
+  return answer.catch((error: unknown) => {
+    if (isDenied(error)) return undefined;
+    throw error;
+  });
 }
 
-/** Both ends. */
-export interface Facts {
-  readonly from: End;
-  readonly to: End;
-  /** Whether the old one holds Kubernetes data. */
-  readonly isKubernetes: boolean;
-  /** Whether the old one has access control on. */
-  readonly hasUsers: boolean;
+async function identityOf(etcd: Etcd): Promise<{ version: string | undefined; clusterId: string }> {
+  const status = await ifAllowed(etcd.ask(async (client) => client.maintenance.status()));
+  const clusterId = status === undefined ? "" : BigInt(status.header.cluster_id).toString(16);
+  return { version: status?.version, clusterId };
 }
 
-/** Asks both. */
-export async function factsOf(from: Etcd, to: Etcd): Promise<Facts> {
-  const end = async (etcd: Etcd): Promise<End> => {
-    const { version } = await etcd.ask(async (client) => client.maintenance.status());
-    return { version, revision: await etcd.revision(), keys: await etcd.count() };
-  };
-  const { count } = await from.ask(async (client) =>
-    client.kv.range({
-      key: Buffer.from("/registry/"),
-      range_end: Buffer.from("/registry0"),
-      count_only: true,
-    }),
-  );
-  const { enabled } = await from.ask(async (client) => client.auth.authStatus());
+/** Reads every key: etcd tells the size of its database, with the history, but not that of its keys. */
+async function contentsOf(etcd: Etcd, report: Report): Promise<Contents> {
+  const all = await etcd.count();
+  const tally = new Tally();
+  for await (const page of etcd.pages()) {
+    report.now(`checking: ${tally.contents.keys} of ${all} keys`);
+    for (const { key, value } of page) tally.add(key, value);
+  }
+  return tally.contents;
+}
+
+/** Asks the old etcd. */
+export async function originOf(etcd: Etcd, report: Report): Promise<Origin> {
+  const { version, clusterId } = await identityOf(etcd);
+  const { start: key, end: range_end } = Range.prefix(kubernetesPrefix);
+  const [revision, leases, users, roles, ownKeys, alarms, mayStop, kubernetes, v2Keys, contents] =
+    await Promise.all([
+      ifAllowed(etcd.revision()),
+      ifAllowed(etcd.leases()),
+      ifAllowed(etcd.ask(async (client) => client.auth.userList())),
+      ifAllowed(etcd.ask(async (client) => client.auth.roleList())),
+      ifAllowed(etcd.ownKeys()),
+      ifAllowed(alarmsOf(etcd)),
+      ifAllowed(tryRightToStop(etcd).then(() => true)),
+      ifAllowed(etcd.ask(async (client) => client.kv.range({ key, range_end, count_only: true }))),
+      /^3\.[0-5]\./.test(version ?? "") ? v2KeysOf(etcd) : named([]),
+      ifAllowed(contentsOf(etcd, report)),
+    ]);
   return {
-    from: await end(from),
-    to: await end(to),
-    isKubernetes: count !== "0",
-    hasUsers: enabled,
+    version,
+    revision: revision ?? 0n,
+    contents: ownKeys && contents,
+    leases: leases?.length ?? 0,
+    users: users && named(users.users),
+    roles: roles && named(roles.roles),
+    ownKeys: named(ownKeys?.map((each) => each.key) ?? []),
+    running: {
+      clusterId,
+      alarms: alarms ?? [],
+      mayStop: mayStop ?? false,
+      isKubernetes: Number(kubernetes?.count ?? 0) > 0,
+      v2Keys,
+    },
   };
 }
 
-/** What is carried over, what is not, and what the switch does. */
-export function introduction({ from, to, hasUsers }: Facts, isSnapshot: boolean): string {
-  return [
-    `from  etcd ${from.version}, ${from.keys} keys, revision ${from.revision}`,
-    `to    etcd ${to.version}, ${to.keys} keys, revision ${to.revision}`,
-    "",
-    "Copied: keys, values and leases. Each lease keeps its id and starts again with its full time.",
-    `Not copied: the history, ${hasUsers ? "users and roles (access control is on there)" : "users and roles"}.`,
-    "Revisions differ: clients that watch have to read everything again.",
-    "",
-    ...(isSnapshot ? [] : theSwitch),
-  ].join("\n");
+const v2Node = z.object({
+  key: z.string().default("/"),
+  dir: z.boolean().default(false),
+  get nodes() {
+    return z.array(v2Node).optional();
+  },
+});
+
+async function v2KeysOf({ access }: Etcd): Promise<Named | "unreadable"> {
+  const answer = await httpGet(access, "/v2/keys/?recursive=true&sorted=true");
+  // The v2 API is off by default, and a port may serve gRPC only.
+  if (answer === undefined || answer.status === 404) return named([]);
+  const keysIn = ({ key, dir, nodes = [] }: z.infer<typeof v2Node>): string[] =>
+    dir ? nodes.flatMap(keysIn) : [key];
+  try {
+    return named(keysIn(z.object({ node: v2Node }).parse(JSON.parse(answer.body)).node));
+  } catch {
+    return "unreadable";
+  }
 }
 
-const theSwitch = [
-  "The switch makes the old etcd read-only. Its clients are told `etcdserver: corrupt cluster`, though nothing is damaged;",
-  "`etcdctl alarm disarm` there lets them write again.",
-  "",
-];
+/** Asks the new etcd. `largest` is the size of the largest key with its value. */
+export async function destinationOf(etcd: Etcd, largest: number): Promise<Destination> {
+  const [identity, revision, keys, mark, alarms = [], metrics] = await Promise.all([
+    identityOf(etcd),
+    ifAllowed(etcd.revision()),
+    ifAllowed(etcd.count()),
+    ifAllowed(markOf(etcd)),
+    ifAllowed(alarmsOf(etcd)),
+    httpGet(etcd.access, "/metrics"),
+  ]);
+  const quota = Number(/^etcd_server_quota_backend_bytes (\S+)$/m.exec(metrics?.body ?? "")?.[1]);
+  return {
+    ...identity,
+    revision: revision ?? 0n,
+    keys: keys ?? 0,
+    filledFrom: mark?.from,
+    alarms,
+    // A negative quota is none.
+    quotaBytes: Number.isNaN(quota) ? undefined : quota < 0 ? Infinity : quota,
+    write: keys === undefined ? "denied" : await answerToWrite(etcd, largest),
+  };
+}
 
-/** Why it should not begin; undefined when it may. */
-export function blocker({ from, to, isKubernetes }: Facts): string | undefined {
-  return isKubernetes && to.revision <= from.revision
-    ? `Kubernetes' clients remember revisions, and would miss changes after a move from revision ${from.revision} to ${to.revision}: raise the new etcd's first (docs/moving.md#kubernetes), or add --revisions-go-back, and restart everything that watches after the move`
-    : undefined;
+async function answerToWrite(etcd: Etcd, bytes: number): Promise<Destination["write"]> {
+  try {
+    await tryWrite(etcd, bytes);
+  } catch (error) {
+    if (isTooLarge(error)) return "tooLarge";
+    if (isDenied(error)) return "denied";
+    // An alarm is a problem of its own.
+    if (!says(error, /corrupt cluster|database space exceeded/)) throw error;
+  }
+  return "accepted";
+}
+
+/** Whether an etcd has compacted a revision, and so makes a client that remembers it, or an earlier one, read everything again. */
+export async function hasCompacted(etcd: Etcd, revision: bigint): Promise<boolean> {
+  const range = { key: Buffer.of(0), revision: revision.toString() };
+  try {
+    await etcd.ask(async (client) => client.kv.range(range));
+  } catch (error) {
+    if (isCompacted(error)) return true;
+    if (!says(error, /future revision/)) throw error;
+  }
+  return false;
 }

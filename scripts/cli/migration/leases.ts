@@ -3,14 +3,25 @@
  * decides when one expires, and its deletions are copied.
  */
 
-import { castGrpcError, GRPCUnavailableError } from "etcd3";
-import type { Etcd } from "./etcd.ts";
+import { castGrpcError, EtcdLeaseInvalidError, GRPCUnavailableError } from "etcd3";
+import { named } from "../../../components/contract/movedData.ts";
+import { inBatches, says, type Etcd } from "./etcd.ts";
+import { listed } from "./words.ts";
 
 /** TTL for a lease that has expired at the old etcd, whose keys are about to be deleted there. */
-const leastSeconds = 5;
+const endedSeconds = 5;
+
+/** etcd grants no lease shorter than 1.5 election timeouts; this is that time with the longest one that a cluster can have. */
+const shortestSeconds = 8;
+
+/** Whether a lease has the time that it should have, or etcd's least. */
+function isSameTime(wanted: number, granted: number): boolean {
+  return granted >= wanted && granted <= Math.max(wanted, shortestSeconds);
+}
 
 interface Held {
   readonly seconds: number;
+  readonly isLonger: boolean;
   /** When it was renewed last. */
   since: number;
 }
@@ -33,34 +44,76 @@ export class Leases {
       const due = [...this.#held].filter(([, held]) => now - held.since > held.seconds * 300);
       if (due.length === 0 || this.#renewing !== undefined) return;
       this.#renewing = this.renew(due.map(([id]) => id))
-        // The next attempt is a second away.
+        // The next attempt is a moment away.
         .catch(() => undefined)
         .finally(() => {
           this.#renewing = undefined;
         });
-    }, 1000);
+    }, 250);
   }
 
   /** Grants the leases that are missing. "0" means no lease. */
   async have(ids: readonly string[]): Promise<void> {
     const missing = [...new Set(ids)].filter((id) => id !== "0" && !this.#held.has(id));
-    await Promise.all(missing.map(async (id) => this.#grant(id)));
+    await inBatches(missing, async (id) => {
+      await this.#grant(id, (await this.#from.leaseSeconds(id)) || endedSeconds);
+    });
   }
 
-  async #grant(id: string): Promise<void> {
-    const { grantedTTL } = await this.#from.ask(async (client) =>
-      client.leaseClient.leaseTimeToLive({ ID: id }),
+  /**
+   * Gives the new etcd exactly the old one's leases, with keys or without. No watch reports a lease.
+   *
+   * @param catchUp copies the old etcd's changes up to now, after which a lease that has ended has no keys
+   */
+  async align(catchUp: () => Promise<void>): Promise<void> {
+    const [wanted, there] = await Promise.all([this.#from.leases(), this.#to.leases()]);
+    const [isWanted, isThere] = [new Set(wanted), new Set(there)];
+    if ([...this.#held.keys()].some((id) => !isThere.has(id))) this.hasLost = true;
+    await this.have(wanted);
+    await catchUp();
+    const ended = there.filter((id) => !isWanted.has(id));
+    if (ended.length === 0) return;
+    const ofAgents = new Set((await this.#to.ownKeys()).map(({ lease }) => lease));
+    await inBatches(
+      ended.filter((id) => !ofAgents.has(id)),
+      async (id) => this.#revoke(id),
     );
-    const seconds = Math.max(leastSeconds, Number(grantedTTL));
+  }
+
+  /** Number of leases that last longer in the new etcd, because it grants none so short. */
+  get lengthened(): number {
+    return [...this.#held.values()].filter(({ isLonger }) => isLonger).length;
+  }
+
+  async #grant(ID: string, TTL: number): Promise<void> {
     const since = performance.now();
+    const hold = (seconds: number): unknown =>
+      this.#held.set(ID, { seconds, since, isLonger: seconds > TTL });
     try {
-      await this.#to.ask(async (client) => client.leaseClient.leaseGrant({ ID: id, TTL: seconds }));
-      this.#held.set(id, { seconds, since });
+      const lease = await this.#to.ask(async (client) =>
+        client.leaseClient.leaseGrant({ ID, TTL }),
+      );
+      hold(Number(lease.TTL));
     } catch (error) {
       // An earlier run, or an attempt whose answer was lost, has made it. It may be about to end.
-      if (!(error instanceof Error && error.message.includes("lease already exists"))) throw error;
-      this.#held.set(id, { seconds, since });
-      await this.renew([id]);
+      if (!says(error, /lease already exists/)) throw error;
+      const seconds = await this.#to.leaseSeconds(ID);
+      if (isSameTime(TTL, seconds)) {
+        hold(seconds);
+        await this.renew([ID]);
+      } else {
+        await this.#revoke(ID);
+        await this.#grant(ID, TTL);
+      }
+    }
+  }
+
+  async #revoke(ID: string): Promise<void> {
+    this.#held.delete(ID);
+    try {
+      await this.#to.ask(async (client) => client.leaseClient.leaseRevoke({ ID }));
+    } catch (error) {
+      if (!(error instanceof EtcdLeaseInvalidError)) throw error;
     }
   }
 
@@ -84,8 +137,9 @@ export class Leases {
           });
           stream.on("data", ({ ID, TTL }) => {
             const held = this.#held.get(ID);
-            if (TTL === "0") this.hasLost = true;
+            if (held !== undefined && TTL === "0") this.hasLost = true;
             else if (held !== undefined) held.since = since;
+            timer.refresh();
             open.delete(ID);
             if (open.size > 0) return;
             clearTimeout(timer);
@@ -103,4 +157,26 @@ export class Leases {
   close(): void {
     clearInterval(this.#timer);
   }
+}
+
+/** A lease's id, and the time that it was granted with. */
+export interface Lease {
+  readonly id: string;
+  readonly seconds: number;
+}
+
+/** Throws if a lease has another time in an etcd. Returns those that it does not have. */
+export async function proveLeases(etcd: Etcd, wanted: readonly Lease[]): Promise<Lease[]> {
+  const all = await inBatches(wanted, async (lease) => ({
+    lease,
+    granted: await etcd.leaseSeconds(lease.id),
+  }));
+  const wrong = all.filter(
+    ({ lease, granted }) => granted > 0 && !isSameTime(lease.seconds, granted),
+  );
+  if (wrong.length > 0) {
+    const ids = named(wrong.map(({ lease }) => BigInt(lease.id).toString(16)));
+    throw new Error(`granted for another time than in the old etcd: ${listed(ids, "lease")}`);
+  }
+  return all.flatMap(({ lease, granted }) => (granted === 0 ? [lease] : []));
 }

@@ -1,6 +1,6 @@
 /**
  * Makes an etcd read-only, all members at once, by its alarm CORRUPT: from then on it refuses every write, deletions and the end of leases
- * included, and goes on answering reads (tried on 3.5, 3.6 and 3.7). NOSPACE would let deletions pass.
+ * included, and goes on answering reads (3.4 to 3.7). NOSPACE would let deletions pass.
  */
 
 import type { Etcd } from "./etcd.ts";
@@ -31,8 +31,19 @@ export async function allowWrites(etcd: Etcd): Promise<void> {
   }
 }
 
-/** Whether an earlier run has stopped the writes. */
-export async function isStopped(etcd: Etcd): Promise<boolean> {
+/** Throws if the user may not stop the writes. It disarms an alarm that is never raised, which takes the same rights and changes nothing. */
+export async function tryRightToStop(etcd: Etcd): Promise<void> {
+  const never = { ...alarm, alarm: "Nospace" } as const;
+  await etcd.ask(async (client) => client.maintenance.alarm({ action: "Deactivate", ...never }));
+}
+
+/** An alarm of etcd's own, or that of a move. */
+export type Alarm = "NOSPACE" | "CORRUPT" | "moved";
+
+/** The alarms that are raised. */
+export async function alarmsOf(etcd: Etcd): Promise<Alarm[]> {
   const { alarms } = await etcd.ask(async (client) => client.maintenance.alarm({ action: "Get" }));
-  return alarms.some(({ memberID }) => memberID === alarm.memberID);
+  return alarms.map(({ memberID, alarm: kind }) =>
+    memberID === alarm.memberID ? "moved" : kind === "Corrupt" ? "CORRUPT" : "NOSPACE",
+  );
 }

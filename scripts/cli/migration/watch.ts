@@ -21,8 +21,11 @@ type Stream = IDuplexStream<unknown, IWatchResponse> & { pause(): unknown; resum
 /** Milliseconds for a member to confirm a watch. */
 const timeoutMs = 15_000;
 
-/** Maximum number of buffered commits; the rest wait at etcd. */
-const mostWaiting = 20_000;
+/** Bytes of memory for buffered commits; the rest wait at etcd. */
+const mostWaiting = 64 * 2 ** 20;
+
+/** What the objects of one change take, beside its key and value. */
+const changeBytes = 600;
 
 const everything = Buffer.of(0);
 
@@ -32,6 +35,7 @@ export class Watch {
   #after: bigint;
   #stream: Stream | undefined;
   #waiting: Commit[] = [];
+  #waitingBytes = 0;
   #failure: Error | undefined;
   #wake = (): void => undefined;
 
@@ -55,6 +59,7 @@ export class Watch {
     }
     const commits = this.#waiting;
     this.#waiting = [];
+    this.#waitingBytes = 0;
     this.#stream?.resume();
     if (commits.length === 0 && this.#failure !== undefined) {
       const failure = this.#failure;
@@ -104,6 +109,7 @@ export class Watch {
       stream.on("end", () => {
         fail(new GRPCUnavailableError("the watch ended"));
       });
+      const fragments: IWatchResponse[] = [];
       stream.on("data", (message) => {
         if (message.created) {
           clearTimeout(timer);
@@ -112,13 +118,16 @@ export class Watch {
         }
         // An abandoned stream may still deliver messages.
         if (this.#stream !== stream) return;
-        this.#take(message);
+        fragments.push(message);
+        // A fragment may end in the middle of a commit.
+        if (message.fragment) return;
+        for (const each of fragments.splice(0)) this.#take(each);
         if (message.canceled) fail(whyCancelled(message));
-        if (this.#waiting.length > mostWaiting) stream.pause();
+        if (this.#waitingBytes > mostWaiting) stream.pause();
       });
       const start_revision = (this.#after + 1n).toString();
       stream.write({
-        create_request: { key: everything, range_end: everything, start_revision },
+        create_request: { key: everything, range_end: everything, start_revision, fragment: true },
       });
     });
   }
@@ -132,6 +141,7 @@ export class Watch {
       if (last?.revision === revision) last.changes.push(change);
       else this.#waiting.push({ revision, changes: [change] });
       this.#after = revision;
+      this.#waitingBytes += kv.key.length + kv.value.length + changeBytes;
     }
     if (events.length > 0) this.#wake();
   }

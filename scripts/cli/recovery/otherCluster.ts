@@ -1,6 +1,6 @@
 /** Copies another cluster's newest data into this cluster's bucket, where the agents can read it. */
 
-import { S3ServiceException, type S3 } from "@aws-sdk/client-s3";
+import { S3ServiceException, type PutObjectCommandInput, type S3 } from "@aws-sdk/client-s3";
 import { Upload } from "@aws-sdk/lib-storage";
 import { memberNames, storage, thinnedTag } from "../../../components/contract/storage.ts";
 import {
@@ -118,7 +118,7 @@ export async function copyImport(
   client: S3,
   { from, to, uid, backup, log }: FoundImport,
 ): Promise<void> {
-  const { SSEKMSKeyId: keyArn } = await client.headObject({ Bucket: to, Key: storage.record });
+  const keyArn = await keyOfBucket(client, to);
   await copyObjects(client, from, { bucket: to, keyArn, uid, keys: [backup, ...log] });
 }
 
@@ -148,23 +148,15 @@ export async function copyObjects(
   to: { bucket: string; keyArn: string | undefined; uid: string; keys: readonly string[] },
 ): Promise<void> {
   const { bucket, keyArn, uid, keys } = to;
-  const encryption =
-    keyArn === undefined ? {} : ({ ServerSideEncryption: "aws:kms", SSEKMSKeyId: keyArn } as const);
   const copy = async (key: string, condition: { IfNoneMatch?: string }): Promise<void> => {
     const { Body } = await client.getObject({ Bucket: from, Key: key });
     if (Body === undefined) throw new Error(`${key} has no content`);
-    const place = { Bucket: bucket, Key: storage.imported(uid) + key, Tagging: expires };
-    try {
-      // The bucket's lifecycle removes uploads that were not completed.
-      await new Upload({
-        client,
-        params: { ...place, Body, ...condition, ...encryption },
-        leavePartsOnError: true,
-      }).done();
-    } catch (error) {
-      const isThere = error instanceof S3ServiceException && error.$metadata.httpStatusCode === 412;
-      if (!isThere) throw error;
-    }
+    await putImported(
+      client,
+      { bucket, keyArn, key: storage.imported(uid) + key },
+      Body,
+      condition,
+    );
   };
   for (let at = 0; at < keys.length; at += atOnce) {
     await Promise.all(
@@ -172,4 +164,32 @@ export async function copyObjects(
     );
   }
   await copy(storage.record, {});
+}
+
+/** The KMS key of a cluster's bucket. */
+export async function keyOfBucket(client: S3, bucket: string): Promise<string | undefined> {
+  return (await client.headObject({ Bucket: bucket, Key: storage.record })).SSEKMSKeyId;
+}
+
+/** Uploads an object that the bucket's lifecycle deletes within days. One that the condition keeps is no error. */
+export async function putImported(
+  client: S3,
+  { bucket, keyArn, key }: { bucket: string; keyArn: string | undefined; key: string },
+  Body: NonNullable<PutObjectCommandInput["Body"]>,
+  condition: { IfNoneMatch?: string } = {},
+): Promise<void> {
+  const encryption =
+    keyArn === undefined ? {} : ({ ServerSideEncryption: "aws:kms", SSEKMSKeyId: keyArn } as const);
+  const place = { Bucket: bucket, Key: key, Tagging: expires };
+  try {
+    // The bucket's lifecycle removes uploads that were not completed.
+    await new Upload({
+      client,
+      params: { ...place, Body, ...condition, ...encryption },
+      leavePartsOnError: true,
+    }).done();
+  } catch (error) {
+    const isThere = error instanceof S3ServiceException && error.$metadata.httpStatusCode === 412;
+    if (!isThere) throw error;
+  }
 }

@@ -35,7 +35,7 @@ const behindEtcd = [
 
 /** Runs a command of a member's agent beside etcd, without disturbing etcd. */
 export async function askBesideEtcd<
-  Name extends "history" | "moment" | "keys" | "import" | "prepare",
+  Name extends "history" | "moment" | "keys" | "import" | "prepare" | "move-in",
 >(
   session: SshSession,
   member: string,
@@ -61,6 +61,9 @@ export async function askBesideEtcd<
   const outcome = await progress.during(`${member}: ${name}`, async () =>
     session.run(member, remoteCommand(command, { root: true }), timeoutSeconds, heard),
   );
+  if (outcome.stderr.includes(`${name} is not a command`)) {
+    throw new Error(`${member}: its agent is of an earlier release: run \`pulumi up\` first`);
+  }
   const schema = agentCommands[name].answer;
   // Keys and values must arrive whole; their schema allows nothing but base64.
   const answer = answerOf<object>(outcome, schema, name === "keys" ? parsedWhole : parsed);

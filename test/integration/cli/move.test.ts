@@ -1,72 +1,40 @@
 /** Tests moves between real etcds under load. KEYS=100000 moves more. */
 
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { after, afterEach, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Etcd3, type IRequestOp } from "etcd3";
-import { defaultEtcd, type EtcdVersion } from "../../../lab/toolchain/artifacts.ts";
-import { Etcd } from "../../../scripts/cli/migration/etcd.ts";
+import { defaultEtcd } from "../../../lab/toolchain/artifacts.ts";
 import {
   move as begin,
   prove,
   type Moved,
-  type Report,
   type MoveOptions,
+  type Proven,
 } from "../../../scripts/cli/migration/move.ts";
-import { withSnapshot } from "../../../scripts/cli/migration/snapshot.ts";
 import { Watch, type Commit } from "../../../scripts/cli/migration/watch.ts";
-import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
-import { allMinors, programsOf } from "../../support/etcd/etcdPrograms.ts";
+import type { Member } from "../../support/etcd/etcdProcesses.ts";
+import { allMinors } from "../../support/etcd/etcdPrograms.ts";
+import {
+  dump,
+  Ends,
+  fill,
+  listener,
+  never,
+  put,
+  until,
+  withoutSync,
+  type Side,
+} from "../../support/etcd/moveEnds.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "etcd-move-"));
-const started: EtcdProcesses[] = [];
-const opened: { close: () => void }[] = [];
-
-/** An etcd of one member. */
-interface Side {
-  readonly member: Member;
-  readonly processes: EtcdProcesses;
-  readonly client: Etcd3;
-  readonly etcd: Etcd;
-}
-
-async function side(name: string, version: EtcdVersion, signal: AbortSignal): Promise<Side> {
-  const programs = await programsOf(version);
-  assert.ok(programs !== undefined);
-  const processes = new EtcdProcesses(join(folder, name), programs, "127.92.0.1");
-  started.push(processes);
-  // The disk of a test machine is not what is measured.
-  const [member] = await processes.form(["m1"], ["--unsafe-no-fsync"]);
-  assert.ok(member !== undefined);
-  const client = new Etcd3({ hosts: member.clientUrl });
-  const etcd = new Etcd({ endpoints: [member.clientUrl] }, signal);
-  opened.push(client, etcd);
-  return { member, processes, client, etcd };
-}
+const ends = new Ends("127.92.0.1");
 
 /** Moves, and compares everything afterwards. */
-async function move(request: MoveOptions): Promise<Moved> {
+async function move(request: MoveOptions): Promise<Moved & Proven> {
   const moved = await begin(request);
-  await prove(request, moved);
-  return moved;
+  return { ...moved, ...(await prove(request, moved)) };
 }
 
 const bytes = (text: string): Buffer => Buffer.from(text);
-const put = (key: string, value: string, lease = "0"): IRequestOp => ({
-  request_put: { key: bytes(key), value: bytes(value), lease },
-});
-
-async function fill({ client }: Side, keys: number): Promise<void> {
-  for (let at = 0; at < keys; at += 100) {
-    const success = Array.from({ length: 100 }, (_, index) =>
-      put(`/registry/pods/${String(at + index).padStart(7, "0")}`, `first ${"x".repeat(100)}`),
-    );
-    await client.kv.txn({ success });
-  }
-}
 
 /** Writes until it is refused, and remembers what etcd has acknowledged. */
 async function writer({ client }: Side, name: string, known: Map<string, string | undefined>) {
@@ -93,55 +61,23 @@ async function valueOf({ client }: Side, key: string): Promise<string | undefine
   return (await client.kv.range({ key: bytes(key) })).kvs[0]?.value.toString();
 }
 
-/** Collects what is said. */
-function listener(): Report & { readonly said: string[]; last: string } {
-  const said: string[] = [];
-  const self = {
-    said,
-    last: "",
-    now: (text: string) => {
-      self.last = text;
-    },
-    say: (text: string) => {
-      said.push(text);
-    },
-  };
-  return self;
-}
-
-async function until(what: string, holds: () => boolean, seconds = 120): Promise<void> {
-  const end = performance.now() + seconds * 1000;
-  while (!holds()) {
-    assert.ok(performance.now() < end, `waited ${seconds} s until ${what}`);
-    await sleep(20);
-  }
-}
-
-afterEach(async () => {
-  for (const each of opened.splice(0)) each.close();
-  for (const each of started.splice(0)) await each.end();
-});
-after(() => {
-  rmSync(folder, { recursive: true, force: true });
-});
+afterEach(async () => ends.stop());
+after(async () => ends.end());
 
 /** An old etcd with keys, and an empty new one. */
-async function both(name: string, keys: number, signal = never): Promise<[Side, Side]> {
-  const sides = await Promise.all([
-    side(`${name}-old`, defaultEtcd, signal),
-    side(`${name}-new`, defaultEtcd, signal),
-  ]);
+async function both(keys: number, signal = never): Promise<[Side, Side]> {
+  const sides = await Promise.all([ends.side({ signal }), ends.side({ signal })]);
   await fill(sides[0], keys);
   return sides;
 }
 
-const never = new AbortController().signal;
 const now = (): boolean => true;
 
 describe("a move", () => {
   const keys = Number(process.env["KEYS"] ?? 10_000);
   const pairs = allMinors
     ? ([
+        { from: "3.4.16", to: "3.7.3", keys },
         { from: "3.5.36", to: "3.6.17", keys },
         { from: "3.6.17", to: "3.5.36", keys },
       ] as const)
@@ -149,8 +85,8 @@ describe("a move", () => {
   for (const { from, to, keys } of pairs) {
     it(`from ${from} to ${to} of ${keys} keys under writes loses nothing`, async (test) => {
       const [old, fresh] = await Promise.all([
-        side(`old-${from}`, from, never),
-        side(`new-${to}`, to, never),
+        ends.side({ version: from }),
+        ends.side({ version: to }),
       ]);
       await fill(old, keys);
       const known = new Map<string, string | undefined>();
@@ -168,7 +104,7 @@ describe("a move", () => {
       ]);
       await sleep(1000);
       isWanted = true;
-      const moved: Moved = await moving;
+      const moved = await moving;
       const written = await writers;
 
       // What was acknowledged is there, and nothing else.
@@ -215,7 +151,7 @@ describe("a move", () => {
 
   it("that is interrupted leaves the old etcd as it was, and the next run continues", async () => {
     const ended = new AbortController();
-    const [old, fresh] = await both("ended", 3000, ended.signal);
+    const [old, fresh] = await both(3000, ended.signal);
     const report = listener();
     const moving = move({ from: old.etcd, to: fresh.etcd, isWanted: () => false, report });
     const outcome = assert.rejects(moving, /enough/);
@@ -225,20 +161,25 @@ describe("a move", () => {
     await old.processes.put(old.member, "/registry/pods/0000001", "second");
     await old.client.kv.deleteRange({ key: bytes("/registry/pods/0000002") });
 
-    const [from, to] = [old, fresh].map(
-      ({ member }) => new Etcd({ endpoints: [member.clientUrl] }, never),
-    ) as [Etcd, Etcd];
-    opened.push(from, to);
+    const [from, to] = [ends.connect([old.member]), ends.connect([fresh.member])];
     const before = await to.revision();
     const { keys } = await move({ from, to, isWanted: now, report });
     assert.equal(keys, 2999);
     assert.equal(await valueOf(fresh, "/registry/pods/0000001"), "second");
     // Only what differed was written.
-    assert.ok((await to.revision()) - before < 10n);
+    const written = await fresh.client.kv.range({
+      key: bytes("/"),
+      range_end: bytes("0"),
+      min_mod_revision: String(before + 1n),
+    });
+    assert.deepEqual(
+      written.kvs.map(({ key }) => key.toString()),
+      ["/registry/pods/0000001"],
+    );
   });
 
   it("begins again when the old etcd is compacted meanwhile", async () => {
-    const [old, fresh] = await both("compacted", 16_000);
+    const [old, fresh] = await both(16_000);
     const report = listener();
     let compaction: Promise<unknown> | undefined;
     const compact = async (): Promise<void> => {
@@ -266,7 +207,7 @@ describe("a move", () => {
   });
 
   it("begins again when a lease has expired at the new etcd, and its keys with it", async () => {
-    const [old, fresh] = await both("lease", 100);
+    const [old, fresh] = await both(100);
     const { ID } = await old.client.leaseClient.leaseGrant({ TTL: 600 });
     await old.client.kv.txn({ success: [put("leased", "yes", ID)] });
     const report = listener();
@@ -284,7 +225,7 @@ describe("a move", () => {
   });
 
   it("stops when another run takes over, and the old etcd continues", async () => {
-    const [old, fresh] = await both("two", 100);
+    const [old, fresh] = await both(100);
     const report = listener();
     let isWanted = false;
     const first = move({ from: old.etcd, to: fresh.etcd, isWanted: () => isWanted, report });
@@ -308,12 +249,12 @@ describe("a move", () => {
   });
 
   it("is refused into an etcd that has keys, other than the agents' own", async () => {
-    const [old, fresh] = await both("refused", 100);
+    const [old, fresh] = await both(100);
     await fresh.processes.put(fresh.member, "etcd-cluster/turn", "theirs");
     await old.processes.put(old.member, "etcd-cluster/turn", "ours");
     await fresh.processes.put(fresh.member, "theirs", "1");
     const request = { from: old.etcd, to: fresh.etcd, isWanted: now, report: listener() };
-    await assert.rejects(move(request), /has 1 keys already/);
+    await assert.rejects(move(request), /has 1 key already/);
     assert.equal(await valueOf(fresh, "theirs"), "1");
     await fresh.client.kv.deleteRange({ key: bytes("theirs") });
     assert.equal((await move(request)).keys, 100);
@@ -322,13 +263,10 @@ describe("a move", () => {
   });
 
   it("continues through another member when the one it uses dies", async () => {
-    const [, fresh] = await both("members", 0);
-    const programs = (await programsOf(defaultEtcd)) ?? "";
-    const processes = new EtcdProcesses(join(folder, "three"), programs, "127.92.0.1");
-    started.push(processes);
-    const members = await processes.form(["m1", "m2", "m3"], ["--unsafe-no-fsync"]);
-    const from = new Etcd({ endpoints: members.map(({ clientUrl }) => clientUrl) }, never);
-    opened.push(from);
+    const [, fresh] = await both(0);
+    const processes = await ends.processes();
+    const members = await processes.form(["m1", "m2", "m3"], [withoutSync]);
+    const from = ends.connect(members);
     const [first, second] = members as [Member, Member];
     await processes.put(second, "before", "1");
     const report = listener();
@@ -343,21 +281,71 @@ describe("a move", () => {
     assert.equal(await valueOf(fresh, "after"), "2");
   });
 
-  it("takes a snapshot's file", async () => {
-    const [old, fresh] = await both("snapshot", 1000);
-    const file = join(folder, "snapshot.db");
-    await old.processes.etcdctl(old.member, "snapshot", "save", file);
-    const path = process.env["PATH"];
-    process.env["PATH"] = `${old.processes.programs}:${path ?? ""}`;
-    try {
-      await withSnapshot(file, {}, async (access) => {
-        const from = new Etcd(access, never);
-        opened.push(from);
-        const { keys } = await move({ from, to: fresh.etcd, isWanted: now, report: listener() });
-        assert.equal(keys, 1000);
-      });
-    } finally {
-      process.env["PATH"] = path;
-    }
+  it("carries leases without keys and short ones, and none that has ended", async () => {
+    const [old, fresh] = await both(0);
+    const leases = old.client.leaseClient;
+    await leases.leaseGrant({ ID: "1", TTL: 600 });
+    await leases.leaseGrant({ ID: "2", TTL: 600 });
+    await old.client.kv.txn({ success: [put("ends", "", "2")] });
+    // An agent's lease stays, and an earlier run's is granted again.
+    await fresh.client.leaseClient.leaseGrant({ ID: "9", TTL: 900 });
+    await fresh.client.leaseClient.leaseGrant({ ID: "1", TTL: 30 });
+    await fresh.client.kv.txn({ success: [put("etcd-cluster/turn", "", "9")] });
+    const report = listener();
+    let isWanted = false;
+    const request = { from: old.etcd, to: fresh.etcd, isWanted: () => isWanted, report };
+    const moving = begin(request);
+    await until("it follows", () => report.last.startsWith("following"));
+    await leases.leaseRevoke({ ID: "2" });
+    await leases.leaseGrant({ ID: "3", TTL: 4 });
+    isWanted = true;
+    const moved = await moving;
+    assert.deepEqual((await dump(fresh)).leases, ["1 600", "3 4", "9 900"]);
+
+    await fresh.client.leaseClient.leaseRevoke({ ID: "1" });
+    await fresh.client.leaseClient.leaseGrant({ ID: "1", TTL: 60 });
+    await assert.rejects(prove(request, moved), /granted for another time.*1 lease \("1"\)/);
+  });
+
+  it("mends what a client has written to the new etcd before the switch", async () => {
+    const [old, fresh] = await both(100);
+    const report = listener();
+    let isWanted = false;
+    const moving = move({ from: old.etcd, to: fresh.etcd, isWanted: () => isWanted, report });
+    await until("it follows", () => report.last.startsWith("following"));
+    await fresh.processes.put(fresh.member, "/registry/pods/0000001", "too early");
+    isWanted = true;
+    await moving;
+    assert.deepEqual(await dump(fresh), await dump(old));
+  });
+
+  it("gives the old etcd back to its clients if the new one must not be handed over", async () => {
+    const [old, fresh] = await both(100);
+    const beforeHandOver = async (revision: bigint): Promise<void> =>
+      Promise.reject(new Error(`not at ${revision}`));
+    const request = {
+      from: old.etcd,
+      to: fresh.etcd,
+      isWanted: now,
+      report: listener(),
+      beforeHandOver,
+    };
+    await assert.rejects(move(request), /not at 2$/);
+    assert.equal(await old.processes.put(old.member, "goes on", "yes"), 3n);
+  });
+
+  it("reads and watches more large values after small ones than fit into one answer", async () => {
+    const [old] = await both(100);
+    const value = Buffer.alloc(1_400_000);
+    for (let at = 0; at < 50; at += 1)
+      await old.client.kv.put({ key: bytes(`/registry/pods/1${at}`), value });
+    let keys = 0;
+    for await (const page of old.etcd.pages()) keys += page.length;
+    assert.equal(keys, 150);
+    const watch = ends.closing(new Watch(old.etcd, 1n));
+    const sizes: number[] = [];
+    while (sizes.length < 51)
+      sizes.push(...(await watch.next(1000)).map(({ changes }) => changes.length));
+    assert.deepEqual(sizes, [100, ...Array.from({ length: 50 }, () => 1)]);
   });
 });

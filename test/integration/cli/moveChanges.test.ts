@@ -10,8 +10,14 @@ import {
   type Entry,
   type Pages,
 } from "../../../scripts/cli/migration/changes.ts";
-import { introduction, blocker, type Facts } from "../../../scripts/cli/migration/facts.ts";
-import { accessOf } from "../../../scripts/cli/commands/move.ts";
+import { accessOf, isEndpoints } from "../../../scripts/cli/migration/otherEtcd.ts";
+import {
+  introduction,
+  problemsOf,
+  tooLarge,
+  type Destination,
+  type Origin,
+} from "../../../scripts/cli/migration/problems.ts";
 
 type State = Map<string, string>;
 
@@ -119,22 +125,72 @@ describe("differences", () => {
 });
 
 describe("before it begins", () => {
-  const facts: Facts = {
-    from: { version: "3.5.36", revision: 5_000_000n, keys: 9 },
-    to: { version: "3.6.17", revision: 7n, keys: 0 },
-    isKubernetes: true,
-    hasUsers: false,
+  const none = { count: 0, some: [] };
+  const contents = { keys: 9, bytes: 4096, largest: { key: "a", bytes: 1 } };
+  const file: Origin = {
+    version: "3.5.36",
+    revision: 5_000_000n,
+    contents,
+    leases: 0,
+    users: none,
+    roles: none,
+    ownKeys: none,
   };
-  it("lists what is not copied", () => {
-    assert.match(introduction(facts, false), /Not copied: the history, users and roles\./);
-    assert.match(introduction(facts, false), /corrupt cluster/);
-    assert.doesNotMatch(introduction(facts, true), /corrupt cluster/);
+  const running = { clusterId: "a", alarms: [], mayStop: true, isKubernetes: true, v2Keys: none };
+  const from: Origin = { ...file, running };
+  const to: Destination = {
+    version: "3.6.17",
+    clusterId: "b",
+    revision: 7n,
+    keys: 0,
+    filledFrom: undefined,
+    alarms: [],
+    quotaBytes: 2 ** 31,
+    write: "accepted",
+  };
+  const problem = (origin: Origin, destination = to): string =>
+    problemsOf(origin, destination, "raised").join("\n");
+
+  it("speaks of a switch only if there is one", () => {
+    assert.match(introduction(from, to, "raised"), /corrupt cluster/);
+    assert.doesNotMatch(introduction(file, to, "raised"), /corrupt cluster|writes/);
   });
-  it("refuses to give Kubernetes lower revisions than before", () => {
-    assert.match(blocker(facts) ?? "", /from revision 5000000 to 7: raise/);
-    assert.equal(blocker({ ...facts, isKubernetes: false }), undefined);
-    const raised = { ...facts.to, revision: 1_000_000_007n };
-    assert.equal(blocker({ ...facts, to: raised }), undefined);
+  it("refuses to give Kubernetes lower revisions than before, unless it is asked to", () => {
+    assert.match(problemsOf(from, to, "lower").join(), /from revision 5000000 to 7: raise/);
+    assert.deepEqual(
+      problemsOf({ ...from, running: { ...running, isKubernetes: false } }, to, "lower"),
+      [],
+    );
+    for (const each of ["raised", "higher", "lowerAsAsked"] as const)
+      assert.deepEqual(problemsOf(from, to, each), []);
+    assert.match(problem({ ...from, revision: 10n ** 15n }), /more than 15 digits/);
+  });
+  it("takes running etcds from 3.4 to 3.7, and older ones as files", () => {
+    for (const version of ["3.4.0", "3.7.9"]) assert.equal(problem({ ...from, version }), "");
+    assert.match(problem({ ...from, version: "3.3.27" }), /is 3.3.27.*snapshot save/);
+    assert.equal(problem({ ...file, version: "3.3" }), "");
+    for (const version of ["3.8", "3.10", "4.0"])
+      assert.match(problem({ ...file, version }), /none after 3.7/);
+  });
+  it("names a setting's value only if the setting can have it", () => {
+    const ofSize = (gib: number): string =>
+      problem({ ...from, contents: { ...contents, bytes: gib * 2 ** 30 } });
+    assert.equal(ofSize(1.79), "");
+    assert.match(ofSize(1.81), /set backendQuotaGiB to 2.25 /);
+    assert.match(ofSize(7.3), /backendQuotaGiB is at most 8/);
+    assert.match(tooLarge({ key: "a", bytes: 10 * 2 ** 20 }), /maxRequestMiB is at most 10/);
+  });
+  it("continues only the same cluster's move, into an etcd that accepts writes", () => {
+    assert.equal(problem(from, { ...to, keys: 5, filledFrom: "a" }), "");
+    assert.match(
+      problem(file, { ...to, keys: 5, filledFrom: "a" }),
+      /being filled from another one/,
+    );
+    assert.match(problem(from, { ...to, alarms: ["moved"] }), /have been moved away.*alarm disarm/);
+    assert.match(
+      problem({ ...from, running: { ...running, mayStop: false } }),
+      /may not raise the alarm/,
+    );
   });
 });
 
@@ -151,6 +207,14 @@ describe("the other etcd's address and certificates", () => {
       endpoints: ["http://a:2379"],
       auth: { username: "root", password: "c" },
     });
+  });
+  it("are told from a file, and never repeated with a password", () => {
+    const typed = ["10.0.0.4:2379", "a:1,b:2", "unix://a", "snapshot.db", "./a:1", "etcd-10:00.db"];
+    assert.deepEqual(typed.map(isEndpoints), [true, true, true, false, false, false]);
+    assert.throws(
+      () => accessOf("https://root:secret@a", {}),
+      (error: Error) => !error.message.includes("secret"),
+    );
   });
   for (const urls of ["", "a:2379", "https://a,http://b", "https://root:secret@a", "ftp://a"]) {
     it(`is not ${JSON.stringify(urls)}`, () => {

@@ -7,6 +7,7 @@ import { delimiter, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { Etcd3 } from "etcd3";
 import { execa } from "execa";
 import { defaultEtcd } from "../../../lab/toolchain/artifacts.ts";
 import { testAuthority, type Pem } from "../../support/agent/agentSupport.ts";
@@ -70,6 +71,7 @@ before(async () => {
       `${member.clientUrl},https://${address}:2379`,
       "--bcrypt-cost",
       "4",
+      `--max-request-bytes=${(member === own ? 1.5 : 3) * 2 ** 20}`,
       ...files(pem, member.name),
     ]);
   };
@@ -112,22 +114,49 @@ after(async () => {
 const ask = async (member: Member, ...args: readonly string[]): Promise<string> =>
   etcd.etcdctl(member, ...(member === other ? ["--user", `root:${password}`] : []), ...args);
 
+const moving = async (...args: readonly string[]): Promise<{ exitCode?: number; stderr: string }> =>
+  execa(process.execPath, [script, ...args], { env: environment, reject: false, stdin: "ignore" });
+
 describe("move.ts", () => {
   it("without a terminal, switches only when told so in advance", async () => {
-    const { exitCode, stderr } = await execa(
-      process.execPath,
-      [script, "--from", "https://127.92.3.3"],
-      { env: environment, reject: false, stdin: "ignore" },
-    );
+    const { exitCode, stderr } = await moving("--from", "https://127.92.3.3");
     assert.equal(exitCode, 2, stderr);
     assert.match(stderr, /add --switch/);
+  });
+
+  it("names a value that is too large, and its setting, before anything is copied", async () => {
+    const client = new Etcd3({ hosts: other.clientUrl, auth: { username: "root", password } });
+    await client.put("very/large").value(Buffer.alloc(1_700_000));
+    const { exitCode, stderr } = await moving("--from", "https://127.92.3.3", "--switch");
+    await client.delete().key("very/large");
+    client.close();
+    assert.equal(exitCode, 1);
+    assert.match(
+      stderr,
+      /1 problem:\n {2}- the key "very\/large" has 1700010 bytes.*maxRequestMiB to 2 /,
+    );
+    assert.equal(await ask(own, "get", "", "--prefix"), "");
+  });
+
+  it("with --check only says what it would do", async () => {
+    const { exitCode, stderr } = await moving("--from", "https://127.92.3.3", "--check");
+    assert.equal(exitCode, 0, stderr);
+    assert.match(
+      stderr,
+      /1 key, .*quota 2.0 GiB.*Revisions go up, .*No problems; nothing was moved\.$/s,
+    );
+    assert.equal(await ask(own, "get", "", "--prefix"), "");
   });
 
   it("moves in when Enter is pressed, with a user's password; Ctrl-C before that ends it", async () => {
     const begin = () =>
       execa(
         "script",
-        ["-qec", `exec ${process.execPath} ${script} --from https://127.92.3.3`, "/dev/null"],
+        [
+          "-qec",
+          `exec ${process.execPath} ${script} --from https://127.92.3.3 --revisions-go-back`,
+          "/dev/null",
+        ],
         { env: environment, reject: false, stdin: "pipe", all: true },
       );
     const type = async (run: ReturnType<typeof begin>, key: string) => {
@@ -151,8 +180,8 @@ describe("move.ts", () => {
 
     const { exitCode, said } = await type(begin(), "\n");
     assert.equal(exitCode, 0, said);
-    assert.match(said, /users and roles \(access control is on there\)/);
-    assert.match(said, /Switched: 1 keys.*all keys are the same/s);
+    assert.match(said, /- 1 user \("root"\)/);
+    assert.match(said, /Switched: .*all keys are the same \(1 key, 0 leases\)/s);
     assert.equal(await ask(own, "get", "theirs", "--print-value-only"), "2");
   });
 
@@ -160,27 +189,20 @@ describe("move.ts", () => {
     await ask(own, "put", "theirs", "3");
     await ask(other, "alarm", "disarm");
     await ask(other, "del", "theirs");
-    const { exitCode, stderr } = await execa(
-      process.execPath,
-      [script, "--to", "https://127.92.3.3", "--switch"],
-      { env: environment, reject: false, stdin: "ignore" },
-    );
+    const { exitCode, stderr } = await moving("--to", "https://127.92.3.3", "--switch");
     assert.equal(exitCode, 0, stderr);
     assert.equal(await ask(other, "get", "theirs", "--print-value-only"), "3");
     await assert.rejects(ask(own, "put", "theirs", "4"), /corrupt cluster/);
     await ask(own, "alarm", "disarm");
   });
 
-  it("takes a snapshot's file", async () => {
-    await ask(own, "del", "theirs");
-    const snapshot = join(folder, "snapshot.db");
-    await ask(other, "snapshot", "save", snapshot);
-    const { exitCode, stderr } = await execa(process.execPath, [script, "--from", snapshot], {
-      env: environment,
-      reject: false,
-      stdin: "ignore",
-    });
-    assert.equal(exitCode, 0, stderr);
-    assert.equal(await ask(own, "get", "theirs", "--print-value-only"), "3");
+  it("says that a member's database has no hash, and restores no file over keys", async () => {
+    await etcd.stop(other, "SIGKILL");
+    const { exitCode, stderr } = await moving("--from", join(other.data, "member/snap/db"));
+    assert.equal(exitCode, 1);
+    assert.match(
+      stderr,
+      /^\S+db has no hash, .*\n.*1 problem:\n {2}- the new etcd has 1 key already.*$/,
+    );
   });
 });

@@ -50,7 +50,9 @@ export function clientsTests(): void {
       await etcd.put(other, "lab/moved", "in");
       // The README's. The new etcd has to be empty.
       assert.equal((await etcdctl("del", "greeting")).stdout.trim(), "1");
-      const moved = await make("import", { FROM: other.clientUrl, ARGS: "--switch" }, 120);
+      // Raising the revisions would begin another generation; the Kubernetes example tests that.
+      const ARGS = "--switch --revisions-go-back";
+      const moved = await make("import", { FROM: other.clientUrl, ARGS }, 120);
       assert.equal(moved.code, 0, moved.stderr);
       assert.equal((await etcdctl("get", "lab/moved", "--print-value-only")).stdout.trim(), "in");
 

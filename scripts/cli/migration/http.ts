@@ -1,0 +1,31 @@
+/** Reads what an etcd serves beside gRPC on its client port. */
+
+import { once } from "node:events";
+import { get as plain, type IncomingMessage } from "node:http";
+import { get as secure } from "node:https";
+import { text } from "node:stream/consumers";
+import type { Access } from "./etcd.ts";
+
+/** The answer of the first endpoint that gives one; undefined if none does. */
+export async function httpGet(
+  { endpoints, credentials }: Access,
+  path: string,
+): Promise<{ readonly status: number; readonly body: string } | undefined> {
+  const tls = {
+    ca: credentials?.rootCertificate,
+    cert: credentials?.certChain,
+    key: credentials?.privateKey,
+  };
+  for (const endpoint of endpoints) {
+    const get = endpoint.startsWith("https:") ? secure : plain;
+    try {
+      const request = get(endpoint + path, { ...tls, agent: false, timeout: 5000 });
+      request.on("timeout", () => request.destroy()).on("error", () => undefined);
+      const [answer] = (await once(request, "response")) as [IncomingMessage];
+      return { status: answer.statusCode ?? 0, body: await text(answer) };
+    } catch {
+      // The next one may answer.
+    }
+  }
+  return undefined;
+}

@@ -1,0 +1,138 @@
+/** Reaches the etcd that an operator has named, with etcdctl's variables, or says why that fails. */
+
+import { readFileSync } from "node:fs";
+import { createSecureContext } from "node:tls";
+import { UsageError } from "../terminal/errors.ts";
+import { Etcd, isDenied, says, type Access } from "./etcd.ts";
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+/** Whether an argument is meant as endpoints, not as a file. */
+export function isEndpoints(text: string): boolean {
+  return /^[a-z][a-z0-9]*:\/\/|^[^/]+:\d+(,|$)/i.test(text);
+}
+
+/** The other etcd's endpoints, with credentials from etcdctl's variables. */
+export function accessOf(urls: string, environment: Environment): Access {
+  const endpoints = urls.split(",").map((url) => url.trim().replace(/\/$/, ""));
+  const schemes = new Set(endpoints.map((url) => /^(https?):\/\/[^\s/@]+$/.exec(url)?.[1]));
+  const [scheme] = schemes;
+  if (schemes.size !== 1 || scheme === undefined) {
+    const expected =
+      "expected https://HOST:2379 or http://HOST:2379, or several of one cluster with commas in between";
+    throw new UsageError(
+      urls.includes("@")
+        ? `${expected}; a user and a password go into ETCDCTL_USER and ETCDCTL_PASSWORD`
+        : `${urls}: ${expected}`,
+    );
+  }
+  return {
+    endpoints: endpoints.map((url) => (/:\d+$/.test(url) ? url : `${url}:2379`)),
+    ...(scheme === "https" ? { credentials: credentialsOf(environment) } : {}),
+    ...userOf(environment),
+  };
+}
+
+function credentialsOf(environment: Environment): NonNullable<Access["credentials"]> {
+  const [ca, cert, key] = ["ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY"].map((name) => {
+    const path = environment[name] ?? "";
+    try {
+      return path === "" ? undefined : readFileSync(path);
+    } catch (error) {
+      // Not the value, which may be the key itself.
+      const { code = "" } = error as NodeJS.ErrnoException;
+      throw new UsageError(`${name} does not name a file that can be read (${code})`);
+    }
+  });
+  // The library's type wants one. Without it the system's authorities count.
+  const rootCertificate = ca as Buffer;
+  if (cert === undefined && key === undefined) return { rootCertificate };
+  if (cert === undefined || key === undefined) {
+    throw new UsageError("ETCDCTL_CERT and ETCDCTL_KEY belong together: set both, or neither");
+  }
+  try {
+    createSecureContext({ cert, key });
+  } catch {
+    throw new UsageError("ETCDCTL_CERT and ETCDCTL_KEY are not a certificate and its key, in PEM");
+  }
+  return { rootCertificate, certChain: cert, privateKey: key };
+}
+
+function userOf(environment: Environment): Pick<Access, "auth"> {
+  const [username = "", ...typed] = (environment["ETCDCTL_USER"] ?? "").split(":");
+  const password = environment["ETCDCTL_PASSWORD"] ?? typed.join(":");
+  return username === "" ? {} : { auth: { username, password } };
+}
+
+/** Messages of etcd, gRPC and OpenSSL, and what they mean. The first that matches counts. */
+const causes: readonly (readonly [RegExp, string])[] = [
+  [
+    /authentication failed|password was given for no password user/,
+    "it refuses this user or password: check ETCDCTL_USER and ETCDCTL_PASSWORD",
+  ],
+  [
+    /altnames|ALTNAME/,
+    "its certificate is for another name: use a name or an address that the certificate has",
+  ],
+  [/certificate has expired/, "its certificate has expired: renew that"],
+  [
+    /self.signed|unable to (verify|get)|certificate signature failure/,
+    "its certificate is not trusted: set ETCDCTL_CACERT to the file of its authority",
+  ],
+  [
+    /certificate required|bad certificate|unknown ca|certificate expired/,
+    "it wants a client certificate that it trusts: set ETCDCTL_CERT and ETCDCTL_KEY",
+  ],
+  [/ECONNREFUSED/, "nothing listens there: check the address and the port"],
+  [/Name resolution failed|ENOTFOUND/, "its name is not known: check it, or use its address"],
+  [
+    /Deadline exceeded|ETIMEDOUT|UNREACH/,
+    "it does not answer: this machine has to reach it, if need be through `ssh -L`",
+  ],
+  [/no leader/, "it has no leader: give it a quorum, or move its member/snap/db"],
+];
+
+function whyUnreachable(endpoint: string, error: unknown): string {
+  const [, cause] = causes.find(([message]) => says(error, message)) ?? [];
+  const other = endpoint.startsWith("https:")
+    ? "check ETCDCTL_CERT and ETCDCTL_KEY, or use http:// if it has no TLS"
+    : "use https:// if it has TLS";
+  const reason = error instanceof Error ? error.message.split("\n")[0] : String(error);
+  return `${endpoint}: ${cause ?? `it does not answer as etcd does (${reason ?? ""}): ${other}`}`;
+}
+
+/** Connects. Throws at once if no endpoint answers, or if they are of several clusters. `say` is told of those that do not answer. */
+export async function reach(
+  access: Access,
+  signal: AbortSignal,
+  say: (text: string) => void,
+): Promise<Etcd> {
+  const etcd = new Etcd(access, signal);
+  const answers = await etcd.askEach(async (client) => client.maintenance.status());
+  const { auth, ...anonymous } = access;
+  const errors = answers.map((each): unknown =>
+    each.status === "rejected" ? each.reason : undefined,
+  );
+  if (auth !== undefined && errors.some((error) => says(error, /authentication is not enabled/))) {
+    etcd.close();
+    say("ETCDCTL_USER is not used: the other etcd has access control off");
+    return reach(anonymous, signal, say);
+  }
+  const failures = access.endpoints.flatMap((endpoint, at) =>
+    // Missing rights are listed with the other problems.
+    errors[at] === undefined || isDenied(errors[at]) ? [] : [whyUnreachable(endpoint, errors[at])],
+  );
+  const ids = new Set(
+    answers.flatMap((each) => (each.status === "fulfilled" ? [each.value.header.cluster_id] : [])),
+  );
+  if (failures.length < answers.length && ids.size <= 1) {
+    for (const failure of failures) say(failure);
+    return etcd;
+  }
+  etcd.close();
+  throw new Error(
+    ids.size > 1
+      ? `${access.endpoints.join()} are members of ${ids.size} clusters: name those of one`
+      : failures.join("\n"),
+  );
+}

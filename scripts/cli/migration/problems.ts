@@ -1,0 +1,203 @@
+/** Decides from the facts about both ends whether a move may begin, and says what it will do. Pure. */
+
+import { ownPrefix, type Contents, type Named } from "../../../components/contract/movedData.ts";
+import { bytes } from "../terminal/table.ts";
+import type { Alarm } from "./stop.ts";
+import { counted, listed } from "./words.ts";
+
+/** The old etcd, or its file. What the user may not see is undefined. */
+export interface Origin {
+  readonly version: string | undefined;
+  readonly revision: bigint;
+  readonly contents: Contents | undefined;
+  readonly leases: number;
+  readonly users: Named | undefined;
+  readonly roles: Named | undefined;
+  readonly ownKeys: Named;
+  /** Undefined for a file. */
+  readonly running?: {
+    readonly clusterId: string;
+    readonly alarms: readonly Alarm[];
+    readonly mayStop: boolean;
+    readonly isKubernetes: boolean;
+    /** Keys of the v2 API, which has a store of its own; or why they are not known. */
+    readonly v2Keys: Named | "unreadable";
+  };
+}
+
+/** The new etcd. */
+export interface Destination {
+  readonly version: string | undefined;
+  readonly clusterId: string;
+  readonly revision: bigint;
+  readonly keys: number;
+  /** The cluster from which an earlier run has begun to fill it. */
+  readonly filledFrom: string | undefined;
+  readonly alarms: readonly Alarm[];
+  /** Undefined if it does not serve its metrics to clients. */
+  readonly quotaBytes: number | undefined;
+  /** Its answer to a write as large as the largest. */
+  readonly write: "accepted" | "tooLarge" | "denied";
+}
+
+/** What becomes of revisions: the move raises them, they are high enough, or they go back, with or without the operator's consent. */
+export type Revisions = "raised" | "higher" | "lower" | "lowerAsAsked";
+
+/** The minor versions of etcd 3 whose writes a move can stop. */
+const minors = { oldest: 4, newest: 7 };
+
+/** The highest revision that an agent can be asked to exceed. */
+const highestRevision = 10n ** 15n - 1n;
+
+const mebibyte = 2 ** 20;
+const gibibyte = 2 ** 30;
+
+/** The highest values of `maxRequestMiB` and `backendQuotaGiB`. */
+const most = { requestMiB: 10, quotaGiB: 8 };
+
+/** Why the new etcd may not be filled from a cluster, or from a file; undefined if it may. */
+export function occupied(
+  { keys, filledFrom }: Pick<Destination, "keys" | "filledFrom">,
+  from: string | undefined,
+): string | undefined {
+  if (filledFrom !== undefined && filledFrom !== from) {
+    return `the new etcd is being filled from another one, of cluster ${filledFrom}: finish that, or delete all keys there`;
+  }
+  return filledFrom === undefined && keys > 0
+    ? `the new etcd has ${counted(keys, "key")} already, which a move would delete: use an empty one, or delete them yourself`
+    : undefined;
+}
+
+/** The problem of a key that the new etcd does not take. */
+export function tooLarge(largest: Contents["largest"]): string {
+  const needed = Math.ceil((2 * (largest.bytes + 1024)) / mebibyte) / 2;
+  const remedy =
+    needed > most.requestMiB
+      ? `maxRequestMiB is at most ${most.requestMiB}, so shorten or delete it`
+      : `set maxRequestMiB to ${needed} or more (etcd's --max-request-bytes)`;
+  return `the key ${JSON.stringify(largest.key)} has ${largest.bytes} bytes with its value, too many for one request to the new etcd: ${remedy}`;
+}
+
+/** The problem of a database that has reached its quota during a move. */
+export const filledUp =
+  "the new etcd's database has reached its quota: raise backendQuotaGiB (etcd's --quota-backend-bytes)";
+
+function tooMuch({ bytes: size }: Contents, quotaBytes: number | undefined): string | undefined {
+  if (quotaBytes === undefined || size <= 0.9 * quotaBytes) return undefined;
+  const needed = Math.ceil((4 * size) / 0.9 / gibibyte) / 4;
+  const remedy =
+    needed > most.quotaGiB
+      ? `backendQuotaGiB is at most ${most.quotaGiB}, so delete keys first`
+      : `set backendQuotaGiB to ${needed} or more (etcd's --quota-backend-bytes)`;
+  return `the keys take about ${bytes(size)}, more than 90% of the new etcd's quota of ${bytes(quotaBytes)}: ${remedy}`;
+}
+
+function wrongVersion({ version, running }: Origin): string | undefined {
+  if (version === undefined) return undefined;
+  const [major = 0, minor = 0] = version.split(".").map(Number);
+  if (major > 3 || minor > minors.newest) {
+    return `the old etcd is ${version}, and this release knows none after 3.${minors.newest}: update the package etcd-cluster`;
+  }
+  return running !== undefined && minor < minors.oldest
+    ? `the old etcd is ${version}, and only 3.${minors.oldest} or later can move while it runs: stop its clients, run \`etcdctl snapshot save\`, and move that file`
+    : undefined;
+}
+
+function lackingRights({ contents, running }: Origin): string | undefined {
+  const lacks = [
+    ...(contents === undefined ? ["read all keys"] : []),
+    ...(running?.mayStop === false ? ["raise the alarm that stops the writes"] : []),
+  ];
+  return lacks.length === 0
+    ? undefined
+    : `the old etcd's user may not ${lacks.join(", nor ")}: name one with the role root, by ETCDCTL_USER and ETCDCTL_PASSWORD, or by the common name of ETCDCTL_CERT`;
+}
+
+/** Everything that stands in the way, each with its remedy. Without an origin, what is wrong with the new etcd alone. */
+export function problemsOf(
+  from: Origin | undefined,
+  to: Destination,
+  revisions: Revisions,
+): string[] {
+  const { running, contents } = from ?? {};
+  if (running?.clusterId === to.clusterId) {
+    return [`both ends are the cluster ${to.clusterId}: name the other etcd's endpoints`];
+  }
+  return [
+    from && wrongVersion(from),
+    from && lackingRights(from),
+    running?.alarms.includes("CORRUPT") === true &&
+      "the old etcd has the alarm CORRUPT, so a member's keys may be wrong: remove that member, and run `etcdctl alarm disarm` there",
+    occupied(to, running?.clusterId),
+    to.alarms.length > 0 &&
+      `the new etcd accepts no writes, because ${to.alarms.includes("moved") ? "its keys have been moved away" : `of the alarm ${to.alarms.join()}`}: see \`etcdctl alarm list\` and \`etcdctl alarm disarm\` there`,
+    to.write === "denied" &&
+      "the new etcd's user may not read and write all keys: name one with the role root",
+    contents && tooMuch(contents, to.quotaBytes),
+    contents && to.write === "tooLarge" && tooLarge(contents.largest),
+    revisions === "raised" &&
+      (from?.revision ?? 0n) > highestRevision &&
+      `the old etcd's revision has more than 15 digits, and the cluster's cannot be raised so far: add --revisions-go-back, and restart everything that watches after the move`,
+    revisions === "lower" &&
+      running?.isKubernetes === true &&
+      `Kubernetes' clients remember revisions, and would miss changes after a move from revision ${from?.revision ?? 0n} to ${to.revision}: raise the new etcd's first (docs/moving.md#moving-out), or add --revisions-go-back, and restart everything that watches after the move`,
+  ].filter((problem) => typeof problem === "string");
+}
+
+/** Throws one error with all problems, if there are any. */
+export function mustHaveNone(problems: readonly string[]): void {
+  if (problems.length === 0) return;
+  const lines = problems.map((problem) => `\n  - ${problem}`).join("");
+  throw new Error(`nothing was moved, because of ${counted(problems.length, "problem")}:${lines}`);
+}
+
+const goBack = "Revisions go back: restart everything that watches after the move.";
+
+const aboutRevisions: Readonly<Record<Revisions, string>> = {
+  raised:
+    "Revisions go up, for which the cluster restarts once: clients that watch are told to read everything again.",
+  higher: "Revisions go up: clients that watch have to read everything again.",
+  lower: goBack,
+  lowerAsAsked: goBack,
+};
+
+function leftBehind({ users, roles, ownKeys, running }: Origin): string[] {
+  const some = (what: Named | undefined, noun: string, remark: string): string[] =>
+    what === undefined || what.count === 0 ? [] : [`${listed(what, noun)}${remark}`];
+  const v2Keys = running?.v2Keys;
+  return [
+    "the history: earlier values of keys",
+    ...(users === undefined ? ["users and roles, which only the role root may list"] : []),
+    ...some(users, "user", ": the new etcd keeps its own (accessControl)"),
+    ...some(roles, "role", ""),
+    ...some(ownKeys, "key", `: ${ownPrefix} is the prefix of a cluster's agents`),
+    ...(v2Keys === "unreadable"
+      ? ["keys of the v2 API, which could not be listed"]
+      : some(v2Keys, "key", " of the v2 API, whose writes the switch does not stop")),
+  ];
+}
+
+/** What is carried over, what is not, and what the switch does. */
+export function introduction(from: Origin, to: Destination, revisions: Revisions): string {
+  const { contents, running } = from;
+  const etcd = (version: string | undefined): string => `etcd ${version ?? "of unknown version"}`;
+  const quota = to.quotaBytes === undefined ? "unknown, so not checked" : bytes(to.quotaBytes);
+  const keys = counted(contents?.keys ?? 0, "key");
+  return [
+    `from  ${etcd(from.version)}, ${keys}, about ${bytes(contents?.bytes ?? 0)}, revision ${from.revision}`,
+    `to    ${etcd(to.version)}, ${counted(to.keys, "key")}, quota ${quota}, revision ${to.revision}`,
+    "",
+    `Carried over: ${keys} with ${running === undefined ? "values, revisions and versions" : "values"}, and ${counted(from.leases, "lease")}. Each lease keeps its id and starts again with its full time.`,
+    "Left behind:",
+    ...leftBehind(from).map((what) => `  - ${what}`),
+    aboutRevisions[revisions],
+    "",
+    ...(running === undefined ? [] : theSwitch),
+  ].join("\n");
+}
+
+const theSwitch = [
+  "The switch makes the old etcd read-only. Its clients are told `etcdserver: corrupt cluster`, though nothing is damaged;",
+  "`etcdctl alarm disarm` there lets them write again.",
+  "",
+];

@@ -1,0 +1,101 @@
+/** The restore that is part of a move: from a file, or from the cluster's own data, which raises its revisions. */
+
+import { createReadStream } from "node:fs";
+import { S3 } from "@aws-sdk/client-s3";
+import type { AgentAnswer, AgentOptions } from "../../../components/contract/agentApi.ts";
+import { storage } from "../../../components/contract/storage.ts";
+import { recordOf } from "../aws/backups.ts";
+import type { DatabaseFile } from "../migration/file.ts";
+import { askBesideEtcd } from "../remote/agentCalls.ts";
+import type { SshSession } from "../remote/sshSession.ts";
+import { askToVerify, disagreement } from "../remote/verification.ts";
+import { bucketOf, clusterName, type Stack } from "../stack/outputs.ts";
+import { memberBesideLeader } from "../status/members.ts";
+import { tell } from "../terminal/output.ts";
+import { progress } from "../terminal/progress.ts";
+import { keyOfBucket, putImported } from "./otherCluster.ts";
+import { outdatedBy, planRestore, type Plan } from "./plan.ts";
+import { surveyAll, tooOld } from "./survey.ts";
+import { switchGeneration } from "./switch.ts";
+
+/** Seconds for the members to restore the largest database. */
+const verifySeconds = 900;
+
+/** The cluster that is moved into. */
+export interface Cluster {
+  readonly stack: Stack;
+  readonly session: SshSession;
+}
+
+/** Data that a member has made ready. */
+export interface Prepared extends AgentAnswer<"move-in"> {
+  readonly plan: Plan;
+  readonly worker: string;
+}
+
+/** A move fences nobody, so every member has to take part. */
+async function planOf(cluster: Cluster): Promise<Plan> {
+  const members = await surveyAll(cluster);
+  const old = members.find(({ survey }) => survey === tooOld);
+  if (old !== undefined) throw new Error(`${old.name}: ${tooOld}: run \`pulumi up\` first`);
+  const plan = planRestore(members, []);
+  if (plan.hasQuorum && plan.present.length === members.length) return plan;
+  throw new Error(
+    "the cluster restarts for a move, so every member has to serve: see `etcd-cluster status`, and run this again when all are healthy",
+  );
+}
+
+/**
+ * Prepares the next generation's data, while the cluster serves: a file's, or its own with revisions above one.
+ */
+export async function prepareMove(
+  cluster: Cluster,
+  from: DatabaseFile | bigint,
+): Promise<Prepared> {
+  const { stack, session } = cluster;
+  const plan = await planOf(cluster);
+  const worker = await memberBesideLeader(session, stack.members);
+  const options: AgentOptions<"move-in"> =
+    typeof from === "bigint" ? { above: from.toString() } : { file: await upload(stack, from) };
+  return { ...(await askBesideEtcd(session, worker, "move-in", options)), plan, worker };
+}
+
+async function upload(stack: Stack, { path, sha256 }: DatabaseFile): Promise<string> {
+  const [client, bucket] = [new S3({}), bucketOf(stack)];
+  const place = {
+    bucket,
+    keyArn: await keyOfBucket(client, bucket),
+    key: storage.movedFile(sha256),
+  };
+  await progress.during("uploading", async () =>
+    putImported(client, place, createReadStream(path)),
+  );
+  return sha256;
+}
+
+/** Begins the next generation from the prepared data, and waits until every member serves it. Returns what was added to its revision. */
+export async function beginMove(
+  cluster: Cluster,
+  { plan, worker, source }: Prepared,
+): Promise<bigint> {
+  const { stack, session } = cluster;
+  if (source === undefined)
+    throw new Error("the data is larger than the quota: raise backendQuotaGiB");
+  const change = outdatedBy(plan, await planOf(cluster));
+  if (change !== undefined)
+    throw new Error(`nothing was changed, because meanwhile ${change}. Run this again`);
+  const request = { cluster: clusterName(stack), plan, worker, source, copy: undefined };
+  const generation = await switchGeneration(session, request);
+  tell(`generation ${generation} has begun; the members restore its data`);
+  const record = await recordOf(new S3({}), bucketOf(stack));
+  const verdicts = await Promise.all(
+    stack.members.map(async ({ name }) => askToVerify(session, name, verifySeconds)),
+  );
+  const problems = [
+    ...verdicts.flatMap((each) => ("failure" in each ? [`${each.member}: ${each.failure}`] : [])),
+    ...[disagreement(verdicts) ?? []].flat(),
+  ];
+  if (problems.length > 0)
+    throw new Error(`generation ${generation} is not verified:\n  ${problems.join("\n  ")}`);
+  return BigInt(record.source.bump ?? 0);
+}

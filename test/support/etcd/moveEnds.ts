@@ -1,0 +1,172 @@
+/** The two ends of a move, as etcd processes, and what is in them. */
+
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Etcd3, type IRequestOp } from "etcd3";
+import { defaultEtcd, etcdModules, type EtcdVersion } from "../../../lab/toolchain/artifacts.ts";
+import { ensureOldEtcd, oldEtcd } from "../../../lab/toolchain/oldEtcd.ts";
+import { Etcd } from "../../../scripts/cli/migration/etcd.ts";
+import type { Report } from "../../../scripts/cli/migration/move.ts";
+import { EtcdProcesses, type Member } from "./etcdProcesses.ts";
+import { allMinors, programsOf } from "./etcdPrograms.ts";
+
+/** A version that can be moved in. */
+export type SourceVersion = EtcdVersion | typeof oldEtcd.version;
+
+/** The versions that are tested now. */
+export const sourceVersions: readonly SourceVersion[] = allMinors
+  ? [oldEtcd.version, ...(Object.keys(etcdModules) as EtcdVersion[])]
+  : [defaultEtcd];
+
+/** Where the programs of one of these are. */
+async function sourcePrograms(version: SourceVersion): Promise<string> {
+  const programs = await (version === oldEtcd.version
+    ? ensureOldEtcd(() => undefined)
+    : programsOf(version));
+  assert.ok(programs !== undefined);
+  return programs;
+}
+
+/** Tests are not about the disk. */
+export const withoutSync = "--unsafe-no-fsync";
+
+/** A signal that is never aborted. */
+export const never: AbortSignal = new AbortController().signal;
+
+/** An etcd of one member. */
+export interface Side {
+  readonly member: Member;
+  readonly processes: EtcdProcesses;
+  readonly client: Etcd3;
+  readonly etcd: Etcd;
+}
+
+/** How an etcd is started. */
+export interface SideOptions {
+  readonly version?: SourceVersion;
+  readonly flags?: readonly string[];
+  readonly signal?: AbortSignal;
+  /** Fills the data directory first. */
+  readonly prepare?: (member: Member, programs: string) => Promise<void>;
+}
+
+/** The etcds and files of one test. */
+export class Ends {
+  readonly folder: string = mkdtempSync(join(tmpdir(), "etcd-move-"));
+  readonly #address: string;
+  readonly #started: EtcdProcesses[] = [];
+  readonly #opened: { close: () => void }[] = [];
+
+  /** @param address of loopback, the test file's own */
+  constructor(address: string) {
+    this.#address = address;
+  }
+
+  /** A place for the members of one cluster. */
+  async processes(version: SourceVersion = defaultEtcd): Promise<EtcdProcesses> {
+    const folder = mkdtempSync(join(this.folder, "etcd-"));
+    const processes = new EtcdProcesses(folder, await sourcePrograms(version), this.#address);
+    this.#started.push(processes);
+    return processes;
+  }
+
+  /** Starts an etcd of one member. */
+  async side({ version, flags = [], signal, prepare }: SideOptions = {}): Promise<Side> {
+    const processes = await this.processes(version);
+    const member = await processes.member("m1");
+    await prepare?.(member, processes.programs);
+    const quick = ["--heartbeat-interval=20", "--election-timeout=100", "--bcrypt-cost=4"];
+    processes.start(member, [member], "new", [withoutSync, ...quick, ...flags]);
+    await processes.serving(member);
+    const grpcOptions = { "grpc.max_receive_message_length": -1 };
+    const client = this.closing(new Etcd3({ hosts: member.clientUrl, grpcOptions }));
+    return { member, processes, client, etcd: this.connect([member], signal) };
+  }
+
+  /** A move's connection to members. */
+  connect(members: readonly Member[], signal = never): Etcd {
+    return this.closing(new Etcd({ endpoints: members.map(({ clientUrl }) => clientUrl) }, signal));
+  }
+
+  /** Closes something at the end. */
+  closing<T extends { close: () => void }>(thing: T): T {
+    this.#opened.push(thing);
+    return thing;
+  }
+
+  /** Ends all etcds. */
+  async stop(): Promise<void> {
+    for (const each of this.#opened.splice(0)) each.close();
+    for (const each of this.#started.splice(0)) await each.end();
+  }
+
+  /** Removes the files too. */
+  async end(): Promise<void> {
+    await this.stop();
+    rmSync(this.folder, { recursive: true, force: true });
+  }
+}
+
+/** A put, for a transaction. */
+export function put(key: string | Buffer, value: string | Buffer, lease = "0"): IRequestOp {
+  return { request_put: { key: Buffer.from(key), value: Buffer.from(value), lease } };
+}
+
+/** Writes numbered keys with values of about 100 bytes. */
+export async function fill(
+  { client }: Pick<Side, "client">,
+  keys: number,
+  bytes = 106,
+): Promise<void> {
+  for (let at = 0; at < keys; at += 100) {
+    const success = Array.from({ length: 100 }, (_, index) =>
+      put(`/registry/pods/${String(at + index).padStart(7, "0")}`, "first ".padEnd(bytes, "x")),
+    );
+    await client.kv.txn({ success });
+  }
+}
+
+/** All keys and leases, read without the code under test. */
+export async function dump({
+  client,
+}: Pick<Side, "client">): Promise<{ keys: string[]; leases: string[] }> {
+  const { kvs } = await client.kv.range({ key: Buffer.of(0), range_end: Buffer.of(0) });
+  const { leases } = await client.leaseClient.leaseLeases();
+  const times = await Promise.all(
+    leases.map(async ({ ID }) => client.leaseClient.leaseTimeToLive({ ID })),
+  );
+  return {
+    keys: kvs.map(
+      ({ key, value, lease }) => `${key.toString("hex")} ${value.toString("base64")} ${lease}`,
+    ),
+    leases: times.map(({ ID, grantedTTL }) => `${ID} ${grantedTTL}`).sort(),
+  };
+}
+
+/** Collects what a move says. */
+export function listener(): Report & { readonly said: string[]; last: string } {
+  const said: string[] = [];
+  const self = {
+    said,
+    last: "",
+    now: (text: string): void => {
+      self.last = text;
+    },
+    say: (text: string): void => {
+      said.push(text);
+    },
+  };
+  return self;
+}
+
+/** Waits for a condition. */
+export async function until(what: string, holds: () => boolean, seconds = 120): Promise<void> {
+  const end = performance.now() + seconds * 1000;
+  while (!holds()) {
+    assert.ok(performance.now() < end, `waited ${seconds} s until ${what}`);
+    await sleep(20);
+  }
+}
