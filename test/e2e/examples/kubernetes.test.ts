@@ -7,12 +7,11 @@ import { control, labMachines } from "../../../lab/cli/fault/members.ts";
 import { shellBlocks, source, waitFor } from "../lab/support.ts";
 import { example } from "./harness/example.ts";
 import { withApiServer } from "./kubernetes/apiServer.ts";
+import { assertMoved, configMaps, moveIn } from "./kubernetes/moveIn.ts";
 
-const configMaps = "/api/v1/namespaces/kube-system/configmaps";
-
-/** A real kube-apiserver with the README's flags and files, while the machine of etcd's leader dies. */
+/** A real kube-apiserver moves in with the README's command, and runs with its flags and files while the machine of etcd's leader dies. */
 example("kubernetes", async (stack, context) => {
-  const [block = ""] = shellBlocks(source("examples/kubernetes/README.md"));
+  const [block = "", command = ""] = shellBlocks(source("examples/kubernetes/README.md"));
   const printed = JSON.parse((await stack.shell(block)).stdout) as string[];
   const flags = printed.map((flag) => flag.replace("=/etc/kubernetes/", "="));
   assert.equal(statSync(join(stack.folder, "pki/apiserver-etcd-client.key")).mode & 0o777, 0o600);
@@ -21,7 +20,13 @@ example("kubernetes", async (stack, context) => {
   const client = machines.find(({ publicAddress }) => publicAddress !== undefined)?.leaderPid;
   assert.ok(client !== undefined);
 
+  const moved = await moveIn(stack, command);
+  context.diagnostic(
+    `${moved.written.length} objects were written during the move:\n${moved.said}`,
+  );
+
   await withApiServer(client, stack.folder, flags, async (ask) => {
+    await assertMoved(ask, moved);
     const writes: { name: string; ok: boolean; at: number }[] = [];
     // It spreads its requests over all members, so one success does not show that it has dropped the dead one.
     const untilSteady = async (): Promise<void> => {

@@ -1,0 +1,7 @@
+name: moving
+description: One member with access control, for moves from files
+main: index.ts
+runtime:
+  name: nodejs
+  options:
+    packagemanager: npm
