@@ -1,0 +1,99 @@
+/** Tests etcd's version and the archives that machines download. */
+
+import { publishedSums } from "../../../components/plan/machine/releases.ts";
+import { readConfig } from "../../../config.ts";
+import { accepts, base, noFiles, raw, refuses } from "./settings.ts";
+
+const hash = "0".repeat(64);
+const sum = (archive: string): string => publishedSums[`${archive}.tar.gz`] ?? "";
+
+refuses([
+  [{ etcdVersion: "3.6.13" }, /oldest supported patch of 3\.6 is 3\.6\.14/, /3\.6\.17/],
+  [{ etcdVersion: "3.5.26" }, /oldest supported patch of 3\.5 is 3\.5\.33.*3\.5\.32/, /3\.5\.36/],
+  [{ etcdVersion: "3.8.0" }, /no stable release/, /3\.6\.17/],
+  [{ etcdVersion: "3.4.45" }, /not supported/, /3\.6\.17/],
+  [{ etcdVersion: "3.6" }, /three numbers/, /3\.6\.17/],
+  [{ etcdVersion: "latest" }, /three numbers/, /3\.6\.17/],
+  [
+    { etcdVersion: "3.6.99" },
+    /known SHA-256.*none for https:\/\/github\.com\/etcd-io\/.*\/etcd-v3\.6\.99-linux-amd64\.tar\.gz$/,
+    /hash of etcd-v3\.6\.99-linux-amd64\.tar\.gz.*\/v3\.6\.99\/SHA256SUMS/,
+    "artifacts.etcd.sha256",
+  ],
+  [
+    { artifacts: { node: { url: "https://mirror.example/node.tar.gz" } } },
+    /known SHA-256.*none for https:\/\/mirror\.example\/node\.tar\.gz$/,
+    /SHASUMS256\.txt/,
+    "artifacts.node.sha256",
+  ],
+  [
+    { artifacts: { node: { url: "https://mirror.example/node.tar.gz?token=hunter2" } } },
+    /none for https:\/\/mirror\.example\/node\.tar\.gz$/,
+    /SHASUMS256\.txt/,
+    "artifacts.node.sha256",
+  ],
+  [
+    { artifacts: { node: { url: "https://me:hunter2@mirror.example/node", sha256: hash } } },
+    /by https, without a user and a password/,
+    /https URL/,
+    "artifacts.node.url",
+    "https://mirror.example/node",
+  ],
+  [
+    { etcdVersion: "3.6.17", artifacts: { etcd: { sha256: sum("etcd-v3.6.14-linux-amd64") } } },
+    /hash of etcd-v3\.6\.14-linux-amd64\.tar\.gz, but etcd-v3\.6\.17-linux-amd64\.tar\.gz is needed/,
+    /leave it out/,
+  ],
+  [
+    {
+      instanceType: "m7g.large",
+      artifacts: {
+        node: {
+          url: "https://mirror.example/node-v24.22.3-linux-x64.tar.gz",
+          sha256: sum("node-v24.22.3-linux-x64"),
+        },
+      },
+    },
+    /hash of node-v24\.22\.3-linux-x64\.tar\.gz, but node-v24\.22\.3-linux-arm64\.tar\.gz is needed/,
+    /leave it out/,
+  ],
+  [{ artifacts: { node: { sha256: "abc" } } }, /64 lower-case/, /sha256sum/],
+  [{ artifacts: { node: { sha256: hash, url: "http://x/y" } } }, /https/, /https/],
+  [{ artifacts: { node: { path: "/nowhere" } } }, /cannot be read.*no such file/, /absolute path/],
+]);
+
+accepts([
+  { etcdVersion: "3.5.33" },
+  { etcdVersion: "3.7.1" },
+  { etcdVersion: "3.6.20", artifacts: { etcd: { sha256: hash } } },
+  {
+    artifacts: {
+      node: { sha256: hash, url: "https://mirror.example/node.tar.gz" },
+      etcd: { url: "https://mirror.example/etcd-v3.6.14-linux-amd64.tar.gz?token=x" },
+    },
+  },
+  { artifacts: { etcd: { sha256: sum("etcd-v3.6.14-linux-amd64") } } },
+  { artifacts: { node: { url: "https://mirror.example/node-v24.21.0-linux-x64.tar.gz" } } },
+  {
+    artifacts: {
+      node: { url: "https://mirror.example/node", sha256: sum("node-v24.21.0-linux-x64") },
+    },
+  },
+  {
+    artifacts: {
+      node: {
+        url: "https://nodejs.org/dist/v24.21.0/node-v24.21.0-linux-x64.tar.gz",
+        sha256: sum("node-v24.21.0-linux-x64"),
+      },
+    },
+  },
+]);
+
+test("local artifacts are hashed", () => {
+  const artifacts = { node: { path: "/a" }, etcd: { path: "/b", sha256: hash } };
+  const { config, problems } = readConfig(raw({ ...base, artifacts }), (path) =>
+    path === "/a" ? "1".repeat(64) : noFiles(path),
+  );
+  expect(problems).toEqual([]);
+  expect(config.args.artifacts?.node?.sha256).toBe("1".repeat(64));
+});
