@@ -11,6 +11,7 @@ import {
   renderUserData,
 } from "../../../components/plan/machine/userData.ts";
 import { expectGolden } from "../../support/golden.ts";
+import { testWith } from "../../support/programs.ts";
 
 const scripts = join(import.meta.dirname, "..", "..", "..", "scripts/machine");
 
@@ -29,16 +30,21 @@ describe("user data", () => {
     REGION: "eu-central-1",
   };
 
-  test.each([
+  describe.each([
     ["boot.sh", values],
     ["bastion.sh", { CLUSTER: "etcd-dev", REGION: "eu-central-1" }],
-  ])("%s: rendered, small enough, clean", (name, filled) => {
+  ])("%s", (name, filled) => {
     const text = renderUserData(readFileSync(join(scripts, name), "utf8"), filled);
-    expectGolden(import.meta.dirname, `user-data-${name}.txt`, text);
-    // The scripts grow, and base64 is not counted; half of the limit is when to think.
-    expect(text.length).toBeLessThan(maxUserDataBytes * 0.75);
-    const script = text.slice(text.indexOf("#!/bin/sh"), text.lastIndexOf("--==etcd"));
-    shellcheck(script);
+
+    test("rendered, and small enough", () => {
+      expectGolden(import.meta.dirname, `user-data-${name}.txt`, text);
+      // The scripts grow, and base64 is not counted; half of the limit is when to think.
+      expect(text.length).toBeLessThan(maxUserDataBytes * 0.75);
+    });
+
+    testWith("shellcheck")("clean", () => {
+      shellcheck(text.slice(text.indexOf("#!/bin/sh"), text.lastIndexOf("--==etcd")));
+    });
   });
 
   test("placeholders: all are filled, and only with plain words", () => {

@@ -12,6 +12,7 @@ import { stepNames } from "../../../scripts/accept/stepList.ts";
 import type { AgentState } from "../../../scripts/agent/adapters/machine/agentState.ts";
 import type { UpkeepState } from "../../../scripts/agent/upkeep/lastRun.ts";
 import { recordCluster } from "../../support/cluster.ts";
+import { testWith } from "../../support/programs.ts";
 import { filesMatching, root } from "../docs/files.ts";
 import { jsonFields, makeTargets, makeVariables, printedJson, scriptFlags } from "./commandLine.ts";
 import { exportsOf } from "./exportedTypes.ts";
@@ -49,7 +50,7 @@ test("the stack's settings, whose types are those of the component's arguments",
   assertOnlyGrows(golden("settings"), own.filter(isKnown));
 });
 
-test("make's targets and variables", () => {
+testWith("make")("make's targets and variables", () => {
   assertOnlyGrows(golden("make"), [...makeTargets(), ...makeVariables(linesOf(golden("make")))]);
 });
 

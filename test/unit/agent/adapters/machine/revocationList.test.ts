@@ -8,6 +8,7 @@ import { join } from "node:path";
 import fc from "fast-check";
 
 import { revocationList } from "../../../../../scripts/agent/adapters/machine/revocationList.ts";
+import { testWith } from "../../../../support/programs.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "revoked-"));
 afterAll(() => {
@@ -29,11 +30,11 @@ const serial = fc
   .map((value) => value.toString(16).toUpperCase());
 
 describe("a revocation list", () => {
-  test("none", () => {
+  testWith("openssl")("none", () => {
     expect(read(revocationList([]))).toEqual([]);
   });
 
-  test("openssl reads the serials that were written", () => {
+  testWith("openssl")("openssl reads the serials that were written", () => {
     fc.assert(
       fc.property(fc.uniqueArray(serial, { maxLength: 40 }), (serials) => {
         const even = serials.map((each) => (each.length % 2 === 0 ? each : `0${each}`));

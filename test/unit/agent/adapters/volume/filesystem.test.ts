@@ -8,6 +8,7 @@ import { dirname, join } from "node:path";
 
 import { devicePath, contentOf } from "../../../../../scripts/agent/adapters/volume/device.ts";
 import { inspectFolder } from "../../../../../scripts/agent/adapters/volume/filesystem.ts";
+import { testWith } from "../../../../support/programs.ts";
 import { clusterUid, marker, volumes } from "../../facts.ts";
 
 const intent = { clusterUid, member: "m1", volumeId: volumes.m1, generation: 1 };
@@ -136,7 +137,7 @@ describe("what a device holds", () => {
   const blkid = (): string =>
     execFileSync("blkid", ["-p", "-o", "export", image], { encoding: "utf8" });
 
-  it("random bytes are no data, even where they look like some", async () => {
+  testWith("blkid")("random bytes are no data, even where they look like some", async () => {
     noise();
     expect(await contentOf(image)).toBeUndefined();
     noise((bytes) => {
@@ -150,7 +151,11 @@ describe("what a device holds", () => {
     expect(await contentOf(image)).toBeUndefined();
   });
 
-  it("a file system is recognised, even over random bytes", async () => {
+  testWith(
+    "blkid",
+    "mkfs.ext4",
+    "mkswap",
+  )("a file system is recognised, even over random bytes", async () => {
     noise((bytes) => bytes.write("H+", 1024));
     execFileSync("mkfs.ext4", ["-q", "-F", "-E", "nodiscard", "-m", "0", image]);
     expect(await contentOf(image)).toBe("ext4");
@@ -159,7 +164,7 @@ describe("what a device holds", () => {
     expect(await contentOf(image)).toBe("swap");
   });
 
-  it("partitions count as data, whatever is in them", async () => {
+  testWith("blkid")("partitions count as data, whatever is in them", async () => {
     noise((bytes) => {
       bytes.writeUInt16BE(0x55aa, 510);
       // Noise does not have this: each of the four says that it is not active, and that it is for Linux.
@@ -171,7 +176,7 @@ describe("what a device holds", () => {
     expect(await contentOf(image)).toBe("partitions (dos)");
   });
 
-  it("a device that cannot be read is an error, not nothing", async () => {
+  testWith("blkid")("a device that cannot be read is an error, not nothing", async () => {
     await expect(contentOf(join(folder, "missing"))).rejects.toThrow("No such file");
     // Opens, and gives an input/output error for its first bytes.
     await expect(contentOf("/proc/self/mem")).rejects.toThrow("Input/output error");
