@@ -10,11 +10,12 @@ import { MockMonitor, type MockResourceArgs } from "@pulumi/pulumi/runtime/mocks
 
 const jests = runInThisContext("Error") as ErrorConstructor;
 
-/**
- * The SDK takes a stack trace for every promise, from an empty error. Jest collects and source-maps a hundred frames of each, which takes four times
- * as long as the rest of a cluster here.
- */
-Error.stackTraceLimit = 10;
+// The SDK takes a stack trace of every promise, to name those that are left when the process ends. That is half of a cluster's time here.
+Object.assign(jest.requireActual<object>("@pulumi/pulumi/runtime/debuggable.js"), {
+  debuggablePromise: (promise: unknown) => promise,
+});
+
+// It also takes one of every resource, from an empty error, and Jest would source-map all of its frames.
 Error.prepareStackTrace = (error, places): unknown =>
   error.message === "" ? "" : jests.prepareStackTrace(error, places);
 

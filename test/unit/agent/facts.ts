@@ -2,7 +2,7 @@
 
 import type { Attestation, Holding, Report } from "../../../scripts/agent/cluster/memberReports.ts";
 import type { Action, Facts } from "../../../scripts/agent/decisions/facts.ts";
-import type { Marker } from "../../../scripts/agent/cluster/volumeMarker.ts";
+import type { Disk, Marker } from "../../../scripts/agent/cluster/volumeMarker.ts";
 import type { ClusterRecord, RecordView } from "../../../scripts/agent/cluster/record.ts";
 
 export const clusterUid = "3f6f2f0e-6d7c-4d55-9a55-0d3c3a1f7b11";
@@ -147,3 +147,29 @@ export function attestation(
 export function word(action: Action): string {
   return action.kind === "wait" ? `wait:${action.name}` : action.kind;
 }
+
+/** m1's intent to start in generation 1. */
+export const intent = { clusterUid, member: "m1", volumeId: volumes.m1, generation: 1 };
+/** Another cluster's id. */
+export const otherUid = "00000000-6d7c-4d55-9a55-0d3c3a1f7b11";
+
+type Blank = Extract<Disk, { kind: "blank" }>;
+type Data = Extract<Disk, { kind: "data" }>;
+
+/** A formatted volume without data. */
+export function blankWith(changes: Partial<Blank> = {}): Blank {
+  return { kind: "blank", formatted: true, setAside: [], ...changes };
+}
+/** A volume with m1's data. */
+export function dataWith(changes: Partial<Data> = {}): Data {
+  return { kind: "data", marker: marker(), ...changes };
+}
+
+/** The source of a generation that began with a restore. */
+export const snapshot = {
+  kind: "snapshot",
+  key: `control/sources/${"5".repeat(64)}`,
+  sha256: "5".repeat(64),
+  rank: { generation: 1, term: 2, index: 50 },
+  bump: 1000,
+} as const;

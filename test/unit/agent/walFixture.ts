@@ -1,8 +1,6 @@
 /** Logs that etcd wrote, kept under test/fixtures/wal; test/fixtures/walFixtures.ts makes them. */
 
-import { execFileSync } from "node:child_process";
 import {
-  cpSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -12,7 +10,8 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
+import { gunzipSync } from "node:zlib";
 
 const fixtures = join(import.meta.dirname, "..", "..", "fixtures", "wal");
 
@@ -40,10 +39,32 @@ export interface Expected {
   readonly members: readonly { readonly id: string; readonly isLearner: boolean }[];
 }
 
+/** A file of a fixture. Only zeros follow what is used. */
+interface PackedFile {
+  readonly path: string;
+  readonly used: Buffer;
+  readonly size: number;
+}
+
+/** Reads a fixture's tar archive in memory, because `tar` would write its 80 MB of zeros. */
+function unpack(minor: string, name: string): PackedFile[] {
+  const packed = readFileSync(join(fixtures, minor, `${name}.tar.gz`));
+  const tar = gunzipSync(packed, { chunkSize: packed.readUInt32LE(packed.length - 4) + 1 });
+  const files: PackedFile[] = [];
+  for (let at = 0; tar[at] !== 0;) {
+    const [path = ""] = tar.toString("latin1", at, at + 100).split("\0");
+    const size = parseInt(tar.toString("latin1", at + 124, at + 136), 8);
+    const used = Buffer.from(withoutReserve(tar.subarray(at + 512, at + 512 + size)));
+    if (!path.endsWith("/")) files.push({ path, used, size });
+    at += 512 + 512 * Math.ceil(size / 512);
+  }
+  return files;
+}
+
 /** A folder of tests, and what is made in it. */
 export class Scratch {
   readonly folder = mkdtempSync(join(tmpdir(), "etcd-wal-test-"));
-  readonly #extracted = new Map<string, string>();
+  readonly #unpacked = new Map<string, PackedFile[]>();
   #count = 0;
 
   /** A new place for a data directory. */
@@ -57,21 +78,15 @@ export class Scratch {
    * again and again is slow.
    */
   fixture(minor: string, name: string): string {
-    const kept = this.#extracted.get(`${minor}/${name}`) ?? this.#extract(minor, name);
+    const files = this.#unpacked.get(`${minor}/${name}`) ?? unpack(minor, name);
+    this.#unpacked.set(`${minor}/${name}`, files);
     const data = this.place();
-    cpSync(kept, data, { recursive: true });
-    return data;
-  }
-
-  #extract(minor: string, name: string): string {
-    const data = this.place();
-    mkdirSync(data);
-    execFileSync("tar", ["-xzf", join(fixtures, minor, `${name}.tar.gz`), "-C", data]);
-    for (const [segment, bytes] of Object.entries(segmentsOf(data))) {
-      const used = withoutReserve(bytes).length;
-      truncateSync(join(data, "member", "wal", segment), Math.min(bytes.length, used + 65536));
+    for (const { path, used, size } of files) {
+      const file = join(data, path);
+      mkdirSync(dirname(file), { recursive: true });
+      writeFileSync(file, used);
+      truncateSync(file, path.endsWith(".wal") ? Math.min(size, used.length + 65536) : size);
     }
-    this.#extracted.set(`${minor}/${name}`, data);
     return data;
   }
 

@@ -12,6 +12,7 @@ import { filesMatching, root } from "../docs/files.ts";
 function run(file: string, args: readonly string[], path: string): SpawnSyncReturns<string> {
   const env = {
     PATH: path,
+    NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"],
     AWS_EC2_METADATA_DISABLED: "true",
     AWS_SHARED_CREDENTIALS_FILE: "/dev/null",
     AWS_CONFIG_FILE: "/dev/null",

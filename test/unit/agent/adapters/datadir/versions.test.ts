@@ -29,6 +29,17 @@ async function versionsIn(database: string): Promise<(string | undefined)[]> {
   ]);
 }
 
+/** The bytes that differ, as text. Halves that are equal are passed over, because the file has 16 MiB. */
+function changedBytes(before: Buffer, after: Buffer): string {
+  if (after.equals(before)) return "";
+  if (after.length <= 1) return after.toString();
+  const half = after.length >> 1;
+  return (
+    changedBytes(before.subarray(0, half), after.subarray(0, half)) +
+    changedBytes(before.subarray(half), after.subarray(half))
+  );
+}
+
 describe("the versions in a database", () => {
   test.each([
     ["3.7", "3.6.17", ["3.6.0", "3.6.0"]],
@@ -40,8 +51,9 @@ describe("the versions in a database", () => {
     const before = readFileSync(database);
     await lowerVersions(database, etcdFolder(version));
     expect(await versionsIn(database)).toEqual(expected);
-    const changed = readFileSync(database).filter((byte, place) => byte !== before[place]);
-    expect(changed.toString()).toBe(minor === "3.7" && version === "3.6.17" ? "66" : "");
+    expect(changedBytes(before, readFileSync(database))).toBe(
+      minor === "3.7" && version === "3.6.17" ? "66" : "",
+    );
   });
 });
 
