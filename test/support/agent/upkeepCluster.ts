@@ -18,6 +18,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
 import { defaultEtcd, ensureEtcd, etcdPrograms } from "../../../lab/toolchain/artifacts.ts";
+import { hasStaleAgent } from "../../../scripts/program/agentSources.ts";
 import { testAuthority, type TestAuthority } from "./agentSupport.ts";
 import { UpkeepCloud } from "./upkeepCloud.ts";
 
@@ -75,9 +76,10 @@ export class UpkeepCluster {
     }));
   }
 
-  /** Builds the agent, starts the stand-in and the etcds, and waits until they serve. */
+  /** Builds the agent if its sources have changed, starts the stand-in and the etcds, and waits until they serve. */
   async start(): Promise<void> {
-    await execa(process.execPath, [join(repository, "scripts", "build", "agent.mjs")]);
+    if (hasStaleAgent(repository))
+      await execa(process.execPath, [join(repository, "scripts", "build", "agent.mjs")]);
     mkdirSync(join(this.#base, "agent"));
     const archive = join(repository, "components", "dist", "agent.tar.gz");
     await execa("tar", ["-xzf", archive, "-C", join(this.#base, "agent")]);

@@ -35,6 +35,9 @@ export class RealEngine {
       PULUMI_IGNORE_AMBIENT_PLUGINS: "true",
       PULUMI_DISABLE_AUTOMATIC_PLUGIN_ACQUISITION: "true",
       PULUMI_SKIP_UPDATE_CHECK: "true",
+      // As in the lab: programs and providers start in half the time, and the engine collects less garbage.
+      NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"] ?? "",
+      GOGC: "400",
       AWS_ENDPOINT_URL: endpoint,
       AWS_REGION: region,
     });
