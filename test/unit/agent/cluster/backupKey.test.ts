@@ -1,6 +1,10 @@
 /** Tests the names and order of backups. */
 
-import { newestFirst, parseBackupKey } from "../../../../scripts/agent/cluster/backupKey.ts";
+import {
+  isTakenBefore,
+  newestFirst,
+  parseBackupKey,
+} from "../../../../scripts/agent/cluster/backupKey.ts";
 import { backup, minute, noon } from "../backups.ts";
 
 describe("the key of a backup", () => {
@@ -68,4 +72,18 @@ describe("the order of backups", () => {
     const late = backup({ takenAt: noon + minute });
     expect([early, late].sort(newestFirst)).toEqual([late, early]);
   });
+});
+
+it.each([
+  [0, false],
+  [999, false],
+  [1000, true],
+])("a key has whole seconds: %i ms after its time, all of the backup is past: %s", (ms, is) => {
+  expect(isTakenBefore(backup({ takenAt: noon }), noon + ms)).toBe(is);
+});
+
+it("of two members' backups of one entry and one second, every agent takes the same", () => {
+  const [m1, m2] = [backup(), backup({ member: "m2" })];
+  expect([m1, m2].sort(newestFirst)).toEqual([m1, m2]);
+  expect([m2, m1].sort(newestFirst)).toEqual([m1, m2]);
 });

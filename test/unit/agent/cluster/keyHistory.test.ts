@@ -72,3 +72,12 @@ it("a revision that no entry can have made is an error", () => {
     "no entry of the log can have made revision 2",
   );
 });
+
+it("a put has made only a change of its own key, and no deletion", () => {
+  const requests = [{ index: 1, at: 0, effects: [{ kind: "put", key: "a" }] }] as const;
+  const placed = (key: string, deleted: boolean) =>
+    placeRevisions([{ revision: 2, changes: [{ key, deleted }] }], requests);
+  expect(placed("a", false)).toMatchObject([{ first: { index: 1 } }]);
+  expect(() => placed("b", false)).toThrow("no entry of the log can have made revision 2");
+  expect(() => placed("a", true)).toThrow("no entry of the log can have made revision 2");
+});

@@ -1,6 +1,11 @@
 /** Tests finding the longest unbroken log in the log archive. */
 
-import { unbrokenLog } from "../../../../scripts/agent/cluster/logArchive.ts";
+import {
+  endWithin,
+  logBytes,
+  unbrokenLog,
+  writtenByLeaders,
+} from "../../../../scripts/agent/cluster/logArchive.ts";
 import {
   leaderKey,
   leadersByMost,
@@ -94,6 +99,21 @@ describe("the longest unbroken log", () => {
     expect(ranges(found.objects)).toEqual([[11, 14]]);
   });
 
+  it("ends before a gap of a single entry", () => {
+    const [first, beyond] = [piece(11, 14), piece(16, 20)];
+    expect(unbrokenLog(after, [first, beyond])).toEqual({
+      objects: [first],
+      end: first.rank,
+      gap: { first: 15, last: 15, before: beyond.key },
+    });
+  });
+
+  it("takes the same of two equal objects, in whatever order they are listed", () => {
+    const [m1, m2] = [piece(11, 15), piece(11, 15, { member: "m2" })];
+    expect(unbrokenLog(after, [m1, m2]).objects).toEqual([m1]);
+    expect(unbrokenLog(after, [m2, m1]).objects).toEqual([m1]);
+  });
+
   it("does not go on in another generation", () => {
     expect(unbrokenLog({ ...after, generation: 2 }, [piece(11, 15)]).objects).toEqual([]);
   });
@@ -124,5 +144,47 @@ describe("a term's leader", () => {
     expect([...leadersByMost([word("m1", "m1")], growing)]).toEqual([[5, "m1"]]);
     expect([...leadersByMost([word("m2", "m2")], growing)]).toEqual([]);
     expect([...leadersByMost([word("m1", "m1")], roster)]).toEqual([]);
+  });
+});
+
+it("only what a member wrote of terms up to its last as leader counts", () => {
+  const leaders = new Map([
+    [3, "m1"],
+    [1, "m1"],
+  ]);
+  const [earlier, last] = [piece(1, 5, { term: 2 }), piece(6, 9, { term: 3 })];
+  const others = [piece(10, 12, { term: 4 }), piece(1, 5, { term: 1, member: "m2" })];
+  expect(writtenByLeaders([earlier, last, ...others], leaders)).toEqual([
+    { ...earlier, ledIn: 3 },
+    { ...last, ledIn: 3 },
+  ]);
+});
+
+describe("a log of three objects", () => {
+  const log = [
+    { ...piece(11, 20), bytes: 100 },
+    { ...piece(21, 30), bytes: 20 },
+    { ...piece(31, 40), bytes: 3 },
+  ];
+
+  it.each([
+    [undefined, 123],
+    [21, 120],
+    [20, 100],
+    [10, 0],
+  ])("up to entry %s has %i bytes", (upTo, bytes) => {
+    expect(logBytes({ generation: 1, term: 2, index: 10 }, log, upTo)).toBe(bytes);
+  });
+
+  it.each([
+    [10, 9, 999, 40],
+    [10, 2, 999, 30],
+    [10, 9, 100, 20],
+    [10, 9, 101, 30],
+    [10, 9, 120, 30],
+    [20, 1, 999, 30],
+    [40, 9, 999, 40],
+  ])("after entry %i, within %i objects and %i bytes, ends at %i", (index, objects, bytes, end) => {
+    expect(endWithin(log, index, { objects, bytes })).toBe(end);
   });
 });

@@ -1,6 +1,10 @@
 /** Tests every change of the cluster record. */
 
-import { clusterRecordSchema, quorumOf } from "../../../../scripts/agent/cluster/record.ts";
+import {
+  clusterRecordSchema,
+  mostEpochs,
+  quorumOf,
+} from "../../../../scripts/agent/cluster/record.ts";
 import {
   firstRecord,
   nextGeneration,
@@ -135,4 +139,14 @@ it("a record that cannot be read is corrected to a later epoch each time, also b
   const rolled = withRollCalled(first).epoch;
   expect(rolled).toBeGreaterThan(kept.epoch);
   expect(withCorrected(kept, undefined, 1_765_000_001_000).epoch).toBeGreaterThan(rolled);
+});
+
+it("the next generation leaves out a member that is leaving, and only that one", () => {
+  const roster = record().roster.map((entry) => ({ ...entry, leaving: entry.name === "m2" }));
+  expect(nextGeneration(record({ roster }), [], source).initial).toEqual(["m1", "m3"]);
+});
+
+it("a correction passes the highest possible epoch, and ignores a higher one", () => {
+  expect(withCorrected(record({ epoch: 7 }), { epoch: mostEpochs }).epoch).toBe(mostEpochs + 1);
+  expect(withCorrected(record({ epoch: 7 }), { epoch: mostEpochs + 1 }).epoch).toBe(8);
 });

@@ -186,3 +186,17 @@ describe("access control", () => {
     expect(accessProblems(resolveAccess({ users: { patroni: twice } }))).toHaveLength(1);
   });
 });
+
+it("a user that is no longer wanted goes with its role, unless it administers or has other roles only", () => {
+  const desired = { enabled: true, users: [] };
+  const gone = (user: string, has: string): AccessAction[] => {
+    const users = new Map([[user, [has]]]);
+    const roles = new Map([[roleOf(user), []]]);
+    const actions = accessActions({ enabled: true, users, roles }, desired);
+    return actions.filter(({ kind }) => kind.startsWith("delete"));
+  };
+  const role = (user: string) => ({ kind: "deleteRole", role: roleOf(user) });
+  expect(gone("app", roleOf("app"))).toEqual([{ kind: "deleteUser", user: "app" }, role("app")]);
+  expect(gone("app", "theirs")).toEqual([role("app")]);
+  expect(gone("root", roleOf("root"))).toEqual([role("root")]);
+});

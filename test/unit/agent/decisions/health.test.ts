@@ -129,3 +129,9 @@ it("does not compare hashes across different compactions", () => {
   ]);
   expect(healthProblems(with_({ hashes }))).toEqual([]);
 });
+
+it("when its own etcd is silent, a member compares no other with it", () => {
+  expect(healthProblems(withStatus("m1", { failure: "refused" }))).toEqual([
+    "m1: etcd at 10.42.0.10 does not answer: refused",
+  ]);
+});

@@ -222,3 +222,11 @@ describe("the order of removals, and the leader", () => {
     });
   });
 });
+
+it("refuses a voter that has a name, but no place in the roster", () => {
+  expect(step({ members: [...members, { id: "a4", name: "m4", isLearner: false }] })).toEqual({
+    kind: "refuse",
+    name: "inconsistent",
+    reason: "etcd has a voter a4 that is not in the roster",
+  });
+});

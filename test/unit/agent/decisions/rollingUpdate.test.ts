@@ -411,3 +411,22 @@ test("with any facts: no restart unless a quorum of the others is proven healthy
   );
   expect(applied).toBeGreaterThan(20);
 });
+
+test("certificates that are not valid yet hold up only a change that installs them", () => {
+  const early = { ...change, validFrom: "2030-01-01T00:00:00Z" };
+  expect(turn(facts({ change: early }))).toEqual({ kind: "apply", outage: false });
+});
+
+test("a patch of etcd 3.5, which reports no storage version, is applied", () => {
+  const patch = { ...change, version: { from: "3.5.35", to: "3.5.36" } };
+  const voices = new Map(names.map((name) => [name, voiceOf(name, "3.5.35")]));
+  const decision = turn(facts({ change: patch, voices, cluster: { version: "3.5.0" } }));
+  expect(decision).toEqual({ kind: "apply", outage: false });
+});
+
+test("a member that is down may be downgraded when no other answers", () => {
+  const down = { ...change, version: { from: "3.7.3", to: "3.6.14" } };
+  const voices = new Map(names.map((name) => [name, { failure: "refused" }]));
+  const decision = turn(facts({ change: down, running: false, voices }));
+  expect(decision).toEqual({ kind: "apply", outage: false });
+});
