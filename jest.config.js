@@ -1,5 +1,7 @@
 /** Jest's settings for the unit tests and the simulation. */
 
+import { availableParallelism } from "node:os";
+
 /** Types are checked once by tsc; here SWC only strips them, which keeps a run small and quick. */
 const parser = { syntax: "typescript" };
 const strip = { jsc: { target: "es2023", parser }, module: { type: "commonjs" } };
@@ -13,18 +15,29 @@ const stepwise = {
 
 const simulated = "<rootDir>/test/model/simulated";
 
+/** In Jest's sandbox, every lookup of a global is a call into Node. These become parameters of each module instead. */
+const sandboxInjectedGlobals = ["Array", "BigInt", "JSON", "Math", "Number", "Object", "String"];
+
+/** The pure functions, whose coverage is reported, and by folder. */
+const pure = ["scripts/agent/decisions", "components/plan", "components/contract"];
+
 export default {
+  // Jest's default leaves one core idle, which is half of two.
+  maxWorkers: Math.min(availableParallelism(), 8),
+  collectCoverageFrom: pure.map((folder) => `${folder}/**/*.ts`),
   // Against tests that never end: beside the lab, one may get no processor for seconds.
   testTimeout: 120_000,
   projects: [
     {
       roots: ["<rootDir>/test/unit"],
       testEnvironment: "node",
+      sandboxInjectedGlobals,
       transform: { "^.+\\.ts$": ["@swc/jest", strip] },
     },
     {
       roots: ["<rootDir>/test/model"],
       testEnvironment: "node",
+      sandboxInjectedGlobals,
       // The agent says once a minute that it works, by a timer that the model does not wait for.
       fakeTimers: { enableGlobally: true, doNotFake: ["performance"] },
       transform: { "^.+\\.ts$": ["@swc/jest", stepwise] },

@@ -3,6 +3,15 @@
 set -o errexit -o nounset -o pipefail
 
 cd "$(dirname "$0")/../.."
+run=(node_modules/.bin/node --disable-warning=ExperimentalWarning scripts/build/test.ts "$@")
+
+# Only root can install Debian packages and run the lab. Other users get every suite whose needs do not begin with "root".
+needs=$(awk -F '\t' -v suite="${1:-}" '$1 == suite {print $3}' test/suites.tsv)
+if [[ "$needs" = nothing || ("$(id -u)" -ne 0 && "${needs:-root}" != root*) ]]; then
+  make --silent node_modules/.package-lock.json
+  exec "${run[@]}"
+fi
+
 bash lab/cli/preflight.sh
 if ! command -v shellcheck >/dev/null; then
   printf '== apt: shellcheck\n'
@@ -25,4 +34,4 @@ if [ ! -x /usr/sbin/sshd ]; then
   [ -z "$policy" ] || rm -f "$policy"
   trap - EXIT
 fi
-exec node_modules/.bin/node --disable-warning=ExperimentalWarning scripts/build/test.ts "$@"
+exec "${run[@]}"

@@ -23,6 +23,8 @@ interface Step {
    * `own lab` steps all run at once. Any other step has the host to itself.
    */
   readonly takes?: "lab" | "processors" | "own lab";
+  /** Why the step cannot run on this host; it is then listed as skipped. */
+  readonly skip?: string | false;
   /** Reads the counts from the report file; a step without a report counts as one test. */
   readonly count?: (report: string) => Count;
 }
@@ -41,8 +43,10 @@ const everyMinor = [
   "etcd/modelAgainstEtcd",
 ].map((name) => `test/integration/${name}.test.ts`);
 
-/** Tests that only compile. */
-const compiling = ["package", "schema"].map((name) => `test/integration/package/${name}.test.ts`);
+/** Tests that only build and compare, so they need no root and can run beside the lab. */
+const compiling = ["checkout", "package", "reference", "schema"].map(
+  (name) => `test/integration/package/${name}.test.ts`,
+);
 
 const scratch = mkdtempSync(join(tmpdir(), "etcd-cluster-test-"));
 
@@ -84,16 +88,26 @@ function testFiles(folder: string): string[] {
     .map((name) => join(folder, name));
 }
 
+/** What `npm test` runs, for any user. */
+const unitSteps: Step[] = [
+  { name: "types", command: ["npm", "run", "--silent", "typecheck"], takes: "processors" },
+  {
+    name: "unit tests",
+    command: ["jest", "--ci", "--json", `--outputFile=${reportOf("unit tests")}`],
+    takes: "processors",
+    count: jestCount,
+  },
+];
+
 /** Tests that need no machines: minutes rather than a quarter of an hour, and any number at once. */
 async function quickSteps(): Promise<Step[]> {
   const checks: Record<string, Step["command"]> = {
-    types: ["npm", "run", "--silent", "typecheck"],
     eslint: ["eslint", "."],
     structure: ["npm", "run", "--silent", "structure"],
     knip: ["knip", "--no-config-hints"],
-    prettier: ["prettier", "--check", "--log-level=warn", "."],
-    shellcheck: ["shellcheck", ...(await shellScripts())],
+    prettier: ["prettier", "--check", "--cache", "--log-level=warn", "."],
   };
+  const hasShellcheck = !(await execa("shellcheck", ["--version"], { reject: false })).failed;
   const integration = ["test/integration", "test/e2e/clients"].flatMap(testFiles);
   return [
     ...Object.entries(checks).map(([name, command]): Step => ({
@@ -102,17 +116,12 @@ async function quickSteps(): Promise<Step[]> {
       takes: "processors",
     })),
     {
-      name: "unit tests",
-      command: [
-        "jest",
-        "--ci",
-        "--maxWorkers=2",
-        "--json",
-        `--outputFile=${reportOf("unit tests")}`,
-      ],
+      name: "shellcheck",
+      command: ["shellcheck", ...(await shellScripts())],
       takes: "processors",
-      count: jestCount,
+      skip: !hasShellcheck && "needs shellcheck",
     },
+    ...unitSteps,
     { ...nodeTest("package", compiling), takes: "processors" },
     // Most of their time they wait for etcds, deadlines and connections.
     {
@@ -123,6 +132,7 @@ async function quickSteps(): Promise<Step[]> {
       ),
       // The one client that has nothing to install.
       env: { CLIENT: "curl" },
+      skip: process.getuid?.() !== 0 && "need root, for mounts, namespaces and Debian packages",
     },
   ];
 }
@@ -192,6 +202,7 @@ const longModel: Step = {
 
 /** The suites that are more than their files. */
 const special: Readonly<Record<string, () => Step[] | Promise<Step[]>>> = {
+  unit: () => unitSteps,
   quick: quickSteps,
   journal: journalSteps,
   examples: exampleSteps,
@@ -276,7 +287,8 @@ function note(step: Step, count: Count): void {
 }
 
 async function take(step: Step, shown: "at once" | "at its end"): Promise<void> {
-  note(step, await runStep(step, shown));
+  if (step.skip) skipped.push(`${step.name} (${step.skip})`);
+  else note(step, await runStep(step, shown));
 }
 
 /** Runs steps one at a time, in the background. */

@@ -1,0 +1,121 @@
+/**
+ * Measures which share of a seeded sample of mutants in the agent's pure folders the agent's unit tests catch. Works in a copy of the checkout.
+ * Usage: npm run mutants -- [--seed 1] [--count 300] [--only 7,12]
+ */
+
+import { createHash } from "node:crypto";
+import * as fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { execaNode, type ResultPromise } from "execa";
+
+import { mutantsOf, mutated, placeOf, probed, type Mutant } from "./mutations.ts";
+
+const { seed, count, only } = parseArgs({
+  options: {
+    seed: { type: "string", default: "1" },
+    count: { type: "string", default: "300" },
+    only: { type: "string" },
+  },
+}).values;
+
+const repository = join(import.meta.dirname, "../../..");
+const copy = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), "etcd-mutants-")));
+const read = (file: string): string => fs.readFileSync(join(copy, file), "utf8");
+function write(file: string, text: string): void {
+  fs.writeFileSync(join(copy, file), text);
+}
+
+let worker: ResultPromise<{ ipc: true }> | undefined;
+
+/** Runs a test file. A worker that crashes or is still busy at the deadline is replaced. */
+async function run(test: string, limitMs: number): Promise<"passed" | "failed" | "no answer"> {
+  const options = { cwd: copy, stdio: "ignore", reject: false, ipc: true } as const;
+  const current = (worker ??= execaNode("scripts/build/mutants/worker.ts", options));
+  const deadline = setTimeout(() => current.kill("SIGKILL"), limitMs);
+  try {
+    await current.sendMessage(test);
+    return (await current.getOneMessage()) === true ? "passed" : "failed";
+  } catch {
+    worker = undefined;
+    return "no answer";
+  } finally {
+    clearTimeout(deadline);
+  }
+}
+
+/** A test file, as it ran without a mutant. */
+interface Baseline {
+  readonly test: string;
+  readonly reached: readonly string[];
+  readonly ms: number;
+}
+
+/** Runs every test file once; the fastest comes first in the result. */
+async function baselines(): Promise<Baseline[]> {
+  const found: Baseline[] = [];
+  // These read etcd's files or list 200,000 keys, and take longer than all others together.
+  const exclude = ["**/datadir/**", "**/archiveListing.test.ts"];
+  for (const test of fs.globSync("test/unit/agent/**/*.test.ts", { cwd: copy, exclude })) {
+    const began = performance.now();
+    if ((await run(test, 600_000)) !== "passed") throw new Error(`${test} fails without a mutant`);
+    found.push({ test, reached: read("reached.txt").split("\n"), ms: performance.now() - began });
+  }
+  return found.sort((a, b) => a.ms - b.ms);
+}
+
+/** Nearly every test imports a constant or a schema somehow. Those count that import its file themselves, or call a function of it. */
+function isRelated(mutant: Mutant, { test, reached }: Baseline): boolean {
+  if (!mutant.runsOnImport) return reached.includes(placeOf(mutant));
+  return read(test).includes(mutant.file) || reached.some((each) => each.startsWith(mutant.file));
+}
+
+async function verdictOn(mutant: Mutant, tests: readonly Baseline[]): Promise<string> {
+  for (const { test, ms } of tests.filter((each) => isRelated(mutant, each))) {
+    const outcome = await run(test, 20_000 + 5 * ms);
+    if (outcome !== "passed") return `caught (${test}: ${outcome})`;
+  }
+  return "survived";
+}
+
+const lotOf = (mutant: Mutant): string =>
+  createHash("sha256")
+    .update(`${seed} ${placeOf(mutant)} ${mutant.replacement}`)
+    .digest("hex");
+
+try {
+  for (const name of ["components", "scripts", "test", "jest.config.js", "package.json"]) {
+    const filter = (path: string): boolean => !path.endsWith("node_modules");
+    fs.cpSync(join(repository, name), join(copy, name), { recursive: true, filter });
+  }
+  fs.symlinkSync(join(repository, "node_modules"), join(copy, "node_modules"));
+  const files = fs.globSync("scripts/agent/{cluster,decisions}/*.ts", { cwd: copy });
+  const sources = new Map(files.map((file) => [file, read(file)]));
+  const all = [...sources].flatMap(([file, text]) => {
+    const mutants = mutantsOf(file, text);
+    write(file, probed(text, mutants.filter(({ runsOnImport }) => !runsOnImport))); // prettier-ignore
+    return mutants;
+  });
+  const tests = await baselines();
+  for (const [file, text] of sources) write(file, text);
+
+  const sample = all.toSorted((a, b) => (lotOf(a) < lotOf(b) ? -1 : 1)).slice(0, Number(count));
+  const chosen = [...sample.entries()].filter(([at]) => only?.split(",").includes(`${at}`) ?? true);
+  let caught = 0;
+  for (const [at, mutant] of chosen) {
+    const { file, line, start, end, replacement } = mutant;
+    const text = read(file);
+    write(file, mutated(text, mutant));
+    const verdict = await verdictOn(mutant, tests);
+    write(file, text);
+    if (verdict !== "survived") caught += 1;
+    const change = `${text.slice(start, end)} => ${replacement}`.replaceAll(/\s+/g, " ");
+    console.log(`${at} ${verdict} ${file}:${line} ${change}`);
+  }
+  console.log(`${caught} of ${chosen.length} caught; seed ${seed}, out of ${all.length} mutants`);
+} finally {
+  worker?.kill("SIGKILL");
+  await worker;
+  fs.rmSync(copy, { recursive: true, force: true });
+}
