@@ -27,11 +27,11 @@ function write(file: string, text: string): void {
   fs.writeFileSync(join(copy, file), text);
 }
 
-let worker: ResultPromise<{ ipc: true }> | undefined;
+const options = { cwd: copy, stdio: "ignore", reject: false, ipc: true } as const;
+let worker: ResultPromise<typeof options> | undefined;
 
 /** Runs a test file. A worker that crashes or is still busy at the deadline is replaced. */
 async function run(test: string, limitMs: number): Promise<"passed" | "failed" | "no answer"> {
-  const options = { cwd: copy, stdio: "ignore", reject: false, ipc: true } as const;
   const current = (worker ??= execaNode("scripts/build/mutants/worker.ts", options));
   const deadline = setTimeout(() => current.kill("SIGKILL"), limitMs);
   try {

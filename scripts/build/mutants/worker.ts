@@ -4,18 +4,16 @@ import { getEachMessage, sendMessage } from "execa";
 import { runCLI } from "jest";
 import { z } from "zod";
 
-import config from "../../../jest.config.js";
-
-const settings = JSON.stringify({
-  ...config.projects[0],
+const options = {
+  $0: "jest",
+  runInBand: true,
+  runTestsByPath: true,
+  watchman: false,
   setupFilesAfterEnv: ["<rootDir>/scripts/build/mutants/setup.ts"],
-  cacheDirectory: "<rootDir>/cache",
-  reporters: [],
-  testTimeout: config.testTimeout,
-});
+  cacheDirectory: "cache",
+};
 
 for await (const file of getEachMessage()) {
-  const options = { config: settings, runInBand: true, runTestsByPath: true, watchman: false };
-  const { results } = await runCLI({ $0: "jest", _: [z.string().parse(file)], ...options }, ["."]);
+  const { results } = await runCLI({ ...options, _: [z.string().parse(file)] }, [process.cwd()]);
   await sendMessage(results.success);
 }
