@@ -3,7 +3,7 @@
  * Usage: npm run mutants -- [--seed 1] [--count 300] [--only 7,12]
  */
 
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -79,10 +79,19 @@ async function verdictOn(mutant: Mutant, tests: readonly Baseline[]): Promise<st
   return "survived";
 }
 
-const lotOf = (mutant: Mutant): string =>
-  createHash("sha256")
-    .update(`${seed} ${placeOf(mutant)} ${mutant.replacement}`)
-    .digest("hex");
+/** The seed's sample. A mutant's lot depends on its file and its number there, so an edit of a comment or of another file does not change it. */
+function sampleOf(byFile: readonly (readonly Mutant[])[]): Mutant[] {
+  return byFile
+    .flatMap((mutants) =>
+      mutants.map((mutant, at) => ({
+        mutant,
+        lot: hash("sha256", `${seed} ${mutant.file} ${at}`),
+      })),
+    )
+    .sort((a, b) => (a.lot < b.lot ? -1 : 1))
+    .slice(0, Number(count))
+    .map(({ mutant }) => mutant);
+}
 
 try {
   for (const name of ["components", "scripts", "test", "jest.config.js", "package.json"]) {
@@ -92,15 +101,16 @@ try {
   fs.symlinkSync(join(repository, "node_modules"), join(copy, "node_modules"));
   const files = fs.globSync("scripts/agent/{cluster,decisions}/*.ts", { cwd: copy });
   const sources = new Map(files.map((file) => [file, read(file)]));
-  const all = [...sources].flatMap(([file, text]) => {
+  const byFile = [...sources].map(([file, text]) => {
     const mutants = mutantsOf(file, text);
-    write(file, probed(text, mutants.filter(({ runsOnImport }) => !runsOnImport))); // prettier-ignore
+    const inFunctions = mutants.filter(({ runsOnImport }) => !runsOnImport);
+    write(file, probed(text, inFunctions));
     return mutants;
   });
   const tests = await baselines();
   for (const [file, text] of sources) write(file, text);
 
-  const sample = all.toSorted((a, b) => (lotOf(a) < lotOf(b) ? -1 : 1)).slice(0, Number(count));
+  const sample = sampleOf(byFile);
   const chosen = [...sample.entries()].filter(([at]) => only?.split(",").includes(`${at}`) ?? true);
   let caught = 0;
   for (const [at, mutant] of chosen) {
@@ -113,6 +123,7 @@ try {
     const change = `${text.slice(start, end)} => ${replacement}`.replaceAll(/\s+/g, " ");
     console.log(`${at} ${verdict} ${file}:${line} ${change}`);
   }
+  const all = byFile.flat();
   console.log(`${caught} of ${chosen.length} caught; seed ${seed}, out of ${all.length} mutants`);
 } finally {
   worker?.kill("SIGKILL");

@@ -150,3 +150,10 @@ it("a correction passes the highest possible epoch, and ignores a higher one", (
   expect(withCorrected(record({ epoch: 7 }), { epoch: mostEpochs }).epoch).toBe(mostEpochs + 1);
   expect(withCorrected(record({ epoch: 7 }), { epoch: mostEpochs + 1 }).epoch).toBe(8);
 });
+
+it("in the next generation, a volume stays in use only if it was, and is still the member's", () => {
+  const roster = record().roster.map((entry) => ({ ...entry, used: entry.name !== "m3" }));
+  const replaced = [{ member: "m2", volumeId: "vol-0000000f" }];
+  const next = nextGeneration(record({ roster }), replaced, source);
+  expect(next.roster.map(({ used }) => used)).toEqual([true, undefined, undefined]);
+});
