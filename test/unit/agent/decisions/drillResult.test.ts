@@ -8,7 +8,7 @@ import {
 
 const failed: DrillResult = { at: 0, seconds: 0, generation: 1, newest: "b.db", corrupt: [] };
 const passed: DrillResult = { ...failed, proven: "b.db", against: "live", seconds: 4 };
-const good = "b.db was restored and is good, compared by live (4 s)";
+const good = "b.db was restored; it matches the live cluster (4 s)";
 const largest = Array.from({ length: 8 }, () => ({
   key: "k".repeat(200),
   reason: "r".repeat(500),
@@ -34,7 +34,7 @@ it.each<[DrillResult, boolean, string]>([
   [
     { ...passed, log: { kind: "restored", revision: 9, isCompared: true } },
     true,
-    `${good}; the log after it was restored up to revision 9, compared by live`,
+    `${good}; the log after it was restored up to revision 9, and matches the live cluster`,
   ],
   [
     { ...passed, log: { kind: "restored", revision: 9, isCompared: false } },
