@@ -81,6 +81,7 @@ describe("the longest unbroken log", () => {
     ["a new leader", [piece(11, 15), piece(16, 16, { term: 3, member: "m2" })], [[11, 15], [16, 16]], 16], // prettier-ignore
     ["two leaders, of which the later one counts", [{ ...piece(11, 30), ledIn: 2 }, { ...piece(11, 12), ledIn: 4 }, { ...piece(13, 20), ledIn: 4 }], [[11, 12], [13, 20], [11, 30]], 30], // prettier-ignore
     ["what a former leader claims to have of a later term", [piece(11, 15), piece(11, 90, { member: "m2" }), piece(16, 20, { term: 3 })], [[11, 15], [16, 20]], 20], // prettier-ignore
+    ["a former leader's claim of only the first entry of a later term", [piece(11, 15), piece(11, 16, { member: "m2" }), piece(16, 20, { term: 3 })], [[11, 15], [16, 20]], 20], // prettier-ignore
     ["a term that falls", [piece(11, 15), piece(16, 20, { term: 1 })], [[11, 15]], 15],
   ])("of %s", (_, objects, expected, end) => {
     const found = unbrokenLog(after, objects);

@@ -35,6 +35,8 @@ describe("a backup is due", () => {
     ["right after the next generation began", { generation: 2, now: noon }, "formed"],
     ["when the last one is from a far future", { now: noon - 6 * minute }, "scheduled"],
     ["not when a clock is a little late", { now: noon - 4 * minute }, undefined],
+    ["for a new leader, when the last one is old", { since: noon + 14 * minute }, "scheduled"],
+    ["not on a new follower, even without any", { status: follower, newest: undefined }, undefined],
     ["not when it is five minutes late", { now: noon - 5 * minute }, undefined],
     ["when it is later than that", { now: noon - 5 * minute - 1 }, "scheduled"],
     [

@@ -18,6 +18,8 @@ it.each<[Partial<DrillResult>, boolean]>([
   [{}, true],
   [{ corrupt: largest, newest: "k".repeat(200), proven: "k".repeat(200) }, true],
   [{ corrupt: [...largest, { key: "", reason: "" }] }, false],
+  [{ seconds: 4, corrupt: [{ key: "b.db", reason: "torn" }] }, true],
+  [{ corrupt: [{ key: "b.db", reason: "r".repeat(501) }] }, false],
   [{ at: -1 }, false],
   [{ generation: 0 }, false],
 ])("a stored result is read within its limits, case %#", (changes, isValid) => {

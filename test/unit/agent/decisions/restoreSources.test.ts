@@ -34,3 +34,11 @@ it("a generation's source comes after its first entry, and is as easy to restore
   expect(found.map(({ name }) => name)).toEqual(["newer", snapshot.key, "older"]);
   expect(new Set(found.map(({ handicap }) => handicap)).size).toBe(1);
 });
+
+it("a copy that was set aside is named with its folder", () => {
+  const setAside = [holding("m1", { setAside: "set-aside-1-a" })];
+  const attestations = [attestation("m1", undefined, { setAside })];
+  expect(copies(record(), { ...roll, attestations })).toMatchObject([
+    { name: "m1/set-aside-1-a", source: { kind: "own", folder: "set-aside-1-a" } },
+  ]);
+});

@@ -430,3 +430,8 @@ test("a member that is down may be downgraded when no other answers", () => {
   const decision = turn(facts({ change: down, running: false, voices }));
   expect(decision).toEqual({ kind: "apply", outage: false });
 });
+
+test("a member is behind by the highest index that any member has committed", () => {
+  const voices = voicesWith("m2", { committed: 9001n + closeEnough, applied: 9001n + closeEnough });
+  expect(words(turn(facts({ voices })))).toBe("wait: m3 to catch up: it is 5001 entries behind");
+});
