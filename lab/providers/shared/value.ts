@@ -91,7 +91,7 @@ export function revealAll(values: Values): Values {
 
 /**
  * Marks outputs secret where the input of the same name is secret, as Pulumi itself does for providers that do not understand
- * secrets. Where an output has the same shape as its input only the secret parts are marked.
+ * secrets. In a map only the secret parts are marked.
  */
 function markSecrets(outputs: Value, inputs: Value | undefined): Value {
   if (inputs instanceof Secret) {
@@ -100,10 +100,14 @@ function markSecrets(outputs: Value, inputs: Value | undefined): Value {
   if (isMap(outputs) && isMap(inputs)) {
     return markAllSecrets(outputs, inputs);
   }
-  if (isList(outputs) && isList(inputs)) {
-    return outputs.map((value, index) => markSecrets(value, inputs[index]));
-  }
-  return outputs;
+  // A provider may return a list in another order.
+  return isList(outputs) && hasSecret(inputs) ? new Secret(outputs) : outputs;
+}
+
+function hasSecret(value: Value | undefined): boolean {
+  return isList(value) || isMap(value)
+    ? Object.values(value).some(hasSecret)
+    : value instanceof Secret;
 }
 
 /** The same for a property map. */

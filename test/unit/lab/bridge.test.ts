@@ -3,7 +3,7 @@
 import fc from "fast-check";
 
 import { Pacing } from "../../../lab/front/pacing.ts";
-import { unknown } from "../../../lab/providers/shared/value.ts";
+import { markAllSecrets, Secret, unknown } from "../../../lab/providers/shared/value.ts";
 import { declarations, named, terraformNames } from "../../../lab/providers/terraform/catalog.ts";
 import { toPulumi, toTerraform } from "../../../lab/providers/terraform/convert.ts";
 import { changedAttributes, proposed, resolved } from "../../../lab/providers/terraform/plan.ts";
@@ -102,6 +102,12 @@ test("unknown values are resolved from the recorded state, or are empty", () => 
     alarm_name: "",
     tags: {},
     default_rule: [{ to_port: "1", arn: "a" }],
+  });
+});
+
+test("a secret stays secret in a list that comes back in another order", () => {
+  expect(markAllSecrets({ list: ["a", "z"] }, { list: [new Secret("z"), "a"] })).toEqual({
+    list: new Secret(["a", "z"]),
   });
 });
 
