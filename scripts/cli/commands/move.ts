@@ -20,7 +20,13 @@ import {
 } from "../migration/problems.ts";
 import { fileAsOrigin, proveRestored } from "../migration/restored.ts";
 import { counted } from "../migration/words.ts";
-import { beginMove, prepareMove, type Cluster, type Prepared } from "../recovery/moveIn.ts";
+import {
+  beginMove,
+  prepareMove,
+  restartProblems,
+  type Cluster,
+  type Prepared,
+} from "../recovery/moveIn.ts";
 import { SshSession } from "../remote/sshSession.ts";
 import { clusterName, readStack } from "../stack/outputs.ts";
 import type { Confirmation } from "../terminal/confirmation.ts";
@@ -84,6 +90,8 @@ interface Run extends Cluster {
 class Interruption {
   readonly #controller = new AbortController();
   readonly signal = this.#controller.signal;
+  /** What to do after an interruption that ends the process. */
+  remedy = "Run the same command again to continue";
   #isDeferred = false;
 
   constructor() {
@@ -91,7 +99,7 @@ class Interruption {
       process.on(name, () => {
         this.#controller.abort(new Error("interrupted"));
         if (this.#isDeferred) return;
-        tell("\ninterrupted. Run the same command again to continue");
+        tell(`\ninterrupted. ${this.remedy}`);
         process.exit(exitCodes.failed);
       });
     }
@@ -175,9 +183,10 @@ async function fromFile(run: Run): Promise<Proven | undefined> {
   mustHaveNone(problemsOf(from, to, "raised"));
   report.say(introduction(from, to, "raised"));
   if (options.check === true) return undefined;
+  run.interruption.remedy =
+    "If `etcd-cluster etcdctl -- get --prefix '' --limit 1` shows a key of the file, the restore is done, but was not compared. Otherwise run the same command again";
   const before = performance.now();
   const revision = BigInt(file.newest) + (await restore(run, prepared, to));
-  report.say("Restored. Give your clients the new endpoints now.");
   return proveRestored(own, file, { revision, before }, report);
 }
 
@@ -191,7 +200,10 @@ async function withOther(run: Run, access: Access): Promise<Proven | undefined> 
     const origin = await originOf(from, report);
     const destination = await destinationOf(to, origin.contents?.largest.bytes ?? 0);
     const revisions = await revisionsOf(run, origin, destination);
-    const problems = problemsOf(origin, destination, revisions);
+    const problems = [
+      ...problemsOf(origin, destination, revisions),
+      ...(revisions === "raised" ? await restartProblems(run) : []),
+    ];
     report.say(problems.length > 0 ? "" : introduction(origin, destination, revisions));
     mustHaveNone(problems);
     if (options.check === true) return undefined;
@@ -199,7 +211,7 @@ async function withOther(run: Run, access: Access): Promise<Proven | undefined> 
       report.say("raising the cluster's revisions");
       await restore(run, await prepareMove(run, origin.revision), destination);
     }
-    return await follow(run, from, to);
+    return await follow(run, from, to, origin.running?.alarms.includes("moved") === true);
   } finally {
     other.close();
   }
@@ -224,6 +236,7 @@ async function follow(
   { options, report, interruption }: Run,
   from: Etcd,
   to: Etcd,
+  wasStopped: boolean,
 ): Promise<Proven> {
   const isWanted = options.switch === true ? () => true : enter();
   const hint = isWanted() ? "" : ". Press Enter to switch";
@@ -235,7 +248,12 @@ async function follow(
   const request = { from, to, isWanted, hint, report, beforeHandOver };
   interruption.defer();
   const moved = await move(request).catch((error: unknown) => {
-    report.say("Not switched: the old etcd still serves, and another run continues from here.");
+    report.say("Not switched: another run continues from here.");
+    if (wasStopped) {
+      report.say(
+        "An earlier run has made the old etcd read-only. To go back to it, run `etcdctl alarm disarm` there.",
+      );
+    }
     throw error;
   });
   report.say(

@@ -68,7 +68,11 @@ export class Leases {
   async align(catchUp: () => Promise<void>): Promise<void> {
     const [wanted, there] = await Promise.all([this.#from.leases(), this.#to.leases()]);
     const [isWanted, isThere] = [new Set(wanted), new Set(there)];
-    if ([...this.#held.keys()].some((id) => !isThere.has(id))) this.hasLost = true;
+    for (const id of [...this.#held.keys()].filter((each) => !isThere.has(each))) {
+      this.hasLost = true;
+      // So that it is granted again: no comparison of keys would miss a lease that has none.
+      this.#held.delete(id);
+    }
     await this.have(wanted);
     await catchUp();
     const ended = there.filter((id) => !isWanted.has(id));

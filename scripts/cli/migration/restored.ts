@@ -43,6 +43,8 @@ export async function proveRestored(
     const ids = named(early.map(({ id }) => BigInt(id).toString(16)));
     throw new Error(`in the file, but not in the cluster: ${listed(ids, "lease")}`);
   }
+  // Only now: a lease that a client revokes would look lost.
+  report.say("Restored. Give your clients the new endpoints now.");
   const fingerprint = new Fingerprint();
   let keys = 0;
   for await (const page of etcd.pages(start.revision)) {
