@@ -20,13 +20,7 @@ import {
 } from "../migration/problems.ts";
 import { fileAsOrigin, proveRestored } from "../migration/restored.ts";
 import { counted } from "../migration/words.ts";
-import {
-  beginMove,
-  prepareMove,
-  restartProblems,
-  type Cluster,
-  type Prepared,
-} from "../recovery/moveIn.ts";
+import { beginMove, prepareMove, type Cluster, type Prepared } from "../recovery/moveIn.ts";
 import { SshSession } from "../remote/sshSession.ts";
 import { clusterName, readStack } from "../stack/outputs.ts";
 import type { Confirmation } from "../terminal/confirmation.ts";
@@ -200,10 +194,7 @@ async function withOther(run: Run, access: Access): Promise<Proven | undefined> 
     const origin = await originOf(from, report);
     const destination = await destinationOf(to, origin.contents?.largest.bytes ?? 0);
     const revisions = await revisionsOf(run, origin, destination);
-    const problems = [
-      ...problemsOf(origin, destination, revisions),
-      ...(revisions === "raised" ? await restartProblems(run) : []),
-    ];
+    const problems = problemsOf(origin, destination, revisions);
     report.say(problems.length > 0 ? "" : introduction(origin, destination, revisions));
     mustHaveNone(problems);
     if (options.check === true) return undefined;

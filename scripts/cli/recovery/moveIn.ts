@@ -45,14 +45,6 @@ async function planOf(cluster: Cluster): Promise<Plan> {
   );
 }
 
-/** Why the cluster could not restart for a move now. */
-export async function restartProblems(cluster: Cluster): Promise<string[]> {
-  return planOf(cluster).then(
-    () => [],
-    (error: unknown) => [error instanceof Error ? error.message : String(error)],
-  );
-}
-
 /**
  * Prepares the next generation's data, while the cluster serves: a file's, or its own with revisions above one.
  */

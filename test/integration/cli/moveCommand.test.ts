@@ -92,6 +92,7 @@ before(async () => {
   file("bin/ssh", ssh);
   for (const name of ["pulumi", "ssh"]) chmodSync(join(bin, name), 0o755);
   environment = {
+    AWS_EC2_METADATA_DISABLED: "true",
     PATH: `${bin}${delimiter}${programs}${delimiter}${process.env["PATH"] ?? ""}`,
     NODE_NO_WARNINGS: "1",
     ETCDCTL_CACERT: ca,
