@@ -1,7 +1,5 @@
 /** The Pulumi program: one cluster from the stack's settings, and its outputs. */
 
-import "./scripts/program/stackTraces.ts";
-
 import * as pulumi from "@pulumi/pulumi";
 
 import { EtcdCluster } from "./components/index.ts";
