@@ -65,8 +65,10 @@ describe("the rehearsals' scripts", () => {
   });
 
   test("a runbook's commands stand between the staging and the check, with their answers", () => {
-    expect(scriptOf("destroy-a-cluster-and-bring-its-data-back").slice(3)).toEqual([
+    expect(scriptOf("destroy-a-cluster-and-bring-its-data-back").slice(1)).toEqual([
       "etcd-cluster etcdctl -- put survivor yes",
+      "pulumi config set etcd-cluster:deletionProtection true",
+      "pulumi up --yes",
       "etcd-cluster backup create",
       "old=$(pulumi stack output backupBucket)",
       "pulumi state unprotect --all --yes",
