@@ -19,10 +19,21 @@ const ruleMustExist: Rule = refusing(async ({ params, region }, records) => {
   );
 });
 
-/** Deletions of rules and launch templates. */
+/** Deletions of rules, endpoints and launch templates. */
 export const missingRules: Rules = {
   "ec2:RevokeSecurityGroupEgress": ruleMustExist,
   "ec2:RevokeSecurityGroupIngress": ruleMustExist,
+  "ec2:DeleteVpcEndpoints": refusing(async ({ params, region }, records) => {
+    const { VpcEndpoints = [] } = await records
+      .ec2(region)
+      .describeVpcEndpoints({ VpcEndpointIds: params.list("VpcEndpointId") });
+    const gone = VpcEndpoints.find(({ State }) => State?.toLowerCase() === "deleted");
+    if (gone === undefined) return;
+    throw new AwsError(
+      "InvalidVpcEndpoint.NotFound",
+      `The Vpc Endpoint Id '${gone.VpcEndpointId ?? ""}' does not exist`,
+    );
+  }),
   "ec2:DeleteLaunchTemplate": refusing(async ({ params, region }, records) => {
     const id = params.text("LaunchTemplateId");
     const { LaunchTemplates = [] } = await records.ec2(region).describeLaunchTemplates({});

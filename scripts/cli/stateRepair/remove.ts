@@ -77,6 +77,7 @@ export function sameRule(rule: ec2.SecurityGroupRule, wanted: StateResource): bo
 export const deletedOnce: ReadonlySet<string> = new Set([
   "aws:cloudwatch/dashboard:Dashboard",
   "aws:lb/listener:Listener",
+  "aws:lb/loadBalancer:LoadBalancer",
   "aws:lb/targetGroup:TargetGroup",
   "aws:lb/targetGroupAttachment:TargetGroupAttachment",
 ]);

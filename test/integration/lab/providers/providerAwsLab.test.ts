@@ -87,11 +87,14 @@ class Made {
 
   /** Deletes everything, newest first; each is gone afterwards, and deleting it once more does no harm. */
   async unmake(): Promise<void> {
+    const refused: unknown[] = [];
     for (const { type: token, kept } of this.all.toReversed()) {
       await provider.delete(token, kept);
       assert.equal(await provider.read(token, kept), undefined, `${token}: gone`);
-      if (!deletedOnce.has(token)) await provider.delete(token, kept);
+      if (deletedOnce.has(token)) continue;
+      await provider.delete(token, kept).catch((error: unknown) => refused.push(String(error)));
     }
+    assert.deepEqual(refused, []);
   }
 }
 

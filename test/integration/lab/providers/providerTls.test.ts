@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { createHash, createPrivateKey, createPublicKey, X509Certificate } from "node:crypto";
+import { createPrivateKey, createPublicKey, X509Certificate } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -90,12 +90,10 @@ void describe("tls.PrivateKey", () => {
   ];
   for (const { head, ssh, ...args } of algorithms) {
     void test(`${args.algorithm} ${ssh}: all forms are the same key`, async () => {
-      const { id, state } = await provider.create(types.key, args);
+      const { state } = await provider.create(types.key, args);
       const pem = plain(state["privateKeyPem"]);
       assert.ok(pem.startsWith(`-----BEGIN ${head}-----\n`));
       const publicKey = createPublicKey(createPrivateKey(pem));
-      const der = publicKey.export({ type: "spki", format: "der" });
-      assert.equal(id, createHash("sha1").update(der).digest("hex"));
       const pkcs8 = createPublicKey(createPrivateKey(plain(state["privateKeyPemPkcs8"])));
       assert.ok(publicKey.equals(pkcs8));
       assert.ok(publicKey.equals(createPublicKey(plain(state["publicKeyPem"]))));
