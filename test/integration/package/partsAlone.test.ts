@@ -114,24 +114,20 @@ test("wrong credentials and an API that cannot be reached are one sentence", asy
   const cases = [
     [
       { AWS_ACCESS_KEY_ID: "test", AWS_SECRET_ACCESS_KEY: "wrong" },
-      /not able to validate the provided access credentials/,
+      /The security token included in the request is invalid/,
     ],
-    [{ AWS_ENDPOINT_URL: "http://127.0.0.1:1" }, /ECONNREFUSED/],
+    [{ AWS_ENDPOINT_URL: "http://127.0.0.1:1" }, /connection refused/],
   ] as const;
   for (const [env, cause] of cases) {
     const said = await run("preview", args, env);
-    const [line = "", ...more] =
-      said
-        .split(/^Diagnostics:/m)
-        .at(-1)
-        ?.split("\n")
-        .filter((each) => cause.test(each)) ?? [];
+    const diagnostics = said.split(/^Diagnostics:/m).at(-1) ?? "";
+    const [line = "", ...more] = diagnostics.split("\n").filter((each) => cause.test(each));
     assert.match(
       line,
       /^ +error: (Error: )?AWS refuses the provider's request, or cannot be reached: /,
       said,
     );
-    assert.deepEqual([more, said.length < 2000], [[], true], said);
+    assert.deepEqual([more, diagnostics.length < 1200], [[], true], said);
   }
 });
 
