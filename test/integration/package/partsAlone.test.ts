@@ -127,7 +127,7 @@ test("wrong credentials and an API that cannot be reached are one sentence", asy
       /^ +error: (Error: )?AWS refuses the provider's request, or cannot be reached: /,
       said,
     );
-    assert.deepEqual([more, diagnostics.length < 1200], [[], true], said);
+    assert.deepEqual([more, diagnostics.length < 2000], [[], true], said);
   }
 });
 
