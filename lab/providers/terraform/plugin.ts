@@ -109,7 +109,7 @@ const environment = {
   TF_PLUGIN_MAGIC_COOKIE: "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2",
   PLUGIN_PROTOCOL_VERSIONS: "5",
   CHECKPOINT_DISABLE: "1",
-  // Otherwise it formats every request and answer for a log that nobody reads.
+  // Otherwise it formats every request and answer for a log that is discarded.
   TF_LOG_SDK: "OFF",
   TF_LOG_SDK_FRAMEWORK: "OFF",
   TF_LOG_SDK_HELPER_SCHEMA: "OFF",
@@ -179,7 +179,7 @@ async function connect(handshake: string): Promise<Client> {
     "grpc.client_idle_timeout_ms": 2 ** 31 - 1,
   });
   await promisify(client.waitForReady.bind(client))(Date.now() + 60_000);
-  // Pulumi kills its plugins, so nobody could remove the file later. The connection stays open without it.
+  // Pulumi kills its plugins, so the socket file cannot be removed at exit. The connection stays open without it.
   rmSync(socket);
   return client;
 }

@@ -33,7 +33,7 @@ export interface Prepared extends AgentAnswer<"move-in"> {
   readonly worker: string;
 }
 
-/** A move fences nobody, so every member has to take part. */
+/** A move does not fence members, so all of them must be serving. */
 async function planOf(cluster: Cluster): Promise<Plan> {
   const members = await surveyAll(cluster);
   const old = members.find(({ survey }) => survey === tooOld);
