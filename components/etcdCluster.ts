@@ -5,6 +5,7 @@ import * as pulumi from "@pulumi/pulumi";
 import { validated } from "./assembly/checks.ts";
 import { contextOf } from "./assembly/context.ts";
 import { createCopy, createFirewall, createKey } from "./assembly/foundation.ts";
+import { withoutSourceMaps } from "./engine/stackTraces.ts";
 import type { ClientCertificateOptions, EtcdClusterArgs } from "./etcdClusterArgs.ts";
 import { knownRegion } from "./guards/providerRegion.ts";
 import { Replacements } from "./guards/replacements.ts";
@@ -104,24 +105,8 @@ export class EtcdCluster extends pulumi.ComponentResource {
   constructor(name: string, args: EtcdClusterArgs, opts?: pulumi.ComponentResourceOptions) {
     const replacements = new Replacements();
     super("etcd-cluster:index:EtcdCluster", name, {}, replacements.watching(opts));
-    const context = contextOf(this, name, validated(name, args, knownRegion(this)));
-    const { inside } = context;
-    // The network's component is registered at once, because it remembers the members' places. Everything inside it waits for the guards.
-    const network = new Network(`${name}-network`, within(context, {}), { parent: this });
-    const { vpcId, subnetIds } = network;
-    const kmsKeyArn = createKey(name, context, inside);
-    const bucket = new BackupBucket(`${name}-backup`, within(context, { kmsKeyArn }), inside);
-    const copy = createCopy(context, insideOf(buckets, bucket).resources);
-    const firewall = createFirewall(context, insideOf(networks, network).resources);
-    const authority = new TlsAuthority(`${name}-tls`, within(context, {}), inside);
-    const place = { vpcId, subnetIds, securityGroupId: firewall.groupIds.balancer };
-    const balancer = new LoadBalancer(`${name}-balancer`, within(context, place), inside);
-    const parts = { network, authority, bucket, balancer, adminCidrs: context.args.adminCidrs };
-    madeByCluster.set(parts, { firewall, replacements });
-    const group = new EtcdNodeGroup(name, within(context, parts), inside);
-
+    const { group, backupCopy } = withoutSourceMaps(() => assemble(this, name, args, replacements));
     groups.set(this, group);
-    const backupCopy = copy?.bucketName ?? pulumi.output("");
     Object.assign(this, { ...builtFor(group).outputs, backupCopy } satisfies Outputs);
     const { clientEndpoints, loadBalancerEndpoint, members, health } = this;
     this.registerOutputs({ clientEndpoints, loadBalancerEndpoint, members, health });
@@ -139,6 +124,31 @@ export class EtcdCluster extends pulumi.ComponentResource {
     }
     return group.issueClientCertificate(consumer, options);
   }
+}
+
+/** Creates the parts of a cluster. */
+function assemble(
+  cluster: EtcdCluster,
+  name: string,
+  args: EtcdClusterArgs,
+  replacements: Replacements,
+): { group: EtcdNodeGroup; backupCopy: pulumi.Output<string> } {
+  const context = contextOf(cluster, name, validated(name, args, knownRegion(cluster)));
+  const { inside } = context;
+  // The network's component is registered at once, because it remembers the members' places. Everything inside it waits for the guards.
+  const network = new Network(`${name}-network`, within(context, {}), { parent: cluster });
+  const { vpcId, subnetIds } = network;
+  const kmsKeyArn = createKey(name, context, inside);
+  const bucket = new BackupBucket(`${name}-backup`, within(context, { kmsKeyArn }), inside);
+  const copy = createCopy(context, insideOf(buckets, bucket).resources);
+  const firewall = createFirewall(context, insideOf(networks, network).resources);
+  const authority = new TlsAuthority(`${name}-tls`, within(context, {}), inside);
+  const place = { vpcId, subnetIds, securityGroupId: firewall.groupIds.balancer };
+  const balancer = new LoadBalancer(`${name}-balancer`, within(context, place), inside);
+  const parts = { network, authority, bucket, balancer, adminCidrs: context.args.adminCidrs };
+  madeByCluster.set(parts, { firewall, replacements });
+  const group = new EtcdNodeGroup(name, within(context, parts), inside);
+  return { group, backupCopy: copy?.bucketName ?? pulumi.output("") };
 }
 
 /** Every output; one that is missing does not compile. */
