@@ -1,19 +1,35 @@
 /** Builds the agent and the operator's command. */
 
-import { join } from "node:path";
+import { existsSync, globSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { execa } from "execa";
+import { contentKey } from "./cacheEntry.ts";
 import { repository } from "./engine.ts";
 
-/**
- * Builds the bundles from their present sources, so that the next `pulumi up` delivers every edit. Takes a second or two, and writes only what
- * differs.
- */
-export async function ensureAgent(): Promise<void> {
+const sources = ["package-lock.json", "tsconfig.json", "{components,docs,scripts}/**"];
+const bundles = ["components/dist/agent.tar.gz*", "components/dist/cli/**"];
+
+/** The hash of the names and contents of files. */
+function keyOf(checkout: string, patterns: string[], exclude: string[] = []): string {
+  const files = globSync(patterns, { cwd: checkout, exclude })
+    .sort()
+    .filter((name) => statSync(join(checkout, name), { throwIfNoEntry: false })?.isFile());
+  return contentKey(files.flatMap((name) => [name, { file: join(checkout, name) }]));
+}
+
+/** Builds the bundles, so that the next `pulumi up` delivers every edit. That takes seconds, so it is skipped if no file has changed. */
+export async function ensureAgent(checkout: string = repository): Promise<void> {
+  const stamp = join(checkout, "node_modules", ".cache", "etcd-cluster-bundles");
+  const sourcesKey = keyOf(checkout, sources, ["components/dist", "**/node_modules"]);
+  const state = (): string => `${sourcesKey} ${keyOf(checkout, bundles)}`;
+  if (existsSync(stamp) && readFileSync(stamp, "utf8") === state()) return;
   const builds = ["agent.mjs", "cli.mjs"].map(async (script) =>
-    execa(process.execPath, [join(repository, "scripts", "build", script)], {
+    execa(process.execPath, [join(checkout, "scripts", "build", script)], {
       stdout: 2,
       stderr: "inherit",
     }),
   );
   await Promise.all(builds);
+  mkdirSync(dirname(stamp), { recursive: true });
+  writeFileSync(stamp, state());
 }
