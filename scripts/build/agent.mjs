@@ -1,22 +1,12 @@
 // Builds components/dist/agent.tar.gz, what machines run as the agent: agent.js with its pieces, etcd3's proto
 // files, and the units. Usage: node scripts/build/agent.mjs [OUTPUT]. JavaScript, because npm runs it with the host's Node.
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { join, resolve } from "node:path";
 import { tarGz } from "./archive.mjs";
-import { bundle, filesOf, repository, textOf } from "./bundle.mjs";
+import { bundle, filesOf, repository, textOf, write } from "./bundle.mjs";
 
 const entry = join(repository, "scripts", "agent", "main.ts");
 const units = join(repository, "scripts/machine/systemd");
 const output = resolve(process.argv[2] ?? join(repository, "components", "dist", "agent.tar.gz"));
-
-/** Written atomically, and only when it differs: `pulumi up` may be reading it. */
-function write(file, content) {
-  if (existsSync(file) && readFileSync(file).equals(content)) return;
-  mkdirSync(dirname(file), { recursive: true });
-  const temporary = `${file}.${process.pid}`;
-  writeFileSync(temporary, content);
-  renameSync(temporary, file);
-}
 
 try {
   const { loaded } = await import("./loaded.mjs");
@@ -28,7 +18,7 @@ try {
     "start-in-turn.py": textOf(join(units, "..", "start-in-turn.py")),
   });
   write(output, archive);
-  if (process.argv[2] === undefined) write(join(repository, sourcesFile), Buffer.from(sources));
+  if (process.argv[2] === undefined) write(join(repository, sourcesFile), sources);
 } catch (error) {
   // The bundler has already shown what is wrong and where.
   const reason =

@@ -1,5 +1,12 @@
 // What the bundles of the agent and of the operator's command have in common.
-import { readdirSync, readFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+} from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -16,6 +23,15 @@ const commonJs = [
 
 /** A text file. Line ends are LF, whatever git or an editor made of them. */
 export const textOf = (file) => readFileSync(file, "utf8").replaceAll("\r\n", "\n");
+
+/** Writes a file atomically, and only when it differs: it may be in use. The temporary file is created next to the path `beside`. */
+export function write(file, content, beside = file) {
+  if (existsSync(file) && readFileSync(file).equals(Buffer.from(content))) return;
+  mkdirSync(dirname(file), { recursive: true });
+  const temporary = `${beside}.${process.pid}`;
+  writeFileSync(temporary, content);
+  renameSync(temporary, file);
+}
 
 /** Text files of a folder by their name in a bundle. */
 export function filesOf(folder, prefix) {

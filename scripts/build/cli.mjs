@@ -1,29 +1,10 @@
 // Builds components/dist/cli: the operator's command `etcd-cluster`, with the pages that it prints. JavaScript, because npm runs it with
 // the host's Node.
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
-import { dirname, join } from "node:path";
-import { bundle, filesOf, repository } from "./bundle.mjs";
+import { readdirSync, rmSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { bundle, filesOf, repository, write } from "./bundle.mjs";
 
 const output = join(repository, "components", "dist", "cli");
-
-/** Written atomically, and only when it differs: the command may be running. */
-function write(name, content) {
-  const file = join(output, name);
-  if (existsSync(file) && readFileSync(file).equals(Buffer.from(content))) return;
-  mkdirSync(dirname(file), { recursive: true });
-  const temporary = `${output}.${process.pid}`;
-  writeFileSync(temporary, content);
-  renameSync(temporary, file);
-}
 
 /** The files of docs/ and of its folders, by their names in the bundle. */
 function pages() {
@@ -45,7 +26,7 @@ try {
   });
   // The entry last, when all that it imports is there.
   const files = { ...rest, ...pages(), "lib/main.js": entry };
-  for (const [name, content] of Object.entries(files)) write(name, content);
+  for (const [name, content] of Object.entries(files)) write(join(output, name), content, output);
   for (const name of readdirSync(output, { recursive: true })) {
     if (!name.includes("/") || name in files) continue;
     const file = join(output, name);
