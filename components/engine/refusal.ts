@@ -16,5 +16,7 @@ export function stop(message: string): never {
   const error = new pulumi.RunError(message);
   // Everything that waits fails with this same error, and Pulumi would put the name of each waiting property before its message.
   Object.defineProperty(error, "message", { get: () => message, set: () => undefined });
+  // Some of Pulumi's handlers print the stack instead of the message.
+  error.stack = message;
   throw error;
 }

@@ -124,9 +124,10 @@ test("wrong credentials and an API that cannot be reached are one sentence", asy
     const [line = "", ...more] = diagnostics.split("\n").filter((each) => cause.test(each));
     assert.match(
       line,
-      /^ +error: (Error: )?AWS refuses the provider's request, or cannot be reached: /,
+      /^ +error: AWS refuses the provider's request, or cannot be reached: /,
       said,
     );
+    assert.doesNotMatch(diagnostics, /^ +at /m);
     assert.deepEqual([more, diagnostics.length < 2000], [[], true], said);
   }
 });
