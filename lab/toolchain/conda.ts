@@ -15,7 +15,7 @@ export interface CondaPackage {
 
 const tool = join(repository, "tools", "conda");
 
-/** The folder with a package's programs. Its dependencies are not installed. */
+/** The prefix under which a package is installed. Its dependencies are not installed. */
 export async function ensureCondaPackage(
   { name, version, sha256 }: CondaPackage,
   log: Log,
@@ -29,5 +29,5 @@ export async function ensureCondaPackage(
     await python`python3 -m pip install --no-deps --target ${site} --requirement ${requirements}`;
     await python`python3 ${join(tool, "install.py")} ${join(folder, "prefix")} ${`${name}==${version}`} ${sha256}`;
   });
-  return join(entry, "prefix", "bin");
+  return join(entry, "prefix");
 }

@@ -1,7 +1,7 @@
 /** Installs a Terraform provider, with its catalog. */
 
 import { globSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 
 import { cacheEntry, contentKey } from "../../toolchain/cacheEntry.ts";
 import { ensureCondaPackage } from "../../toolchain/conda.ts";
@@ -23,7 +23,7 @@ import { Plugin, type Answer } from "./plugin.ts";
 export async function ensureTerraformProvider(definition: Definition, log: Log): Promise<string> {
   const { name, version, conda, overrides } = definition;
   const program = `terraform-provider-${name}`;
-  const prefix = dirname(await ensureCondaPackage({ name: program, ...conda }, log));
+  const prefix = await ensureCondaPackage({ name: program, ...conda }, log);
   const sources = ["catalog.ts", "install.ts"].map((file) => ({
     file: join(import.meta.dirname, file),
   }));

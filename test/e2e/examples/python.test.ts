@@ -22,7 +22,7 @@ const languageHost = {
  */
 async function prepare(stack: ExampleStack): Promise<void> {
   const plugins = join(stack.environment["PULUMI_HOME"] ?? "", "plugins");
-  const host = await ensureCondaPackage(languageHost, () => undefined);
+  const host = join(await ensureCondaPackage(languageHost, () => undefined), "bin");
   cpSync(host, join(plugins, `language-python-v${languageHost.version}`), { recursive: true });
   const modules = join(dirname(stack.folder), "node_modules");
   const { version } = JSON.parse(source("components/package.json")) as { version: string };

@@ -7,7 +7,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Etcd3, type IRequestOp } from "etcd3";
 import { defaultEtcd, etcdModules, type EtcdVersion } from "../../../lab/toolchain/artifacts.ts";
-import { ensureOldEtcd, oldEtcd } from "../../../lab/toolchain/oldEtcd.ts";
+import { ensureCondaPackage } from "../../../lab/toolchain/conda.ts";
+import { oldEtcd } from "../../../lab/toolchain/oldEtcd.ts";
 import { Etcd } from "../../../scripts/cli/migration/etcd.ts";
 import type { Report } from "../../../scripts/cli/migration/move.ts";
 import { EtcdProcesses, type Member } from "./etcdProcesses.ts";
@@ -23,9 +24,10 @@ export const sourceVersions: readonly SourceVersion[] = allMinors
 
 /** Where the programs of one of these are. */
 async function sourcePrograms(version: SourceVersion): Promise<string> {
-  const programs = await (version === oldEtcd.version
-    ? ensureOldEtcd(() => undefined)
-    : programsOf(version));
+  if (version === oldEtcd.version) {
+    return join(await ensureCondaPackage(oldEtcd, () => undefined), "bin");
+  }
+  const programs = await programsOf(version);
   assert.ok(programs !== undefined);
   return programs;
 }
