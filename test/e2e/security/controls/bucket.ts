@@ -53,7 +53,7 @@ export const bucket: readonly Control<Declared>[] = [
       ...missingOfBuckets(resources, type.bucketPolicy),
     ],
     mutants: {
-      "that denial left out": bucketPolicyWithout("TlsOnly"),
+      "a policy that allows HTTP": bucketPolicyWithout("TlsOnly"),
       "no policy": without(type.bucketPolicy),
     },
   },
@@ -77,9 +77,9 @@ export const bucket: readonly Control<Declared>[] = [
       }),
     ],
     mutants: {
-      "one of four": altered(type.bucketAccess, "restrictPublicBuckets", false),
-      "access lists": altered(type.bucketOwnership, "rule.objectOwnership", "ObjectWriter"),
-      "none at all": without(type.bucketAccess),
+      "one block switched off": altered(type.bucketAccess, "restrictPublicBuckets", false),
+      "ACLs enabled": altered(type.bucketOwnership, "rule.objectOwnership", "ObjectWriter"),
+      "no public access block": without(type.bucketAccess),
     },
   },
   {
@@ -119,10 +119,10 @@ export const bucket: readonly Control<Declared>[] = [
     ],
     mutants: {
       "deletions allowed": bucketPolicyWithout("NothingUnderControlIsDeleted"),
-      "blind writes allowed": bucketPolicyWithout("WritesUnderControlAreConditional"),
-      "a lifecycle for all": altered(type.lifecycle, "rules.0.filter", {}),
-      "reports age away": altered(type.lifecycle, "rules.3.expiration", { days: 1 }, ofOriginal),
-      "old versions of the record go": altered(
+      "unconditional writes allowed": bucketPolicyWithout("WritesUnderControlAreConditional"),
+      "expiry of every object": altered(type.lifecycle, "rules.0.filter", {}),
+      "expiry of reports": altered(type.lifecycle, "rules.3.expiration", { days: 1 }, ofOriginal),
+      "expiry of the record's old versions": altered(
         type.lifecycle,
         "rules.3.filter.prefix",
         "control/",

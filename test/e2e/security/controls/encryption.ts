@@ -28,11 +28,15 @@ export const encryption: readonly Control<Declared>[] = [
       }),
     ],
     mutants: {
-      "a plain volume": altered(type.volume, "encrypted", false),
+      "an unencrypted volume": altered(type.volume, "encrypted", false),
       "a volume with AWS's own key": altered(type.volume, "kmsKeyId", undefined),
-      "a plain root disk": altered(type.template, "blockDeviceMappings.0.ebs.encrypted", "false"),
-      "no root disk named": altered(type.template, "blockDeviceMappings", []),
-      "a plain bastion": altered(type.instance, "rootBlockDevice.encrypted", false),
+      "an unencrypted root disk": altered(
+        type.template,
+        "blockDeviceMappings.0.ebs.encrypted",
+        "false",
+      ),
+      "no root disk settings": altered(type.template, "blockDeviceMappings", []),
+      "an unencrypted bastion": altered(type.instance, "rootBlockDevice.encrypted", false),
       "a bastion with AWS's own key": altered(type.instance, "rootBlockDevice.kmsKeyId", undefined),
     },
   },
@@ -46,7 +50,7 @@ export const encryption: readonly Control<Declared>[] = [
         "with the key": (one) => isKey(one.inputs["keyId"]),
       }),
     mutants: {
-      "a plain one": altered(type.parameter, "type", "String"),
+      "a plain String": altered(type.parameter, "type", "String"),
       "with AWS's own key": altered(type.parameter, "keyId", undefined),
     },
   },
@@ -74,7 +78,7 @@ export const encryption: readonly Control<Declared>[] = [
         "rules.0.applyServerSideEncryptionByDefault.kmsMasterKeyId",
         undefined,
       ),
-      "not at all": without(type.bucketEncryption),
+      "no encryption settings": without(type.bucketEncryption),
     },
   },
   {
@@ -88,8 +92,8 @@ export const encryption: readonly Control<Declared>[] = [
         .map(({ name }) => `the logs ${name} are not encrypted`),
     ],
     mutants: {
-      "a plain topic": altered(type.topic, "kmsMasterKeyId", undefined),
-      "plain logs": having({ type: type.logs, name: "etcd", inputs: {} }),
+      "an unencrypted topic": altered(type.topic, "kmsMasterKeyId", undefined),
+      "unencrypted logs": having({ type: type.logs, name: "etcd", inputs: {} }),
     },
   },
   {
@@ -101,6 +105,6 @@ export const encryption: readonly Control<Declared>[] = [
         rotating: (one) => one.inputs["enableKeyRotation"] === true,
         "deleted slowly": (one) => Number(one.inputs["deletionWindowInDays"]) >= 7,
       }),
-    mutants: { "one that does not": altered(type.key, "enableKeyRotation", false) },
+    mutants: { "a key without rotation": altered(type.key, "enableKeyRotation", false) },
   },
 ];

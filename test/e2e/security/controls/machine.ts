@@ -77,7 +77,7 @@ const cis: readonly Control<Facts>[] = [
     }),
     mutants: {
       "no certificate needed": withSetting("ETCD_CLIENT_CERT_AUTH", "false"),
-      "peers too": withSetting("ETCD_TRUSTED_CA_FILE", `${pki}/peer-ca.crt`),
+      "peers' certificates accepted": withSetting("ETCD_TRUSTED_CA_FILE", `${pki}/peer-ca.crt`),
     },
   },
   {
@@ -85,7 +85,7 @@ const cis: readonly Control<Facts>[] = [
     what: "etcd serves clients with no self-signed certificate",
     sources: ["CIS 2.3"],
     check: settings({ ETCD_AUTO_TLS: undefined }),
-    mutants: { "it does": withSetting("ETCD_AUTO_TLS", "true") },
+    mutants: { "auto-TLS on": withSetting("ETCD_AUTO_TLS", "true") },
   },
   {
     id: "etcd-peer-certificate",
@@ -115,7 +115,10 @@ const cis: readonly Control<Facts>[] = [
     }),
     mutants: {
       "no certificate needed": withSetting("ETCD_PEER_CLIENT_CERT_AUTH", "false"),
-      "clients too": withSetting("ETCD_PEER_TRUSTED_CA_FILE", `${pki}/client-ca.crt`),
+      "clients' certificates accepted": withSetting(
+        "ETCD_PEER_TRUSTED_CA_FILE",
+        `${pki}/client-ca.crt`,
+      ),
     },
   },
   {
@@ -127,8 +130,8 @@ const cis: readonly Control<Facts>[] = [
       ETCD_PEER_CRL_FILE: `${pki}/revoked.crl`,
     }),
     mutants: {
-      "clients' port without": withSetting("ETCD_CLIENT_CRL_FILE", ""),
-      "peers' port without": withSetting("ETCD_PEER_CRL_FILE", ""),
+      "no list on the client port": withSetting("ETCD_CLIENT_CRL_FILE", ""),
+      "no list on the peer port": withSetting("ETCD_PEER_CRL_FILE", ""),
     },
   },
   {
@@ -136,7 +139,7 @@ const cis: readonly Control<Facts>[] = [
     what: "etcd serves peers with no self-signed certificate",
     sources: ["CIS 2.6"],
     check: settings({ ETCD_PEER_AUTO_TLS: undefined }),
-    mutants: { "it does": withSetting("ETCD_PEER_AUTO_TLS", "true") },
+    mutants: { "peer auto-TLS on": withSetting("ETCD_PEER_AUTO_TLS", "true") },
   },
   {
     id: "etcd-authorities",
@@ -170,7 +173,7 @@ const cis: readonly Control<Facts>[] = [
     mutants: {
       "an older version": withSetting("ETCD_TLS_MIN_VERSION", "TLS1.1"),
       "a weak suite": withSetting("ETCD_CIPHER_SUITES", "TLS_RSA_WITH_AES_128_CBC_SHA"),
-      "nothing newer": withSetting("ETCD_TLS_MAX_VERSION", "TLS1.2"),
+      "a maximum version": withSetting("ETCD_TLS_MAX_VERSION", "TLS1.2"),
     },
   },
   {
@@ -193,9 +196,9 @@ const files: readonly Control<Facts>[] = [
     sources: ["CIS 1.1.11", "CIS 1.1.12"],
     check: modes(new RegExp(`^${data}(/member(/(snap|wal))?)?$`), "700 etcd:etcd"),
     mutants: {
-      "for the group": withMode(data, "750 etcd:etcd"),
-      "root's": withMode(data, "700 root:root"),
-      "an open log": withMode(`${data}/member/wal`, "755 etcd:etcd"),
+      "readable by the group": withMode(data, "750 etcd:etcd"),
+      "owned by root": withMode(data, "700 root:root"),
+      "a readable log folder": withMode(`${data}/member/wal`, "755 etcd:etcd"),
     },
   },
   {
@@ -212,7 +215,7 @@ const files: readonly Control<Facts>[] = [
     ],
     mutants: {
       "a readable key": withMode(`${pki}/server.key`, "644 etcd:etcd"),
-      "another user's": withMode(`${pki}/peer.key`, "600 admin:admin"),
+      "a key of another user": withMode(`${pki}/peer.key`, "600 admin:admin"),
       "an open folder": withMode(pki, "755 root:root"),
       "an open store": withMode(`${pki}.d`, "755 root:root"),
       "an older key, readable": withMode(`${pki}.d/older/server.key`, "644 etcd:etcd"),
@@ -237,10 +240,10 @@ const files: readonly Control<Facts>[] = [
         "/etc/systemd/system/etcd.service",
         "664 root:root",
       ),
-      "a program that is etcd's": withMode("/usr/local/bin/etcd-agent", "755 etcd:etcd"),
+      "a program owned by etcd": withMode("/usr/local/bin/etcd-agent", "755 etcd:etcd"),
       "settings that all may read": withMode("/etc/etcd/etcd.env", "644 root:root"),
       "a permit that all may change": withMode("/run/etcd-cluster/permit", "666 root:root"),
-      "an artifact that is etcd's": withMode("/opt/etcd-cluster/agent", "755 etcd:etcd"),
+      "an artifact owned by etcd": withMode("/opt/etcd-cluster/agent", "755 etcd:etcd"),
     },
   },
 ];
@@ -264,8 +267,8 @@ const processes: readonly Control<Facts>[] = [
     mutants: {
       "as root": withProcess("Uid", "0\t0\t0\t0"),
       "a capability": withProcess("CapEff", "0000000000000400"),
-      "one to be had": withProcess("CapBnd", "000001ffffffffff"),
-      "privileges to be gained": withProcess("NoNewPrivs", "0"),
+      "a capability in the bounding set": withProcess("CapBnd", "000001ffffffffff"),
+      "new privileges allowed": withProcess("NoNewPrivs", "0"),
       "no filter": withProcess("Seccomp", "0"),
     },
   },
@@ -291,7 +294,7 @@ const processes: readonly Control<Facts>[] = [
     mutants: {
       "on every address": withListener("0.0.0.0:2379"),
       "on another port": withListener("127.0.0.1:9000"),
-      "not at all": (facts) => ({ ...facts, listeners: facts.listeners.slice(1) }),
+      "a missing listener": (facts) => ({ ...facts, listeners: facts.listeners.slice(1) }),
     },
   },
   {
@@ -316,13 +319,13 @@ const processes: readonly Control<Facts>[] = [
         .filter(([name, value]) => sshd[name] !== value)
         .map(([name, value]) => `${name} is ${sshd[name] ?? "not set"}, not ${value}`),
     mutants: {
-      root: withSshd("permitrootlogin", "prohibit-password"),
+      "root login": withSshd("permitrootlogin", "prohibit-password"),
       passwords: withSshd("passwordauthentication", "yes"),
-      questions: withSshd("kbdinteractiveauthentication", "yes"),
-      "another key": withSshd("hostkey", "/etc/ssh/ssh_host_rsa_key"),
-      "an agent to be borrowed": withSshd("allowagentforwarding", "yes"),
-      "a way on": withSshd("allowtcpforwarding", "yes"),
-      "a screen": withSshd("x11forwarding", "yes"),
+      "keyboard-interactive login": withSshd("kbdinteractiveauthentication", "yes"),
+      "another host key": withSshd("hostkey", "/etc/ssh/ssh_host_rsa_key"),
+      "agent forwarding": withSshd("allowagentforwarding", "yes"),
+      "TCP forwarding": withSshd("allowtcpforwarding", "yes"),
+      "X11 forwarding": withSshd("x11forwarding", "yes"),
     },
   },
 ];

@@ -22,9 +22,9 @@ export const machines: readonly Control<Declared>[] = [
         "httpTokens required": (one) => says(one, "metadataOptions.httpTokens") === "required",
       }),
     mutants: {
-      "a template without": altered(type.template, "metadataOptions.httpTokens", "optional"),
-      "a bastion without": altered(type.instance, "metadataOptions.httpTokens", "optional"),
-      "a template that says nothing": altered(type.template, "metadataOptions", undefined),
+      "IMDSv1 on a member": altered(type.template, "metadataOptions.httpTokens", "optional"),
+      "IMDSv1 on the bastion": altered(type.instance, "metadataOptions.httpTokens", "optional"),
+      "a template without metadata options": altered(type.template, "metadataOptions", undefined),
     },
   },
   {
@@ -63,12 +63,12 @@ export const machines: readonly Control<Declared>[] = [
         .map(({ name }) => `the address ${name} is not the bastion's`),
     ],
     mutants: {
-      "a template that asks for one": altered(
+      "a template with a public address": altered(
         type.template,
         "networkInterfaces.0.associatePublicIpAddress",
         "true",
       ),
-      "a subnet that gives them": altered(type.subnet, "mapPublicIpOnLaunch", true),
+      "a subnet that assigns public addresses": altered(type.subnet, "mapPublicIpOnLaunch", true),
       "an elastic address for a member": having({
         type: type.address,
         name: "etcd-m1",
@@ -92,7 +92,7 @@ export const machines: readonly Control<Declared>[] = [
       "an access key": userData(
         `${"# \n".repeat(400)}\nexport AWS_ACCESS_KEY_ID=AKIAABCDEFGHIJKLMNOP\n`,
       ),
-      "something long": userData(`${"# \n".repeat(400)}\n${"Ab1+".repeat(30)}\n`),
+      "a long token": userData(`${"# \n".repeat(400)}\n${"Ab1+".repeat(30)}\n`),
       "a password": userData(`${"# \n".repeat(400)}\nPassword: x\n`),
     },
   },

@@ -23,9 +23,9 @@ export const network: readonly Control<Declared>[] = [
     ],
     mutants: {
       "from everywhere": altered(type.ingress, "cidrIpv4", "0.0.0.0/0"),
-      "from half of it": altered(type.ingress, "cidrIpv4", "128.0.0.0/0"),
+      "from half of the address space": altered(type.ingress, "cidrIpv4", "128.0.0.0/0"),
       "from everywhere, in IPv6": altered(type.ingress, "cidrIpv6", "::/0"),
-      "a rule inside a group": altered(type.group, "ingress", [{ fromPort: 22 }]),
+      "an inline rule": altered(type.group, "ingress", [{ fromPort: 22 }]),
     },
   },
   {

@@ -43,9 +43,9 @@ export const roles: readonly Control<Declared>[] = [
         .filter(({ action }) => !/^[a-z0-9-]+:[A-Za-z]+$/.test(action))
         .map(({ name, action }) => `${name}: ${action}`),
     mutants: {
-      "a service's": alsoAllowing("s3:*", "arn:aws:s3:::etcd/*"),
-      "some of a service's": alsoAllowing("ec2:Describe*", "*"),
-      all: alsoAllowing("*", "*"),
+      "all actions of a service": alsoAllowing("s3:*", "arn:aws:s3:::etcd/*"),
+      "a partial wildcard": alsoAllowing("ec2:Describe*", "*"),
+      "all actions": alsoAllowing("*", "*"),
     },
   },
   {
@@ -61,9 +61,12 @@ export const roles: readonly Control<Declared>[] = [
         )
         .map(({ name, action }) => `${name}: ${action}`),
     mutants: {
-      "a backup": alsoAllowing("s3:DeleteObject", "arn:aws:s3:::etcd/backups/m1/*"),
-      "a version": alsoAllowing("s3:DeleteObjectVersion", "arn:aws:s3:::etcd/backups/m1/*"),
-      "its lifecycle": alsoAllowing("s3:PutLifecycleConfiguration", "arn:aws:s3:::etcd"),
+      "deleting a backup": alsoAllowing("s3:DeleteObject", "arn:aws:s3:::etcd/backups/m1/*"),
+      "deleting a version": alsoAllowing(
+        "s3:DeleteObjectVersion",
+        "arn:aws:s3:::etcd/backups/m1/*",
+      ),
+      "changing the lifecycle": alsoAllowing("s3:PutLifecycleConfiguration", "arn:aws:s3:::etcd"),
     },
   },
   {
