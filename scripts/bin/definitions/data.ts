@@ -176,7 +176,7 @@ function addBackup(parent: Command): void {
 
 function addMigrate(parent: Command): void {
   const how =
-    "It follows the old one until you press Enter; then the old one becomes read-only, and you give your clients the new endpoints. Ctrl-C before that leaves the old one as it was; run it again to continue. The other etcd has to be reachable from here, and is asked with ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY, ETCDCTL_USER and ETCDCTL_PASSWORD.";
+    "It keeps copying new writes until you press Enter; then the source becomes read-only, and you give your clients the new endpoints. Ctrl-C before that leaves the source as it was; run it again to continue. The other etcd has to be reachable from here, and is accessed with ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY, ETCDCTL_USER and ETCDCTL_PASSWORD.";
   const commands = {
     in: defineOnCluster(parent, "in <endpoints-or-file>", {
       summary: "from a running etcd, a snapshot or a member's database",
