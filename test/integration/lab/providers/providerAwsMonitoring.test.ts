@@ -129,6 +129,13 @@ void describe("an alarm", () => {
     assert.deepEqual(await found(alarm, plain), []);
   });
 
+  void test("does not inherit the tags of a deleted alarm with its name", async () => {
+    await unmake(alarm, await make(alarm, { ...plain, tags: { team: "storage" } }));
+    const again = await make(alarm, plain);
+    assert.deepEqual(again.state["tagsAll"], plain.tags);
+    await unmake(alarm, again);
+  });
+
   void test("on metric math: another order of its queries is no change, another query is", async () => {
     const kept = await make(alarm, math);
     const turned = { ...math, metricQueries: math.metricQueries.toReversed() };
