@@ -116,7 +116,8 @@ async function machines(): Promise<void> {
     /^shop serves, but m3 is not healthy\.\n[^]* fenced\n[^]*Next:\n {2}etcd-cluster unfence m3 /,
   );
   const pointer = { Bucket: await bucketOf(shop), Key: "config/m3/approved" };
-  const Body = await (await new S3({}).getObject(pointer)).Body?.transformToString();
+  const { Body: stream, ContentType } = await new S3({}).getObject(pointer);
+  const Body = await stream?.transformToString();
   await new S3({}).deleteObject(pointer);
   await shop("unfence", "m3");
   await waitFor(
@@ -127,7 +128,7 @@ async function machines(): Promise<void> {
         "m3: its boot is waiting: config/m3/approved: 404",
       ) || undefined,
   );
-  await new S3({}).putObject({ ...pointer, Body: Body ?? "" });
+  await new S3({}).putObject({ ...pointer, Body: Body ?? "", ContentType });
   await shop("verify", "--timeout-seconds", "300");
 }
 
