@@ -40,12 +40,13 @@ after(async () => {
   await RollStack.down();
 });
 
-for (const setting of settings.filter((each) => changes[each].kind === "fixed")) {
-  test(`${setting} is fixed`, () => refused(setting));
-}
+// First, because a refused change of the region replaces the provider, and Pulumi then rejects --target until the next whole update.
 if (cases.includes("replace")) {
   test("replace: no option of Pulumi replaces two members' volumes", () =>
     replacementsRefused(stack));
+}
+for (const setting of settings.filter((each) => changes[each].kind === "fixed")) {
+  test(`${setting} is fixed`, () => refused(setting));
 }
 for (const round of rounds) {
   const { settings: meant } = together(round, settings);
