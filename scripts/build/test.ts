@@ -99,7 +99,7 @@ const unitSteps: Step[] = [
   },
 ];
 
-/** Tests that need no machines: minutes rather than a quarter of an hour, and any number at once. */
+/** Tests that need no machines, so any number can run at once. */
 async function quickSteps(): Promise<Step[]> {
   const checks: Record<string, Step["command"]> = {
     eslint: ["eslint", "."],
@@ -270,7 +270,7 @@ async function runStep(step: Step, shown: "at once" | "at its end"): Promise<Cou
 
 let passed = 0;
 let failed = 0;
-/** Repeats the failures at the very end, because they would be far up in the output of a quarter of an hour. */
+/** Repeats the failures at the very end, because they would be far up in a long output. */
 const failures: string[] = [];
 /** Skipped tests, also listed at the end. */
 const skipped: string[] = [];
