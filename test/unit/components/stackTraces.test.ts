@@ -1,3 +1,4 @@
+// Source maps are off while the cluster is assembled, and on again afterwards.
 import { withoutSourceMaps } from "../../../components/engine/stackTraces.ts";
 
 const formatter = (): unknown => Reflect.get(Error, "prepareStackTrace");
