@@ -186,7 +186,9 @@ void test("aws: security groups and what they guard", async () => {
   const rule = await made.make(type.ingress, fromBlock);
   assert.match(rule.id, /^sgr-/);
   const fromGroup = { securityGroupId, ...ports, referencedSecurityGroupId: other.id };
-  await made.make(type.ingress, fromGroup);
+  await made.make(type.ingress, { ...fromGroup, description: "group" });
+  const toList = { securityGroupId, ...ports, prefixListId: "pl-6ea54007", description: "list" };
+  await made.make(type.egress, toList);
   await made.make(type.egress, { securityGroupId, ...ports, cidrIpv4: "10.0.0.0/8" });
   const eniArgs = { subnetId: subnet.id, securityGroups: [group.id], description: "member" };
   const eni = await made.make(type.eni, eniArgs);
