@@ -43,7 +43,7 @@ async function refusals(stack: ExampleStack): Promise<void> {
   const collected = await stack.refusedPreview();
   assert.match(collected, /cannot be built as configured \(3 problems\); nothing was changed/);
   assert.match(collected, /sise: there is no such argument/);
-  assert.match(collected, /clientCidrs is "10.0.0.0\/8": it does not have the right form/);
+  assert.match(collected, /clientCidrs is true: a list is expected/);
   assert.match(collected, /zones is \["eu-central-1a"\]: 3 members .* need 3 zones/);
   await stack.set("mistake", "region");
   assert.match(

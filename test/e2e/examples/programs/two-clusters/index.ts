@@ -52,7 +52,7 @@ const args: EtcdClusterArgs = {
 /** A deliberate mistake that a test expects to be refused. */
 const mistake = new Config().get("mistake");
 const mistakes: Record<string, object> = {
-  options: { sise: 3, size: 3, clientCidrs: "10.0.0.0/8" },
+  options: { sise: 3, size: 3, clientCidrs: true },
   region: { region: "eu-west-1" },
 };
 const wrong = mistakes[mistake ?? ""] ?? {};
