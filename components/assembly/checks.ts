@@ -4,6 +4,7 @@ import * as pulumi from "@pulumi/pulumi";
 
 import { describeProblems, firstProblems, remedyOf, type Problem } from "../contract/problems.ts";
 import { artifactProblems } from "../artifacts/downloads.ts";
+import { printedPlainly } from "../engine/refusal.ts";
 import type { EtcdClusterArgs } from "../etcdClusterArgs.ts";
 import { resolveArtifact } from "../artifacts/machineFiles.ts";
 import { sourcesOf } from "../plan/machine/artifacts.ts";
@@ -67,7 +68,7 @@ export function validated(
 /** Throws the error that Pulumi has for a component's arguments, if there are problems. */
 export function refuseArguments(problems: readonly Problem[]): void {
   if (problems.length === 0) return;
-  throw new pulumi.InputPropertiesError({
+  const error = new pulumi.InputPropertiesError({
     message: describeProblems(problems),
     errors: firstProblems(problems)
       .filter(({ path, rule }) => path.length + rule.length < 1000)
@@ -76,6 +77,7 @@ export function refuseArguments(problems: readonly Problem[]): void {
         reason: `${problem.rule}; ${remedyOf(problem)}`,
       })),
   });
+  throw printedPlainly(error);
 }
 
 /** Problems on the machine that runs this program: missing files for the members, or the shell's SSH agent. */

@@ -11,6 +11,11 @@ export function refuse(problems: readonly Problem[]): void {
   }
 }
 
+/** Marks an error as a `RunError` too. Pulumi then prints its message alone, and not its stack and all of its fields. */
+export function printedPlainly<Refusal extends Error>(error: Refusal): Refusal {
+  return Object.assign(error, new pulumi.RunError());
+}
+
 /** Ends the program with a message. */
 export function stop(message: string): never {
   const error = new pulumi.RunError(message);

@@ -5,6 +5,7 @@ import * as tls from "@pulumi/tls";
 
 import { consumerNameProblem } from "../contract/accessControl.ts";
 import { authoritiesOf, type Authorities } from "../contract/authorities.ts";
+import { printedPlainly } from "../engine/refusal.ts";
 import type { ClientCertificateOptions } from "../etcdClusterArgs.ts";
 
 /** How long a certificate lasts. */
@@ -208,7 +209,7 @@ export class CertificateIssuer {
         : consumerNameProblem(name);
     if (problem !== undefined) {
       const reason = `${JSON.stringify(name)}: ${problem.rule}; ${problem.remedy}`;
-      throw new pulumi.InputPropertyError({ propertyPath: "consumer", reason });
+      throw printedPlainly(new pulumi.InputPropertyError({ propertyPath: "consumer", reason }));
     }
     const issued =
       known?.issued ?? this.issueClient(`consumer-${name}`, { commonName: name }, { leafOnly });

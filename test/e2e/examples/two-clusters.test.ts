@@ -42,6 +42,7 @@ async function refusals(stack: ExampleStack): Promise<void> {
   await stack.set("mistake", "options");
   const collected = await stack.refusedPreview();
   assert.match(collected, /cannot be built as configured \(3 problems\); nothing was changed/);
+  assert.doesNotMatch(collected, /unhandled exception|\.js:\d+/);
   assert.match(collected, /sise: there is no such argument/);
   assert.match(collected, /clientCidrs is true: a list is expected/);
   assert.match(collected, /zones is \["eu-central-1a"\]: 3 members .* need 3 zones/);

@@ -32,6 +32,13 @@ async function refusal(args: Record<string, unknown>): Promise<string> {
 }
 
 describe("arguments of another program", () => {
+  test("Pulumi prints their error without a stack, and tells other languages which ones are wrong", async () => {
+    const error: unknown = await recordCluster({ size: 2 }).catch((thrown: unknown) => thrown);
+    expect(pulumi.RunError.isInstance(error)).toBe(true);
+    expect(pulumi.InputPropertiesError.isInstance(error)).toBe(true);
+    expect(error).toMatchObject({ errors: [{ propertyPath: "size" }] });
+  });
+
   test("all problems come in one error, with path, value, rule and remedy", async () => {
     const message = await refusal({
       sise: 5,
