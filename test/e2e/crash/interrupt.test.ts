@@ -13,16 +13,22 @@ import { labEnvironment, make, must, repository, run, stateLines, status } from 
  * `pulumi up` is killed with SIGKILL again and again, each time when the engine has announced one more create and
  * its provider has been asked for it: every so many creates on the way through the event log, and at the first
  * remote commands. After each kill the operator's script releases the dead lock and deals with the orphans; the next
- * `up` goes on. What stands at the end must be one cluster with nothing twice.
+ * `up` goes on. What stands at the end must be one cluster with nothing twice. Only finished creates count, so that every run gets further.
  */
-const createsBetweenKills = 12;
+const createsBetweenKills = 10;
 
 /** How often a remote command, while it waits for machines or bootstraps them, is where the kill falls. */
 const killsInCommands = 3;
 
 /** The engine's events that this test reads. */
 interface EngineEvent {
-  readonly resourcePreEvent?: { readonly metadata: { readonly op: string; readonly type: string } };
+  readonly resourcePreEvent?: { readonly metadata: Step };
+  readonly resOutputsEvent?: { readonly metadata: Step };
+}
+
+interface Step {
+  readonly op: string;
+  readonly type: string;
 }
 
 /** Follows an event log that is being written: complete lines since the last call. */
@@ -70,7 +76,7 @@ function awsProviderOf(pulumi: number): number {
 /** Starts `pulumi up` and kills it, or only its aws provider, inside the first create that the caller picks. */
 async function upKilledWhen(
   environment: Record<string, string>,
-  isTheMoment: (type: string, createsSoFar: number) => boolean,
+  isTheMoment: (type: string, finishedCreates: number) => boolean,
   victim: "engine" | "provider" = "engine",
   ...options: readonly string[]
 ): Promise<Ending> {
@@ -100,11 +106,12 @@ async function upKilledWhen(
   try {
     while (running()) {
       for (const event of read()) {
+        const finished = event.resOutputsEvent?.metadata;
+        if (finished?.op === "create" && /^(aws|tls):/.test(finished.type)) creates += 1;
         const metadata = event.resourcePreEvent?.metadata;
         // Components are the engine's own; only a provider can be caught in the middle of something.
         const isCreate = metadata?.op === "create" || metadata?.op === "create-replacement";
         if (!isCreate || !/^(aws|tls|command):/.test(metadata.type)) continue;
-        creates += 1;
         if (!isTheMoment(metadata.type, creates)) continue;
         if (victim === "provider") {
           assert.ok(child.pid !== undefined);
