@@ -2,12 +2,22 @@
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { closeSync, mkdtempSync, openSync, readFileSync, readSync, rmSync } from "node:fs";
+import { closeSync, mkdtempSync, openSync, readSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { EC2 } from "@aws-sdk/client-ec2";
 import { inventory } from "../../../lab/machines/inventory.ts";
-import { labEnvironment, make, must, repository, run, stateLines, status } from "../lab/support.ts";
+import {
+  labEnvironment,
+  make,
+  must,
+  pointSdkAt,
+  repository,
+  run,
+  stateLines,
+  status,
+} from "../lab/support.ts";
 
 /**
  * `pulumi up` is killed with SIGKILL again and again, each time when the engine has announced one more create and
@@ -61,16 +71,15 @@ type Ending =
   { readonly killedIn: string } | { readonly code: number | null; readonly output: string };
 
 /** The process of the lab's aws provider under a running engine. */
-function awsProviderOf(pulumi: number): number {
-  const children = readFileSync(`/proc/${pulumi}/task/${pulumi}/children`, "utf8").trim();
-  const pid = children
-    .split(" ")
-    .map(Number)
-    .find((child) =>
-      readFileSync(`/proc/${child}/cmdline`, "utf8").includes("/lab/providers/aws/main.ts"),
-    );
-  assert.ok(pid !== undefined, `the engine ${pulumi} has no aws provider among ${children}`);
-  return pid;
+async function awsProviderOf(pulumi: number): Promise<number> {
+  const found = await must("pgrep", [
+    "--parent",
+    String(pulumi),
+    "--full",
+    "providers/aws/main.ts",
+  ]);
+  assert.match(found.stdout, /^\d+\s*$/);
+  return Number(found.stdout);
 }
 
 /** Starts `pulumi up` and kills it, or only its aws provider, inside the first create that the caller picks. */
@@ -115,7 +124,7 @@ async function upKilledWhen(
         if (!isTheMoment(metadata.type, creates)) continue;
         if (victim === "provider") {
           assert.ok(child.pid !== undefined);
-          process.kill(awsProviderOf(child.pid), "SIGKILL");
+          process.kill(await awsProviderOf(child.pid), "SIGKILL");
           return { code: await exited, output };
         }
         child.kill("SIGKILL");
@@ -137,6 +146,7 @@ before(async () => {
   await make("up", {}, 1800);
   // Everything installed and running; now only the stack goes, so that each up below starts from records.
   environment = await labEnvironment();
+  pointSdkAt(environment);
   await must("pulumi", ["destroy", "--yes"], { env: environment, timeoutSeconds: 120 });
 });
 
@@ -216,6 +226,11 @@ test("replacements of members' volumes that a run has begun are taken back, and 
     { env: environment, timeoutSeconds: 120 },
   );
   t.diagnostic(recovered.stdout);
+  // If EC2 had the third request before the kill, the repair names that volume, and the operator deletes it.
+  const VolumeId = /vol-\w+(?= is not in use; check it, then delete it)/.exec(
+    recovered.stdout,
+  )?.[0];
+  if (VolumeId !== undefined) await new EC2().deleteVolume({ VolumeId });
   await must("pulumi", ["up", "--yes"], { env: environment, timeoutSeconds: 300 });
   assert.deepEqual(await volumes(), before);
   assert.equal((await etcdctl("get", "before", "--print-value-only")).stdout.trim(), "the run");

@@ -91,6 +91,13 @@ export async function labEnvironment(stack = "dev"): Promise<Record<string, stri
   );
 }
 
+/** Gives the AWS SDK in this process the lab's endpoint and credentials. */
+export function pointSdkAt(environment: Readonly<Record<string, string>>): void {
+  for (const [name, value] of Object.entries(environment)) {
+    if (name.startsWith("AWS_")) process.env[name] = value;
+  }
+}
+
 /**
  * What Pulumi's state has, a line for each resource: equal when nothing was changed. Not all of it, since secrets are encrypted again each time; and
  * no providers, which are Pulumi's own and follow the settings of the user who runs it.

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after, test, type TestContext } from "node:test";
 import { labMachines } from "../../../../lab/cli/fault/members.ts";
 import { inventory } from "../../../../lab/machines/inventory.ts";
-import { inside, labEnvironment, make, waitFor } from "../../lab/support.ts";
+import { inside, labEnvironment, make, pointSdkAt, waitFor } from "../../lab/support.ts";
 import { account } from "./account.ts";
 import { copyOut, exampleFolder } from "./project.ts";
 import { ExampleStack } from "./stack.ts";
@@ -51,7 +51,7 @@ export function example(name: string, body: Body, options: ExampleOptions = {}):
   });
   test(`example ${name}`, async (context) => {
     const environment = await lab();
-    Object.assign(process.env, awsOf(environment));
+    pointSdkAt(environment);
     const folder = await copyOut(options.project ?? join(exampleFolder, name));
     const stack = new ExampleStack(folder, environment);
     const timed = async (what: string, work: () => Promise<unknown>): Promise<void> => {
@@ -96,11 +96,4 @@ async function journals(): Promise<string> {
     }),
   );
   return ends.join("\n");
-}
-
-/** For the AWS SDK in this process. */
-function awsOf(environment: Record<string, string>): Record<string, string> {
-  return Object.fromEntries(
-    Object.entries(environment).filter(([name]) => name.startsWith("AWS_")),
-  );
 }
