@@ -25,10 +25,12 @@ const make = (...args: string[]): SpawnSyncReturns<string> =>
 
 const found = (text: string, pattern: RegExp): string[] => text.match(pattern) ?? [];
 
-/** The targets that `make help` names and make accepts. */
+/** The targets that `make help` names, which make has to accept. */
 export function makeTargets(): string[] {
   const named = found(make("help").stdout, /(?<=^ +make )[a-z-]*[a-z](?= )|\btest-[a-z]+/gm);
-  return named.filter((target) => make("-n", target).status === 0).map((each) => `make ${each}`);
+  const { status, stderr } = make("-n", ...named);
+  if (status !== 0) throw new Error(`make refuses a target of its own help: ${stderr}`);
+  return named.map((each) => `make ${each}`);
 }
 
 /** The variables that the code reads, of those that are documented for make or among the `known` lines. */
