@@ -3,11 +3,11 @@
 import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createInterface } from "node:readline/promises";
 import { EC2 } from "@aws-sdk/client-ec2";
 import { z } from "zod";
 import { printable } from "../cli/terminal/untrustedText.ts";
 import { progress } from "../cli/terminal/progress.ts";
+import { typedAnswer } from "../cli/terminal/question.ts";
 import { programFolder, pulumi, select } from "../cli/stack/pulumi.ts";
 import { Interruption } from "./steps/interruption.ts";
 import { look } from "./steps/look.ts";
@@ -64,10 +64,7 @@ It takes about ${minutesOfAll} minutes and costs about ${estimatedUsd().toFixed(
   say("\nCtrl-C at any time removes everything.");
   if (yes) return true;
   if (!process.stdin.isTTY) throw new Error("there is no terminal for the confirmation: use --yes");
-  const terminal = createInterface({ input: process.stdin, output: process.stdout });
-  const answer = await terminal.question("Go on? (yes) ").finally(() => {
-    terminal.close();
-  });
+  const answer = await typedAnswer("Go on? (yes) ", process.stdout);
   return answer.trim() === "yes";
 }
 

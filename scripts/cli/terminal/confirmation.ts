@@ -1,7 +1,6 @@
 /** Asks before something is destroyed. */
 
-import { createInterface } from "node:readline/promises";
-import { progress } from "./progress.ts";
+import { typedAnswer } from "./question.ts";
 
 /** The operator's answer to a plan. */
 export interface Confirmation {
@@ -19,21 +18,6 @@ function mustBe(cluster: string, typed: string): void {
   if (typed.trim() !== cluster) throw new Error(`this is the cluster ${cluster}, not ${typed}`);
 }
 
-async function typedName(cluster: string, verb: string): Promise<string> {
-  progress.clear();
-  const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  // Ctrl-C and Ctrl-D close the input, which counts as no.
-  const closed = new Promise<string>((resolve) => {
-    terminal.once("close", () => {
-      resolve("");
-    });
-  });
-  const typed = terminal.question(`\nTo ${verb}, type the cluster's name (${cluster}): `);
-  return Promise.race([typed.catch(() => ""), closed]).finally(() => {
-    terminal.close();
-  });
-}
-
 /**
  * Confirmation by the cluster's name.
  *
@@ -49,7 +33,8 @@ export function byName(given: string | undefined, asks = true): Confirmation {
       if (given !== undefined) mustBe(cluster, given);
     },
     async ask(cluster: string, verb: string): Promise<boolean> {
-      const typed = given ?? (isInteractive ? await typedName(cluster, verb) : "");
+      const question = `\nTo ${verb}, type the cluster's name (${cluster}): `;
+      const typed = given ?? (isInteractive ? await typedAnswer(question, process.stderr) : "");
       if (typed !== "" || given !== undefined) {
         mustBe(cluster, typed);
         return true;

@@ -163,17 +163,30 @@ test("nothing is destroyed without the cluster's name: typed on a terminal, or a
     rmSync(file("config"), { force: true });
     return [(await run).exitCode, existsSync(file("config"))];
   };
-  const onTerminal = async (input: string) =>
-    execa("script", ["-qec", `${process.execPath} ${binary} replace m1`, "/dev/null"], {
-      ...place,
-      input,
-    });
+  const onTerminal = async (keys: string) => {
+    const command = `${process.execPath} ${binary} replace m1`;
+    const child = execa("script", ["-qec", command, "/dev/null"], { ...place, timeout: 60_000 });
+    let shown = "";
+    const answer = (chunk: Buffer) => {
+      shown += chunk.toString();
+      if (!shown.includes("type the cluster's name (dev): ")) return;
+      child.stdout.off("data", answer);
+      child.stdin.write(keys);
+    };
+    child.stdout.on("data", answer);
+    return child;
+  };
+  const [ctrlC, ctrlD] = ["\u0003", "\u0004"];
   assert.deepEqual(await reached(typed("replace", "m1")), [4, false]);
   assert.deepEqual(await reached(typed("replace", "m1", "--confirm", "prod")), [1, false]);
   assert.deepEqual(await reached(typed("replace", "m1", "--confirm", "")), [1, false]);
   assert.deepEqual(await reached(onTerminal("yes\n")), [1, false]);
   assert.deepEqual(await reached(onTerminal("\n")), [4, false]);
+  assert.deepEqual(await reached(onTerminal(ctrlD)), [4, false]);
+  assert.deepEqual(await reached(onTerminal(`dev${ctrlC}`)), [4, false]);
   assert.deepEqual(await reached(onTerminal("dev\n")), [1, true]);
+  // A program that pipes the answer into a terminal may send the end of input in the same read.
+  assert.deepEqual(await reached(onTerminal(`dev\n${ctrlD}`)), [1, true]);
   assert.deepEqual(await reached(typed("replace", "m1", "--confirm", "dev")), [1, true]);
 });
 
