@@ -293,10 +293,7 @@ function checkNames(name: string, args: PatroniClusterArgs): void {
       : ["cluster: it has fewer than three zones; two standbys need two zones of their own"]),
   ];
   if (problems.length > 0) {
-    throw new pulumi.InputPropertiesError({
-      message: `PatroniCluster ${name}: ${problems.join("; ")}`,
-      errors: problems.map((reason) => ({ propertyPath: "", reason })),
-    });
+    throw new pulumi.RunError(`PatroniCluster ${name}: ${problems.join("; ")}`);
   }
 }
 
