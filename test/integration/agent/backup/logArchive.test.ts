@@ -8,19 +8,15 @@ import { createHash } from "node:crypto";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, before, it } from "node:test";
+import { after, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { execa } from "execa";
 import { EtcdProcesses, type Member } from "../../../support/etcd/etcdProcesses.ts";
 import { forEachMinor, nextMinor } from "../../../support/etcd/etcdPrograms.ts";
-import { FakeS3 } from "../../../support/agent/fakeS3.ts";
+import { archiveCluster } from "../../../support/agent/archiveCluster.ts";
 import {
   agent,
-  putBackup,
   statusAtLast,
   statusOf,
-  type Backup,
-  type Base,
   type ArchiveObject,
 } from "../../../support/agent/archiveSupport.ts";
 import { eventually } from "../../../support/agent/upkeepCluster.ts";
@@ -33,144 +29,23 @@ const options = ["--snapshot-count", "50"];
 
 await forEachMinor((version, programs) => {
   const folder = join(base, version);
-  const etcd = new EtcdProcesses(folder, programs, "127.88.3.1");
-  const s3 = new FakeS3();
-  const bucket = new agent.Bucket({ s3: () => Promise.resolve(s3.client) }, "bucket");
-  const output: string[] = [];
-  const ending = new AbortController();
-  const keeping: Promise<void>[] = [];
-  before(async () => s3.start());
-  after(async () => {
-    ending.abort();
-    await etcd.end();
-    await Promise.all(keeping);
-    await s3.stop();
-  });
-
-  /** What every member's agent does: again and again, for as long as the test runs. */
-  const keep = (member: Member, generation: number): void => {
-    const attempt = async (): Promise<void> => {
-      while (!ending.signal.aborted) {
-        await agent
-          .archiveLog({
-            member: member.name,
-            generation,
-            bucket,
-            seconds: 1,
-            roster: [member.name],
-            logFolder: join(member.data, "member", "wal"),
-            status: async () => statusOf(etcd, member),
-            say: (line) => output.push(line),
-            signal: ending.signal,
-          })
-          .catch((error: unknown) => output.push(String(error)));
-        await sleep(100);
-      }
-    };
-    keeping.push(attempt());
-  };
-
-  const journal = (generation: number): ArchiveObject[] =>
-    [...s3.objects.keys()]
-      .flatMap((key) => agent.parseArchiveKey(key) ?? [])
-      .filter(({ rank }) => rank.generation === generation);
-
-  /** Waits until the bucket has an entry; returns the milliseconds that took. */
-  const inBucket = async (generation: number, index: bigint): Promise<number> => {
-    const from = performance.now();
-    while (!journal(generation).some(({ rank }) => BigInt(rank.index) >= index)) {
-      assert.ok(performance.now() - from < 30_000, `entry ${index}: ${output.join("; ")}`);
-      await sleep(5);
-    }
-    return performance.now() - from;
-  };
-
-  /** A new cluster under names that are free again. */
-  const fresh = async (names: readonly string[]): Promise<Member[]> => {
-    for (const name of names) rmSync(join(folder, name), { recursive: true, force: true });
-    return etcd.form(names);
-  };
-
-  const backUp = async (member: Member, generation: number): Promise<Backup> =>
-    putBackup(etcd, member, generation, s3);
-
-  /** The same backup, as if it were of another generation. */
-  const copied = (backup: Backup, generation: number): Backup => {
-    const key = agent.backupKey({ ...backup, rank: { ...backup.rank, generation } });
-    s3.objects.set(key, s3.objects.get(backup.key) ?? Buffer.alloc(0));
-    return { ...backup, key, rank: { ...backup.rank, generation } };
-  };
-
-  const recover = async (backup: Base, etcdFolder = programs) => {
-    const { recovered, ...found } = await agent.recoverFromArchive(bucket, backup, backup.rank, {
-      folder,
-      etcdFolder,
-      log: () => undefined,
-    });
-    assert.ok(recovered !== undefined);
-    return { ...found, ...recovered };
-  };
-
-  /** A cluster of one from a file. */
-  const restored = async (
-    file: string,
-    name: string,
-    how: { peerUrl?: string; using?: EtcdProcesses; options?: string[] } = {},
-  ): Promise<Member> => {
-    const member = await etcd.member(name);
-    const { peerUrl = member.peerUrl, using = etcd, options: more = [] } = how;
-    await execa(join(using.programs, "etcdutl"), [
-      "snapshot",
-      "restore",
-      file,
-      "--name",
-      name,
-      "--data-dir",
-      member.data,
-      "--initial-cluster",
-      `${name}=${peerUrl}`,
-      ...more,
-      "--initial-advertise-peer-urls",
-      peerUrl,
-    ]);
-    using.start(member, [member], "new");
-    await etcd.serving(member);
-    return member;
-  };
-
-  /** All that clients can see: every key with its revisions and lease, the leases, the users, and the hash of the whole history. */
-  const everything = async (member: Member, revision: bigint): Promise<object> => {
-    const range = { key: "AA==", range_end: "AA==" };
-    const { kvs } = (await etcd.call(member, "kv/range", range)) as { kvs: object[] };
-    const { leases = [] } = (await etcd.call(member, "lease/leases", {})) as {
-      leases?: { ID: string }[];
-    };
-    const details = await Promise.all(
-      leases.map(async ({ ID }) => {
-        const asked = { ID, keys: true };
-        const lease = (await etcd.call(member, "lease/timetolive", asked)) as {
-          readonly grantedTTL: string;
-          readonly keys?: string[];
-        };
-        return { ID, granted: lease.grantedTTL, keys: (lease.keys ?? []).sort() };
-      }),
-    );
-    const hashed = await etcd.call(member, "maintenance/hashkv", {
-      revision: String(revision),
-    });
-    const { hash, compact_revision: compacted } = hashed as Record<string, unknown>;
-    const users = await etcd.etcdctl(member, "user", "list");
-    const byId = details.sort((a, b) => (a.ID < b.ID ? -1 : 1));
-    return { kvs, leases: byId, hash, compacted, users };
-  };
-
-  const revisionOf = async (member: Member): Promise<bigint> => {
-    const answer = await etcd.call(member, "kv/range", { key: "AA==", count_only: true });
-    return BigInt((answer as { header: { revision: string } }).header.revision);
-  };
-
-  const lease = async (member: Member, TTL: string): Promise<string> =>
-    ((await etcd.call(member, "lease/grant", { TTL })) as { ID: string }).ID;
+  const {
+    etcd,
+    s3,
+    bucket,
+    output,
+    keep,
+    journal,
+    inBucket,
+    fresh,
+    backUp,
+    copied,
+    recover,
+    restored,
+    everything,
+    revisionOf,
+    lease,
+  } = archiveCluster(folder, programs);
 
   it("every disk is destroyed: keys, leases, users and the revision come back", async (t) => {
     const members = await etcd.form(["m1", "m2", "m3"], options);

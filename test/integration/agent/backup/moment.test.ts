@@ -10,7 +10,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { bundled } from "../../../support/agent/agentLibrary.ts";
+import { library, type Moment } from "../../../support/agent/momentLibrary.ts";
+import { random, randomClient, type Seen } from "../../../support/etcd/randomClient.ts";
 import { EtcdProcesses, type Member } from "../../../support/etcd/etcdProcesses.ts";
 import { forEachMinor, nextMinor } from "../../../support/etcd/etcdPrograms.ts";
 import { FakeS3 } from "../../../support/agent/fakeS3.ts";
@@ -23,116 +24,6 @@ import {
   type ArchiveObject,
 } from "../../../support/agent/archiveSupport.ts";
 
-type Bucket = InstanceType<typeof agent.Bucket>;
-
-interface Workshop {
-  readonly folder: string;
-  readonly etcdFolder: string;
-  readonly log: (line: string) => void;
-}
-
-interface Cluster {
-  readonly generation: number;
-  readonly roster: readonly { readonly name: string }[];
-}
-
-interface Moment {
-  readonly copy: string;
-  readonly upTo: number;
-  readonly revision: number;
-  readonly lost: { readonly revisions: number; readonly keys: number; readonly since?: number };
-}
-
-interface Change {
-  readonly key: string;
-  readonly deleted: boolean;
-  readonly value?: Buffer;
-  readonly lease?: bigint;
-}
-
-interface Revision {
-  readonly revision: number;
-  readonly changes: readonly Change[];
-  readonly first: { readonly index: number; readonly at: number };
-  readonly last: { readonly index: number; readonly at: number };
-  readonly user?: string;
-}
-
-interface Library extends Pick<typeof agent, "Bucket"> {
-  findMoment(
-    bucket: Bucket,
-    cluster: Cluster,
-    options: { readonly beforeRevision: number } | { readonly at: number },
-    workshop: Workshop,
-  ): Promise<Moment>;
-  windowUpTo(bucket: Bucket, cluster: Cluster, backup: Backup, upTo: number): Promise<object>;
-  readHistory(
-    bucket: Bucket,
-    window: object,
-    workshop: Workshop,
-    keeping?: object,
-  ): Promise<{ readonly revisions: readonly Revision[] }>;
-  pastKeys(
-    ...args: [Bucket, Cluster, object, Workshop]
-  ): Promise<{ readonly keys: readonly { key: string; value: string; lease: string }[] }>;
-  keyChanges(
-    bucket: Bucket,
-    cluster: Cluster,
-    request: { readonly since: number; readonly prefix: string; readonly values: boolean },
-    workshop: Workshop,
-  ): Promise<{
-    readonly changes: readonly { readonly revision: number }[];
-    readonly missing: readonly object[];
-  }>;
-  revisionsAfter(
-    file: string,
-    revision: number,
-    keeps: (key: string) => boolean,
-  ): Promise<readonly Omit<Revision, "first" | "last">[]>;
-  recoverFromArchive(
-    bucket: Bucket,
-    backup: Backup,
-    upTo: Backup["rank"],
-    workshop: Workshop,
-    part: { readonly upTo: number },
-  ): Promise<{ readonly recovered?: { readonly file: string; readonly revision: bigint } }>;
-  readonly Bolt: {
-    with<T>(
-      file: string,
-      action: (bolt: {
-        bucket(name: string): Promise<{ items(): Promise<{ readonly key: Buffer }[]> } | undefined>;
-      }) => Promise<T>,
-    ): Promise<T>;
-  };
-}
-
-const library = bundled([
-  "scripts/agent/adapters/aws/s3",
-  "scripts/agent/adapters/datadir/bbolt",
-  "scripts/agent/adapters/datadir/revisions",
-  "scripts/agent/recovery/fromArchive",
-  "scripts/agent/recovery/history",
-  "scripts/agent/recovery/keyChanges",
-  "scripts/agent/recovery/moment",
-  "scripts/agent/recovery/pastKeys",
-]) as Library;
-
-/** The same numbers for the same seed. */
-function random(seed: number): (below: number) => number {
-  let state = seed;
-  return (below) => {
-    state = (Math.imul(state, 1_103_515_245) + 12_345) & 0x7fffffff;
-    return (state >>> 8) % below;
-  };
-}
-
-/** What clients saw: each key with its value and lease, and the leases. */
-interface Seen {
-  readonly keys: Readonly<Record<string, string>>;
-  readonly leases: readonly string[];
-}
-
-const base64 = (text: string): string => Buffer.from(text).toString("base64");
 const seed = Number(process.env["SEED"] ?? 1);
 const moments = Number(process.env["MOMENTS"] ?? 5);
 const base = mkdtempSync(join(tmpdir(), "etcd-moment-"));
@@ -149,8 +40,7 @@ await forEachMinor((version, programs) => {
   const workshop = { folder, etcdFolder: programs, log: () => undefined };
   const cluster = { generation: 1, roster: ["m1", "m2", "m3"].map((name) => ({ name })) };
   const pick = random(seed);
-  /** By revision; the last thing that clients saw at each. */
-  const seen = new Map<number, Seen>();
+  const { seen, look, act } = randomClient(etcd, pick);
   /** By revision: when the request that made it was sent, and when it was answered. */
   const times = new Map<number, { readonly sent: number; readonly answered: number }>();
   const backups: Backup[] = [];
@@ -210,70 +100,6 @@ await forEachMinor((version, programs) => {
     await stored(() =>
       journal().some(({ rank }) => rank.term >= raftTerm && rank.index >= raftAppliedIndex),
     );
-  };
-
-  const look = async (member: Member): Promise<number> => {
-    const all = (await etcd.call(member, "kv/range", { key: "AA==", range_end: "AA==" })) as {
-      readonly header: { readonly revision: string };
-      readonly kvs?: {
-        readonly key: string;
-        readonly value?: string;
-        readonly lease?: string;
-      }[];
-    };
-    const { leases = [] } = (await etcd.call(member, "lease/leases", {})) as {
-      readonly leases?: { readonly ID: string }[];
-    };
-    const revision = Number(all.header.revision);
-    const keys = (all.kvs ?? []).map(({ key, value = "", lease = "0" }) => [
-      Buffer.from(key, "base64").toString(),
-      `${Buffer.from(value, "base64").toString()} ${lease}`,
-    ]);
-    const ids = leases.map(({ ID }) => ID).sort();
-    seen.set(revision, {
-      keys: Object.fromEntries(keys) as Record<string, string>,
-      leases: ids,
-    });
-    return revision;
-  };
-
-  /** One request of a client. Few keys and values, so that many requests could have made the same revision. */
-  const act = async (member: Member, leases: string[]): Promise<void> => {
-    const key = base64(`key-${pick(4)}`);
-    const value = base64(`${pick(2)}`);
-    const lease = leases[pick(leases.length + 1)];
-    const request_put = { key, value, ...(lease === undefined ? {} : { lease }) };
-    const compare = [{ key, target: "VALUE", result: "EQUAL", value: base64(`${pick(2)}`) }];
-    switch (pick(9)) {
-      case 0:
-      case 1:
-        await etcd.call(member, "kv/put", request_put);
-        return;
-      case 2:
-        await etcd.call(member, "kv/deleterange", { key });
-        return;
-      case 3:
-        await etcd.call(member, "kv/deleterange", { key, range_end: base64("key-3") });
-        return;
-      case 4:
-        leases.push(
-          ((await etcd.call(member, "lease/grant", { TTL: "5000" })) as { ID: string }).ID,
-        );
-        return;
-      case 5:
-        // It stays in the list: puts with it are refused from now on.
-        if (lease !== undefined) await etcd.call(member, "lease/revoke", { ID: lease });
-        return;
-      case 6:
-        await etcd.call(member, "kv/compaction", { revision: String(await look(member)) });
-        return;
-      default:
-        await etcd.call(member, "kv/txn", {
-          compare,
-          success: [{ request_put }, { request_delete_range: { key: base64("key-9") } }],
-          failure: pick(2) === 0 ? [] : [{ request_delete_range: { key } }],
-        });
-    }
   };
 
   before(async () => {

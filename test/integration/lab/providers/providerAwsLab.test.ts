@@ -10,10 +10,10 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 
 import { aws } from "../../../../lab/providers/aws/definition.ts";
-import { Asset, Secret, type Value, type Values } from "../../../../lab/providers/shared/value.ts";
-import { deletedOnce } from "../../../../scripts/cli/stateRepair/remove.ts";
+import { Asset, Secret, type Values } from "../../../../lab/providers/shared/value.ts";
+import { Made, text, type } from "../../../support/lab/awsResources.ts";
 import { region, startTestLab, type TestLab } from "../../../support/lab/frontSupport.ts";
-import { ProviderClient, type Kept } from "../../../support/lab/providerClient.ts";
+import { ProviderClient } from "../../../support/lab/providerClient.ts";
 
 let lab: TestLab;
 let provider: ProviderClient;
@@ -30,96 +30,9 @@ after(async () => {
   rmSync(folder, { recursive: true });
 });
 
-const type = {
-  vpc: "aws:ec2/vpc:Vpc",
-  subnet: "aws:ec2/subnet:Subnet",
-  gateway: "aws:ec2/internetGateway:InternetGateway",
-  table: "aws:ec2/routeTable:RouteTable",
-  route: "aws:ec2/route:Route",
-  association: "aws:ec2/routeTableAssociation:RouteTableAssociation",
-  eip: "aws:ec2/eip:Eip",
-  nat: "aws:ec2/natGateway:NatGateway",
-  endpoint: "aws:ec2/vpcEndpoint:VpcEndpoint",
-  securityGroup: "aws:ec2/securityGroup:SecurityGroup",
-  ingress: "aws:vpc/securityGroupIngressRule:SecurityGroupIngressRule",
-  egress: "aws:vpc/securityGroupEgressRule:SecurityGroupEgressRule",
-  eni: "aws:ec2/networkInterface:NetworkInterface",
-  template: "aws:ec2/launchTemplate:LaunchTemplate",
-  group: "aws:autoscaling/group:Group",
-  keyPair: "aws:ec2/keyPair:KeyPair",
-  volume: "aws:ebs/volume:Volume",
-  attachment: "aws:ec2/volumeAttachment:VolumeAttachment",
-  instance: "aws:ec2/instance:Instance",
-  role: "aws:iam/role:Role",
-  rolePolicy: "aws:iam/rolePolicy:RolePolicy",
-  profile: "aws:iam/instanceProfile:InstanceProfile",
-  key: "aws:kms/key:Key",
-  alias: "aws:kms/alias:Alias",
-  parameter: "aws:ssm/parameter:Parameter",
-  bucket: "aws:s3/bucket:Bucket",
-  versioning: "aws:s3/bucketVersioning:BucketVersioning",
-  publicAccess: "aws:s3/bucketPublicAccessBlock:BucketPublicAccessBlock",
-  ownership: "aws:s3/bucketOwnershipControls:BucketOwnershipControls",
-  lifecycle: "aws:s3/bucketLifecycleConfiguration:BucketLifecycleConfiguration",
-  object: "aws:s3/bucketObjectv2:BucketObjectv2",
-  zone: "aws:route53/zone:Zone",
-  record: "aws:route53/record:Record",
-  balancer: "aws:lb/loadBalancer:LoadBalancer",
-  targets: "aws:lb/targetGroup:TargetGroup",
-  target: "aws:lb/targetGroupAttachment:TargetGroupAttachment",
-  listener: "aws:lb/listener:Listener",
-} as const;
-
-/** Everything made by one test, in order. */
-class Made {
-  private readonly all: { type: string; kept: Kept }[] = [];
-
-  /** Creates, and insists that a refresh finds no change. The first resource of each type also gets other tags. */
-  async make(token: string, args: Values): Promise<Kept> {
-    const kept = await provider.create(token, args);
-    this.all.push({ type: token, kept });
-    const read = await provider.read(token, kept);
-    assert.deepEqual(read?.inputs, kept.inputs, `${token}: read back`);
-    assert.deepEqual((await provider.diff(token, read, args)).details, {}, `${token}: diff`);
-    if ("tagsAll" in kept.state && !retagged.has(token)) await retag(token, kept, args);
-    return kept;
-  }
-
-  /** Deletes everything, newest first; each is gone afterwards, and deleting it once more does no harm. */
-  async unmake(): Promise<void> {
-    const refused: unknown[] = [];
-    for (const { type: token, kept } of this.all.toReversed()) {
-      await provider.delete(token, kept);
-      assert.equal(await provider.read(token, kept), undefined, `${token}: gone`);
-      if (deletedOnce.has(token)) continue;
-      await provider.delete(token, kept).catch((error: unknown) => refused.push(String(error)));
-    }
-    assert.deepEqual(refused, []);
-  }
-}
-
-const retagged = new Set<string>();
-
-/** Other tags, and then the first ones again: each time nothing is left to change. */
-async function retag(token: string, kept: Kept, args: Values): Promise<void> {
-  retagged.add(token);
-  let now = kept;
-  for (const wanted of [{ ...args, tags: { retagged: "yes" } }, args]) {
-    now = await provider.update(token, now, wanted);
-    assert.deepEqual(now.state["tagsAll"], wanted["tags"] ?? {}, `${token}: tags`);
-    assert.equal((await provider.diff(token, now, wanted)).changed, false, `${token}: tags settle`);
-  }
-}
-
-function text(kept: Kept, key: string): string {
-  const value: Value | undefined = kept.state[key];
-  assert.ok(typeof value === "string" && value !== "", `${key} is ${JSON.stringify(value)}`);
-  return value;
-}
-
 void describe("aws: a network", () => {
   void test("from the VPC to the NAT gateway, and back", async () => {
-    const made = new Made();
+    const made = new Made(provider);
     const vpcArgs = { cidrBlock: "10.42.0.0/16", enableDnsHostnames: true, tags: { Name: "net" } };
     const vpc = await made.make(type.vpc, vpcArgs);
     assert.match(text(vpc, "arn"), /^arn:aws:ec2:eu-central-1:123456789012:vpc\/vpc-/);
@@ -154,7 +67,7 @@ void describe("aws: a network", () => {
   });
 
   void test("a subnet with something in it is deleted as soon as that has gone", async () => {
-    const made = new Made();
+    const made = new Made(provider);
     const vpc = await made.make(type.vpc, { cidrBlock: "10.43.0.0/16" });
     const subnet = await made.make(type.subnet, {
       vpcId: vpc.id,
@@ -170,7 +83,7 @@ void describe("aws: a network", () => {
 });
 
 void test("aws: security groups and what they guard", async () => {
-  const made = new Made();
+  const made = new Made(provider);
   const vpc = await made.make(type.vpc, { cidrBlock: "10.42.0.0/16" });
   const vpcId = vpc.id;
   const subnet = await made.make(type.subnet, {
@@ -199,7 +112,7 @@ void test("aws: security groups and what they guard", async () => {
 });
 
 void test("aws: keys, roles, parameters, volumes", async () => {
-  const made = new Made();
+  const made = new Made(provider);
   const key = await made.make(type.key, { description: "k", enableKeyRotation: true });
   const keyId = text(key, "arn");
   await made.make(type.alias, { name: "alias/etcd/test", targetKeyId: key.id });
@@ -246,7 +159,7 @@ void test("aws: keys, roles, parameters, volumes", async () => {
 });
 
 void test("aws: a volume in a machine, which is stopped before the volume leaves it", async () => {
-  const made = new Made();
+  const made = new Made(provider);
   const vpc = await made.make(type.vpc, { cidrBlock: "10.42.0.0/16" });
   const availabilityZone = "eu-central-1a";
   const subnet = await made.make(type.subnet, {
@@ -278,7 +191,7 @@ void test("aws: a volume in a machine, which is stopped before the volume leaves
 });
 
 void test("aws: a bucket and what lies in it", async () => {
-  const made = new Made();
+  const made = new Made(provider);
   const bucketArgs = { bucket: "etcd-test-backup", forceDestroy: true, tags: { a: "1" } };
   const bucket = await made.make(type.bucket, bucketArgs);
   assert.equal(text(bucket, "arn"), "arn:aws:s3:::etcd-test-backup");
@@ -325,7 +238,7 @@ void test("aws: a bucket and what lies in it", async () => {
 });
 
 void test("aws: what machines are launched with", async () => {
-  const made = new Made();
+  const made = new Made(provider);
   await made.make(type.keyPair, {
     keyName: "members",
     publicKey: "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHUPbjGmOvYHcAfG4ic3LSuXXsTlYP1trWH3GDDQcB5R",
@@ -342,7 +255,7 @@ void test("aws: what machines are launched with", async () => {
 });
 
 void test("aws: an existing name is refused, with AWS's code", async () => {
-  const made = new Made();
+  const made = new Made(provider);
   const vpc = await made.make(type.vpc, { cidrBlock: "10.42.0.0/16" });
   const vpcId = vpc.id;
   const subnet = (zone: string, cidrBlock: string) =>
@@ -406,7 +319,7 @@ void test("aws: an existing name is refused, with AWS's code", async () => {
 });
 
 void test("aws: a group waits for its new instance profile; an interface in use is refused at once", async () => {
-  const made = new Made();
+  const made = new Made(provider);
   const vpc = await made.make(type.vpc, { cidrBlock: "10.42.0.0/16" });
   const subnet = await made.make(type.subnet, {
     ...{ vpcId: vpc.id, availabilityZone: `${region}a`, cidrBlock: "10.42.0.0/20" },
@@ -441,7 +354,7 @@ void test("aws: a group waits for its new instance profile; an interface in use 
 });
 
 void test("aws: objects are listed and read as by the real provider", async () => {
-  const made = new Made();
+  const made = new Made(provider);
   const bucket = "etcd-test-lookups";
   await made.make(type.bucket, { bucket, forceDestroy: true });
   const put = (key: string, contentType: string) =>
@@ -475,7 +388,7 @@ void test("aws: objects are listed and read as by the real provider", async () =
 });
 
 void test("aws: names and a balancer", async () => {
-  const made = new Made();
+  const made = new Made(provider);
   const vpc = await made.make(type.vpc, { cidrBlock: "10.42.0.0/16", enableDnsHostnames: true });
   const vpcId = vpc.id;
   const subnet = await made.make(type.subnet, {

@@ -1,0 +1,100 @@
+/** The agent's functions that read the past from the log archive, bundled as the agent is. */
+
+import { bundled } from "./agentLibrary.ts";
+import type { agent, Backup } from "./archiveSupport.ts";
+
+type Bucket = InstanceType<typeof agent.Bucket>;
+
+interface Workshop {
+  readonly folder: string;
+  readonly etcdFolder: string;
+  readonly log: (line: string) => void;
+}
+
+interface Cluster {
+  readonly generation: number;
+  readonly roster: readonly { readonly name: string }[];
+}
+
+/** What `findMoment` answers. */
+export interface Moment {
+  readonly copy: string;
+  readonly upTo: number;
+  readonly revision: number;
+  readonly lost: { readonly revisions: number; readonly keys: number; readonly since?: number };
+}
+
+interface Change {
+  readonly key: string;
+  readonly deleted: boolean;
+  readonly value?: Buffer;
+  readonly lease?: bigint;
+}
+
+interface Revision {
+  readonly revision: number;
+  readonly changes: readonly Change[];
+  readonly first: { readonly index: number; readonly at: number };
+  readonly last: { readonly index: number; readonly at: number };
+  readonly user?: string;
+}
+
+interface Library extends Pick<typeof agent, "Bucket"> {
+  findMoment(
+    bucket: Bucket,
+    cluster: Cluster,
+    options: { readonly beforeRevision: number } | { readonly at: number },
+    workshop: Workshop,
+  ): Promise<Moment>;
+  windowUpTo(bucket: Bucket, cluster: Cluster, backup: Backup, upTo: number): Promise<object>;
+  readHistory(
+    bucket: Bucket,
+    window: object,
+    workshop: Workshop,
+    keeping?: object,
+  ): Promise<{ readonly revisions: readonly Revision[] }>;
+  pastKeys(
+    ...args: [Bucket, Cluster, object, Workshop]
+  ): Promise<{ readonly keys: readonly { key: string; value: string; lease: string }[] }>;
+  keyChanges(
+    bucket: Bucket,
+    cluster: Cluster,
+    request: { readonly since: number; readonly prefix: string; readonly values: boolean },
+    workshop: Workshop,
+  ): Promise<{
+    readonly changes: readonly { readonly revision: number }[];
+    readonly missing: readonly object[];
+  }>;
+  revisionsAfter(
+    file: string,
+    revision: number,
+    keeps: (key: string) => boolean,
+  ): Promise<readonly Omit<Revision, "first" | "last">[]>;
+  recoverFromArchive(
+    bucket: Bucket,
+    backup: Backup,
+    upTo: Backup["rank"],
+    workshop: Workshop,
+    part: { readonly upTo: number },
+  ): Promise<{ readonly recovered?: { readonly file: string; readonly revision: bigint } }>;
+  readonly Bolt: {
+    with<T>(
+      file: string,
+      action: (bolt: {
+        bucket(name: string): Promise<{ items(): Promise<{ readonly key: Buffer }[]> } | undefined>;
+      }) => Promise<T>,
+    ): Promise<T>;
+  };
+}
+
+/** The bundled functions. */
+export const library = bundled([
+  "scripts/agent/adapters/aws/s3",
+  "scripts/agent/adapters/datadir/bbolt",
+  "scripts/agent/adapters/datadir/revisions",
+  "scripts/agent/recovery/fromArchive",
+  "scripts/agent/recovery/history",
+  "scripts/agent/recovery/keyChanges",
+  "scripts/agent/recovery/moment",
+  "scripts/agent/recovery/pastKeys",
+]) as Library;
