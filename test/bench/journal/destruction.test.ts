@@ -9,7 +9,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { execa } from "execa";
 import { defaultEtcd, ensureEtcd, etcdPrograms } from "../../../lab/toolchain/artifacts.ts";
 import { bundled } from "../../support/agent/agentLibrary.ts";
 import { BootedAgent } from "../../support/agent/bootedAgent.ts";
@@ -126,19 +125,7 @@ describe("everything is destroyed under writers", { timeout: 7_200_000 }, () => 
       try {
         const file = await recovered(s3, folder);
         const member = await etcd.member("next");
-        await execa(join(etcdFolder, "etcdutl"), [
-          "snapshot",
-          "restore",
-          file,
-          "--name",
-          member.name,
-          "--data-dir",
-          member.data,
-          "--initial-cluster",
-          `${member.name}=${member.peerUrl}`,
-          "--initial-advertise-peer-urls",
-          member.peerUrl,
-        ]);
+        await etcd.restore(file, member);
         etcd.start(member, [member], "new");
         await etcd.serving(member);
         const counts = await requestsLeft(etcd, member, clients);

@@ -13,7 +13,6 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
-import { execa } from "execa";
 import { ensureEtcd, etcdPrograms } from "../../../lab/toolchain/artifacts.ts";
 import { bundled } from "../../support/agent/agentLibrary.ts";
 import {
@@ -124,18 +123,7 @@ describe("a database that is ahead of its log", { timeout: 600_000 }, () => {
     writeFileSync(file, s3.objects.get((record()["source"] as { key: string }).key) ?? "");
     const next = await etcd.member("next");
     rmSync(next.data, { recursive: true, force: true });
-    await execa(join(etcd.programs, "etcdutl"), [
-      "snapshot",
-      "restore",
-      file,
-      "--name",
-      "next",
-      "--data-dir",
-      next.data,
-      `--initial-cluster=next=${next.peerUrl}`,
-      "--initial-advertise-peer-urls",
-      next.peerUrl,
-    ]);
+    await etcd.restore(file, next);
     etcd.start(next, [next], "new");
     await etcd.serving(next);
     const listed = await etcd.etcdctl(next, "get", "", "--prefix", "--keys-only");

@@ -117,20 +117,9 @@ await forEachMinor((version, programs) => {
   /** A cluster of one, restored from a file as a next generation is. */
   const restored = async (file: string, name: string): Promise<Member> => {
     const member = await etcd.member(name);
-    await execa(join(programs, "etcdutl"), [
-      "snapshot",
-      "restore",
-      file,
-      "--name",
-      name,
-      "--data-dir",
-      member.data,
-      "--initial-cluster",
-      `${name}=${member.peerUrl}`,
+    await etcd.restore(file, member, [
       "--initial-cluster-token",
       "next",
-      "--initial-advertise-peer-urls",
-      member.peerUrl,
       "--bump-revision",
       "1000000",
       "--mark-compacted",

@@ -5,7 +5,6 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { execa } from "execa";
 import { EtcdProcesses, type Member } from "../etcd/etcdProcesses.ts";
 import {
   agent,
@@ -105,20 +104,7 @@ export function archiveCluster(folder: string, programs: string) {
   ): Promise<Member> => {
     const member = await etcd.member(name);
     const { peerUrl = member.peerUrl, using = etcd, options: more = [] } = how;
-    await execa(join(using.programs, "etcdutl"), [
-      "snapshot",
-      "restore",
-      file,
-      "--name",
-      name,
-      "--data-dir",
-      member.data,
-      "--initial-cluster",
-      `${name}=${peerUrl}`,
-      ...more,
-      "--initial-advertise-peer-urls",
-      peerUrl,
-    ]);
+    await using.restore(file, { ...member, peerUrl }, more);
     using.start(member, [member], "new");
     await etcd.serving(member);
     return member;

@@ -106,6 +106,24 @@ export class EtcdProcesses {
     this.#running.set(member.name, child);
   }
 
+  /** Restores a snapshot into a member's data directory, as a cluster of one. */
+  async restore(file: string, member: Member, options: readonly string[] = []): Promise<void> {
+    await execa(join(this.programs, "etcdutl"), [
+      "snapshot",
+      "restore",
+      file,
+      "--name",
+      member.name,
+      "--data-dir",
+      member.data,
+      "--initial-cluster",
+      `${member.name}=${member.peerUrl}`,
+      "--initial-advertise-peer-urls",
+      member.peerUrl,
+      ...options,
+    ]);
+  }
+
   /** Makes a cluster of new members and waits until it serves. */
   async form(names: readonly string[], options: readonly string[] = []): Promise<Member[]> {
     const members: Member[] = [];
