@@ -18,6 +18,7 @@ import {
   type PolicyScope,
   type PolicyStatement,
 } from "./policyDocument.ts";
+import { buildMachineSecretStatements } from "./secretPolicies.ts";
 
 /** What a member's IAM policy depends on. */
 export interface MemberPolicyScope extends PolicyScope {
@@ -41,15 +42,6 @@ export function buildEc2TrustPolicy(): PolicyDocument {
     Principal: { Service: "ec2.amazonaws.com" },
     Action: "sts:AssumeRole",
   });
-}
-
-function allowReadingOwnSecrets(scope: PolicyScope, owner: string): PolicyStatement {
-  return {
-    Sid: "ReadOwnSecrets",
-    Effect: "Allow",
-    Action: "ssm:GetParameter",
-    Resource: `arn:${scope.partition}:ssm:${scope.region}:${scope.accountId}:parameter/${scope.cluster}/${owner}/*`,
-  };
 }
 
 function buildMemberBucketStatements(scope: MemberPolicyScope): PolicyStatement[] {
@@ -305,7 +297,7 @@ function allowDecryptViaServices(
 export function buildMemberRolePolicy(scope: MemberPolicyScope): PolicyDocument {
   return buildPolicyDocument(
     ...buildMemberBucketStatements(scope),
-    allowReadingOwnSecrets(scope, scope.member),
+    ...buildMachineSecretStatements(scope, scope.member),
     ...buildMemberVolumeStatements(scope),
     allowDecryptViaServices(scope, scope.keyArn, "s3", "ssm"),
     {
@@ -349,7 +341,7 @@ export function buildBastionRolePolicy(
   scope: PolicyScope & { readonly keyArn: string },
 ): PolicyDocument {
   return buildPolicyDocument(
-    allowReadingOwnSecrets(scope, "bastion"),
+    ...buildMachineSecretStatements(scope, "bastion"),
     allowDecryptViaServices(scope, scope.keyArn, "ssm"),
     {
       // Auto Scaling's Describe actions have no resource-level permissions.

@@ -231,10 +231,11 @@ async function listSsmPermissions(
   const { Parameters = [] } = await clients
     .ssm(region)
     .describeParameters({ ParameterFilters: [{ Key: "Name", Values: names }] });
-  for (const { Type, KeyId } of Parameters) {
+  for (const { Name = "", Type, KeyId } of Parameters) {
     // Everyone in the account may use the AWS managed key for SSM.
     if (Type === "SecureString" && KeyId !== undefined && !KeyId.startsWith("alias/aws/")) {
-      needs.push(buildKmsPermission(call, "kms:Decrypt", KeyId, "ssm"));
+      const context = buildConditionContext({ "kms:EncryptionContext:PARAMETER_ARN": arn(Name) });
+      needs.push(buildKmsPermission(call, "kms:Decrypt", KeyId, "ssm", context));
     }
   }
   return needs;

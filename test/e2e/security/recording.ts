@@ -98,6 +98,8 @@ const general = new Set([
   "aws:principalaccount",
   "aws:sourceip",
   "kms:calleraccount",
+  // The call to SSM that goes with it names the same parameter.
+  "kms:encryptioncontext:parameter_arn",
   "ec2:volumesize",
   "s3:max-keys",
 ]);

@@ -112,6 +112,15 @@ function contextOf(
 }
 
 /**
+ * The simulator knows condition keys with a free part only if a slash precedes that part. So in
+ * both request and policy, a principal's tag stands in for the KMS encryption context of SSM.
+ */
+function renameEncryptionContext<T>(value: T): T {
+  const key = /kms:EncryptionContext:PARAMETER_ARN/gi;
+  return JSON.parse(JSON.stringify(value).replace(key, "aws:PrincipalTag/parameter")) as T;
+}
+
+/**
  * Asks the simulator. An action, resource or condition that AWS does not know is an error that says
  * so, never an answer.
  */
@@ -126,9 +135,10 @@ export async function decide(request: AccessRequest, policies: PoliciesInForce):
         principal: signer(principal),
         action: request.action,
         resource: { resource: concrete(request.resource), accountId },
-        contextVariables: context,
+        contextVariables: renameEncryptionContext(context),
       },
-      identityPolicies: role === undefined ? [] : [{ name: "machine", policy: role }],
+      identityPolicies:
+        role === undefined ? [] : [{ name: "machine", policy: renameEncryptionContext(role) }],
       serviceControlPolicies: [],
       resourceControlPolicies: [],
       ...(own === undefined ? {} : { resourcePolicy: own }),

@@ -18,11 +18,11 @@ function glob(pattern: string): RegExp {
 }
 
 /**
- * Every part of a policy that none of the calls needs: `Sid: s3:GetObject`, `Sid: arn:…`,
+ * Every permission of a policy that none of the calls needs: `Sid: s3:GetObject`, `Sid: arn:…`,
  * `Sid: kms:ViaService=…`.
  */
 export function unused(document: PolicyDocument, calls: readonly AllowedCall[]): string[] {
-  return document.Statement.flatMap((statement) => {
+  return document.Statement.filter(({ Effect }) => Effect === "Allow").flatMap((statement) => {
     const sid = statement.Sid ?? "";
     const needing = calls
       .filter(({ allowedBy }) => allowedBy.includes(sid))

@@ -94,7 +94,8 @@ describe("IAM documents", () => {
   test.each(roles)(
     "role of the %s: all resources only where AWS supports nothing narrower",
     (_, statements) => {
-      for (const statement of statements.filter(({ Resource }) => list(Resource).includes("*"))) {
+      const allowing = statements.filter(({ Effect }) => Effect === "Allow");
+      for (const statement of allowing.filter(({ Resource }) => list(Resource).includes("*"))) {
         const harmless = (action: string): boolean =>
           /^(ec2|autoscaling):Describe/.test(action) ||
           (action === "cloudwatch:PutMetricData" &&

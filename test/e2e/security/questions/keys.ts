@@ -12,6 +12,11 @@ const alarm = (name: string): Context => ({
   "aws:SourceArn": `arn:aws:cloudwatch:{region}:{account}:alarm:${name}`,
 });
 
+const parameter = (name: string): Context => ({
+  ...via("ssm"),
+  "kms:EncryptionContext:PARAMETER_ARN": `arn:aws:ssm:{region}:{account}:parameter/{cluster}/${name}`,
+});
+
 /** The extra context that only CreateGrant has. */
 const granting = (action: string): Context =>
   action === "CreateGrant" ? { "kms:GrantIsForAWSResource": "true" } : {};
@@ -47,6 +52,7 @@ export const keys: readonly Question[] = [
     ]),
   ),
   ...never(member, [
+    ["decrypt another member's key", "kms:Decrypt {key}", parameter("{other}/peer-key")],
     ["generate data keys through ssm", "kms:GenerateDataKey {key}", via("ssm")],
     [
       "generate data keys with another key through s3",
@@ -62,6 +68,7 @@ export const keys: readonly Question[] = [
     ["change the key's policy", "kms:PutKeyPolicy {key}", via("s3")],
   ]),
   ...never(bastion, [
+    ["decrypt a member's key", "kms:Decrypt {key}", parameter("{self}/peer-key")],
     ["decrypt objects", "kms:Decrypt {key}", via("s3")],
     ["call KMS directly", "kms:Decrypt {key}"],
     ["decrypt with another key", `kms:Decrypt ${otherKey}`, via("ssm")],

@@ -1,0 +1,59 @@
+/** Tests that machines cannot read each other's keys when a company attaches a broad policy. */
+
+import { memberSecretNames } from "../../../components/contract/storage.ts";
+import { Asker } from "../../e2e/security/questions/question.ts";
+import { decide, type PolicyStatement } from "../../e2e/security/simulator.ts";
+import { getPoliciesInForce, renderPolicyDocuments, scope } from "../../support/policiesInForce.ts";
+
+const { region, accountId, cluster, keyId } = scope;
+const allowEverywhere = (...Action: string[]): PolicyStatement => ({
+  Effect: "Allow",
+  Action,
+  Resource: "*",
+});
+const attachedPolicies = {
+  // The part of the managed policy that concerns parameters.
+  AmazonSSMManagedInstanceCore: allowEverywhere("ssm:GetParameter", "ssm:GetParameters"),
+  "every read of SSM, and decryption with every key": allowEverywhere("ssm:Get*", "kms:Decrypt"),
+};
+
+const keysOf = (owner: string, of = cluster) =>
+  (owner === "bastion" ? [memberSecretNames.sshHostKey] : Object.values(memberSecretNames)).map(
+    (name) => `/${of}/${owner}/${name}`,
+  );
+// The other cluster has the same KMS key, as with a shared `kmsKeyArn`.
+const allKeys = [cluster, "other"].flatMap((of) =>
+  ["m1", "m2", "m7", "bastion"].flatMap((owner) => keysOf(owner, of)),
+);
+const companySecret = "/company/log-shipper/api-key";
+
+/** A read of a SecureString needs the call to SSM, and SSM's call to KMS in the caller's name. */
+async function listReadable(asker: Asker, attached: PolicyStatement): Promise<string[]> {
+  const own = getPoliciesInForce(asker, renderPolicyDocuments());
+  const role = { Version: "2012-10-17", Statement: [...(own.role?.Statement ?? []), attached] };
+  const readable: string[] = [];
+  for (const name of [...allKeys, companySecret]) {
+    const arn = `arn:aws:ssm:${region}:${accountId}:parameter${name}`;
+    const get = { action: "ssm:GetParameters", resource: arn, context: {} };
+    const decrypt = {
+      action: "kms:Decrypt",
+      resource: `arn:aws:kms:${region}:${accountId}:key/${keyId}`,
+      context: {
+        "kms:viaservice": [`ssm.${region}.amazonaws.com`],
+        "kms:encryptioncontext:parameter_arn": [arn],
+      },
+    };
+    const steps = await Promise.all([get, decrypt].map((each) => decide(each, { ...own, role })));
+    if (steps.every(({ allowed }) => allowed)) readable.push(name);
+  }
+  return readable;
+}
+
+describe.each(Object.entries(attachedPolicies))("with %s", (_, attached) => {
+  test.each([
+    [Asker.member, "m1"],
+    [Asker.bastion, "bastion"],
+  ])("a %s reads its own keys and the company's secret, and no other key", async (as, owner) => {
+    expect(await listReadable(as, attached)).toEqual([...keysOf(owner), companySecret]);
+  });
+});
