@@ -3,6 +3,7 @@
 import type * as pulumi from "@pulumi/pulumi";
 
 import type { AccessControlOptions } from "./contract/accessControl.ts";
+import type { OperatorOptions } from "./contract/operators.ts";
 import type { ArtifactSource } from "./plan/machine/artifacts.ts";
 import type { CompactionMode, Egress, LogLevel, RecoveryMode } from "./plan/settings/choices.ts";
 
@@ -67,6 +68,16 @@ export interface EtcdClusterArgs {
    * behind a VPN. If the cluster creates no bastion, `adminCidrs` may reach the members directly.
    */
   bastion?: BastionOptions | undefined;
+  /**
+   * People who log in with their own SSH key, by name; at most 50. Adding or removing one restarts
+   * nothing, and removal ends their open connections. Defaults to none.
+   */
+  operators?: Record<string, OperatorOptions> | undefined;
+  /**
+   * Raise it by one to replace Pulumi's SSH key, all SSH host keys and the bastion. etcd keeps
+   * running, and the output `keyName` keeps its value. Defaults to 1.
+   */
+  sshKeyGeneration?: number | undefined;
   /**
    * CIDR blocks from which clients may reach etcd, at most 40, in addition to machines in the
    * cluster's `clientSecurityGroup`. Defaults to none.

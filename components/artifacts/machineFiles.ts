@@ -23,7 +23,7 @@ const isCompiledPackage = basename(packageRoot) === "dist";
  * editor changed them.
  */
 export function readMachineScript(
-  name: "boot.sh" | "bastion.sh" | "wait.py" | "reach.mjs",
+  name: "boot.sh" | "bastion.sh" | "logins.py" | "wait.py" | "reach.mjs",
 ): string {
   return readFileSync(
     isCompiledPackage ? join(packageRoot, name) : join(packageRoot, "../scripts/machine", name),

@@ -5,6 +5,8 @@ import * as tls from "@pulumi/tls";
 
 import * as aws from "../engine/aws.ts";
 import { Bastion } from "../resources/bastion.ts";
+import { formatSshKeySuffix } from "../contract/operators.ts";
+import { waitForResources } from "../engine/order.ts";
 import { tcpPorts } from "../contract/ports.ts";
 import type { BastionOptions } from "../etcdClusterArgs.ts";
 import { ClusterMembers, type ClusterMembersOptions } from "../resources/members.ts";
@@ -19,7 +21,8 @@ import type { ClusterInfrastructure } from "./foundation.ts";
 export interface ClusterMachines {
   /** The operators' SSH key. */
   readonly operator: tls.PrivateKey;
-  readonly keyPair: aws.ec2.KeyPair;
+  /** Name of the EC2 key pair; resolves once the key pair exists. */
+  readonly keyName: pulumi.Output<string>;
   /** Undefined if the cluster does not create a bastion. */
   readonly bastion: Bastion | undefined;
   /** The cluster's bastion or the user's own; undefined if SSH reaches the members directly. */
@@ -39,16 +42,21 @@ export function createMachines(
   const extra = buildExtraTags(tags, args.objectTags ?? {}, context.defaultTags, keyArn);
   const uploads = bucket.uploadArtifacts(artifacts);
   const { places } = transition.allowed;
-  const operator = new tls.PrivateKey(`${name}-operator`, { algorithm: "ED25519" }, inside);
-  const keyPair = new aws.ec2.KeyPair(
-    `${name}-operator`,
-    {
-      keyName: names.keyPair,
-      publicKey: operator.publicKeyOpenssh.apply((pem) => pem.trim()),
-      tags,
-    },
+  const operator = new tls.PrivateKey(
+    `${name}-operator${formatSshKeySuffix(options.sshKeyGeneration)}`,
+    { algorithm: "ED25519" },
     inside,
   );
+  const pulumiKey = operator.publicKeyOpenssh.apply((key) => key.trim());
+  const keyPair = new aws.ec2.KeyPair(
+    `${name}-operator`,
+    { keyName: names.keyPair, publicKey: pulumiKey, tags },
+    // Delete the old key pair first, because the new one has the same name.
+    { ...inside, deleteBeforeReplace: true },
+  );
+  // Record no dependency on the key pair. Otherwise, before replacing it, the engine would delete
+  // every instance that uses its name, the user's own included.
+  const keyName = waitForResources([keyPair]).apply(() => names.keyPair);
   const machines = {
     options,
     allowed: transition.allowed,
@@ -56,7 +64,7 @@ export function createMachines(
     accountId,
     kmsKeyArn: keyArn,
     imageIsPinned: args.amiId !== undefined,
-    keyName: keyPair.keyName,
+    keyName,
     bootDependencies: [...firewall.rules, ...network.egressResources],
     tags,
     extraTags: extra,
@@ -91,6 +99,7 @@ export function createMachines(
         ...machines,
         imageId: imageFor(options.instanceType),
         bucketName: bucket.bucketName,
+        pulumiKey,
         artifacts,
         bootScript: readMachineScript("boot.sh"),
         bootDependencies: [...machines.bootDependencies, ...uploads, bucket.versioning],
@@ -101,7 +110,7 @@ export function createMachines(
     memberOptions,
   );
   bucket.enableVersioningAfter(nodes.documents);
-  return { operator, keyPair, bastion, jumpHost, nodes };
+  return { operator, keyName, bastion, jumpHost, nodes };
 }
 
 /**

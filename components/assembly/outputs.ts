@@ -21,7 +21,7 @@ export type ClusterOutputs = ReturnType<typeof collectClusterOutputs>;
 export function collectClusterOutputs(
   { options, etcdVersion }: ClusterContext,
   { network, bucket, firewall, authority, balancer }: ClusterInfrastructure,
-  { operator, keyPair, bastion, jumpHost, nodes }: ClusterMachines,
+  { operator, keyName, bastion, jumpHost, nodes }: ClusterMachines,
   monitoring: ClusterMonitoring | undefined,
 ) {
   const client = authority.issueClient("operator", { commonName: operatorName });
@@ -65,7 +65,7 @@ export function collectClusterOutputs(
       Object.fromEntries(nodes.identities.map(({ member, hostKey }) => [member, hostKey])),
     ),
     sshPrivateKey: pulumi.secret(operator.privateKeyOpenssh),
-    keyName: keyPair.keyName,
+    keyName,
     clientSecurityGroup: firewall.groupIds.clients,
     bastionSecurityGroup: firewall.groupIds.bastion,
     privateSubnetIds: network.privateSubnetIds,

@@ -38,8 +38,8 @@ const rolloutCommandSpec = {
 };
 
 /**
- * All agent commands except `boot`, which never exits. Every option takes a value that must match
- * its pattern.
+ * All agent commands except `boot`, which never exits, and `view`, a viewer's forced command.
+ * Every option takes a value that must match its pattern.
  */
 export const agentCommands = {
   repair: rolloutCommandSpec,
@@ -151,6 +151,7 @@ export const agentCommands = {
     optional: {},
     answer: answers.backupResponseSchema,
   },
+  logins: { required: {}, optional: {}, answer: ignoredResponseSchema },
   reboot: { required: {}, optional: {}, answer: ignoredResponseSchema },
   look: { required: {}, optional: {}, answer: ignoredResponseSchema },
   upkeep: { required: {}, optional: {}, answer: ignoredResponseSchema },

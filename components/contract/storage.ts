@@ -17,6 +17,8 @@ export const bucketKeys = {
    * `followWantedPointer`, and a newline.
    */
   approved: (member: string) => `config/${member}/approved`,
+  /** Who may log in to a member by SSH. Only Pulumi writes it. */
+  logins: (member: string) => `config/${member}/logins.json`,
   /** The cluster record, which members update with conditional writes. */
   record: "control/cluster.json",
   /** A member's report that it has no quorum. */

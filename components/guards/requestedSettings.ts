@@ -34,6 +34,7 @@ export function collectRequestedSettings(
       kmsKey: kmsKeyArn ?? "",
       instanceType,
       bastionInstanceType,
+      sshKeyGeneration: options.sshKeyGeneration,
       ...(iamPath === "/" ? {} : { iamPath }),
     },
     settings: {

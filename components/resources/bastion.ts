@@ -4,6 +4,7 @@ import * as pulumi from "@pulumi/pulumi";
 import * as tls from "@pulumi/tls";
 
 import * as aws from "../engine/aws.ts";
+import { formatSshKeySuffix } from "../contract/operators.ts";
 import { tcpPorts } from "../contract/ports.ts";
 import { defaultSshUser, type JumpHost } from "./jumpHost.ts";
 import { readMachineScript } from "../artifacts/machineFiles.ts";
@@ -154,7 +155,11 @@ export class Bastion extends pulumi.ComponentResource {
     name: string,
     args: BastionArgs,
   ): { hostKey: pulumi.Output<string>; parameter: aws.ssm.Parameter } {
-    const pair = new tls.PrivateKey(`${name}-ssh-host`, { algorithm: "ED25519" }, { parent: this });
+    const pair = new tls.PrivateKey(
+      `${name}-ssh-host${formatSshKeySuffix(args.options.sshKeyGeneration)}`,
+      { algorithm: "ED25519" },
+      { parent: this },
+    );
     const parameter = new aws.ssm.Parameter(
       `${name}-${memberSecretNames.sshHostKey}`,
       {
@@ -175,7 +180,10 @@ export class Bastion extends pulumi.ComponentResource {
 }
 
 function renderBastionUserData(options: ResolvedClusterOptions): string {
-  const script = readMachineScript("bastion.sh");
+  const { sshKeyGeneration } = options;
+  // The bastion gets its keys only at its first boot. Other user data replaces it.
+  const generation = sshKeyGeneration === 1 ? "" : `# SSH key generation ${sshKeyGeneration}\n`;
+  const script = readMachineScript("bastion.sh") + generation;
   const values = { CLUSTER: options.clusterName, REGION: options.region };
   return Buffer.from(renderUserData(script, values)).toString("base64");
 }

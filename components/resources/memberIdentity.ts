@@ -6,6 +6,7 @@ import * as tls from "@pulumi/tls";
 import * as aws from "../engine/aws.ts";
 import { getAgentUserName } from "../contract/accessControl.ts";
 import type { MemberConfig } from "../contract/memberConfig.ts";
+import { formatSshKeySuffix } from "../contract/operators.ts";
 import { memberSecretNames, buildSsmParameterName } from "../contract/storage.ts";
 import { MachineRole } from "./machineRole.ts";
 import { buildMemberRolePolicy } from "../plan/policies/iamDocuments.ts";
@@ -125,7 +126,7 @@ export class MemberIdentity extends pulumi.ComponentResource {
     );
     this.profileName = role.profileName;
     const hostKey = new tls.PrivateKey(
-      `${name}-ssh-host`,
+      `${name}-ssh-host${formatSshKeySuffix(options.sshKeyGeneration)}`,
       { algorithm: "ED25519" },
       { parent: this },
     );

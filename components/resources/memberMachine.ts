@@ -11,6 +11,7 @@ import {
 } from "../plan/machine/artifacts.ts";
 import { buildEtcdEnvironment } from "../plan/machine/etcdEnvironment.ts";
 import { renderMemberConfig, type MemberConfig } from "../contract/memberConfig.ts";
+import { listOperatorAccounts, type MemberLogins } from "../contract/operators.ts";
 import { buildPhysicalNames } from "../plan/names.ts";
 import type { ResolvedClusterOptions } from "../plan/settings/options.ts";
 import { followWantedPointer, bucketKeys } from "../contract/storage.ts";
@@ -35,6 +36,8 @@ export interface SharedMachineArgs {
   /** Whether `amiId` is set. Only then does a change of AMI replace machines. */
   imageIsPinned: boolean;
   keyName: pulumi.Output<string>;
+  /** The public SSH key with which Pulumi logs in. */
+  pulumiKey: pulumi.Output<string>;
   /** Shared resources that must exist before any member's machine boots. */
   bootDependencies: pulumi.Resource[];
   tags: InputTags;
@@ -60,7 +63,7 @@ export class MemberMachine extends pulumi.ComponentResource {
   readonly groupName: pulumi.Output<string>;
   /** SHA-256 of the member's desired state. */
   readonly configSha256: pulumi.Output<string>;
-  /** The S3 objects of the desired state and its two pointers. */
+  /** The S3 objects of the desired state, its two pointers, and the logins. */
   readonly documents: readonly pulumi.Resource[];
 
   constructor(name: string, args: MemberMachineArgs, opts?: pulumi.ComponentResourceOptions) {
@@ -119,6 +122,20 @@ export class MemberMachine extends pulumi.ComponentResource {
         // If `up` moved it, any reboot could apply the change out of turn. A new KMS key would also
         // make the provider rewrite the object.
         { parent: this, ignoreChanges: ["content", "kmsKeyId"] },
+      ),
+      new aws.s3.BucketObjectv2(
+        `${name}-logins`,
+        {
+          bucket: args.bucketName,
+          key: bucketKeys.logins(identity.member),
+          contentType: "application/json",
+          content: pulumi.all([identity.hostKey, args.pulumiKey]).apply(([hostKey, pulumiKey]) => {
+            const operators = listOperatorAccounts(options.operators);
+            return JSON.stringify({ hostKey, pulumiKey, operators } satisfies MemberLogins);
+          }),
+          ...args.extraTags.object,
+        },
+        { parent: this },
       ),
     ];
     const group = new aws.autoscaling.Group(

@@ -16,6 +16,7 @@ import { listMemberNames, type MemberSummary } from "../plan/network/layout.ts";
 import { tcpPorts } from "../contract/ports.ts";
 import { defaultSshUser, type JumpHost } from "./jumpHost.ts";
 import { readMachineScript } from "../artifacts/machineFiles.ts";
+import { updateBastionLogins, updateMemberLogins } from "./logins.ts";
 import { MemberIdentity, type SharedMemberArgs } from "./memberIdentity.ts";
 import { MemberMachine, type SharedMachineArgs } from "./memberMachine.ts";
 import type { NetworkResources } from "./network.ts";
@@ -68,6 +69,8 @@ const sshDialOptions = { dialErrorLimit: 10, perDialTimeout: 5 };
  * 5. `resize` adds and removes members. It runs on m1, which is never removed, after m1's
  *    `bootstrap` and before the next member's turn;
  * 6. `verify`, for all members at once.
+ *
+ * `logins` runs on the bastion after `reach`, and on each member after its `bootstrap`.
  *
  * Every member's `converge` is triggered by the ids of all `repair` commands, not by the desired
  * state alone. After an interrupted run, Pulumi's state still has the old `converge` of some
@@ -145,6 +148,13 @@ export class ClusterMembers {
     const attempt = allowed.apply(({ attempt: number }) => number);
     const configs = machines.map(({ machine }) => machine.configSha256);
     const reach = this.createReachCommand(args, [attempt, ...configs]);
+    const logins = { parent: this.parent, operators: options.operators };
+    const { jumpHost, bastionId } = args.ssh;
+    if (jumpHost !== undefined && bastionId !== undefined) {
+      const target = { ...logins, connection: buildJumpHostConnection(jumpHost), earlier: reach };
+      const addresses = this.identities.map(({ address }) => address);
+      updateBastionLogins(`${name}-bastion`, target, bastionId, addresses);
+    }
     const repaired = machines.map(({ identity, machine }) => {
       const earlier = [machine, ...reach];
       const wait = this.createWaitCommand("wait", identity, machine, args.ssh, earlier, attempt);
@@ -176,6 +186,11 @@ export class ClusterMembers {
         repair,
       );
       bootstraps.push(bootstrap);
+      updateMemberLogins(`${name}-${identity.member}`, {
+        ...logins,
+        connection: buildMemberConnection(identity, args.ssh),
+        earlier: [bootstrap, ...machine.documents],
+      });
       if (resizes.length === 0) {
         resizes.push(
           this.createResizeCommand(identity, present, args.ssh, [...repairs, bootstrap]),

@@ -35,6 +35,8 @@ etcd-agent import --uid UUID [--key NAME]
 etcd-agent history --since-seconds N [--prefix KEY] [--values yes]
 etcd-agent status
 etcd-agent backup --reason WORD
+etcd-agent logins
+etcd-agent view SSH-COMMAND
 etcd-agent reboot
 etcd-agent look
 etcd-agent upkeep`;
@@ -63,6 +65,10 @@ async function runAgentCommand(
 ): Promise<unknown> {
   if (commandsThatRetryS3.includes(name ?? "")) {
     (await import("./adapters/aws/clients.ts")).enableS3ThrottleRetries();
+  }
+  if (name === "view") {
+    const { runViewerCommand } = await import("./commands/view.ts");
+    return new ChildExitCode(runViewerCommand(args.join(" ")));
   }
   enableEventSpool();
   if (["history", "moment", "keys"].includes(name ?? "")) {

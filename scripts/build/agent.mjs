@@ -28,6 +28,7 @@ try {
       target: "node24",
     })),
     ...readFolderFiles(systemdUnitsDir, "systemd"),
+    "logins.py": readTextWithLf(join(systemdUnitsDir, "..", "logins.py")),
     "start-in-turn.py": readTextWithLf(join(systemdUnitsDir, "..", "start-in-turn.py")),
   });
   writeFileIfChanged(agentArchivePath, archive);

@@ -84,7 +84,7 @@ try {
   runNodeScript(tsc, "-p", componentsDir);
   await compileToCommonJs();
   await compileStackProgram();
-  for (const name of ["boot.sh", "bastion.sh", "wait.py", "reach.mjs"]) {
+  for (const name of ["boot.sh", "bastion.sh", "logins.py", "wait.py", "reach.mjs"]) {
     copyFileSync(join(repositoryRoot, "scripts/machine", name), join(distDir, name));
   }
 } catch (error) {

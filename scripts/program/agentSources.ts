@@ -17,7 +17,11 @@ export function sourcesHash(checkout: string): string {
       .filter((name) => /\.(ts|service|timer|path)$/.test(name))
       .map((name) => join(folder, name)),
   );
-  for (const file of [...files.sort(), "scripts/machine/start-in-turn.py"]) {
+  for (const file of [
+    ...files.sort(),
+    "scripts/machine/logins.py",
+    "scripts/machine/start-in-turn.py",
+  ]) {
     hash.update(readFileSync(join(checkout, file)));
   }
   return hash.digest("hex");

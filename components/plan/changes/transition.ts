@@ -29,6 +29,8 @@ export interface GuardedClusterSettings {
   readonly instanceType: string;
   /** Empty if the cluster creates no bastion. */
   readonly bastionInstanceType: string;
+  /** Absent in the record of a release that could not replace SSH keys. */
+  readonly sshKeyGeneration?: number;
   /** The IAM roles' path; absent for the default, `/`. */
   readonly iamPath?: string;
   /**
@@ -50,6 +52,7 @@ export const previousRunSettingsSchema = z.object({
   vpcCidr: z.string().optional(),
   instanceType: z.string().optional(),
   bastionInstanceType: z.string().optional(),
+  sshKeyGeneration: z.number().optional(),
   iamPath: z.string().optional(),
   rebootsByDefault: z.boolean().optional(),
   /** Whether the members' agents support a change of architecture. */
@@ -98,6 +101,7 @@ export function checkClusterTransition(
     ...(before.size === undefined ? [] : checkClusterShrink(before.size, after.size)),
     ...checkResizeDuringUpgrade(before, after),
     ...checkArchitectureChange(before, after),
+    ...checkSshKeyGenerationChange(before, after),
     ...(before.volumeSizeGiB === undefined
       ? []
       : checkVolumeSizeChange(before.volumeSizeGiB, after.volumeSizeGiB)),
@@ -172,6 +176,23 @@ function checkArchitectureChange(
           remedy: "change one of them, run `pulumi up`, then change the other",
         },
       ];
+}
+
+function checkSshKeyGenerationChange(
+  { size, sshKeyGeneration: from }: PreviousRunSettings,
+  { sshKeyGeneration: to = 1 }: GuardedClusterSettings,
+): SettingProblem[] {
+  const change = { path: "sshKeyGeneration", value: to };
+  if (size !== undefined && from === undefined && to > 1) {
+    const rule =
+      "the members still have the agent of an earlier version of this package, which cannot take new SSH keys, so Pulumi would be locked out";
+    return [{ ...change, rule, remedy: "run `pulumi up` once without it, then raise it" }];
+  }
+  if (from !== undefined && to < from) {
+    const rule = `the cluster is at ${from}, and the keys of earlier generations are gone`;
+    return [{ ...change, rule, remedy: `set it to ${from}, or to ${from + 1} for new keys` }];
+  }
+  return [];
 }
 
 function checkVolumeSizeChange(before: number, after: number): SettingProblem[] {

@@ -9,6 +9,7 @@ import {
   type AgentCommandOptions,
 } from "../../contract/agentApi.ts";
 import { agentBinaryPath } from "../../contract/machinePaths.ts";
+import { listOperatorAccounts, type OperatorOptions } from "../../contract/operators.ts";
 
 /**
  * Formats a shell command that runs the agent. Options are not quoted, so they must be plain words.
@@ -88,6 +89,22 @@ export function formatRolloutCommand(
 
 export function formatVerifyCommand(timeoutSeconds: number): string {
   return formatAgentShellCommand("verify", { "timeout-seconds": timeoutSeconds });
+}
+
+export function formatMemberLoginsCommand(): string {
+  return formatAgentShellCommand("logins", {});
+}
+
+/**
+ * Formats the bastion's command that updates the operators' accounts. It reads
+ * scripts/machine/logins.py from standard input.
+ */
+export function formatBastionLoginsCommand(
+  operators: Readonly<Record<string, OperatorOptions>>,
+  memberAddresses: readonly string[],
+): string {
+  const document = { operators: listOperatorAccounts(operators), members: memberAddresses };
+  return `sudo -n python3 - '${JSON.stringify(document).replaceAll("'", "\\u0027")}'`;
 }
 
 /** A member that the cluster should have after a resize. */

@@ -91,6 +91,12 @@ export const sshPublicKeySchema = withTextNormalizer(
   textSchema,
 );
 
+/** Like `sshPublicKeySchema`, but keeps several lines whole, so that validation can refuse them. */
+export const singleSshPublicKeySchema = withTextNormalizer(
+  (typed) => (/\n|PRIVATE KEY/.test(typed) ? typed : sshPublicKeySchema.parse(typed)),
+  textSchema,
+);
+
 /** Whether an address is a netmask (`255.0.0.0`) or a wildcard mask (`0.0.0.255`). */
 function isNetmask(typed: string): boolean {
   return /^(1*0*|0*1*)$/.test(parseIpv4Address(typed)?.toString(2).padStart(32, "0") ?? "none");

@@ -9,6 +9,7 @@ import { z } from "zod";
 import { KeyAccess } from "../../contract/accessControl.ts";
 import { initialCaRotation } from "../../contract/authorities.ts";
 import { defaultEtcdVersion } from "../../contract/etcdVersions.ts";
+import { OperatorRole } from "../../contract/operators.ts";
 import { maxS3ObjectTags } from "../../contract/tags.ts";
 import { etcdFlagDefaults as etcd } from "../machine/etcdEnvironment.ts";
 import { maxAvailabilityZones } from "../network/layout.ts";
@@ -152,6 +153,21 @@ export const settingsTable = {
       },
     },
   },
+  operators: {
+    form: is.buildMapSchema(
+      is.buildStrictObjectSchema({
+        sshPublicKey: is.singleSshPublicKeySchema,
+        role: is.buildEnumSchema(OperatorRole),
+      }),
+    ),
+    default: {},
+    most: [50, "all keys must fit into one command line"],
+    change: withChangeNote(changesInPlace, "a removed person's connections end"),
+  },
+  sshKeyGeneration: defineNumberSetting(1, [1, 1000], {
+    kind: "bastion",
+    note: "a higher number replaces Pulumi's SSH key, all host keys and the bastion",
+  }),
   clientCidrs: cidrListSetting,
   domain: {
     form: is.lowerCaseTextSchema,

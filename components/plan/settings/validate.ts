@@ -21,6 +21,7 @@ import { validateArtifactSources } from "./validateArtifacts.ts";
 import { validateEtcdSettings } from "./validateEtcd.ts";
 import { validateMachineSettings } from "./validateMachines.ts";
 import { validateNetworkSettings } from "./validateNetwork.ts";
+import { validateOperators } from "./validateOperators.ts";
 
 /** Returns all problems at once, without calling AWS. */
 export function validateClusterSettings(options: ResolvedClusterOptions): SettingProblem[] {
@@ -30,6 +31,7 @@ export function validateClusterSettings(options: ResolvedClusterOptions): Settin
     ...validateAwsRegion(options),
     ...checkSettingRanges(settingsTable, options),
     ...validateNetworkSettings(options),
+    ...validateOperators(options),
     ...validateMachineSettings(options),
     ...validateEtcdSettings(options),
     ...validateCertificateSettings(options),

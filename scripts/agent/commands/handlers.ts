@@ -241,6 +241,17 @@ export const commandHandlers: Readonly<Record<AgentCommandName, CommandHandler>>
       takeBackup(await loadMachineIdentity(), reason),
     );
   }),
+  logins: defineHandler("logins", async () => {
+    const { syncLogins } = await import("../adapters/machine/logins.ts");
+    const { loadMachineIdentity } = await import("../adapters/machine/desiredState.ts");
+    const logins = await retryUntilTimeout(checkTimeoutSeconds, async () =>
+      syncLogins(await loadMachineIdentity(), "always"),
+    );
+    if (logins === undefined) {
+      throw new Error("the bucket has no list of logins: run `pulumi up --refresh`");
+    }
+    return { logins: Object.keys(logins.operators) };
+  }),
   reboot: defineHandler("reboot", async () => {
     const { rebootIfAllowed } = await import("../rollout/reboot.ts");
     return withTimeout(3 * checkTimeoutSeconds, "reboot", rebootIfAllowed());

@@ -8,12 +8,11 @@ import {
   loadApprovedState,
   matchesLocalArchitecture,
   loadMachineIdentity,
-  type DesiredState,
   type Machine,
 } from "../adapters/machine/desiredState.ts";
 import { dropRestoreRequest } from "../adapters/machine/restoreRequest.ts";
 import { readInstalledRelease } from "../adapters/machine/selfUpdate.ts";
-import { startSshServer, logToConsole } from "../adapters/machine/sshd.ts";
+import { startSshServer, logToConsole, watchLogins } from "../adapters/machine/sshd.ts";
 import { readFileIfExists } from "../adapters/os/files.ts";
 import { withLock } from "../adapters/os/lock.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
@@ -72,6 +71,7 @@ export async function runMainLoop(): Promise<string> {
   const agent = new MemberAgent(machine);
   void watchForVolumeHang(machine);
   void uploadEvents(machine);
+  void watchLogins(machine);
   await publishAgentState({ state: "starting" });
   let waited = 0;
   for (;;) {
@@ -146,7 +146,7 @@ class MemberAgent {
       return "soon";
     }
     await this.#watchOnce();
-    await this.#openSshOnce(basis.desired);
+    await this.#openSshOnce();
     if (this.#watches) this.#journal.follow(basis.desired.config);
     const gathered = await this.#gatherer.gather(basis);
     const { facts, live, desired } = gathered;
@@ -258,12 +258,12 @@ class MemberAgent {
   }
 
   /** SSH is opened first, so that people can log in whatever fails later. */
-  async #openSshOnce({ config }: DesiredState): Promise<void> {
+  async #openSshOnce(): Promise<void> {
     if (this.#sshIsOpen) {
       return;
     }
     try {
-      await startSshServer(this.#machine.clients, config.parameters.sshHostKey);
+      await startSshServer(this.#machine);
       this.#sshIsOpen = true;
     } catch (error) {
       // Carry on, because etcd must not wait for SSH. After a reboot sshd has its key anyway.

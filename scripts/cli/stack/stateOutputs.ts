@@ -4,6 +4,7 @@
  */
 
 import { z } from "zod";
+import { formatSshKeySuffix } from "../../../components/contract/operators.ts";
 import { allMemberNames } from "../../../components/contract/storage.ts";
 import {
   getStateResources,
@@ -82,6 +83,19 @@ function createResourceLookup(resources: ClusterStateResources): ResourceLookup 
     resources.find((each) => each.type === type && getResourceName(each) === prefix + name);
 }
 
+/** Finds the newest generation of an SSH key; an interrupted rotation leaves two in the state. */
+function findNewestSshKey(
+  cluster: ClusterStateResources,
+  find: ResourceLookup,
+  name: string,
+): PulumiStateResource | undefined {
+  const generations = cluster.map((each) => Number(/-(\d+)$/.exec(each.urn)?.[1] ?? 1));
+  return [...new Set(generations)]
+    .sort((a, b) => b - a)
+    .map((generation) => find(privateKeyResourceType, name + formatSshKeySuffix(generation)))
+    .find((key) => key !== undefined);
+}
+
 const privateKeyResourceType = "tls:index/privateKey:PrivateKey";
 
 /** Derives the outputs that this repository's program would export. The caller validates them. */
@@ -95,7 +109,7 @@ export function deriveOutputsFromState(cluster: ClusterStateResources): Record<s
   const find = createResourceLookup(cluster.filter((each) => !authority.includes(each)));
   const members = allMemberNames.flatMap((name) => deriveMemberOutputs(name, cluster, find));
   const hostKey = (owner: string): unknown =>
-    readResourceProperty(find(privateKeyResourceType, `${owner}-ssh-host`), "publicKeyOpenssh");
+    readResourceProperty(findNewestSshKey(cluster, find, `${owner}-ssh-host`), "publicKeyOpenssh");
   const { operator, ...consumers } = collectClientCertificates(authority);
   const address = find("aws:ec2/eip:Eip", "bastion");
   return {
@@ -108,7 +122,7 @@ export function deriveOutputsFromState(cluster: ClusterStateResources): Record<s
     members,
     memberHostKeys: Object.fromEntries(members.map(({ name }) => [name, hostKey(name)])),
     sshPrivateKey: readResourceProperty(
-      find(privateKeyResourceType, "operator"),
+      findNewestSshKey(cluster, find, "operator"),
       "privateKeyOpenssh",
     ),
     backupBucket: bucket.find(({ type }) => type === "aws:s3/bucket:Bucket")?.id,

@@ -72,6 +72,16 @@ export const examples: Readonly<Record<SettingPath, Example>> = {
   memberAddresses: { refused: { m1: "10.42.0.77" } },
   adminCidrs: { first: ["198.18.0.0/15", "203.0.113.0/24"] },
   allowAdminFromAnywhere: { second: true, needs: { adminCidrs: ["0.0.0.0/0"] } },
+  operators: {
+    first: {
+      alice: {
+        sshPublicKey:
+          "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIFAwXGzw8mHtp6Orntoy+YRBViq9ZMV72l9Jf7uKhYm6",
+        role: "viewer",
+      },
+    },
+  },
+  sshKeyGeneration: { second: 2 },
   // These need another network: test/e2e/examples/no-bastion.test.ts and own-bastion.test.ts.
   "bastion.create": {},
   "bastion.host": {},

@@ -37,6 +37,7 @@ describe("the agent's bundle", () => {
     assert.deepEqual(readdirSync(content).sort(), [
       "agent.js",
       "lib",
+      "logins.py",
       "package.json",
       "proto",
       "start-in-turn.py",

@@ -12,6 +12,7 @@ import {
   type ClusterEventKind,
   type PendingEvent,
 } from "../../../../components/contract/events.ts";
+import { parseOperatorLogin } from "../../../../components/contract/operators.ts";
 import { paths } from "../os/paths.ts";
 import { readFileIfExists, writeFileDurably } from "../os/files.ts";
 
@@ -25,13 +26,18 @@ export function enableEventSpool(): void {
   isEventSpoolEnabled = true;
 }
 
-/** Records an event. Never throws. The text must not contain a client's key or value. */
+/**
+ * Records an event, with the name of the operator whose command this process runs. Never throws.
+ * The text must not contain a client's key or value.
+ */
 export function recordEvent(kind: ClusterEventKind, text: string): void {
   if (!isEventSpoolEnabled) return;
+  const operator = parseOperatorLogin(process.env["SUDO_USER"]);
+  const by = operator === undefined ? "" : ` (by ${operator})`;
   const event: ClusterEvent = {
     at: Date.now(),
     kind,
-    text: text.slice(0, clusterEventLimits.text),
+    text: text.slice(0, clusterEventLimits.text - by.length) + by,
   };
   try {
     if ((statSync(paths.events, { throwIfNoEntry: false })?.size ?? 0) > maxEventSpoolBytes) return;

@@ -1,14 +1,23 @@
-/** Starts the machine's SSH server. */
+/** Starts the machine's SSH server, and keeps its keys up to date. */
 
 import { appendFile, constants, rename, rm } from "node:fs/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 
-import type { AwsClients } from "../aws/clients.ts";
+import {
+  buildSsmParameterName,
+  memberSecretNames,
+} from "../../../../components/contract/storage.ts";
 import { readPrivateKeyParameter } from "../aws/parameterStore.ts";
 import { readFileIfExists, writeFileDurably } from "../os/files.ts";
-import { logLine } from "../os/log.ts";
+import { describeError, logLine } from "../os/log.ts";
 import { runOrThrow, runProgram } from "../os/process.ts";
+import type { Machine } from "./desiredState.ts";
+import { syncLogins } from "./logins.ts";
 
 const hostKeyFile = "/etc/ssh/ssh_host_ed25519_key";
+
+/** Missing from the moment that a new host key is installed until sshd has loaded it. */
+const publicHostKeyFile = `${hostKeyFile}.pub`;
 
 /**
  * MaxStartups: a `pulumi up` of seven members and a few people connect at once, and by default sshd
@@ -30,19 +39,69 @@ ClientAliveCountMax 10
 PerSourcePenalties no
 `;
 
+const loginsPollSeconds = 60;
+
+/** The last start of sshd. The main loop and `watchLogins` must not write the key at once. */
+let lastStart: Promise<unknown> = Promise.resolve();
+
 /**
  * Installs the SSH host key from Pulumi, and only then starts sshd: clients have pinned that key,
  * and would take a machine with another one for an intruder.
  */
-export async function startSshServer(clients: AwsClients, parameter: string): Promise<void> {
+export function startSshServer(machine: Machine): Promise<void> {
+  const start = lastStart.then(() => installHostKeyAndStart(machine));
+  lastStart = start.catch(() => undefined);
+  return start;
+}
+
+/**
+ * Follows the logins and the host key that Pulumi publishes, for as long as the agent runs. This
+ * needs no SSH, so a rotation that was interrupted cannot lock Pulumi out.
+ */
+export async function watchLogins(machine: Machine): Promise<never> {
+  const logFailure = (error: unknown): void => {
+    logLine(`cannot update the SSH keys: ${describeError(error)}`);
+  };
+  let when: "always" | "ifChanged" = "always";
+  for (;;) {
+    // After a failure the host key is checked too: an operator's account must not hold it up.
+    let mayBeOutdated = true;
+    try {
+      const logins = await syncLogins(machine, when);
+      when = "ifChanged";
+      const installed = (await readFileIfExists(publicHostKeyFile)) ?? "";
+      mayBeOutdated = logins !== undefined && !installed.startsWith(logins.hostKey);
+    } catch (error) {
+      logFailure(error);
+    }
+    if (mayBeOutdated) await startSshServer(machine).catch(logFailure);
+    await sleep(1000 * loginsPollSeconds);
+  }
+}
+
+function derivePublicKey(privateKeyFile: string): Promise<string> {
+  return runOrThrow("ssh-keygen", ["-y", "-P", "", "-f", privateKeyFile]);
+}
+
+async function installHostKeyAndStart(machine: Machine): Promise<void> {
+  const { clients, cluster, member } = machine;
+  const parameter = buildSsmParameterName(cluster, member, memberSecretNames.sshHostKey);
   const key = await readPrivateKeyParameter(clients, parameter);
-  const fresh = (await readFileIfExists(hostKeyFile)) !== key;
-  if (fresh) {
+  if ((await readFileIfExists(hostKeyFile)) !== key) {
+    // Pulumi logs in as soon as it sees the host key, so its own key must be there by then. After
+    // a failure sshd still starts, with the key that the machine was launched with.
+    const logins = await syncLogins(machine, "ifChanged").catch(async (error: unknown) => {
+      await logToConsole(`cannot update the SSH logins: ${describeError(error)}`);
+      return undefined;
+    });
     const tempPath = `${hostKeyFile}.etcd-cluster`;
     await writeFileDurably(tempPath, key);
     try {
-      const publicKey = await runOrThrow("ssh-keygen", ["-y", "-P", "", "-f", tempPath]);
-      await writeFileDurably(`${hostKeyFile}.pub`, publicKey, { mode: 0o644 });
+      const publicKey = await derivePublicKey(tempPath);
+      if (logins !== undefined && !publicKey.startsWith(logins.hostKey)) {
+        throw new Error("`pulumi up` has begun to replace it, and has to finish");
+      }
+      await rm(publicHostKeyFile, { force: true });
       await rename(tempPath, hostKeyFile);
     } finally {
       await rm(tempPath, { force: true });
@@ -53,8 +112,9 @@ export async function startSshServer(clients: AwsClients, parameter: string): Pr
   });
   await runOrThrow("systemctl", ["unmask", "--runtime", "ssh.service", "ssh.socket"]);
   const runs = (await runProgram("systemctl", ["is-active", "--quiet", "ssh.service"])).code === 0;
-  if (!runs || fresh) {
+  if (!runs || (await readFileIfExists(publicHostKeyFile)) === undefined) {
     await runOrThrow("systemctl", ["reload-or-restart", "ssh.service"]);
+    await writeFileDurably(publicHostKeyFile, await derivePublicKey(hostKeyFile), { mode: 0o644 });
   }
 }
 

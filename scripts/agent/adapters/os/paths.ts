@@ -26,6 +26,8 @@ export const paths = {
   approved: `${agentRootFolder}/etc/etcd-cluster/approved`,
   /** Hash of the desired state that etcd's current settings were made from. */
   applied: `${agentRootFolder}/etc/etcd-cluster/applied`,
+  /** The list of who may log in, as it was last applied. */
+  logins: `${agentRootFolder}/etc/etcd-cluster/logins.json`,
   /** Artifacts by hash, and the links to the ones in use. */
   base: `${agentRootFolder}/opt/etcd-cluster`,
   store: `${agentRootFolder}/opt/etcd-cluster/store`,
