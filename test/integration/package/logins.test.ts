@@ -1,0 +1,132 @@
+/**
+ * Runs scripts/machine/logins.py, and lets a real sshd judge the result. Each test has a machine of
+ * its own: namespaces with a private /etc, /home, process table and network. Needs root.
+ */
+
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+
+/** sudo only prints its arguments, and systemctl only reloads sshd. */
+const setup = String.raw`
+set -eu
+ip link set lo up
+cp -a /etc etc && mount --bind etc /etc
+for folder in /home /run /usr/local/bin /var/log /etc/ssh/sshd_config.d; do mount -t tmpfs -o mode=755 none $folder; done
+mkdir -p /run/sshd /etc/sudoers.d
+printf '#!/bin/sh\necho "sudo $*"\n' > /usr/local/bin/sudo
+printf '#!/bin/sh\n[ $1 != reload ] || kill -HUP $(cat /run/sshd.pid)\n' > /usr/local/bin/systemctl
+chmod 755 /usr/local/bin/*
+PATH=/usr/local/bin:/usr/sbin:/usr/bin
+for key in host old new alice bob; do ssh-keygen -q -t ed25519 -N '' -C '' -f $key; done
+public() { cut -d ' ' -f 1,2 $1.pub; }
+id admin > /dev/null 2>&1 || useradd --no-user-group --password='*' admin
+install -D -o admin old.pub ~admin/.ssh/authorized_keys
+printf 'Include /etc/ssh/sshd_config.d/*.conf\nHostKey %s/host\nPort 22\nPort 2379\n' $PWD > sshd.conf
+/usr/sbin/sshd -f $PWD/sshd.conf -E $PWD/sshd.log
+await() { for _ in $(seq 300); do "$@" > /dev/null 2>&1 && return; sleep 0.1; done; return 1; }
+as() {
+  login=$1 key=$2; shift 2
+  ssh -F none -i $key -l $login -o IdentitiesOnly=yes -o IdentityAgent=none -o BatchMode=yes \
+    -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o ExitOnForwardFailure=yes \
+    -o KexAlgorithms=curve25519-sha256 -o LogLevel=QUIET 127.0.0.1 "$@" < /dev/null
+}
+try() { label=$1; shift; code=0; out=$("$@" 2> /dev/null) || code=$?; echo "$label: $code" $out; }
+operator() { printf '"op-%s": {"role": "%s", "sshPublicKey": "%s"}' $1 $2 "$(public $1)"; }
+# Opens a connection that stays; it leaves the file "ended" when it is closed.
+hold() { rm -f held ended; (as "$@" 'echo in; sleep 600' > held || touch ended) & await test -s held; }
+await as admin old true
+`;
+
+function runOnMachine(scenario: string): string[] {
+  const cwd = mkdtempSync(join(tmpdir(), "etcd-cluster-logins-"));
+  const script = join(import.meta.dirname, "../../../scripts/machine/logins.py");
+  const namespaces = ["--mount", "--net", "--pid", "--mount-proc", "--kill-child"];
+  try {
+    const ran = spawnSync("unshare", [...namespaces, "bash", "-c", setup + scenario], {
+      cwd,
+      env: { ...process.env, LOGINS: script },
+      encoding: "utf8",
+      timeout: 180_000,
+      killSignal: "SIGKILL",
+    });
+    assert.equal(ran.status, 0, ran.stdout + ran.stderr);
+    return ran.stdout.trim().split("\n");
+  } finally {
+    rmSync(cwd, { recursive: true, force: true });
+  }
+}
+
+void test("a member: roles, removal, and a new key for Pulumi", () => {
+  const lines = runOnMachine(String.raw`
+apply() { python3 $LOGINS "{\"pulumiKey\": \"$(public $1)\", \"operators\": {$2}}"; await as admin $1 true; }
+apply old "$(operator alice admin), $(operator bob viewer)"
+await as op-bob bob true
+try 'admin' as op-alice alice id -gn
+try 'viewer' as op-bob bob 'id; id'
+try 'viewer, shell' as op-bob bob -T
+try 'viewer, tunnel' as op-bob bob -W 127.0.0.1:2379
+try 'viewer, as another' as op-alice bob true
+try 'admin, as Pulumi' as admin alice true
+try 'named in the log' grep -q 'Accepted publickey for op-alice' sshd.log
+hold op-alice alice
+apply old "$(operator alice admin)"
+try 'removed' as op-bob bob true
+try 'others stay connected' test ! -e ended
+apply old "$(operator alice viewer)"
+try 'demoted, connection ends' await test -e ended
+try 'demoted' as op-alice alice id
+hold admin old
+apply new ""
+try 'old key, connection ends' await test -e ended
+try 'old key' as admin old true
+try 'accounts left' grep -c ^op- /etc/passwd
+`);
+  assert.deepEqual(lines, [
+    "admin: 0 etcd-admin",
+    "viewer: 0 sudo -n /usr/local/bin/etcd-agent view id; id",
+    "viewer, shell: 0 sudo -n /usr/local/bin/etcd-agent view",
+    "viewer, tunnel: 255",
+    "viewer, as another: 255",
+    "admin, as Pulumi: 255",
+    "named in the log: 0",
+    "removed: 255",
+    "others stay connected: 0",
+    "demoted, connection ends: 0",
+    "demoted: 0 sudo -n /usr/local/bin/etcd-agent view id",
+    "old key, connection ends: 0",
+    "old key: 255",
+    "accounts left: 1 0",
+  ]);
+});
+
+void test("the bastion: a viewer reaches only the members' SSH port, until removed", () => {
+  const lines = runOnMachine(String.raw`
+apply() { python3 $LOGINS "{\"members\": [\"127.0.0.2\"], \"operators\": {$1}}"; await as admin old true; }
+greeting() { as "$@" | cut -c 1-7; }
+apply "$(operator alice admin), $(operator bob viewer)"
+await as op-bob bob true
+try 'jump' greeting op-bob bob -W 127.0.0.2:22
+try 'command' as op-bob bob id
+try 'client port' as op-bob bob -W 127.0.0.2:2379
+try 'another host' as op-bob bob -W 127.0.0.3:22
+try 'listener' as op-bob bob -R 5000:127.0.0.1:22 true
+try 'admin, client port' greeting op-alice alice -W 127.0.0.2:2379
+(as op-bob bob -N -L 5001:127.0.0.2:22 || touch ended) &
+await ssh-keyscan -t ed25519 -p 5001 127.0.0.1
+apply ""
+try 'removed, tunnel ends' await test -e ended
+`);
+  assert.deepEqual(lines, [
+    "jump: 0 SSH-2.0",
+    "command: 77",
+    "client port: 255",
+    "another host: 255",
+    "listener: 255",
+    "admin, client port: 0 SSH-2.0",
+    "removed, tunnel ends: 0",
+  ]);
+});
