@@ -92,6 +92,18 @@ const expected: readonly Intended[] = [
     reason: "it names the new document",
   },
   {
+    op: "create",
+    type: "aws:s3/bucketObjectv2:BucketObjectv2",
+    names: /^etcd-m[123]-logins$/,
+    reason: "it tells a member who may log in",
+  },
+  {
+    op: "create",
+    type: "command:remote:Command",
+    names: /^etcd-(bastion|m[123])-logins$/,
+    reason: "nothing at AWS, and without operators nothing on the machine",
+  },
+  {
     op: "update",
     type: "aws:iam/role:Role",
     only: ["forceDetachPolicies"],

@@ -53,7 +53,7 @@ describe("what is registered", () => {
     ]) {
       expect(recording.all(`aws:${type}`)).toHaveLength(count);
     }
-    expect(recording.all("command:remote:Command")).toHaveLength(6 * count + 1);
+    expect(recording.all("command:remote:Command")).toHaveLength(7 * count + 2);
   });
 
   test("a program without types may give a tag as a number", async () => {
