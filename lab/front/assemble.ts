@@ -20,6 +20,7 @@ import { S3ReplicationEmulator } from "./replication.ts";
 import { createAlarmStateRules } from "./rules/alarmStates.ts";
 import { createConsoleOutputRules } from "./rules/console.ts";
 import { statelessApiRules } from "./rules/index.ts";
+import { createAssumeRoleRules } from "./rules/sts.ts";
 import { createReplicationApiRules } from "./rules/replication.ts";
 import { createTargetGroupRules } from "./rules/targets.ts";
 import { loadMeasuredDelays } from "./measuredDelays.ts";
@@ -80,7 +81,11 @@ export function createAwsEmulator(options: AwsEmulatorOptions): AwsEmulator {
   const policies = new IamPolicyCache(clients);
   const account = createDefaultAccount();
   const authorizer = new IamAuthorizer(
-    { clients, policies, group: (region, instanceId) => engine.findByInstance(region, instanceId) },
+    {
+      clients,
+      policies,
+      group: (region, id) => engine.findByInstance(region, id) ?? engine.find(region, id),
+    },
     account,
   );
   const weather = new ApiFaultInjector(Date.now, loadMeasuredDelays());
@@ -94,6 +99,7 @@ export function createAwsEmulator(options: AwsEmulatorOptions): AwsEmulator {
     models: new AwsApiModelLoader(options.models),
     rules: {
       ...statelessApiRules,
+      ...createAssumeRoleRules(credentials),
       ...createAutoScalingRules(engine),
       ...createAlarmStateRules(),
       ...createTargetGroupRules(),

@@ -18,7 +18,8 @@ export interface RequiredPermission extends IamAccessRequest {
 export interface AuthorizationLookups {
   readonly clients: MotoClients;
   readonly policies: IamPolicyCache;
-  readonly group: (region: string, instanceId: string) => ScalingGroup | undefined;
+  /** Finds a group by its name, or by the id of one of its instances. */
+  readonly group: (region: string, id: string) => ScalingGroup | undefined;
 }
 
 type IamConditionContext = Record<string, readonly string[]>;
@@ -289,6 +290,8 @@ async function listEc2Permissions(
     case "StartInstances":
     case "RebootInstances":
       return Promise.all(params.list("InstanceId").map((id) => existing("instance", id)));
+    case "GetConsoleOutput":
+      return [await existing("instance", params.text("InstanceId") ?? "")];
     case "CreateTags": {
       const [id = "", ...more] = params.list("ResourceId");
       if (!id.startsWith("vol-") || more.length > 0) throw unmappedOperationError(call);
@@ -356,8 +359,8 @@ function listAutoScalingPermissions(
   const { operation, params, region } = call;
   const action = `autoscaling:${operation}`;
   if (operation.startsWith("Describe")) return [{ action, resource: "*", context: {} }];
-  const instanceId = params.text("InstanceId");
-  const found = instanceId === undefined ? undefined : group(region, instanceId);
+  const id = params.text("InstanceId") ?? params.text("AutoScalingGroupName");
+  const found = id === undefined ? undefined : group(region, id);
   if (found === undefined) throw unmappedOperationError(call);
   const tags = found.tags.map(({ key, value }) => [key, value] as const);
   return [
@@ -411,6 +414,8 @@ export async function listRequiredPermissions(
       // GetCallerIdentity needs no permission.
       return [];
     case "monitoring":
+      if (call.operation === "DescribeAlarms" || call.operation === "GetMetricStatistics")
+        return [{ action: `cloudwatch:${call.operation}`, resource: "*", context: {} }];
       if (call.operation !== "PutMetricData") throw unmappedOperationError(call);
       return [
         {

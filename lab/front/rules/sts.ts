@@ -2,9 +2,37 @@
 
 import { labAccountId } from "../../paths.ts";
 import { formatCallerArn } from "../call.ts";
+import type { AwsCredentialStore } from "../credentials.ts";
+import { AwsApiError } from "../errors.ts";
 import { decodeAuthorizationMessage } from "../iam/authorizationMessage.ts";
 import type { ApiRulesByOperation } from "../rule.ts";
 import { buildQueryResponse } from "../xml.ts";
+
+/**
+ * Lets the administrator assume any role, to try a policy as a person would use it. The role's
+ * trust policy is not evaluated.
+ */
+export function createAssumeRoleRules(credentials: AwsCredentialStore): ApiRulesByOperation {
+  return {
+    "sts:AssumeRole": {
+      instead: ({ caller, params, region }) => {
+        if (caller.kind !== "admin")
+          throw new AwsApiError("AccessDenied", "Only the administrator may assume a role.", 403);
+        const roleName = params.text("RoleArn")?.split("/").at(-1) ?? "";
+        const instanceId = params.text("RoleSessionName") ?? "";
+        const minted = credentials.mint({ kind: "role", roleName, instanceId, region });
+        return buildQueryResponse("AssumeRole", {
+          Credentials: {
+            AccessKeyId: minted.accessKeyId,
+            SecretAccessKey: minted.secretAccessKey,
+            SessionToken: minted.sessionToken,
+            Expiration: minted.expiration.toISOString(),
+          },
+        });
+      },
+    },
+  };
+}
 
 /** The lab handles STS itself, because moto knows none of the lab's credentials. */
 export const stsApiRules: ApiRulesByOperation = {
