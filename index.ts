@@ -64,5 +64,8 @@ export const vpcId = cluster.vpcId;
 /** The SNS topic for alarm notifications, and the CloudWatch dashboard. */
 export const alarmTopicArn = cluster.alarmTopicArn;
 export const dashboardUrl = cluster.dashboardUrl;
+/** IAM policies, JSON, for people who run `etcd-cluster` without the state. */
+export const viewerPolicy = cluster.viewerPolicy;
+export const operatorPolicy = cluster.operatorPolicy;
 /** Each member's health as reported by `verify`. Resolves only after all members are verified. */
 export const health = cluster.health;

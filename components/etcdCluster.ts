@@ -112,6 +112,10 @@ export class EtcdCluster extends pulumi.ComponentResource {
   readonly dashboardUrl!: pulumi.Output<string> | undefined;
   /** The alarms as a Prometheus rules file, YAML. */
   readonly prometheusRules!: string;
+  /** An IAM policy, JSON, for people who look at the cluster; it reads no key or value. */
+  readonly viewerPolicy!: pulumi.Output<string>;
+  /** An IAM policy, JSON, for people on call; it reads backups and replaces machines. */
+  readonly operatorPolicy!: pulumi.Output<string>;
   /** Every member's health at its last verification; resolves only after all are verified. */
   readonly health!: pulumi.Output<MemberHealth[]>;
 

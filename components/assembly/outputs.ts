@@ -8,6 +8,7 @@ import { formatPrometheusRules } from "../plan/monitoring/prometheusRules.ts";
 import { buildEtcdConnection } from "../resources/connection.ts";
 import type { ClusterMonitoring } from "../resources/monitoring.ts";
 import type { ClusterContext } from "./context.ts";
+import { renderPeoplePolicies } from "./description.ts";
 import type { ClusterInfrastructure } from "./foundation.ts";
 import type { ClusterMachines } from "./machines.ts";
 
@@ -19,11 +20,12 @@ export type ClusterOutputs = ReturnType<typeof collectClusterOutputs>;
  * them.
  */
 export function collectClusterOutputs(
-  { options, etcdVersion }: ClusterContext,
+  context: ClusterContext,
   { network, bucket, firewall, authority, balancer }: ClusterInfrastructure,
   { operator, keyName, bastion, jumpHost, nodes }: ClusterMachines,
   monitoring: ClusterMonitoring | undefined,
 ) {
+  const { options, etcdVersion } = context;
   const client = authority.issueClient("operator", { commonName: operatorName });
   bucket.recordCertificateExpiry("operator", client.endsAt);
   authority.forEachConsumer((name, { endsAt }) => {
@@ -74,6 +76,7 @@ export function collectClusterOutputs(
     alarmTopicArn: monitoring?.topicArn,
     dashboardUrl: monitoring?.dashboardUrl,
     prometheusRules: formatPrometheusRules(options),
+    ...renderPeoplePolicies(context, bucket),
     health: nodes.health,
   };
 }

@@ -27,6 +27,8 @@ export const dataVolumeMountPoint = "/var/lib/etcd";
  */
 export const etcdDataDirectory = `${dataVolumeMountPoint}/data`;
 
+export const nodeBinaryPath = "/opt/etcd-cluster/node/bin/node";
+
 export const agentBinaryPath = "/usr/local/bin/etcd-agent";
 
 /** The directory with the binaries of an etcd version. The version `current` is the one in use. */

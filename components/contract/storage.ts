@@ -19,6 +19,8 @@ export const bucketKeys = {
   approved: (member: string) => `config/${member}/approved`,
   /** Who may log in to a member by SSH. Only Pulumi writes it. */
   logins: (member: string) => `config/${member}/logins.json`,
+  /** The description of the cluster for `etcd-cluster`, which only Pulumi writes. */
+  description: "description.json",
   /** The cluster record, which members update with conditional writes. */
   record: "control/cluster.json",
   /** A member's report that it has no quorum. */

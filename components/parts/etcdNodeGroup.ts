@@ -3,6 +3,7 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import { startSafetyCheck, createClusterContext } from "../assembly/context.ts";
+import { publishClusterDescription } from "../assembly/description.ts";
 import { createFirewall, type ClusterInfrastructure } from "../assembly/foundation.ts";
 import { createMachines } from "../assembly/machines.ts";
 import { collectClusterOutputs, type ClusterOutputs } from "../assembly/outputs.ts";
@@ -69,6 +70,10 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
   readonly members: pulumi.Output<MemberSummary[]>;
   /** ARN of the SNS topic for alarm notifications; undefined if monitoring is off. */
   readonly alarmTopicArn: pulumi.Output<string> | undefined;
+  /** An IAM policy, JSON, for people who look at the cluster; it reads no key or value. */
+  readonly viewerPolicy: pulumi.Output<string>;
+  /** An IAM policy, JSON, for people on call; it reads backups and replaces machines. */
+  readonly operatorPolicy: pulumi.Output<string>;
   /** Every member's health at its last verification; resolves only after all are verified. */
   readonly health: pulumi.Output<MemberHealth[]>;
 
@@ -118,6 +123,7 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
     const { nodes } = machines;
     publishMemberEndpoints(context, foundation, nodes);
     const monitoring = createMonitoring(context, foundation, nodes);
+    publishClusterDescription(context, foundation, machines);
     const outputs = collectClusterOutputs(context, foundation, machines, monitoring);
     nodeGroupInternals.set(this, { foundation, outputs });
     context.transition.recordPlacement(nodes.placements, cluster ? undefined : network.remembered);
@@ -129,6 +135,8 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
     this.clientSecurityGroup = outputs.clientSecurityGroup;
     this.members = outputs.members;
     this.alarmTopicArn = outputs.alarmTopicArn;
+    this.viewerPolicy = outputs.viewerPolicy;
+    this.operatorPolicy = outputs.operatorPolicy;
     this.health = outputs.health;
     this.registerOutputs({ members: this.members, health: this.health });
   }

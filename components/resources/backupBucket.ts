@@ -105,6 +105,12 @@ export class BucketResources {
     );
   }
 
+  /** Stores the description from which `etcd-cluster` works without the state. */
+  storeDescription(content: pulumi.Output<string>): void {
+    const object = { key: bucketKeys.description, contentType: "application/json", content };
+    this.store("description", object);
+  }
+
   /**
    * Stores a marker with a client certificate's expiry date, so that the members' certificate alarm
    * covers it.

@@ -51,6 +51,8 @@ export interface BastionArgs {
 export class Bastion extends pulumi.ComponentResource {
   /** The bastion's public IP. It resolves only once the instance exists. */
   readonly publicIp: pulumi.Output<string>;
+  /** The same address, known before the machine exists. */
+  readonly elasticIp: pulumi.Output<string>;
   readonly instanceId: pulumi.Output<string>;
   /** SSH host key, `ssh-ed25519 AAAA…`. */
   readonly hostKey: pulumi.Output<string>;
@@ -121,6 +123,7 @@ export class Bastion extends pulumi.ComponentResource {
         dependsOn: [...args.bootDependencies, role.policy, parameter, address],
       },
     );
+    this.elasticIp = address.publicIp;
     this.publicIp = pulumi.all([address.publicIp, machine.id]).apply(([publicIp]) => publicIp);
     this.instanceId = machine.id;
     this.hostKey = hostKey;

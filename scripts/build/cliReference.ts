@@ -50,7 +50,7 @@ export async function renderCliReference(): Promise<string> {
     "# The command etcd-cluster",
     "<!-- Written by npm run generate, from scripts/build/cliReference.ts. -->",
     `${program.description()} [How to get it on your PATH](../operations.md#set-up-your-shell).`,
-    "Results go to standard output, progress to standard error. A destructive command shows its plan and asks for the cluster's name. `--confirm` skips that prompt; without a terminal and without `--confirm`, the command changes nothing. Every command that needs a stack takes:",
+    "Results go to standard output, progress to standard error. A destructive command shows its plan and asks for the cluster's name. `--confirm` skips that prompt; without a terminal and without `--confirm`, the command changes nothing. Every command on a cluster takes these options; [Commands without the state](../without-the-state.md) explains the last four:",
     ...formatOptionTable(program.options.filter(isStackSelectionOption)),
     [
       "| exit code | meaning |",

@@ -5,6 +5,10 @@ import {
   buildBastionRolePolicy,
   buildMemberRolePolicy,
 } from "../../components/plan/policies/iamDocuments.ts";
+import {
+  buildOperatorPolicy,
+  buildViewerPolicy,
+} from "../../components/plan/policies/peoplePolicies.ts";
 import type { PolicyDocument } from "../../components/plan/policies/policyDocument.ts";
 import { buildKmsKeyPolicy } from "../../components/plan/policies/resourcePolicies.ts";
 
@@ -44,6 +48,16 @@ export function formatPolicyReference(): string[] {
       "The bastion's role",
       "The bastion reads its host key, and asks Auto Scaling why a member has no machine.",
       buildBastionRolePolicy(examplePolicyScope),
+    ),
+    formatPolicySection(
+      "A viewer",
+      "The output `viewerPolicy`, for [commands without the state](../without-the-state.md).",
+      buildViewerPolicy(examplePolicyScope),
+    ),
+    formatPolicySection(
+      "An operator",
+      "The output `operatorPolicy`, which includes the viewer's.",
+      buildOperatorPolicy(examplePolicyScope),
     ),
     formatPolicySection(
       "The replication role",

@@ -28,6 +28,19 @@ export const outputs = {
     "-----BEGIN OPENSSH PRIVATE KEY-----\nnot a key\n-----END OPENSSH PRIVATE KEY-----",
 };
 
+/** The same cluster as Pulumi publishes it, with an admin and a viewer. */
+export const description = {
+  bastionHost: outputs.bastionHost,
+  bastionHostKey: outputs.bastionHostKey,
+  members: outputs.members,
+  memberHostKeys: outputs.memberHostKeys,
+  deletionProtection: true,
+  operators: {
+    ada: { role: "admin", login: "op-ada", sshPublicKey: hostKey("ada") },
+    vic: { role: "viewer", login: "op-vic", sshPublicKey: hostKey("vic") },
+  },
+};
+
 const urn = (type: string, name: string) => `urn:pulumi:dev::etcd-cluster::${type}::${name}`;
 const resource = (type: string, name: string, values: Record<string, unknown>, id = "x") => ({
   urn: urn(type, name),

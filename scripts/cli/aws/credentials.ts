@@ -50,12 +50,15 @@ const chooseAwsRegion = ({ region }: TargetCluster): { readonly region?: string 
  * The configuration for every AWS client of the commands: `new EC2(getAwsClientConfig())`. Such a
  * client cannot sign a request until STS has confirmed the account.
  */
-export function getAwsClientConfig(retryMode: AwsRetryMode = "patient"): AwsClientConfig {
+export function getAwsClientConfig(
+  retryMode: AwsRetryMode = "patient",
+  target?: TargetCluster,
+): AwsClientConfig {
   return {
-    ...chooseAwsRegion(getTargetCluster()),
+    ...chooseAwsRegion(target ?? getTargetCluster()),
     ...chooseAwsProfile(),
     maxAttempts: getMaxAttempts(retryMode),
-    credentials: async () => (await identifyCaller(retryMode)).credentials(),
+    credentials: async () => (await identifyCaller(retryMode, target)).credentials(),
   };
 }
 
@@ -77,8 +80,8 @@ const callerIdentityCache = new WeakMap<TargetCluster, Promise<AwsCallerIdentity
  */
 export async function identifyCaller(
   retryMode: AwsRetryMode = "patient",
+  target = getTargetCluster(),
 ): Promise<AwsCallerIdentity> {
-  const target = getTargetCluster();
   // Concurrent calls share one sign-in, because a `credential_process` may prompt.
   const caller = callerIdentityCache.get(target) ?? signInToAws(target, retryMode);
   callerIdentityCache.set(target, caller);

@@ -103,10 +103,14 @@ export function createCommandEventWriter(
   Bucket: string,
   command: string,
   callerArn: string,
+  operator?: string,
 ): (outcome: CommandOutcome) => Promise<void> {
   const at = Date.now();
   const who = `${callerArn.split(":").at(-1) ?? "?"} (${userInfo().username} on ${hostname()})`;
-  const text = `${command}, by ${who}`.slice(0, clusterEventLimits.text);
+  const text = `${command}, by ${operator === undefined ? "" : `${operator} as `}${who}`.slice(
+    0,
+    clusterEventLimits.text,
+  );
   const Key = buildEventObjectKey(cliEventWriter, at, randomBytes(4).toString("hex"));
   const client = new S3Client(getAwsClientConfig());
   return async (outcome) => {

@@ -5,13 +5,8 @@ import { constants } from "node:os";
 import { join } from "node:path";
 import { execa } from "execa";
 import { SshSession } from "../remote/sshSession.ts";
-import { openMemberTunnels } from "../remote/tunnel.ts";
-import {
-  getClusterName,
-  requireMember,
-  requireClientTls,
-  readStackOutputs,
-} from "../stack/outputs.ts";
+import { openClientAccess } from "../remote/tunnel.ts";
+import { getClusterName, requireMember, readStackOutputs } from "../stack/outputs.ts";
 import { printProgress } from "../terminal/output.ts";
 
 /** Returns the exit code of the user's program. */
@@ -20,19 +15,19 @@ export async function runConnectCommand(
   { user, member }: { readonly user?: string; readonly member?: string },
 ): Promise<number> {
   const stack = await readStackOutputs();
-  const { ca, certificate, key } = requireClientTls(stack, user);
   const members = member === undefined ? stack.members : [requireMember(stack, member)];
   const session = new SshSession(stack);
+  const { endpoints, tls } = await openClientAccess(session, { ...stack, members }, user);
   const file = (name: string, text: string): string => {
     const path = join(session.folder, name);
     writeFileSync(path, text, { mode: 0o600 });
     return path;
   };
   const env = {
-    ETCDCTL_ENDPOINTS: (await openMemberTunnels(session, { ...stack, members })).join(),
-    ETCDCTL_CACERT: file("ca.crt", ca),
-    ETCDCTL_CERT: file("client.crt", certificate),
-    ETCDCTL_KEY: file("client.key", key),
+    ETCDCTL_ENDPOINTS: endpoints.join(),
+    ETCDCTL_CACERT: file("ca.crt", tls.ca),
+    ETCDCTL_CERT: file("client.crt", tls.certificate),
+    ETCDCTL_KEY: file("client.key", tls.key),
     // An inherited login is for another etcd, and would override the certificate's user.
     ETCDCTL_USER: undefined,
     ETCDCTL_PASSWORD: undefined,
@@ -40,7 +35,7 @@ export async function runConnectCommand(
   const [program = process.env["SHELL"] ?? "sh", ...args] = command;
   if (command.length === 0) {
     printProgress(
-      `connected to ${getClusterName(stack)} as ${user ?? "operator"}: ETCDCTL_* are set in this shell, and \`exit\` closes the tunnel`,
+      `connected to ${getClusterName(stack)} as ${user ?? stack.operator?.name ?? "operator"}: ETCDCTL_* are set in this shell, and \`exit\` closes the tunnel`,
     );
   }
   // Leave Ctrl-C to the child program, which still needs the tunnel if it keeps running.

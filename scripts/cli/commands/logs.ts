@@ -63,7 +63,7 @@ export async function runLogsCommand(member: string, values: LogsCommandOptions)
   const period = buildJournalTimeFlags(values);
   const unitOptions = buildJournalUnitFlags(values.unit);
   const stack = await readStackOutputs();
-  const session = new SshSession(stack);
+  const session = new SshSession(stack, "viewer");
   const name = await resolveMemberOrLeader(session, stack, member);
   if (name !== member.toLowerCase()) printProgress(`${name} is the leader`);
   const command = [

@@ -1,7 +1,7 @@
 /** `status`: shows the cluster's health, each member, and what to do next. */
 
 import { SshSession } from "../remote/sshSession.ts";
-import { getClusterName, readStackOutputs } from "../stack/outputs.ts";
+import { getClusterName, hasSshAccess, readStackOutputs } from "../stack/outputs.ts";
 import { getTargetCluster, describeTargetCluster } from "../stack/target.ts";
 import {
   describeMemberCondition,
@@ -18,7 +18,11 @@ export async function runStatusCommand(json: boolean, verbose: boolean): Promise
   const stack = await readStackOutputs();
   const cluster = getClusterName(stack);
   const [members, alarms, bucket] = await Promise.all([
-    gatherMemberStatuses(new SshSession(stack), stack.members),
+    hasSshAccess(stack)
+      ? gatherMemberStatuses(new SshSession(stack, "viewer"), stack.members)
+      : import("../status/metrics.ts").then(async ({ gatherStatusesFromMetrics }) =>
+          gatherStatusesFromMetrics(cluster, stack.members),
+        ),
     import("../aws/alarms.ts").then(async ({ readRaisedAlarms }) => readRaisedAlarms(cluster)),
     import("../status/bucket.ts").then(async ({ readBucketStatus }) => readBucketStatus(stack)),
   ]);

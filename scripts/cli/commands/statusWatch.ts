@@ -185,7 +185,7 @@ export async function runStatusWatchCommand(verbose: boolean): Promise<number> {
   // Ctrl-C is the normal way to stop watching, so it exits with 0.
   process.once("SIGINT", () => process.exit(0));
   const stack = await readStackOutputs();
-  const session = new SshSession(stack);
+  const session = new SshSession(stack, "viewer");
   const streams = stack.members.map((member) => new MemberStatusStream(member));
   const alarms = new AlarmPoller();
   const isTerminal = process.stdout.isTTY && process.env["TERM"] !== "dumb";

@@ -1,6 +1,7 @@
 /** Helpers and shared options for defining the commands of `etcd-cluster`. */
 
 import { InvalidArgumentError, Option, type Command } from "commander";
+import { UsageError } from "../terminal/errors.ts";
 import type { CommandExit } from "./recordCommand.ts";
 import type { ClusterSelection } from "../stack/pulumi.ts";
 
@@ -15,6 +16,8 @@ export interface CommandHelp {
   readonly readOnly?: true;
   /** Print the target cluster and account first, although the command has no `--confirm`. */
   readonly printsTarget?: true;
+  /** The command reads or changes Pulumi's state, so the cluster's description is not enough. */
+  readonly needsState?: true;
 }
 
 /** The examples of each command, for the reference page. */
@@ -29,22 +32,27 @@ export function defineCommand(parent: Command, name: string, texts: CommandHelp)
   return command.addHelpText("after", `\n${title}:\n  ${examples.join("\n  ")}`);
 }
 
-/** The heading in `--help` above `--stack`, `--cwd` and `--cluster`. */
+/** The heading in `--help` above the options that select the cluster. */
 export const clusterOptionsHeading = "Cluster selection:";
 
 export function addClusterOptions(command: Command): Command {
   const options = [
     new Option("-s, --stack <name>", "the Pulumi stack (default: the selected one)"),
     new Option("-C, --cwd <folder>", "the folder of the Pulumi program (default: the current one)"),
-    new Option("--cluster <name>", "the cluster, if the stack has several"),
+    new Option("--cluster <name>", "the cluster, with --region or if the stack has several"),
+    new Option(
+      "--region <region>",
+      "the cluster's region; then neither Pulumi nor a stack is used",
+    ),
+    new Option("--operator <name>", "with --region: your name in `operators`, to log in by SSH"),
+    new Option("--ssh-key <file>", "your private key (default: ssh-agent, or ~/.ssh/id_*)"),
+    new Option("--bastion-user <name>", "your user on `bastion.host` (default: `bastion.user`)"),
   ];
   for (const option of options) command.addOption(option.helpGroup(clusterOptionsHeading));
   return command;
 }
 
-/**
- * Merges `--stack`, `--cwd` and `--cluster`. The last one wins, so a shell alias can be overridden.
- */
+/** Merges the options that select the cluster. The last one wins, so an alias can be overridden. */
 function readClusterOptions(command: Command | null): ClusterSelection {
   return command === null
     ? {}
@@ -73,7 +81,17 @@ export function defineClusterCommand(parent: Command, name: string, texts: Comma
     "preAction",
     async (command) => {
       const { setClusterSelection } = await import("../stack/pulumi.ts");
-      setClusterSelection(readClusterOptions(command));
+      const selection = readClusterOptions(command);
+      const usesState = selection.region === undefined;
+      if (texts.needsState && !usesState) {
+        throw new UsageError(
+          `${formatCommandForEvent(command)} needs Pulumi's state: run it without --region, in the folder of the cluster's Pulumi program`,
+        );
+      }
+      setClusterSelection(selection);
+      (await import("../stack/outputs.ts")).setClusterSource(
+        usesState ? undefined : (await import("../aws/description.ts")).readClusterDescription,
+      );
       const { values, check } = command.opts<{ values?: boolean; check?: boolean }>();
       if (texts.readOnly && values !== true) return;
       const asks = command.options.some(({ long }) => long === "--confirm");

@@ -26,7 +26,7 @@ export function createCliProgram(): Command {
   const codes = exitCodeDescriptions.map(([code, text]) => `  ${code}  ${text}`).join("\n");
   const program = new Command("etcd-cluster")
     .description(
-      "Operates an EtcdCluster. Run it in the folder of the cluster's Pulumi program, with AWS credentials and access to the stack.",
+      "Operates an EtcdCluster. It needs AWS credentials, and either --cluster and --region, or the folder of the cluster's Pulumi program and access to the stack.",
     )
     .version((JSON.parse(manifest) as { version: string }).version)
     .enablePositionalOptions()

@@ -4,6 +4,7 @@
 
 import { errorMessage } from "../../../components/contract/errorMessage.ts";
 import type { CommandOutcome } from "../../../components/contract/events.ts";
+import { getClusterSelection } from "../stack/pulumi.ts";
 import { onTargetClusterKnown, type TargetCluster } from "../stack/target.ts";
 import { confirmationCounter } from "../terminal/confirmation.ts";
 import { CommandRefusedError, UsageError } from "../terminal/errors.ts";
@@ -61,7 +62,8 @@ export function recordCommandEvent(
     });
     if (caller === undefined || target.bucket === undefined) return;
     const { createCommandEventWriter } = await import("../aws/events.ts");
-    write = createCommandEventWriter(target.bucket, invocation.words, caller.arn);
+    const { operator } = getClusterSelection();
+    write = createCommandEventWriter(target.bucket, invocation.words, caller.arn, operator);
     started = write("started").catch(warn);
   });
   return async (exit) => {

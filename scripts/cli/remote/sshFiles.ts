@@ -4,10 +4,10 @@
  */
 
 import { spawn } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { Socket } from "node:net";
 import { constants, tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import type { ClusterStackOutputs } from "../stack/outputs.ts";
 
 /** Name of the bastion as a host in the ssh configuration. */
@@ -15,12 +15,16 @@ export const bastionHostAlias = "bastion";
 
 /** Builds the ssh config file. Its values were validated when the stack was read. */
 export function buildSshConfig(stack: ClusterStackOutputs, folder: string): string {
+  const { operator } = stack;
+  // Without a key file, `key.pub` selects the operator's key among those of their ssh-agent.
+  const usualKeys = operator && operator.keyFile === undefined ? ["ed25519", "ecdsa", "rsa"] : [];
   const common = [
     "Host *",
-    "  User admin",
+    `  User ${operator?.login ?? "admin"}`,
     `  IdentityFile ${folder}/key`,
+    ...usualKeys.map((type) => `  IdentityFile ~/.ssh/id_${type}`),
     "  IdentitiesOnly yes",
-    "  IdentityAgent none",
+    ...(operator ? [] : ["  IdentityAgent none"]),
     `  UserKnownHostsFile ${folder}/known_hosts`,
     "  GlobalKnownHostsFile /dev/null",
     "  StrictHostKeyChecking yes",
@@ -35,10 +39,8 @@ export function buildSshConfig(stack: ClusterStackOutputs, folder: string): stri
     "  LogLevel ERROR",
   ];
   const { bastionHost, bastionLogin: login } = stack;
-  const ownLogin =
-    login === undefined
-      ? []
-      : [`  User ${login.user}`, `  Port ${login.port}`, `  IdentityFile ${folder}/bastion-key`];
+  const ownLogin = login === undefined ? [] : [`  User ${login.user}`, `  Port ${login.port}`];
+  if (login?.privateKey !== undefined) ownLogin.push(`  IdentityFile ${folder}/bastion-key`);
   const jumpHost =
     bastionHost === ""
       ? []
@@ -71,8 +73,12 @@ export function writeSshFiles(stack: ClusterStackOutputs): string {
   const parent = /^[\w./+-]+$/.test(tmpdir()) ? tmpdir() : "/tmp";
   const folder = mkdtempSync(join(parent, "etcd-operator-"));
   removeFolderAtExit(folder);
+  const keyFile = stack.operator?.keyFile;
+  // Link the operator's key, because its path may have characters that ssh's config would expand.
+  if (keyFile !== undefined) symlinkSync(resolve(keyFile), join(folder, "key"));
   const files = {
     key: stack.sshPrivateKey,
+    "key.pub": keyFile === undefined ? stack.operator?.sshPublicKey : undefined,
     "bastion-key": stack.bastionLogin?.privateKey,
     known_hosts: buildKnownHosts(stack),
     config: buildSshConfig(stack, folder),

@@ -22,7 +22,8 @@ import {
   escapeControlCharacters,
 } from "../terminal/untrustedText.ts";
 import { progressReporter } from "../terminal/progress.ts";
-import { requireMember, type ClusterStackOutputs } from "../stack/outputs.ts";
+import { CommandRefusedError, UsageError } from "../terminal/errors.ts";
+import { hasSshAccess, requireMember, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { bastionHostAlias, writeSshFiles } from "./sshFiles.ts";
 
 // ssh starts the jump through the bastion with $SHELL, which may be `nologin`.
@@ -93,7 +94,15 @@ export class SshSession {
   private readonly stack: ClusterStackOutputs;
   private readonly config: string;
 
-  constructor(stack: ClusterStackOutputs) {
+  /** @param role the least role of a named operator that the command works with */
+  constructor(stack: ClusterStackOutputs, role: "viewer" | "admin" = "admin") {
+    if (!hasSshAccess(stack))
+      throw new UsageError("this needs SSH: add --operator NAME, with your name in `operators`");
+    if (role === "admin" && stack.operator !== undefined && stack.operator.role !== "admin") {
+      throw new CommandRefusedError(
+        `this needs the role admin, and ${stack.operator.name} is a ${stack.operator.role}`,
+      );
+    }
     this.stack = stack;
     this.folder = writeSshFiles(stack);
     this.config = join(this.folder, "config");
@@ -246,7 +255,9 @@ export class SshSession {
     { input, cancel, filter }: InteractiveSshOptions = {},
   ): Promise<number> {
     const isFile = typeof output === "object";
-    const isTerminal = process.stdin.isTTY && process.stdout.isTTY && !isFile && !input;
+    // sshd gives a viewer no terminal.
+    const wantsTerminal = !isFile && !input && this.stack.operator?.role !== "viewer";
+    const isTerminal = process.stdin.isTTY && process.stdout.isTTY && wantsTerminal;
     const options = [
       isTerminal ? "-t" : "-T",
       ...Object.keys(variables).map((name) => `-oSendEnv=${name}`),

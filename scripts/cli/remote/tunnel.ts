@@ -5,15 +5,38 @@ import { once } from "node:events";
 import { connect, createServer, type AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { tcpPorts } from "../../../components/contract/ports.ts";
-import type { ClusterStackOutputs } from "../stack/outputs.ts";
+import {
+  requireClientTls,
+  type ClientTlsCredentials,
+  type ClusterStackOutputs,
+} from "../stack/outputs.ts";
+import { UsageError } from "../terminal/errors.ts";
 import { bastionHostAlias } from "./sshFiles.ts";
 import type { SshSession } from "./sshSession.ts";
+
+/**
+ * Returns the endpoints and the key of a client of the cluster: the operators', or a user's. A
+ * named operator gets a relay instead, whose key is worthless once this process has exited.
+ */
+export async function openClientAccess(
+  session: SshSession,
+  stack: ClusterStackOutputs,
+  user?: string,
+): Promise<{ endpoints: string[]; tls: ClientTlsCredentials }> {
+  if (stack.operator === undefined) {
+    const tls = requireClientTls(stack, user);
+    return { endpoints: await openMemberTunnels(session, stack), tls };
+  }
+  if (user !== undefined)
+    throw new UsageError(`--user ${user} needs Pulumi's state, which has the clients' keys`);
+  return (await import("./relay.ts")).openMemberRelays(session, stack.members);
+}
 
 /**
  * Returns the members' endpoints: local ports forwarded through the bastion until this process
  * exits, or the members' own addresses if there is no bastion.
  */
-export async function openMemberTunnels(
+async function openMemberTunnels(
   session: SshSession,
   { members, bastionHost }: ClusterStackOutputs,
 ): Promise<string[]> {

@@ -4,7 +4,10 @@
  */
 
 import { z } from "zod";
-import { memberNameSchema } from "../../../components/contract/memberName.ts";
+import {
+  clusterDescriptionSchema,
+  type ClusterDescription,
+} from "../../../components/contract/clusterDescription.ts";
 import { exportPulumiState, getStateResources, type PulumiCheckpoint } from "./deployment.ts";
 import { getClusterSelection } from "./pulumi.ts";
 import {
@@ -17,35 +20,19 @@ import {
 import { operatorUserName } from "../../../components/contract/accessControl.ts";
 import { deriveTargetCluster, activateTargetCluster } from "./target.ts";
 
-const sshPublicKeySchema = z
-  .string()
-  .transform((text) => text.trim())
-  .pipe(z.string().regex(/^(ssh-ed25519|ecdsa-sha2-nistp256|ssh-rsa) [A-Za-z0-9+/=]+( \S+)?$/));
-
-const stackMemberSchema = z.object({
-  name: memberNameSchema,
-  zone: z.string().regex(/^[a-z0-9-]+$/),
-  address: z.ipv4(),
-  volumeId: z.string().regex(/^vol-[0-9a-f]+$/),
-  groupName: z.string().regex(/^[A-Za-z0-9._-]+$/),
-});
+const { shape: described } = clusterDescriptionSchema;
 
 /** The stack outputs that the commands use. */
 export const stackOutputsSchema = z.object({
-  /** The bastion's host and host key are empty if members are reached directly. */
-  bastionHost: z.union([z.literal(""), z.ipv4(), z.string().regex(/^[a-z0-9][a-z0-9.-]{0,252}$/)]),
-  bastionHostKey: z.union([z.literal(""), sshPublicKeySchema]),
-  /** Set only for a bastion that the cluster did not create. */
-  bastionLogin: z
-    .object({
-      port: z.int().min(1).max(65_535),
-      user: z.string().regex(/^[a-z_][a-z0-9_.-]*$/),
-      privateKey: z.string().startsWith("-----BEGIN "),
-    })
+  bastionHost: described.bastionHost,
+  bastionHostKey: described.bastionHostKey,
+  bastionLogin: described.bastionLogin
+    .unwrap()
+    .extend({ privateKey: z.string().startsWith("-----BEGIN ") })
     .nullish()
     .transform((login) => login ?? undefined),
-  members: z.array(stackMemberSchema).min(1),
-  memberHostKeys: z.record(z.string(), sshPublicKeySchema),
+  members: described.members,
+  memberHostKeys: described.memberHostKeys,
   sshPrivateKey: z.string().startsWith("-----BEGIN "),
   // The remaining outputs are optional, because only some commands need them.
   backupBucket: z
@@ -64,15 +51,44 @@ export const stackOutputsSchema = z.object({
     .catch(undefined),
 });
 
-/**
- * A cluster's stack outputs. They contain the operators' private SSH key: never print them whole.
- */
-export type ClusterStackOutputs = z.infer<typeof stackOutputsSchema>;
+/** The person that `--operator` names, with the file of `--ssh-key`. */
+export type NamedOperator = ClusterDescription["operators"][string] & {
+  readonly name: string;
+  readonly keyFile?: string | undefined;
+};
 
-export type StackMember = z.infer<typeof stackMemberSchema>;
+/**
+ * A cluster's stack outputs, or its published description, which has none of the private keys.
+ * Never print them whole.
+ */
+export type ClusterStackOutputs = Omit<
+  z.infer<typeof stackOutputsSchema>,
+  "sshPrivateKey" | "bastionLogin"
+> & {
+  readonly sshPrivateKey?: string;
+  readonly bastionLogin: { port: number; user: string; privateKey?: string } | undefined;
+  readonly operator?: NamedOperator | undefined;
+};
+
+export type StackMember = ClusterDescription["members"][number];
+
+/** Whether there is a key to log in with: Pulumi's, or a named operator's own. */
+export const hasSshAccess = ({ sshPrivateKey, operator }: ClusterStackOutputs): boolean =>
+  sshPrivateKey !== undefined || operator !== undefined;
+
+let readFromSource = readOutputsFromState;
+
+/** Chooses where `readStackOutputs` finds the cluster; by default, in Pulumi's state. */
+export function setClusterSource(read = readOutputsFromState): void {
+  readFromSource = read;
+}
 
 /** Reads the selected cluster, and makes it the target of all AWS calls. */
 export async function readStackOutputs(): Promise<ClusterStackOutputs> {
+  return readFromSource();
+}
+
+async function readOutputsFromState(): Promise<ClusterStackOutputs> {
   const checkpoint = await exportPulumiState({ secrets: true });
   const stack = selectClusterOutputs(checkpoint, getClusterSelection().cluster);
   await setTargetCluster(checkpoint, stack);

@@ -3,10 +3,11 @@
 import { statSync } from "node:fs";
 import { resolve } from "node:path";
 import { execa } from "execa";
+import { loginNameSchema } from "../../../components/contract/clusterDescription.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { progressReporter } from "../terminal/progress.ts";
 
-/** The values of `--cwd`, `--stack` and `--cluster`. */
+/** The values of the options that select a cluster. */
 export interface ClusterSelection {
   /** The folder of the Pulumi program; the current one by default. */
   readonly cwd?: string | undefined;
@@ -14,6 +15,31 @@ export interface ClusterSelection {
   readonly stack?: string | undefined;
   /** The cluster's name; needed only if the stack has several clusters. */
   readonly cluster?: string | undefined;
+  /** If set, the cluster's published description is read instead of the state. */
+  readonly region?: string | undefined;
+  /** With `region`: the named operator, their key file, and their user on the user's bastion. */
+  readonly operator?: string | undefined;
+  readonly sshKey?: string | undefined;
+  readonly bastionUser?: string | undefined;
+}
+
+/** Says what is wrong with the options for working without the state, if anything. */
+function checkDescriptionSelection(options: ClusterSelection): string | undefined {
+  const { cwd, stack, cluster, region, operator, sshKey, bastionUser } = options;
+  if (operator === undefined && (sshKey ?? bastionUser) !== undefined)
+    return "--ssh-key and --bastion-user need --operator NAME";
+  if (region === undefined)
+    return operator === undefined ? undefined : "--operator needs --cluster NAME and --region R";
+  if (!/^[a-z]+(-[a-z]+)+-\d+$/.test(region))
+    return `--region ${region}: expected an AWS region, such as eu-central-1`;
+  if (cluster === undefined) return "--region needs --cluster NAME";
+  if ((cwd ?? stack) !== undefined)
+    return "--region reads the cluster's description, and --stack and --cwd its state: leave one out";
+  if (sshKey !== undefined && statSync(sshKey, { throwIfNoEntry: false })?.isFile() !== true)
+    return `--ssh-key ${sshKey}: there is no such file`;
+  return loginNameSchema.optional().safeParse(bastionUser).success
+    ? undefined
+    : `--bastion-user ${bastionUser ?? ""}: expected a user name, such as ec2-user`;
 }
 
 let currentClusterSelection: ClusterSelection = {};
@@ -25,6 +51,8 @@ export function setClusterSelection(options: ClusterSelection): void {
     throw new UsageError(`--cwd ${cwd}: there is no such folder`);
   }
   if (stack?.trim() === "") throw new UsageError("--stack is empty: name a stack, or leave it out");
+  const problem = checkDescriptionSelection(options);
+  if (problem !== undefined) throw new UsageError(problem);
   currentClusterSelection = options;
 }
 
@@ -43,16 +71,27 @@ export function quoteShellWords(words: readonly string[]): string {
   return words.map(quote).join(" ");
 }
 
-function buildSelectionFlags(options: ClusterSelection): string[] {
-  return Object.entries<string | undefined>({ ...options }).flatMap(([name, value]) =>
+function buildSelectionFlags(options: Record<string, string | undefined>): string[] {
+  return Object.entries(options).flatMap(([name, value]) =>
     value === undefined ? [] : [`--${name}`, value],
+  );
+}
+
+/** The options that make a suggested command, given by its first word, work on this cluster. */
+function buildCliFlags(command: string | undefined): string[] {
+  const { cwd, stack, cluster, region, operator, sshKey, bastionUser } = getClusterSelection();
+  if (command === "runbook" || command === "purge") return [];
+  const needsState = region === undefined || command === "state" || command === "settings";
+  return buildSelectionFlags(
+    needsState
+      ? { cwd, stack, cluster }
+      : { cluster, region, operator, "ssh-key": sshKey, "bastion-user": bastionUser },
   );
 }
 
 /** Formats an `etcd-cluster` command for the selected cluster, ready to paste into a shell. */
 export function formatCliCommand(...words: readonly string[]): string {
-  const { cwd, stack, cluster } = getClusterSelection();
-  const options = words[0] === "runbook" ? [] : buildSelectionFlags({ cwd, stack, cluster });
+  const options = buildCliFlags(words[0]);
   const end = words.includes("--") ? words.indexOf("--") : words.length;
   return quoteShellWords(["etcd-cluster", ...words.slice(0, end), ...options, ...words.slice(end)]);
 }
@@ -63,18 +102,16 @@ export function formatPulumiCommand(...words: readonly string[]): string {
   return quoteShellWords(["pulumi", ...words, ...buildSelectionFlags({ cwd, stack })]);
 }
 
-/** Adds `--cwd`, `--stack` and `--cluster` to the commands that a message quotes in backticks. */
+/** Adds the options that select the cluster to the commands that a message quotes in backticks. */
 export function addStackFlagsToCommands(message: string): string {
-  const { cwd, stack, cluster } = getClusterSelection();
-  const own = quoteShellWords(["etcd-cluster", ...buildSelectionFlags({ cwd, stack, cluster })]);
   return message
     .replace(
       /`pulumi (up|destroy|refresh)`/g,
       (_, verb: string) => `\`${formatPulumiCommand(verb)}\``,
     )
     .replace(
-      /`etcd-cluster (?!runbook|purge|[^`]*--(?:cwd|stack|cluster) )(?=[^`]*`)/g,
-      () => `\`${own} `,
+      /`etcd-cluster (?![^`]*--(?:cwd|stack|cluster) )(?=([a-z-]*)[^`]*`)/g,
+      (_, command: string) => `\`${quoteShellWords(["etcd-cluster", ...buildCliFlags(command)])} `,
     );
 }
 
@@ -98,7 +135,10 @@ export async function runPulumi(...args: readonly string[]): Promise<string> {
     }),
   );
   if (result.exitCode === 0) return result.stdout;
-  if (result.code === "ENOENT") throw new Error("the Pulumi CLI is not on this machine's PATH");
+  const withoutState =
+    "\nMost commands also work without the state, with --cluster NAME --region R.";
+  if (result.code === "ENOENT")
+    throw new Error(`the Pulumi CLI is not on this machine's PATH${withoutState}`);
   const output = result.stderr.trim() === "" ? String(result.shortMessage) : result.stderr.trim();
   const { stack } = getClusterSelection();
   // Pulumi also reports "no stack selected" when PULUMI_STACK names a stack that does not exist.
@@ -106,7 +146,7 @@ export async function runPulumi(...args: readonly string[]): Promise<string> {
     throw new Error(`there is no stack ${stack}: \`pulumi stack ls\` lists this project's stacks`);
   }
   const hint = /no Pulumi\.yaml|no stack (named|selected)|no project file/i.test(output)
-    ? "\nRun this in the folder of the cluster's Pulumi program, or name it with --cwd, and the stack with --stack."
+    ? `\nRun this in the folder of the cluster's Pulumi program, or name it with --cwd, and the stack with --stack.${withoutState}`
     : "";
   throw new Error(`${name}: ${output}${hint}`);
 }

@@ -57,12 +57,14 @@ const memberConditionLabels: Readonly<Record<MemberCondition, string>> = {
   noSsh: "no SSH",
   agentSlow: "its agent is slow",
   agentFails: "its agent is failing",
+  noMetrics: "sends no metrics",
   waiting: "waiting",
   etcdDown: "etcd is down",
   starting: "starting",
   catchingUp: "catching up",
   cutOff: "cannot reach its peers",
   noQuorum: "no quorum",
+  unhealthy: "not healthy",
   healthy: "healthy",
 };
 
@@ -119,6 +121,10 @@ function suggestMemberCommands({ cause, row, isDispensable }: MemberDiagnosis): 
     "runbook volume-hangs",
     "when to wait, and when to give a volume up",
   );
+  const withoutSsh = [
+    suggestCommand("events", "what the members have reported"),
+    suggestCommand("status --operator NAME", "asks the members by SSH, with your own key"),
+  ];
   const byWait = {
     itself: [suggestWaiting("this ends by itself"), waitsRunbook],
     restore: [
@@ -170,6 +176,8 @@ function suggestMemberCommands({ cause, row, isDispensable }: MemberDiagnosis): 
     catchingUp: [suggestWaiting("this ends by itself"), logs],
     cutOff: [suggestWaiting("it rejoins when the network is back"), logs, ...replace],
     noQuorum: [suggestCommand("runbook no-leader", "what brings a quorum back"), logs],
+    noMetrics: withoutSsh,
+    unhealthy: withoutSsh,
     healthy: [],
   };
   return steps[cause];
@@ -252,7 +260,9 @@ export function summarizeClusterHealth(
   const but =
     warnings.map(suggestWarningFix)[0]?.words ?? (raised.length > 0 ? `${alarm} raised` : "");
   const who = members.filter((each) => sick.includes(each)).map(({ row }) => row.name);
-  const hasSsh = members.some(({ cause }) => cause !== "noSsh");
+  const areAll = (wanted: MemberCondition): boolean =>
+    members.every(({ cause }) => cause === wanted);
+  const silence = areAll("noMetrics") ? "sends no metrics" : "has no agent that answers";
   const words: Readonly<Record<ClusterHealthVerdict, string>> = {
     healthy: but === "" ? `is healthy: ${count}` : `serves (${count}), but ${but}`,
     degraded: `serves, but ${who.join(", ")} ${be(who)} not healthy`,
@@ -261,7 +271,7 @@ export function summarizeClusterHealth(
     split: "has members in different etcd clusters",
     down: "is down: it has no quorum",
     maybeDown: "may be down: no member that answers has a quorum",
-    unknown: `${hasSsh ? "has no agent that answers" : "cannot be reached by SSH"}, so it is not known whether it serves`,
+    unknown: `${areAll("noSsh") ? "cannot be reached by SSH" : silence}, so it is not known whether it serves`,
   };
   return `${cluster} ${words[verdict]}.`;
 }

@@ -33,12 +33,14 @@ const memberConditionsByPriority = [
   "noSsh",
   "agentSlow",
   "agentFails",
+  "noMetrics",
   "waiting",
   "etcdDown",
   "starting",
   "catchingUp",
   "cutOff",
   "noQuorum",
+  "unhealthy",
   "healthy",
 ] as const;
 
@@ -85,7 +87,7 @@ export const isInQuorum = ({ row }: { readonly row: MemberStatusWithInstance }):
 
 /** Whether the member's agent gave no status, so that its etcd may or may not be serving. */
 export const isHealthUnknown = ({ cause }: MemberDiagnosis): boolean =>
-  cause === "noSsh" || cause === "agentSlow" || cause === "agentFails";
+  ["noSsh", "agentSlow", "agentFails", "noMetrics"].includes(cause);
 
 export function diagnoseCluster(
   { members: rows, alarms, expiry }: ClusterStatusFacts,
@@ -139,10 +141,11 @@ function classifyMemberCondition(
   if (row.isFenced === true) return "fenced";
   if (row.hasNoMachine === true) return "noMachine";
   if (contact === "noSsh" && row.boot !== undefined) return "booting";
-  if (contact !== "answers") return contact;
+  if (contact !== "answers" && contact !== "metrics") return contact;
   // etcd reports its alarms in protobuf's text format, and agents of every release pass that on.
   if (health.includes("alarm:CORRUPT")) return "corrupt";
   if (health.includes("alarm:NOSPACE")) return "databaseFull";
+  if (contact === "metrics") return "unhealthy";
   if (agent?.wait === "volumeHangs") return "volumeHangs";
   if (row.isCertificateExpired) return "certificateExpired";
   if (role === null && (row.freeBytes ?? Infinity) < walSegmentBytes) return "diskFull";

@@ -32,8 +32,10 @@ export interface MemberStatusRow {
   readonly quotaBytes: number | null;
   /** Free space on the data volume. */
   readonly freeBytes: number | null;
-  /** Whether the agent has answered, or what has failed. */
-  readonly contact: "answers" | "noSsh" | "agentSlow" | "agentFails";
+  /** Whether the agent has answered, or what has failed; without SSH, whether it sends metrics. */
+  readonly contact: "answers" | "noSsh" | "agentSlow" | "agentFails" | "metrics" | "noMetrics";
+  /** For facts from metrics: the start of the minute in which they were sent, in epoch ms. */
+  readonly reportedAt?: number;
   /** systemd's state of etcd.service. */
   readonly service: string | null;
   readonly isDefragmenting: boolean;

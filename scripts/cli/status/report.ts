@@ -78,13 +78,21 @@ function describeBucketStatus({ members, bucket }: ClusterStatusFacts, now: numb
   const format = (time: number): string => new Date(time).toISOString().replace(/\.\d+/, "");
   const { restorable } = bucket;
   return [
-    ...(members.every(({ contact }) => contact === "noSsh")
+    ...(members.every(({ contact }) => ["noSsh", "metrics", "noMetrics"].includes(contact))
       ? [formatBucketSummary(bucket, now)]
       : []),
     restorable === null
       ? "restorable: nothing, there is no backup yet"
       : `restorable from ${format(restorable.earliest)} to ${format(restorable.latest)}`,
   ];
+}
+
+/** Says how old the members' facts are, unless they are live. */
+function describeMetricsAge(members: readonly MemberStatusWithInstance[], now: number): string[] {
+  const times = members.flatMap(({ reportedAt }) => reportedAt ?? []);
+  if (times.length === 0) return [];
+  const seconds = Math.max(0, Math.ceil((now - Math.min(...times)) / 1000));
+  return [`not live: the members' facts are from CloudWatch, and up to ${seconds} s old`];
 }
 
 function describeRaisedAlarms({ alarms }: ClusterStatusFacts): string[] {
@@ -140,6 +148,7 @@ export function formatStatusDetails(
   const isCutOff = diagnosis.members.every(({ cause }) => cause === "noSsh");
   const protection = deletionProtection ? "on" : "OFF: `pulumi destroy` deletes data and backups";
   const notes = [
+    ...describeMetricsAge(members, now),
     ...causes.map(fillCommandPlaceholders),
     ...(!verbose && first && isCutOff ? [first.health.replace("unreachable", "SSH says")] : []),
     ...describeRaisedAlarms(findings),

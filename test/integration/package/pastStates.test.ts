@@ -125,6 +125,12 @@ const expected: readonly Intended[] = [
     reason: "it tells the members when that certificate expires",
   },
   {
+    op: "create",
+    type: "aws:s3/bucketObjectv2:BucketObjectv2",
+    names: /^etcd-backup-description$/,
+    reason: "commands read it instead of the state",
+  },
+  {
     op: "update",
     type: "aws:s3/bucketLifecycleConfiguration:BucketLifecycleConfiguration",
     reason: "events, replaced reports and unfinished uploads go",

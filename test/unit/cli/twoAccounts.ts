@@ -5,7 +5,7 @@
 
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:http";
+import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -45,6 +45,7 @@ export async function startShell() {
   const calls: string[] = [];
   const objects = new Map<string, string>();
   const results = new Map<string, string>();
+  const replies = new Map<string, (request: IncomingMessage, body: string) => [number, string]>();
   const server = createServer((request, response) => {
     void text(request).then((body) => {
       const [, key = "", region] =
@@ -54,6 +55,11 @@ export async function startShell() {
       const action = jsonAction ?? form.get("Action") ?? request.method ?? "";
       calls.push(`${key} ${region} ${action}`);
       if (action === "PUT") objects.set(request.url ?? "", body);
+      const own = replies.get(action)?.(request, body);
+      if (own !== undefined) {
+        response.writeHead(own[0]).end(own[1]);
+        return;
+      }
       const account = key.slice(0, 12);
       const answers: Record<string, string> = {
         GetCallerIdentity: `<Account>${account}</Account><Arn>arn:aws:iam::${account}:user/ada</Arn>`,
@@ -92,6 +98,8 @@ export async function startShell() {
     objects,
     /** Replaces the result of an action. */
     results,
+    /** Replaces the status and the whole body of an action's response. */
+    replies,
     program,
     variables: {
       PATH: `${folder}:/usr/bin:/bin`,
@@ -106,6 +114,7 @@ export async function startShell() {
       calls.length = 0;
       objects.clear();
       results.clear();
+      replies.clear();
     },
     stop() {
       server.close().closeAllConnections();

@@ -17,8 +17,12 @@ export function addInspectCommands(program: Command): void {
     readOnly: true,
     summary: "show the cluster's health, and what to do next",
     description:
-      "Summarizes the cluster's health in one sentence, shows each member, and suggests a command for each problem. Without SSH it falls back to EC2 and the bucket.",
-    examples: ["status", "status --watch --stack prod"],
+      "Summarizes the cluster's health in one sentence, shows each member, and suggests a command for each problem. Without SSH it falls back to EC2 and the bucket. With --region and no --operator, it shows what the members last sent to CloudWatch, and how long ago.",
+    examples: [
+      "status",
+      "status --watch --stack prod",
+      "status --cluster shop --region eu-central-1",
+    ],
   })
     .addOption(new Option("-w, --watch", "keep running, and show every change").conflicts("json"))
     .option("-v, --verbose", "also show etcd's own errors, ids and the backups' keys")
@@ -83,6 +87,7 @@ export function addInspectCommands(program: Command): void {
     );
 
   defineClusterCommand(program, "settings [name=value...]", {
+    needsState: true,
     readOnly: true,
     summary: "show or check the settings that are in effect",
     description:

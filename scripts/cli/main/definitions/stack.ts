@@ -38,11 +38,12 @@ export function addStackCommands(program: Command): void {
         async (
           cluster: string,
           options: CommonCliOptions & { region?: string; account?: string },
+          command: Command,
         ) => {
           const { runPurgeCommand } = await import("../../commands/purge.ts");
           return runPurgeCommand(
             cluster,
-            options.region,
+            options.region ?? command.optsWithGlobals<typeof options>().region,
             confirmByClusterName(options.confirm),
             options.account,
           );
@@ -99,6 +100,7 @@ export function addStackCommands(program: Command): void {
 
 function addStateCommands(parent: Command): void {
   defineClusterCommand(parent, "repair", {
+    needsState: true,
     summary: "clean up after a killed `pulumi up`",
     description:
       "Releases the lock of a `pulumi up` that was killed, finds in AWS what it had started to create, and adopts that into the state, so that the next `pulumi up` creates nothing twice. It refuses while Pulumi runs in this folder.",
@@ -117,6 +119,7 @@ function addStateCommands(parent: Command): void {
     );
 
   defineClusterCommand(parent, "adopt-volumes", {
+    needsState: true,
     summary: "import a volume that a member created into Pulumi's state",
     description:
       "A member that lost its volume creates another one. This puts it into the state in place of the lost one, so that the next `pulumi up` keeps it. For a member that does not answer it queries EC2: the member must have only one volume, and a machine must have it attached.",

@@ -1,0 +1,139 @@
+/**
+ * The IAM policies for people who run `etcd-cluster` without the state. Neither reads a parameter,
+ * where the machines' keys are, or writes the cluster's description.
+ */
+
+import { cliEventWriter } from "../../contract/events.ts";
+import { bucketKeys, thinnedBackupTag } from "../../contract/storage.ts";
+import { formatAbandonedVolumeTag, ownerTagKeys } from "../../contract/tags.ts";
+import {
+  buildPolicyDocument,
+  formatKmsViaService,
+  type PolicyDocument,
+  type PolicyScope,
+  type PolicyStatement,
+} from "./policyDocument.ts";
+
+/** What the policies for people depend on. */
+export interface PeoplePolicyScope extends PolicyScope {
+  readonly bucketArn: string;
+  readonly keyArn: string;
+}
+
+function allowKeyViaS3(scope: PeoplePolicyScope, Sid: string, Action: string): PolicyStatement {
+  const Condition = { StringEquals: { "kms:ViaService": formatKmsViaService("s3", scope.region) } };
+  return { Sid, Effect: "Allow", Action, Resource: scope.keyArn, Condition };
+}
+
+/** Allows `status`, `alarms`, `events` and `backup list`, and reads nothing that clients stored. */
+export function buildViewerPolicy(scope: PeoplePolicyScope): PolicyDocument {
+  const { bucketArn, region } = scope;
+  const readable = [
+    bucketKeys.description,
+    bucketKeys.record,
+    bucketKeys.report("*"),
+    `${bucketKeys.events("*")}*`,
+  ];
+  return buildPolicyDocument(
+    {
+      // Not all of control/: control/sources/ holds whole databases.
+      Sid: "ReadDescriptionAndEvents",
+      Effect: "Allow",
+      Action: "s3:GetObject",
+      Resource: readable.map((key) => `${bucketArn}/${key}`),
+    },
+    { Sid: "ListObjectNames", Effect: "Allow", Action: "s3:ListBucket", Resource: bucketArn },
+    allowKeyViaS3(scope, "DecryptObjects", "kms:Decrypt"),
+    {
+      // These actions have no resource-level permissions, or, for alarms, none for a name prefix.
+      Sid: "SeeMachinesAndMetrics",
+      Effect: "Allow",
+      Action: [
+        "autoscaling:DescribeAutoScalingGroups",
+        "autoscaling:DescribeScalingActivities",
+        "cloudwatch:DescribeAlarms",
+        "cloudwatch:GetMetricStatistics",
+        "ec2:DescribeInstances",
+      ],
+      Resource: "*",
+      Condition: { StringEquals: { "aws:RequestedRegion": region } },
+    },
+  );
+}
+
+/** Adds what the other commands need: backups, fencing, and giving up machines and volumes. */
+export function buildOperatorPolicy(scope: PeoplePolicyScope): PolicyDocument {
+  const { partition, region, accountId, cluster } = scope;
+  const objectArn = (key: string): string => `${scope.bucketArn}/${key}`;
+  const arn = (service: string, resource: string): string =>
+    `arn:${partition}:${service}:${region}:${accountId}:${resource}`;
+  // Match by tag, because one cluster's name may be a prefix of another's.
+  const ownTag = { [`aws:ResourceTag/${ownerTagKeys.cluster}`]: cluster };
+  const imported = objectArn(`${bucketKeys.imported("*")}*`);
+  return buildPolicyDocument(
+    ...buildViewerPolicy(scope).Statement,
+    {
+      Sid: "ReadBackups",
+      Effect: "Allow",
+      Action: "s3:GetObject",
+      Resource: [objectArn("backups/*"), objectArn("journal/*"), objectArn(bucketKeys.source("*"))],
+    },
+    {
+      Sid: "RecordCommandsAndImport",
+      Effect: "Allow",
+      Action: "s3:PutObject",
+      Resource: [
+        objectArn(`${bucketKeys.events(cliEventWriter)}*`),
+        imported,
+        // `status` suggests writing this pointer if a booting machine does not find it.
+        objectArn(bucketKeys.approved("*")),
+      ],
+    },
+    {
+      Sid: "LetImportsExpire",
+      Effect: "Allow",
+      Action: "s3:PutObjectTagging",
+      Resource: imported,
+      Condition: {
+        StringEquals: { [`s3:RequestObjectTag/${thinnedBackupTag.key}`]: thinnedBackupTag.value },
+      },
+    },
+    allowKeyViaS3(scope, "EncryptObjects", "kms:GenerateDataKey"),
+    {
+      Sid: "SeeVolumes",
+      Effect: "Allow",
+      Action: "ec2:DescribeVolumes",
+      Resource: "*",
+      Condition: { StringEquals: { "aws:RequestedRegion": region } },
+    },
+    {
+      Sid: "FenceMembers",
+      Effect: "Allow",
+      Action: ["autoscaling:ResumeProcesses", "autoscaling:UpdateAutoScalingGroup"],
+      Resource: arn("autoscaling", "autoScalingGroup:*:autoScalingGroupName/*"),
+      Condition: { StringEquals: ownTag },
+    },
+    {
+      // The bastion has no member tag: only `pulumi up` would bring it back.
+      Sid: "ReplaceMachines",
+      Effect: "Allow",
+      Action: ["ec2:GetConsoleOutput", "ec2:TerminateInstances"],
+      Resource: arn("ec2", "instance/*"),
+      Condition: {
+        StringEquals: ownTag,
+        StringLike: { [`aws:ResourceTag/${ownerTagKeys.member}`]: "m?" },
+      },
+    },
+    {
+      Sid: "AbandonVolumes",
+      Effect: "Allow",
+      Action: "ec2:CreateTags",
+      Resource: arn("ec2", "volume/*"),
+      Condition: {
+        StringEquals: ownTag,
+        StringLike: { [`aws:RequestTag/${ownerTagKeys.member}`]: formatAbandonedVolumeTag("m?") },
+        "ForAllValues:StringEquals": { "aws:TagKeys": ownerTagKeys.member },
+      },
+    },
+  );
+}
