@@ -219,6 +219,18 @@ export interface EtcdClusterArgs {
    */
   certificateAuthorities?: string | undefined;
   /**
+   * Which root authorities sign and are trusted, in the same steps as `certificateAuthorities`.
+   * Defaults to `1`. A rotation replaces both roots, their authorities, and the TLS keys of all
+   * members and clients. The steps `1+2` and `2` each restart etcd, one member at a time.
+   */
+  rootAuthorities?: string | undefined;
+  /**
+   * How many of a client's keys are revoked, by the client's name or `operator`. Defaults to none.
+   * `{ shop: 1 }` revokes every certificate of shop's first key; if the program still issues a
+   * certificate for shop, it gets a second key. A number cannot be lowered.
+   */
+  revokedClientKeys?: Record<string, number> | undefined;
+  /**
    * Client certificates to issue, by the client's name, which is etcd's user name when access
    * control is on. Defaults to none. The output `clientConnections` has them, with keys and
    * endpoints.
@@ -298,10 +310,16 @@ export interface ClientCertificateOptions {
   /**
    * Sign the certificate directly with the root CA, for clients that do not send the intermediate
    * CA's certificate (such as .NET), which etcd otherwise rejects with `unknown certificate
-   * authority`. A CA rotation does not revoke such a certificate; it is valid until it expires. Off
-   * by default.
+   * authority`. A CA rotation does not revoke such a certificate; `revokedClientKeys` does. Off by
+   * default.
    */
   leafOnly?: boolean | undefined;
+  /**
+   * Name of an SSM SecureString, such as `/shop/etcd-connection`, in which the cluster keeps the
+   * client's connection as JSON, through every renewal and rotation. Defaults to none. A
+   * `TlsAuthority` without an `EtcdNodeGroup` has no connection to store.
+   */
+  parameterName?: string | undefined;
 }
 
 /** How SSH reaches the members. */

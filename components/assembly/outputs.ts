@@ -2,10 +2,9 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { operatorUserName as operatorName } from "../contract/accessControl.ts";
 import { tcpPorts } from "../contract/ports.ts";
 import { formatPrometheusRules } from "../plan/monitoring/prometheusRules.ts";
-import { buildEtcdConnection } from "../resources/connection.ts";
+import { buildEtcdConnection, deliverConnection } from "../resources/connection.ts";
 import type { ClusterMonitoring } from "../resources/monitoring.ts";
 import type { ClusterContext } from "./context.ts";
 import { renderPeoplePolicies } from "./description.ts";
@@ -26,11 +25,8 @@ export function collectClusterOutputs(
   monitoring: ClusterMonitoring | undefined,
 ) {
   const { options, etcdVersion } = context;
-  const client = authority.issueClient("operator", { commonName: operatorName });
+  const client = authority.issueOperator();
   bucket.recordCertificateExpiry("operator", client.endsAt);
-  authority.forEachConsumer((name, { endsAt }) => {
-    bucket.recordCertificateExpiry(`consumer-${name}`, endsAt);
-  });
   const endpoints = {
     clientEndpoints: pulumi
       .all(nodes.identities.map(({ address }) => address))
@@ -38,6 +34,11 @@ export function collectClusterOutputs(
     loadBalancerEndpoint: balancer.endpoint,
     caCertificate: authority.caBundlePem,
   };
+  authority.forEachConsumer((consumer) => {
+    bucket.recordCertificateExpiry(`consumer-${consumer.name}`, consumer.issued.endsAt);
+    const cluster = { ...endpoints, keyArn: bucket.keyArn, tags: context.tags };
+    deliverConnection(context.name, consumer, cluster, context.inside);
+  });
   return {
     ...endpoints,
     clientCertificate: client.certificatePem,

@@ -8,6 +8,8 @@
  * | `1+2` | 1 | 1 and 2 | trust both: clients take the bundle `caCertificate` |
  * | `2+1` | 2 | 2 and 1 | re-issue: members get certificates of 2; clients take theirs |
  * | `2` | 2 | 2 | drop the old one: certificates signed by 1 are rejected |
+ *
+ * `certificateAuthorities` numbers the intermediate CAs, and `rootAuthorities` the roots.
  */
 
 import type { SettingProblem } from "./problems.ts";
@@ -53,11 +55,14 @@ export function parseCaRotationOrThrow(value: string): CaRotationState {
   return authorities;
 }
 
-/** Reports a malformed `certificateAuthorities` value. */
-export function checkCaRotationFormat(value: string): SettingProblem | undefined {
+/** Reports a malformed value of the setting at `path`. */
+export function checkCaRotationFormat(
+  value: string,
+  path = "certificateAuthorities",
+): SettingProblem | undefined {
   return parseCaRotation(value) === undefined
     ? {
-        path: "certificateAuthorities",
+        path,
         value,
         rule: "it is the number of the signing authority, and during a replacement also that of the other trusted one, which is one higher or lower",
         remedy: `leave it out (${initialCaRotation}), or take the next of 1, 1+2, 2+1, 2, 2+3, …`,
@@ -87,7 +92,11 @@ export const staleStateMessage =
  * Reports a CA rotation that skips a step or goes back too far. Every step except dropping a CA can
  * be undone: a dropped CA is never trusted again.
  */
-export function checkCaRotationStep(from: string, to: string): SettingProblem | undefined {
+export function checkCaRotationStep(
+  from: string,
+  to: string,
+  path = "certificateAuthorities",
+): SettingProblem | undefined {
   const [before, after] = [
     countRotationSteps(parseCaRotationOrThrow(from)),
     countRotationSteps(parseCaRotationOrThrow(to)),
@@ -101,7 +110,7 @@ export function checkCaRotationStep(from: string, to: string): SettingProblem | 
     ? `set it to ${from}, or to ${next} to begin a replacement`
     : `set it to ${next}, or to ${formatRotationStep(before - 1)} to go back`;
   return {
-    path: "certificateAuthorities",
+    path,
     value: to,
     rule:
       after < before

@@ -33,6 +33,9 @@ const certificatePemSchema = z
   .string()
   .max(16_384)
   .regex(/^-----BEGIN CERTIFICATE-----\n[\s\S]+-----END CERTIFICATE-----\n?$/, "PEM certificates");
+const caRotationSchema = z.string().refine((value) => parseCaRotation(value) !== undefined, {
+  message: "authorities like 1 or 1+2",
+});
 const ssmParameterNameSchema = z
   .string()
   .max(1011)
@@ -142,9 +145,9 @@ export const memberConfigSchema = z
        * The CAs that sign and are trusted, for instance `1+2`; see authorities.ts for the rotation
        * steps.
        */
-      authorities: z.string().refine((value) => parseCaRotation(value) !== undefined, {
-        message: "authorities like 1 or 1+2",
-      }),
+      authorities: caRotationSchema,
+      /** The same for the root CAs; absent for `1`. */
+      roots: caRotationSchema.optional(),
       /** Root CAs that etcd trusts on 2379 and 2380. etcd reads them only at startup. */
       clientCa: certificatePemSchema,
       peerCa: certificatePemSchema,
@@ -154,8 +157,8 @@ export const memberConfigSchema = z
       peer: certificatePemSchema,
       /** The agent's client certificate for etcd, followed by its issuing CA's certificate. */
       agent: certificatePemSchema,
-      /** CAs that were rotated out: etcd rejects every certificate that they signed. */
-      revoked: z.array(certificatePemSchema).max(200),
+      /** Revoked clients, and CAs that were rotated out: etcd rejects all that those signed. */
+      revoked: z.array(certificatePemSchema).max(1600),
     }),
     /** Names of the SSM SecureStrings that hold the private keys. */
     parameters: z.strictObject({

@@ -10,7 +10,7 @@ import * as pulumi from "@pulumi/pulumi";
  */
 export class RunStateStore extends pulumi.ComponentResource {
   constructor(
-    type: "Begun" | "Built" | "Places" | "Transition",
+    type: "Begun" | "Built" | "Issued" | "Places" | "Transition",
     name: string,
     opts: pulumi.ComponentResourceOptions,
   ) {

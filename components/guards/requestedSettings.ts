@@ -30,6 +30,7 @@ export function collectRequestedSettings(
       size,
       volumeSizeGiB,
       certificateAuthorities,
+      rootAuthorities: options.rootAuthorities,
       vpcCidr,
       kmsKey: kmsKeyArn ?? "",
       instanceType,

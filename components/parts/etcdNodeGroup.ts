@@ -115,10 +115,10 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
       firewall:
         cluster?.firewall ?? createFirewall(context, network, args.balancer.securityGroupId),
     };
-    const { clientRootPem } = foundation.authority;
+    const { firstRootPem } = foundation.authority;
     const dependsOn = cluster
       ? context.allowed
-      : requireSameRootCa(name, clientRootPem, context.inside);
+      : requireSameRootCa(name, firstRootPem, context.inside);
     const machines = createMachines(context, foundation, { parent: this, dependsOn });
     const { nodes } = machines;
     publishMemberEndpoints(context, foundation, nodes);

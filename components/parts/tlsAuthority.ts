@@ -41,6 +41,16 @@ export interface TlsAuthorityArgs {
    * Which CAs sign and are trusted. Rotate a CA in the steps `1+2`, `2+1`, `2`. Defaults to `1`.
    */
   certificateAuthorities?: string | undefined;
+  /**
+   * Which root CAs sign and are trusted, in the same steps. A rotation replaces every key, and
+   * servers must restart to load `rootCertificate`. Defaults to `1`.
+   */
+  rootAuthorities?: string | undefined;
+  /**
+   * How many of a client's keys an `EtcdNodeGroup` rejects, by the client's name. The client gets
+   * the next key. Defaults to none.
+   */
+  revokedClientKeys?: Record<string, number> | undefined;
   /** Client certificates to issue, by the client's name. Defaults to none. */
   clientCertificates?: Record<string, ClientCertificateOptions> | undefined;
 }
@@ -58,6 +68,8 @@ const tlsAuthoritySettings = pickSettings(settingsTable, [
   "certificateValidityDays",
   "certificateRenewalDays",
   "certificateAuthorities",
+  "rootAuthorities",
+  "revokedClientKeys",
   "clientCertificates",
 ]);
 
@@ -74,7 +86,7 @@ export const tlsAuthorityInternals = new WeakMap<TlsAuthority, PartInternals<Cer
 export class TlsAuthority extends pulumi.ComponentResource {
   /** CA certificates that clients use to verify servers, PEM: one, or two during a rotation. */
   readonly caCertificate: pulumi.Output<string>;
-  /** Root certificate that servers use to verify clients, PEM. */
+  /** Root certificate that servers use to verify clients, PEM: two during a rotation. */
   readonly rootCertificate: pulumi.Output<string>;
   /** The certificates of `clientCertificates` by name; a secret. */
   readonly certificates: pulumi.Output<Record<string, CertificateAndKey>>;
@@ -99,6 +111,8 @@ export class TlsAuthority extends pulumi.ComponentResource {
         members: options.memberCertificates,
         clients: { validityDays: certificateValidityDays, renewalDays: certificateRenewalDays },
         authorities: options.certificateAuthorities,
+        roots: options.rootAuthorities,
+        revokedClientKeys: options.revokedClientKeys,
       },
       this,
     );

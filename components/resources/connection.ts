@@ -2,7 +2,9 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import type { IssuedCertificate } from "./tlsAuthority.ts";
+import * as aws from "../engine/aws.ts";
+import type { InputTags } from "./tags.ts";
+import type { IssuedCertificate, IssuedConsumer } from "./tlsAuthority.ts";
 
 /** The endpoints and TLS credentials that an etcd client library needs. */
 export interface EtcdConnection {
@@ -57,5 +59,28 @@ export function buildEtcdConnection(
       certificate,
       key,
     })),
+  );
+}
+
+/** Stores a client's connection as a SecureString of JSON, if the client names a parameter. */
+export function deliverConnection(
+  name: string,
+  { name: client, options: { parameterName }, issued }: IssuedConsumer,
+  cluster: ClientEndpoints & { readonly keyArn: pulumi.Output<string>; readonly tags: InputTags },
+  opts: pulumi.CustomResourceOptions,
+): void {
+  if (parameterName === undefined) return;
+  new aws.ssm.Parameter(
+    // Name the resource after the parameter, so that a renamed client takes it over in place.
+    `${name}-connection-${parameterName}`,
+    {
+      name: parameterName,
+      description: `etcd connection of ${client}`,
+      type: "SecureString",
+      keyId: cluster.keyArn,
+      value: pulumi.jsonStringify(buildEtcdConnection(cluster, issued)),
+      tags: cluster.tags,
+    },
+    opts,
   );
 }

@@ -5,9 +5,11 @@ import * as tls from "@pulumi/tls";
 
 import * as aws from "../engine/aws.ts";
 import { getAgentUserName } from "../contract/accessControl.ts";
+import { initialCaRotation } from "../contract/authorities.ts";
 import type { MemberConfig } from "../contract/memberConfig.ts";
 import { formatSshKeySuffix } from "../contract/operators.ts";
 import { memberSecretNames, buildSsmParameterName } from "../contract/storage.ts";
+import { formatParameterSuffix } from "./certificateAuthorities.ts";
 import { MachineRole } from "./machineRole.ts";
 import { buildMemberRolePolicy } from "../plan/policies/iamDocuments.ts";
 import { parseIpv4Address } from "../plan/network/ipv4.ts";
@@ -15,11 +17,7 @@ import { buildPhysicalNames } from "../plan/names.ts";
 import type { ResolvedClusterOptions } from "../plan/settings/options.ts";
 import { buildMemberTags, type InputTags } from "./tags.ts";
 import type { ApprovedDeployment } from "../guards/transition.ts";
-import {
-  formatCaSuffix,
-  type IssuedCertificateWithKeys,
-  type CertificateIssuer,
-} from "./tlsAuthority.ts";
+import type { IssuedCertificateWithKeys, CertificateIssuer } from "./tlsAuthority.ts";
 
 /** The member's secrets that are private keys of TLS certificates. */
 const tlsKeySecretNames = ["serverKey", "peerKey", "agentKey"] as const;
@@ -144,6 +142,7 @@ export class MemberIdentity extends pulumi.ComponentResource {
       ])
       .apply(([clientCa, peerCa, server, peer, agent, revoked]) => ({
         authorities: options.certificateAuthorities,
+        ...(options.rootAuthorities !== initialCaRotation && { roots: options.rootAuthorities }),
         clientCa,
         peerCa,
         server,
@@ -168,12 +167,12 @@ export class MemberIdentity extends pulumi.ComponentResource {
       // Give each CA's key its own parameter and never overwrite it, so that a machine that
       // boots from the previous desired state still finds its key.
       ...tlsKeySecretNames.flatMap((secret) =>
-        [...issued[secret].privateKeyPems].map(([number, key]) =>
-          parameter(`${memberSecretNames[secret]}${formatCaSuffix(number)}`, key),
+        [...issued[secret].privateKeyPems].map(([generation, key]) =>
+          parameter(`${memberSecretNames[secret]}${formatParameterSuffix(generation)}`, key),
         ),
       ),
     ];
-    const { signer } = authority.authorities;
+    const ofSigner = formatParameterSuffix(authority.signer);
     const at = (secret: keyof typeof memberSecretNames, suffix = ""): string =>
       buildSsmParameterName(
         options.clusterName,
@@ -181,9 +180,9 @@ export class MemberIdentity extends pulumi.ComponentResource {
         `${memberSecretNames[secret]}${suffix}`,
       );
     this.parameters = {
-      serverKey: at("serverKey", formatCaSuffix(signer)),
-      peerKey: at("peerKey", formatCaSuffix(signer)),
-      agentKey: at("agentKey", formatCaSuffix(signer)),
+      serverKey: at("serverKey", ofSigner),
+      peerKey: at("peerKey", ofSigner),
+      agentKey: at("agentKey", ofSigner),
       sshHostKey: at("sshHostKey"),
     };
     this.bootDependencies = [role.policy, ...parameters];

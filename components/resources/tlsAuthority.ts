@@ -1,12 +1,23 @@
-/** Creates the cluster's certificate authorities, and issues certificates. */
+/** Issues the certificates of members and clients. */
 
 import * as pulumi from "@pulumi/pulumi";
 import * as tls from "@pulumi/tls";
 
-import { checkClientName } from "../contract/accessControl.ts";
-import { parseCaRotationOrThrow, type CaRotationState } from "../contract/authorities.ts";
+import { checkClientName, operatorUserName } from "../contract/accessControl.ts";
+import { parseCaRotationOrThrow } from "../contract/authorities.ts";
 import { markAsRunError } from "../engine/refusal.ts";
 import type { ClientCertificateOptions } from "../etcdClusterArgs.ts";
+import { countRevokedKeys } from "../plan/changes/revocation.ts";
+import { checkConnectionParameter } from "../plan/settings/validateCertificates.ts";
+import {
+  createCaHierarchy,
+  formatNumberSuffix,
+  formatResourceSuffix,
+  type CaGeneration,
+  type CaHierarchy,
+  type CaHierarchyName,
+} from "./certificateAuthorities.ts";
+import { ClientLedgerStore } from "./clientLedger.ts";
 
 export interface CertificateLifetime {
   readonly validityDays: number;
@@ -25,6 +36,10 @@ export interface CertificateIssuerArgs {
   clients: CertificateLifetime;
   /** The CAs that sign and are trusted, for instance `1` or `1+2`; see contract/authorities.ts. */
   authorities: string;
+  /** The roots that sign and are trusted, in the same form. */
+  roots: string;
+  /** How many of each client's keys are revoked. */
+  revokedClientKeys: Readonly<Record<string, number>>;
 }
 
 /** A certificate and its private key. */
@@ -43,8 +58,8 @@ export interface IssuedCertificate {
  * new desired states use different keys.
  */
 export interface IssuedCertificateWithKeys extends IssuedCertificate {
-  /** Private keys by the number of their issuing CA, PEM (PKCS 8); always secrets. */
-  privateKeyPems: ReadonlyMap<number, pulumi.Output<string>>;
+  /** Private keys by their issuing CA, PEM (PKCS 8); always secrets. */
+  privateKeyPems: ReadonlyMap<CaGeneration, pulumi.Output<string>>;
   /** When the certificate expires, in RFC 3339. */
   endsAt: pulumi.Output<string>;
 }
@@ -58,41 +73,22 @@ export interface CertificateRequest {
   ipAddresses?: pulumi.Input<string>[];
 }
 
-/** Client and peer certificates have separate CA hierarchies. */
-type CaHierarchy = "client" | "peer";
-
-/**
- * Root CAs are long-lived because a running etcd cannot load a new root. A root signs the
- * intermediate CAs, and certificates of clients that cannot send a chain.
- */
-const rootCaValidityHours = 30 * 365 * 24;
-/**
- * Intermediate CAs are rotated deliberately (docs/runbooks/certificates.md), never as a side effect
- * of an `up`.
- */
-const intermediateCaValidityHours = 10 * 365 * 24;
-
-const caKeyUsages = ["cert_signing", "crl_signing", "digital_signature"];
-
-/** A CA's private key and certificate. */
-interface CaKeyPair {
-  readonly key: tls.PrivateKey;
-  readonly certificate: { readonly certPem: pulumi.Output<string> };
-}
-
-/** A certificate's key usages and lifetime. `root` is set if the root CA signs it directly. */
+/** A certificate's key usages and lifetime. */
 interface CertificateProfile {
   readonly uses: readonly string[];
   readonly lifetime: CertificateLifetime;
-  readonly root?: CaKeyPair | undefined;
+  /** Set for a client: its certificates can be revoked, and the root may sign them directly. */
+  readonly client?: ClientCertificateOptions;
+}
+
+/** A named client's certificate, and the options that it was issued with. */
+export interface IssuedConsumer {
+  readonly name: string;
+  readonly options: ClientCertificateOptions;
+  readonly issued: IssuedCertificateWithKeys;
 }
 
 const serverAndClientAuth = ["server_auth", "client_auth"];
-
-/** The suffix for the names of a CA's resources and parameters; empty for the first CA. */
-export function formatCaSuffix(number: number, separator: "-" | "@" = "-"): string {
-  return number === 1 ? "" : `${separator}${number}`;
-}
 
 /**
  * Issues the cluster's certificates from two CA hierarchies, so that the peer port accepts no
@@ -106,76 +102,56 @@ export function formatCaSuffix(number: number, separator: "-" | "@" = "-"): stri
  * members trust the root and present the intermediate with their own certificate, and an
  * intermediate can be rotated without a restart: the root signs the new one, and the old one is
  * revoked. Clients do not see the root; they trust self-signed certificates of the intermediates,
- * from `caBundlePem`.
+ * from `caBundlePem`. A new root comes with new intermediates, and takes two restarts: one to trust
+ * it, and one to drop the old one.
  *
  * Keys are ECDSA P-256. They are stored only as secrets in Pulumi's state and, for members, as SSM
  * SecureStrings.
  */
 export class CertificateIssuer {
-  /** Root of the client tree, PEM: what members trust on 2379. */
+  /** Roots of the client tree, PEM: what members trust on 2379. Two during a rotation. */
   readonly clientRootPem: pulumi.Output<string>;
-  /** Root of the peer tree, PEM: what members trust on 2380. */
+  /** Roots of the peer tree, PEM: what members trust on 2380. */
   readonly peerRootPem: pulumi.Output<string>;
+  /** The first root of the client tree, PEM, even if it has been rotated out. */
+  readonly firstRootPem: pulumi.Output<string>;
   /** The CA certificates that clients should trust, PEM, with the signing CA first. */
   readonly caBundlePem: pulumi.Output<string>;
-  /** Certificates of the CAs that were rotated out, PEM. */
+  /** Certificates of the CAs that were rotated out, and of revoked clients, PEM. */
   readonly revokedPems: pulumi.Output<string[]>;
-  /** The parsed `certificateAuthorities` setting. */
-  readonly authorities: CaRotationState;
+  /** The CA that signs new certificates. */
+  readonly signer: CaGeneration;
 
   private readonly namePrefix: string;
   private readonly parent: pulumi.Resource;
   private readonly args: CertificateIssuerArgs;
-  private readonly consumers = new Map<
-    string,
-    { leafOnly: boolean; issued: IssuedCertificateWithKeys }
-  >();
-  private onConsumer: (name: string, issued: IssuedCertificateWithKeys) => void = () => undefined;
-  private readonly signers: Readonly<Record<CaHierarchy, CaKeyPair>>;
-  private readonly clientRoot: CaKeyPair;
+  private readonly consumers = new Map<string, IssuedConsumer>();
+  private onConsumer: (consumer: IssuedConsumer) => void = () => undefined;
+  private readonly hierarchies: Readonly<Record<CaHierarchyName, CaHierarchy>>;
+  private readonly trusted: readonly CaGeneration[];
+  private readonly ledger: ClientLedgerStore;
 
   constructor(name: string, args: CertificateIssuerArgs, parent: pulumi.Resource) {
     this.parent = parent;
     this.namePrefix = name;
     this.args = args;
-    this.authorities = parseCaRotationOrThrow(args.authorities);
-    const { signer, trusted, dropped } = this.authorities;
-    const revoked: pulumi.Output<string>[] = [];
-    const tree = (which: CaHierarchy) => {
-      const rootKey = this.key(`${which}-root`);
-      const root = this.createSelfSignedCa(`${which}-root`, rootKey, rootCaValidityHours);
-      const intermediates = new Map(
-        [...dropped, ...trusted].map((number) => [
-          number,
-          this.createIntermediateCa(which, number, { key: rootKey, certificate: root }),
-        ]),
-      );
-      const at = (number: number): CaKeyPair => {
-        const authority = intermediates.get(number);
-        if (authority === undefined) {
-          throw new Error(`there is no authority ${number} in ${args.authorities}`);
-        }
-        return authority;
-      };
-      revoked.push(...dropped.map((number) => at(number).certificate.certPem));
-      return { root: { key: rootKey, certificate: root }, at, signer: at(signer) };
-    };
-    const client = tree("client");
-    const peer = tree("peer");
-    this.signers = { client: client.signer, peer: peer.signer };
-    this.clientRoot = client.root;
-    this.clientRootPem = client.root.certificate.certPem;
-    this.peerRootPem = peer.root.certificate.certPem;
-    this.caBundlePem = pulumi
-      .all(
-        trusted.map((number) => {
-          const { key } = client.at(number);
-          const what = `client-ca${formatCaSuffix(number)}`;
-          return this.createSelfSignedCa(what, key, intermediateCaValidityHours).certPem;
-        }),
-      )
-      .apply((pems) => pems.join(""));
-    this.revokedPems = pulumi.all(revoked);
+    const authorities = parseCaRotationOrThrow(args.authorities);
+    const roots = parseCaRotationOrThrow(args.roots);
+    this.signer = { root: roots.signer, ca: authorities.signer };
+    this.trusted = roots.trusted.flatMap((root) => authorities.trusted.map((ca) => ({ root, ca })));
+    this.ledger = new ClientLedgerStore(name, args.revokedClientKeys, args.allowed, parent);
+    const createKey = (what: string): tls.PrivateKey => this.createKey(what);
+    const shared = { clusterName: args.clusterName, roots, authorities, name, parent, createKey };
+    const client = createCaHierarchy("client", shared);
+    const peer = createCaHierarchy("peer", shared);
+    this.hierarchies = { client, peer };
+    this.clientRootPem = pulumi.concat(...client.rootPems);
+    this.peerRootPem = pulumi.concat(...peer.rootPems);
+    this.caBundlePem = pulumi.concat(...client.bundlePems);
+    this.firstRootPem = this.ledger.save(client.rootPems[0] ?? "");
+    this.revokedPems = pulumi
+      .all([pulumi.all([...client.droppedPems, ...peer.droppedPems]), this.ledger.revokedPems])
+      .apply((lists) => lists.flat());
   }
 
   /**
@@ -205,153 +181,96 @@ export class CertificateIssuer {
     });
   }
 
-  /** Issues a certificate that is valid only for client authentication. */
-  issueClient(
-    what: string,
-    request: CertificateRequest,
-    { leafOnly = false }: ClientCertificateOptions = {},
-  ): IssuedCertificateWithKeys {
-    const root = leafOnly ? this.clientRoot : undefined;
-    return this.issue("client", what, request, {
-      uses: ["client_auth"],
-      lifetime: this.args.clients,
-      root,
-    });
+  /** Issues the operators' client certificate. */
+  issueOperator(): IssuedCertificateWithKeys {
+    return this.issueClient("operator", operatorUserName, {});
   }
 
   /**
    * Issues a named client's certificate once, and returns the same one on later calls. Throws if
    * the name is invalid or reserved.
    */
-  issueConsumer(
-    name: string,
-    { leafOnly = false }: ClientCertificateOptions = {},
-  ): IssuedCertificateWithKeys {
+  issueConsumer(name: string, options: ClientCertificateOptions = {}): IssuedCertificateWithKeys {
     const known = this.consumers.get(name);
     const problem =
-      known !== undefined && known.leafOnly !== leafOnly
-        ? { rule: "it has a certificate with another leafOnly", remedy: "choose another name" }
-        : checkClientName(name);
+      known === undefined
+        ? (checkClientName(name) ??
+          checkConnectionParameter(
+            options.parameterName,
+            this.args.clusterName,
+            [...this.consumers.values()].map((other) => other.options.parameterName),
+          ))
+        : checkSameOptions(known.options, options);
     if (problem !== undefined) {
       const reason = `${JSON.stringify(name)}: ${problem.rule}; ${problem.remedy}`;
       throw markAsRunError(new pulumi.InputPropertyError({ propertyPath: "consumer", reason }));
     }
-    const issued =
-      known?.issued ?? this.issueClient(`consumer-${name}`, { commonName: name }, { leafOnly });
-    this.consumers.set(name, { leafOnly, issued });
-    if (known === undefined) this.onConsumer(name, issued);
+    if (known !== undefined) return known.issued;
+    const issued = this.issueClient(`consumer-${name}`, name, options);
+    this.consumers.set(name, { name, options, issued });
+    this.onConsumer({ name, options, issued });
     return issued;
   }
 
-  /**
-   * Calls the listener for every named client's certificate, both those already issued and future
-   * ones.
-   */
-  forEachConsumer(listener: (name: string, issued: IssuedCertificateWithKeys) => void): void {
+  /** Calls the listener for every named client, both those already issued and future ones. */
+  forEachConsumer(listener: (consumer: IssuedConsumer) => void): void {
     this.onConsumer = listener;
-    for (const [name, { issued }] of this.consumers) listener(name, issued);
+    for (const consumer of this.consumers.values()) listener(consumer);
   }
 
-  private key(what: string): tls.PrivateKey {
+  private issueClient(
+    what: string,
+    commonName: string,
+    client: ClientCertificateOptions,
+  ): IssuedCertificateWithKeys {
+    const profile = { uses: ["client_auth"], lifetime: this.args.clients, client };
+    return this.issue("client", what, { commonName }, profile);
+  }
+
+  private createKey(what: string): tls.PrivateKey {
     return new tls.PrivateKey(
       `${this.namePrefix}-${what}`,
       { algorithm: "ECDSA", ecdsaCurve: "P256" },
       // Every certificate depends on a key, so certificates also wait for the safety check.
-      { parent: this.parent, dependsOn: this.args.allowed },
+      { parent: this.parent, dependsOn: this.ledger.allowed },
     );
-  }
-
-  private subject(what: string): { commonName: string; organization: string } {
-    const { clusterName } = this.args;
-    const [tree, kind = "", number = ""] = what.split("-");
-    const named = kind === "ca" ? `CA${number === "" ? "" : ` ${number}`}` : kind;
-    return { commonName: `${clusterName} ${tree} ${named}`, organization: clusterName };
-  }
-
-  private createSelfSignedCa(
-    what: string,
-    key: tls.PrivateKey,
-    validityPeriodHours: number,
-  ): tls.SelfSignedCert {
-    return new tls.SelfSignedCert(
-      `${this.namePrefix}-${what}`,
-      {
-        privateKeyPem: key.privateKeyPem,
-        subject: this.subject(what),
-        isCaCertificate: true,
-        setSubjectKeyId: true,
-        validityPeriodHours,
-        allowedUses: caKeyUsages,
-      },
-      { parent: this.parent },
-    );
-  }
-
-  /**
-   * Creates an intermediate CA signed by the root. It has the same subject and key as the
-   * self-signed certificate that clients trust.
-   */
-  private createIntermediateCa(
-    tree: CaHierarchy,
-    number: number,
-    root: { key: tls.PrivateKey; certificate: tls.SelfSignedCert },
-  ): CaKeyPair {
-    const what = `${tree}-ca${formatCaSuffix(number)}`;
-    const key = this.key(what);
-    const request = new tls.CertRequest(
-      `${this.namePrefix}-${what}`,
-      { privateKeyPem: key.privateKeyPem, subject: this.subject(what) },
-      { parent: this.parent },
-    );
-    const certificate = new tls.LocallySignedCert(
-      `${this.namePrefix}-${what}`,
-      {
-        certRequestPem: request.certRequestPem,
-        caPrivateKeyPem: root.key.privateKeyPem,
-        caCertPem: root.certificate.certPem,
-        isCaCertificate: true,
-        setSubjectKeyId: true,
-        allowedUses: caKeyUsages,
-        validityPeriodHours: intermediateCaValidityHours,
-      },
-      { parent: this.parent },
-    );
-    return { key, certificate };
   }
 
   private issue(
-    tree: CaHierarchy,
+    hierarchy: CaHierarchyName,
     what: string,
     request: CertificateRequest,
-    { uses, lifetime, root }: CertificateProfile,
+    { uses, lifetime, client }: CertificateProfile,
   ): IssuedCertificateWithKeys {
-    const { signer, trusted } = this.authorities;
+    const { commonName } = request;
+    const keyNumber = 1 + (client ? countRevokedKeys(this.args.revokedClientKeys, commonName) : 0);
+    const formatName = (generation: CaGeneration): string =>
+      what + formatResourceSuffix(generation) + formatNumberSuffix("~key", keyNumber);
     // A renewal keeps the key, so that a process never reads a mismatched certificate and key. A
     // new CA gets a new key, in case the old key was compromised.
-    const keys = new Map(
-      trusted.map((number) => [number, this.key(`${what}${formatCaSuffix(number, "@")}`)]),
-    );
-    const key = keys.get(signer);
-    if (key === undefined) {
-      throw new Error(`authority ${signer} signs, but is not trusted`);
-    }
+    const keys = new Map(this.trusted.map((each) => [each, this.createKey(formatName(each))]));
+    // The signing CA is the first of the trusted ones.
+    const [key] = keys.values();
+    if (key === undefined) throw new Error("no authority is trusted");
+    const name = `${this.namePrefix}-${formatName(this.signer)}`;
     const csr = new tls.CertRequest(
-      `${this.namePrefix}-${what}${formatCaSuffix(signer, "@")}`,
+      name,
       {
         privateKeyPem: key.privateKeyPem,
-        subject: { commonName: request.commonName, organization: this.args.clusterName },
+        subject: { commonName, organization: this.args.clusterName },
         ...(request.dnsNames === undefined ? {} : { dnsNames: request.dnsNames }),
         ...(request.ipAddresses === undefined ? {} : { ipAddresses: request.ipAddresses }),
       },
       { parent: this.parent },
     );
-    const authority = root ?? this.signers[tree];
-    const certificate = new tls.LocallySignedCert(
-      `${this.namePrefix}-${what}${formatCaSuffix(signer, "@")}`,
+    const leafOnly = client?.leafOnly === true;
+    const authority = this.hierarchies[hierarchy][leafOnly ? "root" : "signer"];
+    const { certPem: pem, validityEndTime: endsAt } = new tls.LocallySignedCert(
+      name,
       {
         certRequestPem: csr.certRequestPem,
         caPrivateKeyPem: authority.key.privateKeyPem,
-        caCertPem: authority.certificate.certPem,
+        caCertPem: authority.certificatePem,
         allowedUses: ["digital_signature", ...uses],
         validityPeriodHours: lifetime.validityDays * 24,
         // The provider checks expiry on every update, not only on refresh, so any `up` in this
@@ -360,16 +279,31 @@ export class CertificateIssuer {
       },
       { parent: this.parent },
     );
+    if (client !== undefined) {
+      const entry = pulumi.output({ client: commonName, key: keyNumber, endsAt, pem });
+      this.ledger.recordCertificate(commonName, entry, this.trusted.map(formatName));
+    }
     return {
-      certificatePem:
-        root === undefined
-          ? pulumi.interpolate`${certificate.certPem}${authority.certificate.certPem}`
-          : certificate.certPem,
+      certificatePem: leafOnly ? pem : pulumi.concat(pem, authority.certificatePem),
       privateKeyPem: pulumi.secret(key.privateKeyPemPkcs8),
-      endsAt: certificate.validityEndTime,
+      endsAt,
       privateKeyPems: new Map(
-        [...keys].map(([number, each]) => [number, pulumi.secret(each.privateKeyPemPkcs8)]),
+        [...keys].map(([generation, each]) => [generation, pulumi.secret(each.privateKeyPemPkcs8)]),
       ),
     };
   }
+}
+
+/** Explains why a client cannot be issued again with these options; undefined if it can. */
+function checkSameOptions(
+  first: ClientCertificateOptions,
+  { leafOnly = false, parameterName = first.parameterName }: ClientCertificateOptions,
+): { readonly rule: string; readonly remedy: string } | undefined {
+  const remedy = "choose another name";
+  if (leafOnly !== (first.leafOnly ?? false)) {
+    return { rule: "it has a certificate with another leafOnly", remedy };
+  }
+  return parameterName === first.parameterName
+    ? undefined
+    : { rule: "it has a certificate with another parameterName", remedy };
 }

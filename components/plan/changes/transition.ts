@@ -5,7 +5,7 @@
 
 import { z } from "zod";
 
-import { checkCaRotationStep } from "../../contract/authorities.ts";
+import { checkCaRotationStep, initialCaRotation } from "../../contract/authorities.ts";
 import {
   defaultEtcdVersion,
   checkEtcdVersionRecommended,
@@ -22,6 +22,8 @@ export interface GuardedClusterSettings {
   readonly volumeSizeGiB: number;
   /** The generations of certificate authorities that sign and are trusted, such as `1+2`. */
   readonly certificateAuthorities: string;
+  /** The same for the roots; absent in the state of a release that could not rotate them. */
+  readonly rootAuthorities?: string;
   /** The configured `kmsKeyArn`; empty if the cluster has its own key. */
   readonly kmsKey: string;
   /** The CIDR of the cluster's own VPC; empty with `existingNetwork`. */
@@ -48,6 +50,7 @@ export const previousRunSettingsSchema = z.object({
   size: z.number().optional(),
   volumeSizeGiB: z.number().optional(),
   certificateAuthorities: z.string().optional(),
+  rootAuthorities: z.string().optional(),
   kmsKey: z.string().optional(),
   vpcCidr: z.string().optional(),
   instanceType: z.string().optional(),
@@ -226,6 +229,9 @@ function checkAuthoritiesChange(
       },
     ];
   }
-  const problem = checkCaRotationStep(before.certificateAuthorities, after.certificateAuthorities);
-  return problem === undefined ? [] : [problem];
+  const { rootAuthorities: from = initialCaRotation } = before;
+  return [
+    checkCaRotationStep(before.certificateAuthorities, after.certificateAuthorities) ?? [],
+    checkCaRotationStep(from, after.rootAuthorities ?? initialCaRotation, "rootAuthorities") ?? [],
+  ].flat();
 }

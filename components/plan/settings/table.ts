@@ -283,15 +283,29 @@ export const settingsTable = {
     default: initialCaRotation,
     change: withChangeNote(changesInPlace, "in the steps 1, 1+2, 2+1, 2"),
   },
+  rootAuthorities: {
+    form: is.trimmedTextSchema,
+    default: initialCaRotation,
+    change: withChangeNote(changesByRollingUpdate, "in the steps 1, 1+2, 2+1, 2"),
+  },
+  revokedClientKeys: {
+    form: is.buildMapSchema(is.numberSchema),
+    default: {},
+    most: [1000],
+    change: withChangeNote(changesInPlace, "a revocation cannot be undone"),
+  },
   clientCertificates: {
     form: is.buildMapOrNamesSchema(
-      is.buildStrictObjectSchema({ leafOnly: is.booleanSchema.optional() }),
+      is.buildStrictObjectSchema({
+        leafOnly: is.booleanSchema.optional(),
+        parameterName: is.trimmedTextSchema.optional(),
+      }),
     ),
     default: {},
     most: [1000],
     change: withChangeNote(
       changesInPlace,
-      "a certificate that is left out stays valid until it expires",
+      "a certificate that is left out stays valid until it expires or is revoked",
     ),
   },
   accessControl: {

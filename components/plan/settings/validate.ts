@@ -1,7 +1,6 @@
 /** Validates parsed settings: their limits, and the rules between them. */
 
-import { validateAccessControl, checkClientName } from "../../contract/accessControl.ts";
-import { checkCaRotationFormat } from "../../contract/authorities.ts";
+import { validateAccessControl } from "../../contract/accessControl.ts";
 import { backupExpiryTag } from "../../contract/storage.ts";
 import { checkKmsKeyArn } from "./kmsKey.ts";
 import { computeQuorumSize, validClusterSizes, countToleratedFailures } from "../network/layout.ts";
@@ -15,9 +14,10 @@ import {
   knownRegions,
   getAwsPartition,
 } from "../network/regions.ts";
-import { checkNumberRange, checkSettingRanges } from "./range.ts";
+import { checkSettingRanges } from "./range.ts";
 import { settingsTable } from "./table.ts";
 import { validateArtifactSources } from "./validateArtifacts.ts";
+import { validateCertificateSettings } from "./validateCertificates.ts";
 import { validateEtcdSettings } from "./validateEtcd.ts";
 import { validateMachineSettings } from "./validateMachines.ts";
 import { validateNetworkSettings } from "./validateNetwork.ts";
@@ -95,24 +95,6 @@ function validateAwsRegion({ region: value, zones }: ResolvedClusterOptions): Se
           remedy: `choose one of ${knownRegions.join(", ")}; if it is a newer one, list its zones in \`zones\``,
         },
       ];
-}
-
-function validateCertificateSettings(options: ResolvedClusterOptions): SettingProblem[] {
-  const { certificateRenewalDays: renewal, certificateValidityDays: validity } = options;
-  return [
-    ...checkNumberRange(
-      "certificateRenewalDays",
-      renewal,
-      [1, validity],
-      "renewal is within the validity",
-    ),
-    ...[checkCaRotationFormat(options.certificateAuthorities) ?? []].flat(),
-    ...Object.keys(options.clientCertificates).flatMap((name) => {
-      const problem = checkClientName(name);
-      const path = `clientCertificates[${JSON.stringify(name)}]`;
-      return problem === undefined ? [] : [{ path, value: name, ...problem }];
-    }),
-  ];
 }
 
 function validateSecondRegion(value: string | undefined, region: string): SettingProblem[] {

@@ -11,6 +11,7 @@ import {
   type Machine,
 } from "../adapters/machine/desiredState.ts";
 import { readRestoreRequest } from "../adapters/machine/restoreRequest.ts";
+import { fetchRevokedClients } from "../adapters/machine/revokedClients.ts";
 import { installPki } from "../adapters/machine/tlsFiles.ts";
 import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
@@ -183,6 +184,7 @@ export class FactGatherer {
     if (this.#keysOf === sha256) {
       return;
     }
+    await fetchRevokedClients(this.#machine);
     try {
       await installPki(this.#machine.clients, config);
       this.#keysOf = sha256;

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { readReplacementRequest } from "../rollout/replaceMachine.ts";
 import { LockBusyError } from "../adapters/os/lock.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
+import { watchRevokedClients } from "../adapters/machine/revokedClients.ts";
 import { runOrThrow } from "../adapters/os/process.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { removeAbandonedWorkFolders } from "../adapters/volume/scratch.ts";
@@ -29,6 +30,7 @@ export async function runUpkeepTimer(machine: Machine): Promise<never> {
   // The NOSPACE and frozen-etcd watchers run their own, faster loops.
   void watchForNoSpace(machine);
   void watchForFrozenEtcd(machine);
+  void watchRevokedClients(machine);
   const offset = Math.random() * upkeepJitterMs;
   await sleep(firstUpkeepDelayMs);
   for (;;) {

@@ -1,10 +1,12 @@
 /** Refuses steps of a rotation of certificate authorities that would cut members off. */
 
+import { X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { connect, type DetailedPeerCertificate } from "node:tls";
 
 import {
   checkCaRotationStep,
+  initialCaRotation,
   isForbiddenCaRollback,
   staleStateMessage,
 } from "../../../components/contract/authorities.ts";
@@ -13,23 +15,55 @@ import { tcpPorts } from "../../../components/contract/ports.ts";
 import { formatProblem } from "../../../components/contract/problems.ts";
 import { NonRetryableError } from "../adapters/os/retry.ts";
 import { paths } from "../adapters/os/paths.ts";
-import { getSerialNumbers } from "../adapters/machine/tlsFiles.ts";
+import { splitPemCertificates } from "../adapters/machine/tlsFiles.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
 
 const tlsHandshakeTimeoutMs = 5000;
 
+/** The settings that rotate CAs, by their field in a desired state. */
+const rotationSettings = [
+  { field: "authorities", path: "certificateAuthorities", what: "certificate authorities" },
+  { field: "roots", path: "rootAuthorities", what: "root authorities" },
+] as const;
+
 /** Refuses a CA rotation that skips a step, or that goes back to a dropped CA. */
 export function refuseBadCaRotation(old: MemberConfig, desired: MemberConfig): void {
-  const [from, to] = [old.certificates.authorities, desired.certificates.authorities];
-  if (isForbiddenCaRollback(from, to)) {
-    throw new NonRetryableError(
-      `${desired.member}: its certificate authorities are at ${from}, and Pulumi wants ${to}. ${staleStateMessage}`,
-    );
+  for (const { field, path, what } of rotationSettings) {
+    const from = old.certificates[field] ?? initialCaRotation;
+    const to = desired.certificates[field] ?? initialCaRotation;
+    if (isForbiddenCaRollback(from, to)) {
+      throw new NonRetryableError(
+        `${desired.member}: its ${what} are at ${from}, and Pulumi wants ${to}. ${staleStateMessage}`,
+      );
+    }
+    const problem = checkCaRotationStep(from, to, path);
+    if (problem !== undefined) {
+      throw new NonRetryableError(`${desired.member}: ${formatProblem(problem)}`);
+    }
   }
-  const problem = checkCaRotationStep(from, to);
-  if (problem !== undefined) {
-    throw new NonRetryableError(`${desired.member}: ${formatProblem(problem)}`);
-  }
+}
+
+/** The CAs that only the old state accepts, each with the setting that brings it back. */
+function listDroppedCas(
+  { certificates: old }: MemberConfig,
+  { certificates: desired }: MemberConfig,
+): { readonly certificate: X509Certificate; readonly undo: string }[] {
+  const listRoots = ({ clientCa, peerCa }: MemberConfig["certificates"]): readonly string[] =>
+    splitPemCertificates(clientCa + peerCa);
+  const subtract = (all: readonly string[], others: readonly string[], undo: string) =>
+    all
+      .filter((pem) => !others.includes(pem))
+      .map((pem) => ({ certificate: new X509Certificate(pem), undo }));
+  const roots = old.roots ?? initialCaRotation;
+  return [
+    ...subtract(listRoots(old), listRoots(desired), `rootAuthorities to ${roots}`),
+    // A revoked client's certificate is no member's, so it must not wait for a silent member.
+    ...subtract(
+      desired.revoked,
+      old.revoked,
+      `certificateAuthorities to ${old.authorities}`,
+    ).filter(({ certificate }) => certificate.ca),
+  ];
 }
 
 /**
@@ -42,25 +76,25 @@ export async function checkDroppedCaUnused(
   desired: MemberConfig,
   { roster }: Pick<ClusterRecord, "roster">,
 ): Promise<void> {
-  const before = new Set(getSerialNumbers(old.certificates.revoked));
-  const dropped = getSerialNumbers(desired.certificates.revoked).filter(
-    (serial) => !before.has(serial),
-  );
+  const dropped = listDroppedCas(old, desired);
   if (dropped.length === 0) {
     return;
   }
   // Skip this member: its new certificate comes with the desired state, and its etcd may be down.
   for (const { name, address } of roster.filter(({ name: each }) => each !== desired.member)) {
     for (const [port, pair] of tlsPortsWithKeyPairs) {
-      const serials = await readPresentedSerials(address, port, pair).catch((error: unknown) => {
+      const chain = await readPresentedChain(address, port, pair).catch((error: unknown) => {
         throw new Error(
           `${desired.member}: a certificate authority can be dropped only when no member uses it any more, and ${name} does not answer`,
           { cause: error },
         );
       });
-      if (serials.some((serial) => dropped.includes(serial))) {
+      const used = dropped.find(({ certificate }) =>
+        chain.some((each) => each.verify(certificate.publicKey)),
+      );
+      if (used !== undefined) {
         throw new NonRetryableError(
-          `${desired.member}: on port ${port}, ${name} still uses a certificate signed by the authority that is to be dropped. Remedy: set certificateAuthorities to ${old.certificates.authorities} and run \`pulumi up\`, so that every member gets a new certificate first`,
+          `${desired.member}: on port ${port}, ${name} still uses a certificate signed by the authority that is to be dropped. Remedy: set ${used.undo} and run \`pulumi up\`, so that every member gets a new certificate first`,
         );
       }
     }
@@ -79,16 +113,16 @@ interface KeyPairPaths {
   readonly key: string;
 }
 
-/** Serial numbers of the certificates that a member presents, trusted or not. */
-async function readPresentedSerials(
+/** The certificates that a member presents, trusted or not. */
+async function readPresentedChain(
   address: string,
   port: number,
   pair: KeyPairPaths,
-): Promise<string[]> {
+): Promise<X509Certificate[]> {
   const [cert, key] = await Promise.all([readFile(pair.certificate), readFile(pair.key)]);
   return new Promise((resolve, reject) => {
     const socket = connect({ host: address, port, cert, key, rejectUnauthorized: false }, () => {
-      resolve(listChainSerials(socket.getPeerCertificate(true)));
+      resolve(listChain(socket.getPeerCertificate(true)));
       socket.end();
     });
     socket.setTimeout(tlsHandshakeTimeoutMs, () =>
@@ -98,13 +132,13 @@ async function readPresentedSerials(
   });
 }
 
-/** Serial numbers of a certificate chain. In Node, the last is its own issuer or has no issuer. */
-function listChainSerials(first: Partial<DetailedPeerCertificate>): string[] {
-  const serials: string[] = [];
+/** Flattens a certificate chain. In Node, the last is its own issuer or has no issuer. */
+function listChain(first: Partial<DetailedPeerCertificate>): X509Certificate[] {
+  const chain = new Set<Buffer>();
   let each: Partial<DetailedPeerCertificate> | undefined = first;
-  while (each?.serialNumber !== undefined && !serials.includes(each.serialNumber)) {
-    serials.push(each.serialNumber);
+  while (each?.raw !== undefined && !chain.has(each.raw)) {
+    chain.add(each.raw);
     each = each.issuerCertificate;
   }
-  return serials;
+  return [...chain].map((raw) => new X509Certificate(raw));
 }

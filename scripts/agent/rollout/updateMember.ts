@@ -17,6 +17,7 @@ import {
   type DesiredState,
   type Machine,
 } from "../adapters/machine/desiredState.ts";
+import { applyRevokedClients } from "../adapters/machine/revokedClients.ts";
 import { readFileIfExists } from "../adapters/os/files.ts";
 import { withLock } from "../adapters/os/lock.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
@@ -87,6 +88,8 @@ export async function updateMember(
   const desired = await retryUntilTimeout(left(), () => loadDesiredState(machine, sha256));
   const answer = { member: machine.member, configSha256: sha256 };
   if (mode === "repair") {
+    // Only `repair` runs on every member even if another one is down.
+    await applyRevokedClients(machine);
     return {
       ...answer,
       ...(await repairIfDown(machine, desired, Math.min(left(), repairTimeoutSeconds))),

@@ -181,21 +181,34 @@ function deriveExternalBastion(find: ResourceLookup): Record<string, unknown> {
   return host === undefined ? {} : { bastionHost: host, bastionHostKey: hostKey, bastionLogin };
 }
 
+/** The end of a resource's name after rotations and revocations: `@2~root2~key2`, or a part. */
+const generationSuffixPattern = /(@\d+)?(~root\d+)?(~key\d+)?$/;
+
+const certificateSubjectSchema = z.object({ commonName: z.string() });
+
 /** Returns each client's certificate chain and key, as `operator` and `consumer-<name>`. */
 function collectClientCertificates(
   authority: ClusterStateResources,
 ): Record<string, { certificate: string; key: unknown }> {
   const [prefix, find] = [getChildNamePrefix(authority), createResourceLookup(authority)];
-  const entries = authority.flatMap((each) => {
+  const getKeyNumber = ({ urn }: PulumiStateResource): number =>
+    Number(/~key(\d+)$/.exec(urn)?.[1] ?? 1);
+  // After a failed `up` the state still has a revoked key, so the newest one must come last.
+  const oldestKeyFirst = [...authority].sort((a, b) => getKeyNumber(a) - getKeyNumber(b));
+  const entries = oldestKeyFirst.flatMap((each) => {
     const name = getResourceName(each).slice(prefix.length);
-    const isClient = /^(operator(@\d+)?$|consumer-)/.test(name);
+    const base = name.replace(generationSuffixPattern, "");
+    const isClient = base === "operator" || base.startsWith("consumer-");
     if (each.type !== "tls:index/locallySignedCert:LocallySignedCert" || !isClient) return [];
     const chain = z
       .array(z.string())
       .safeParse([readResourceProperty(each, "certPem"), readResourceProperty(each, "caCertPem")]);
     const key = readResourceProperty(find(privateKeyResourceType, name), "privateKeyPemPkcs8");
-    // After a CA rotation, the resource's name ends in `@` and the CA's number.
-    const owner = name.replace(/@\d+$/, "");
+    // Only the subject tells the client `a@2` from the client `a` under CA 2.
+    const request = find("tls:index/certRequest:CertRequest", name);
+    const subject = certificateSubjectSchema.safeParse(readResourceProperty(request, "subject"));
+    const owner =
+      subject.success && base !== "operator" ? `consumer-${subject.data.commonName}` : base;
     return chain.success ? [[owner, { certificate: chain.data.join(""), key }] as const] : [];
   });
   return Object.fromEntries(entries);
@@ -208,7 +221,7 @@ function collectIssuedCertificates(authority: ClusterStateResources): Record<str
     .filter(({ type }) => type === "tls:index/locallySignedCert:LocallySignedCert")
     .filter((each) => readResourceProperty(each, "isCaCertificate") !== true)
     .flatMap((each) => {
-      const name = getResourceName(each).slice(prefix.length).replace(/@\d+$/, "");
+      const name = getResourceName(each).slice(prefix.length).replace(generationSuffixPattern, "");
       return [
         [name, readResourceProperty(each, "certPem")],
         [`of the authority of ${name}`, readResourceProperty(each, "caCertPem")],

@@ -127,6 +127,8 @@ export const examples: Readonly<Record<SettingPath, Example>> = {
   certificateValidityDays: { first: 400 },
   certificateRenewalDays: { first: 100 },
   certificateAuthorities: { first: "1+2", second: "2+1", third: "2" },
+  rootAuthorities: { restarts: "1+2" },
+  revokedClientKeys: { second: { app: 1 } },
   clientCertificates: { first: { app: {} }, second: {} },
   "accessControl.enabled": { second: true, third: false },
   "accessControl.users": { first: { app: [{ prefix: "/app/", access: "readwrite" }] } },

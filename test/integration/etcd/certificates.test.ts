@@ -5,243 +5,18 @@
  */
 
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
-import { createRequire } from "node:module";
+import { mkdtempSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { after, before, it } from "node:test";
-import { spawn, type ChildProcess } from "node:child_process";
-import { once } from "node:events";
-import { fileURLToPath } from "node:url";
-import { buildSync } from "esbuild";
 import { execa } from "execa";
-import {
-  createRootCa,
-  findTlsRejection,
-  type Caller,
-  type Root,
-  type SignedAuthority,
-} from "../../support/etcd/certificateTree.ts";
-import { generateTestKey, type Key } from "../../support/agent/testCertificates.ts";
+import { findTlsRejection, type Caller } from "../../support/etcd/certificateTree.ts";
+import { generateTestKey } from "../../support/agent/testCertificates.ts";
 import { forEachMinor } from "../../support/etcd/etcdPrograms.ts";
+import { Machine, newKeys, newTree, type Keys, type Trees } from "../../support/etcd/tlsMachine.ts";
 import { waitFor } from "../../support/poll.ts";
 
-const repository = join(dirname(fileURLToPath(import.meta.url)), "../../..");
 const ports = { client: 2379, peer: 2380 } as const;
-
-type Files =
-  | "clientCa"
-  | "peerCa"
-  | "serverCertificate"
-  | "serverKey"
-  | "peerCertificate"
-  | "peerKey"
-  | "agentCertificate"
-  | "agentKey"
-  | "revoked";
-
-/** What is read of a desired state when an authority is dropped. */
-interface MoveOptions {
-  readonly member: string;
-  readonly certificates: { readonly authorities: string; readonly revoked: readonly string[] };
-}
-
-/** What is used of the agent's `tlsFiles.ts`, `revocationList.ts` and `caRotation.ts`. */
-interface PkiLibrary {
-  checkDroppedCaUnused(
-    old: MoveOptions,
-    desired: MoveOptions,
-    record: { readonly roster: readonly { readonly name: string; readonly address: string }[] },
-  ): Promise<void>;
-  installTlsFiles(
-    contents: Readonly<Record<Files, Buffer>>,
-    owner: { readonly uid: number; readonly gid: number },
-  ): Promise<boolean>;
-  buildRevocationList(serials: readonly string[]): Buffer;
-  getSerialNumbers(pems: readonly string[]): string[];
-}
-
-/** The agent's code for another root folder than /; it reads its name when it is loaded. */
-function pkiLibrary(root: string): PkiLibrary {
-  const { outputFiles } = buildSync({
-    stdin: {
-      contents:
-        'export * from "./scripts/agent/adapters/machine/tlsFiles"; export * from "./scripts/agent/adapters/machine/revocationList"; export * from "./scripts/agent/rollout/caRotation";',
-      resolveDir: repository,
-    },
-    bundle: true,
-    write: false,
-    platform: "node",
-    target: "node24",
-    format: "cjs",
-  });
-  const file = join(root, "library.cjs");
-  mkdirSync(root, { recursive: true });
-  writeFileSync(file, outputFiles[0]?.contents ?? "");
-  process.env["ETCD_AGENT_ROOT"] = root;
-  try {
-    return createRequire(import.meta.url)(file) as PkiLibrary;
-  } finally {
-    delete process.env["ETCD_AGENT_ROOT"];
-  }
-}
-
-/** A member: its files, and the keys that it keeps. */
-class Machine {
-  readonly name: string;
-  readonly address: string;
-  readonly root: string;
-  readonly #agent: PkiLibrary;
-  #child: ChildProcess | undefined;
-
-  constructor(base: string, name: string, address: string) {
-    this.name = name;
-    this.address = address;
-    this.root = join(base, name);
-    this.#agent = pkiLibrary(this.root);
-  }
-
-  file(name: string): string {
-    return join(this.root, "etc/etcd/pki", name);
-  }
-
-  async install(trees: Trees, signer: number, keys: Keys, dropped: readonly number[] = []) {
-    const { client, peer } = trees;
-    const [clientAuthority, peerAuthority] = [client.at(signer), peer.at(signer)];
-    const addresses = [this.address, "127.0.0.1"];
-    const revoked = dropped.flatMap((each) => [client.at(each), peer.at(each)]);
-    const text = {
-      clientCa: client.root.certificate,
-      peerCa: peer.root.certificate,
-      serverCertificate: await clientAuthority.sign(this.name, keys.server, addresses),
-      serverKey: keys.server.pem,
-      peerCertificate: await peerAuthority.sign(this.name, keys.peer, addresses),
-      peerKey: keys.peer.pem,
-      agentCertificate: await clientAuthority.sign("etcd-agent", keys.agent),
-      agentKey: keys.agent.pem,
-    };
-    const serials = this.#agent.getSerialNumbers(revoked.map(({ certificate }) => certificate));
-    const owner = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
-    return this.#agent.installTlsFiles(
-      {
-        ...(Object.fromEntries(
-          Object.entries(text).map(([name, content]) => [name, Buffer.from(content)]),
-        ) as Record<Exclude<Files, "revoked">, Buffer>),
-        revoked: this.#agent.buildRevocationList(serials),
-      },
-      owner,
-    );
-  }
-
-  /** As its converge asks before it drops the first authority. */
-  async checkDroppedCaUnused(trees: Trees, roster: readonly Machine[]): Promise<void> {
-    const request = (authorities: string, ...revoked: string[]): MoveOptions => ({
-      member: this.name,
-      certificates: { authorities, revoked },
-    });
-    const dropped = [trees.client, trees.peer].map((tree) => tree.at(1).certificate);
-    await this.#agent.checkDroppedCaUnused(request("2+1"), request("2", ...dropped), { roster });
-  }
-
-  start(programs: string, machines: readonly Machine[]): void {
-    const peers = machines.map((each) => `${each.name}=https://${each.address}:2380`).join(",");
-    this.#child = spawn(
-      join(programs, "etcd"),
-      [
-        "--name",
-        this.name,
-        "--data-dir",
-        join(this.root, "data"),
-        "--log-level",
-        "error",
-        "--listen-client-urls",
-        `https://${this.address}:2379`,
-        "--advertise-client-urls",
-        `https://${this.address}:2379`,
-        "--listen-peer-urls",
-        `https://${this.address}:2380`,
-        "--initial-advertise-peer-urls",
-        `https://${this.address}:2380`,
-        "--initial-cluster",
-        peers,
-        "--initial-cluster-token",
-        "test",
-        "--client-cert-auth",
-        "--trusted-ca-file",
-        this.file("client-ca.crt"),
-        "--cert-file",
-        this.file("server.crt"),
-        "--key-file",
-        this.file("server.key"),
-        "--peer-client-cert-auth",
-        "--peer-trusted-ca-file",
-        this.file("peer-ca.crt"),
-        "--peer-cert-file",
-        this.file("peer.crt"),
-        "--peer-key-file",
-        this.file("peer.key"),
-        "--client-crl-file",
-        this.file("revoked.crl"),
-        "--peer-crl-file",
-        this.file("revoked.crl"),
-        "--heartbeat-interval",
-        "50",
-        "--election-timeout",
-        "500",
-      ],
-      { stdio: "ignore" },
-    );
-  }
-
-  get runs(): boolean {
-    const child = this.#child;
-    return child !== undefined && child.exitCode === null && child.signalCode === null;
-  }
-
-  async stop(): Promise<void> {
-    if (this.#child === undefined || !this.runs) return;
-    const exit = once(this.#child, "exit");
-    this.#child.kill("SIGKILL");
-    await exit;
-  }
-}
-
-interface Keys {
-  readonly server: Key;
-  readonly peer: Key;
-  readonly agent: Key;
-}
-
-async function newKeys(): Promise<Keys> {
-  return {
-    server: await generateTestKey(),
-    peer: await generateTestKey(),
-    agent: await generateTestKey(),
-  };
-}
-
-interface Tree {
-  readonly root: Root;
-  at(number: number): SignedAuthority;
-}
-
-interface Trees {
-  readonly client: Tree;
-  readonly peer: Tree;
-}
-
-async function newTree(name: string): Promise<Tree> {
-  const root = await createRootCa(`${name} root`);
-  const made = [await root.authority(`${name} CA`), await root.authority(`${name} CA 2`)];
-  return {
-    root,
-    at: (number) => {
-      const authority = made[number - 1];
-      assert.ok(authority !== undefined);
-      return authority;
-    },
-  };
-}
 
 /**
  * Handshakes one after another in several lanes until it is told to end; returns why some were
@@ -461,5 +236,91 @@ await forEachMinor((version, programs, at) => {
     };
     await waitFor("m3 to be healthy", 60, isHealthy, 100);
     assert.equal(await ctl(caller(2, 2), "get", "a", "--print-value-only"), "4");
+  });
+
+  void it("rejects revoked clients, leaf-only ones too, while a member is down", async () => {
+    const [key, m3] = [await generateTestKey(), machines[2]];
+    assert.ok(m3 !== undefined);
+    const as = (cert: string): Caller => ({ ...caller(2, 2), cert, key: key.pem });
+    const chained = await trees.client.at(2).sign("shop", key);
+    const leafOnly = await trees.client.root.sign("shop", key);
+    const admitted = async ({ address }: Machine) =>
+      Promise.all(
+        [as(chained), as(leafOnly), caller(2, 2), caller(1, 2)].map(
+          async (each) => (await findTlsRejection(address, ports.client, each)) === undefined,
+        ),
+      );
+    assert.deepEqual(await admitted(m1), [true, true, true, false]);
+    await m3.stop();
+    const dropped = [trees.client.at(1).certificate];
+    const revoked = [...dropped, chained, leafOnly];
+    await m1.checkDrop(
+      { authorities: "2", revoked: dropped },
+      { authorities: "2", revoked },
+      machines,
+    );
+    // The newest desired state also drops the signing CA, which must wait for the member's turn.
+    const wanted = [chained, leafOnly, trees.client.at(2).certificate];
+    for (const machine of [m1, m3]) await machine.applyRevokedClients(dropped, wanted);
+    assert.deepEqual(await admitted(m1), [false, false, true, false]);
+    // Without the bucket, the last list stays.
+    await m1.applyRevokedClients(dropped, undefined);
+    assert.deepEqual(await admitted(m1), [false, false, true, false]);
+    m3.start(programs, machines);
+    await waitFor("m3", 60, async () => (await admitted(m3))[2] === true || undefined, 100);
+    assert.deepEqual(await admitted(m3), [false, false, true, false]);
+  });
+
+  void it("changes to other roots with two restarts, and then admits no old key", async () => {
+    const next = { client: await newTree("client 2"), peer: await newTree("peer 2") };
+    const both = [trees, next];
+    const key = await generateTestKey();
+    const ca = trees.client.at(2).selfSigned + next.client.at(2).selfSigned;
+    const fresh = { ca, cert: await next.client.at(2).sign("shop", key), key: key.pem };
+    const install = async (machine: Machine, signing: Trees, trusted: readonly Trees[]) =>
+      machine.install(signing, 2, await newKeys(), [], trusted);
+    const restartAll = async (signing: Trees, trusted: readonly Trees[], as: Caller) => {
+      for (const machine of machines) {
+        await install(machine, signing, trusted);
+        await machine.stop();
+        machine.start(programs, machines);
+        const isHealthy = async () => !(await ctl(as, "endpoint", "health")).includes("unhealthy");
+        await waitFor(machine.name, 60, async () => (await isHealthy()) || undefined, 100);
+      }
+    };
+    const state = (roots: string, trusted: readonly Trees[]) => ({
+      roots,
+      clientCa: trusted.map(({ client }) => client.root.certificate).join(""),
+      peerCa: trusted.map(({ peer }) => peer.root.certificate).join(""),
+    });
+    const checkDrop = () => m1.checkDrop(state("2+1", both), state("2", [next]), machines);
+    // Whoever has copied the roots' keys can sign new certificates, which no list knows.
+    const forged = { ...fresh, cert: await trees.client.root.sign("operator", key) };
+    const forgedPeer = {
+      ca: state("", both).peerCa,
+      cert: await (await trees.peer.root.authority("own")).sign("m1", key, ["127.0.0.1"]),
+      key: key.pem,
+    };
+    const admitted = async () =>
+      Promise.all(
+        machines
+          .flatMap(({ address }) => [
+            findTlsRejection(address, ports.client, forged),
+            findTlsRejection(address, ports.peer, forgedPeer),
+          ])
+          .map(async (rejection) => (await rejection) === undefined),
+      );
+
+    await restartAll(trees, both, caller(2, 2));
+    for (const machine of machines) {
+      await assert.rejects(checkDrop(), /still uses a certificate .* rootAuthorities to 2\+1 /);
+      await install(machine, next, both);
+    }
+    await checkDrop();
+    assert.equal(await ctl(fresh, "put", "a", "5"), "OK");
+    assert.deepEqual(await admitted(), Array(6).fill(true));
+    await restartAll(next, [next], fresh);
+    assert.deepEqual(await admitted(), Array(6).fill(false));
+    assert.equal(await ctl(fresh, "get", "a", "--print-value-only"), "5");
   });
 });

@@ -112,6 +112,7 @@ const expected: readonly Intended[] = [
   { op: "update", type: "aws:cloudwatch/metricAlarm:MetricAlarm", reason: "texts and thresholds" },
   { op: "update", type: "aws:cloudwatch/dashboard:Dashboard", reason: "the same figures" },
   { op: "create", type: "aws:cloudwatch/metricAlarm:MetricAlarm", reason: "new alarms" },
+  { op: "create", type: "etcd-cluster:index:Issued", reason: "nothing at AWS: for revocations" },
   {
     op: "replace",
     type: "tls:index/locallySignedCert:LocallySignedCert",

@@ -109,4 +109,13 @@ test("clients' certificates come with their authority's, also after a rotation",
   assert.equal(findClientTls(stack, "a-operator")?.key, "key-consumer-a-operator@2");
   assert.deepEqual(Object.keys(stack.userCertificates ?? {}), ["a-operator"]);
   assert.equal(findClientTls(stack, "constructor"), undefined);
+
+  // A failed `up` leaves the revoked key in the state, after the new one.
+  const later = ["-operator@2~root2~key2", "-operator@2~root2", "-consumer-a@2"].flatMap(issued);
+  const request = inside("tls:index/certRequest:CertRequest", "-consumer-a@2", {
+    subject: { commonName: "a@2" },
+  });
+  const revoked = selectClusterOutputs(stateOf(...one, authority, ...later, request), undefined);
+  assert.equal(findClientTls(revoked)?.key, "key-operator@2~root2~key2");
+  assert.deepEqual(Object.keys(revoked.userCertificates ?? {}), ["a@2"]);
 });

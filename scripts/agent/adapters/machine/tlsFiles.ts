@@ -1,7 +1,7 @@
 /** Installs etcd's keys and certificates. */
 
 import { createPrivateKey, randomUUID, X509Certificate } from "node:crypto";
-import { lstat, mkdir, open, readdir, readFile, rename, rm, symlink } from "node:fs/promises";
+import { lstat, mkdir, open, readdir, readFile, rename, rm, stat, symlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
 import type { pkiFiles } from "../../../../components/contract/machinePaths.ts";
@@ -33,10 +33,10 @@ export type PkiContents = Readonly<Record<keyof typeof pkiFiles, Buffer>>;
  * Builds the contents of the TLS files. Throws if a key does not match its certificate, because
  * etcd could not accept connections with that pair.
  */
-function buildPkiContents(
+async function buildPkiContents(
   { certificates, parameters }: MemberConfig,
   keys: PrivateKeys,
-): PkiContents {
+): Promise<PkiContents> {
   const pairs = [
     ["server", "serverKey"],
     ["peer", "peerKey"],
@@ -58,11 +58,34 @@ function buildPkiContents(
     peerKey: Buffer.from(keys.peerKey),
     agentCertificate: Buffer.from(certificates.agent),
     agentKey: Buffer.from(keys.agentKey),
-    revoked: buildRevocationList(getSerialNumbers(certificates.revoked)),
+    revoked: await buildMemberRevocationList({ certificates }),
   };
 }
 
-function splitPemCertificates(text: string): readonly string[] {
+/** Lists what a desired state revokes, and the clients that a newer one has revoked since. */
+export async function buildMemberRevocationList({
+  certificates,
+}: Pick<MemberConfig, "certificates">): Promise<Buffer> {
+  const clients = (await readFileIfExists(paths.revokedClients))?.match(/\S+/g) ?? [];
+  return buildRevocationList([...getSerialNumbers(certificates.revoked), ...clients]);
+}
+
+/** Whether another revocation list is installed; false before the TLS files exist. */
+export async function isRevocationListOutdated(content: Buffer): Promise<boolean> {
+  const path = paths.pkiFiles.revoked;
+  return (await readFileIfExists(path)) !== undefined && !(await fileHasContent({ path, content }));
+}
+
+/** Installs a revocation list beside the present keys. Returns whether it has changed. */
+export async function replaceRevocationList(revoked: Buffer): Promise<boolean> {
+  const files = await Promise.all(
+    Object.entries(paths.pkiFiles).map(async ([what, path]) => [what, await readFile(path)]),
+  );
+  const installed = Object.fromEntries(files) as PkiContents;
+  return installTlsFiles({ ...installed, revoked }, await stat(paths.pkiFiles.revoked));
+}
+
+export function splitPemCertificates(text: string): readonly string[] {
   return text.match(/-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g) ?? [];
 }
 
@@ -98,7 +121,11 @@ export async function readEarliestCertificateExpiry(): Promise<number | undefine
   }
 }
 
-/** Serial numbers of certificates, hexadecimal. */
+/**
+ * Serial numbers of certificates, hexadecimal.
+ *
+ * @public bundled by the tests of certificates
+ */
 export function getSerialNumbers(pems: readonly string[]): string[] {
   return pems.map((pem) => new X509Certificate(pem).serialNumber);
 }
@@ -199,5 +226,6 @@ export async function installPki(clients: AwsClients, config: MemberConfig): Pro
     readPrivateKeyParameter(clients, config.parameters.peerKey),
     readPrivateKeyParameter(clients, config.parameters.agentKey),
   ]);
-  return installTlsFiles(buildPkiContents(config, { serverKey, peerKey, agentKey }), { uid, gid });
+  const contents = await buildPkiContents(config, { serverKey, peerKey, agentKey });
+  return installTlsFiles(contents, { uid, gid });
 }

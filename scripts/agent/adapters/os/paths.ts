@@ -28,6 +28,8 @@ export const paths = {
   applied: `${agentRootFolder}/etc/etcd-cluster/applied`,
   /** The list of who may log in, as it was last applied. */
   logins: `${agentRootFolder}/etc/etcd-cluster/logins.json`,
+  /** Serial numbers of the client certificates that the newest desired state revokes. */
+  revokedClients: `${agentRootFolder}/etc/etcd-cluster/revoked-clients`,
   /** Artifacts by hash, and the links to the ones in use. */
   base: `${agentRootFolder}/opt/etcd-cluster`,
   store: `${agentRootFolder}/opt/etcd-cluster/store`,

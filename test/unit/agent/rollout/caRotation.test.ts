@@ -45,3 +45,18 @@ describe("a member's next authorities", () => {
     expect(attempt).toThrow(output);
   });
 });
+
+test.each([
+  [undefined, "2+1", 'm1: rootAuthorities is "2+1": the cluster is at 1'],
+  [
+    "2",
+    undefined,
+    "m1: its root authorities are at 2, and Pulumi wants 1. Pulumi's state is older",
+  ],
+])("a member's roots cannot go from %s to %s", (from, to, message) => {
+  const withRoots = (roots: string | undefined) =>
+    config({ certificates: { ...config().certificates, ...(roots && { roots }) } });
+  expect(() => {
+    refuseBadCaRotation(withRoots(from), withRoots(to));
+  }).toThrow(message);
+});

@@ -1,0 +1,108 @@
+/**
+ * Decides which client certificates are revoked. etcd revokes serial numbers, and a renewal keeps
+ * the key, so revoking a key takes every unexpired certificate that was issued for it.
+ */
+
+import { z } from "zod";
+
+import type { SettingProblem } from "../../contract/problems.ts";
+
+/** What one run leaves in Pulumi's state for the next. */
+export const clientLedgerSchema = z.object({
+  /** The clients' unexpired certificates. `key` counts a client's keys, from 1. */
+  certificates: z
+    .array(z.object({ client: z.string(), key: z.number(), endsAt: z.string(), pem: z.string() }))
+    .default([]),
+  /** The setting `revokedClientKeys`. */
+  revokedKeys: z.record(z.string(), z.number()).default({}),
+  /** Each key resource's name, and the client that has the key. */
+  keyOwners: z.array(z.tuple([z.string(), z.string()])).default([]),
+  /** The first client root, PEM, which identifies the authority even after a rotation. */
+  firstRoot: z.string().optional(),
+});
+
+export type ClientLedger = z.output<typeof clientLedgerSchema>;
+export type LedgerCertificate = ClientLedger["certificates"][number];
+
+/** An agent writes a revocation list of at most 64 KiB, which also holds the dropped CAs. */
+const maxRevokedCertificates = 1200;
+
+/** Expired certificates are kept this long, in case the clock of Pulumi's machine is ahead. */
+const expiryGraceMs = 30 * 86_400_000;
+
+/** How many of a client's keys are revoked. A client may be called `constructor`. */
+export function countRevokedKeys(revokedKeys: ClientLedger["revokedKeys"], client: string): number {
+  return Object.hasOwn(revokedKeys, client) ? (revokedKeys[client] ?? 0) : 0;
+}
+
+/** Drops duplicates and long-expired certificates, and keeps the order of the rest. */
+export function pruneCertificates(
+  certificates: readonly LedgerCertificate[],
+  now: number,
+): LedgerCertificate[] {
+  return [...new Map(certificates.map((each) => [each.pem, each])).values()].filter(
+    ({ endsAt }) => Date.parse(endsAt) + expiryGraceMs > now,
+  );
+}
+
+export function listRevokedCertificates(
+  { certificates }: ClientLedger,
+  revokedKeys: ClientLedger["revokedKeys"],
+): string[] {
+  return certificates
+    .filter(({ client, key }) => key <= countRevokedKeys(revokedKeys, client))
+    .map(({ pem }) => pem);
+}
+
+/** Refuses to undo a revocation, and a revocation that would reject nothing. */
+export function checkRevocations(
+  before: ClientLedger,
+  revokedKeys: ClientLedger["revokedKeys"],
+): SettingProblem[] {
+  const known = new Set(before.certificates.map(({ client }) => client));
+  const clients = new Set([...Object.keys(before.revokedKeys), ...Object.keys(revokedKeys)]);
+  const problems = [...clients].flatMap((client): SettingProblem[] => {
+    const [from, to] = [
+      countRevokedKeys(before.revokedKeys, client),
+      countRevokedKeys(revokedKeys, client),
+    ];
+    const setting = { path: `revokedClientKeys[${JSON.stringify(client)}]`, value: to };
+    if (known.has(client) && to < from) {
+      const rule = `it was ${from}, and a revocation cannot be undone`;
+      return [{ ...setting, rule, remedy: `set it to ${from}` }];
+    }
+    if (known.has(client) || to <= from) return [];
+    return [
+      {
+        ...setting,
+        rule: "no certificate of this client is on record, so nothing would be revoked",
+        remedy:
+          "check the name, and leave it out in a new cluster. Just after an upgrade of this package, run `pulumi up` once without it, which records the certificates",
+      },
+    ];
+  });
+  const count = listRevokedCertificates(before, revokedKeys).length;
+  const tooMany = {
+    path: "revokedClientKeys",
+    rule: `it revokes ${count} certificates, and members take at most ${maxRevokedCertificates}`,
+    remedy: "replace all keys with rootAuthorities instead",
+  };
+  return count > maxRevokedCertificates ? [...problems, tooMany] : problems;
+}
+
+/**
+ * Refuses to give one client's key to another. The key of `a` under CA 2 has the same resource name
+ * as that of `a@2` under CA 1, and renaming either would replace a key that is in use.
+ */
+export function checkKeyOwners(keyOwners: ClientLedger["keyOwners"]): SettingProblem[] {
+  const owners = new Map(keyOwners);
+  return keyOwners
+    .filter(([resource, client]) => owners.get(resource) !== client)
+    .slice(0, 1)
+    .map(([resource, client]) => ({
+      path: "the clients",
+      value: [client, owners.get(resource)],
+      rule: `both would use the key ${resource}`,
+      remedy: "undo this change, rename one of them in a `pulumi up` of its own, then continue",
+    }));
+}

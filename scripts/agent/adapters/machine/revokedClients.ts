@@ -1,0 +1,73 @@
+/**
+ * Revokes client certificates without waiting for the member's turn in a rolling update, which does
+ * not come while another member is down. The list comes from Pulumi's newest desired state, which
+ * no member can write. It never concerns a member's own certificates, so it is safe at any time.
+ */
+
+import { X509Certificate } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { z } from "zod";
+
+import { bucketKeys } from "../../../../components/contract/storage.ts";
+import { readFileIfExists, writeFileDurably } from "../os/files.ts";
+import { withLock } from "../os/lock.ts";
+import { describeError, logLine } from "../os/log.ts";
+import { paths } from "../os/paths.ts";
+import { fetchDesiredStateJson, loadCachedApprovedState, type Machine } from "./desiredState.ts";
+import { recordEvent } from "./eventSpool.ts";
+import {
+  buildMemberRevocationList,
+  isRevocationListOutdated,
+  replaceRevocationList,
+} from "./tlsFiles.ts";
+
+const revocationPollMs = 60_000;
+
+/** Ignores all other fields, because the newest desired state may be for a newer agent. */
+const revocationsSchema = z.object({ certificates: z.object({ revoked: z.array(z.string()) }) });
+
+/** Copies the revoked clients' serial numbers to this machine. A failure keeps the last copy. */
+export async function fetchRevokedClients(machine: Machine): Promise<void> {
+  try {
+    const wanted = await machine.bucket.get(bucketKeys.wanted(machine.member));
+    if (wanted === undefined) return;
+    const document: unknown = JSON.parse(await fetchDesiredStateJson(machine, wanted.text.trim()));
+    const serials = revocationsSchema
+      .parse(document)
+      .certificates.revoked.map((pem) => new X509Certificate(pem))
+      // Dropping a CA can cut members off, so that waits for the checks of the member's turn.
+      .filter(({ ca }) => !ca)
+      .map(({ serialNumber }) => `${serialNumber}\n`)
+      .join("");
+    if (serials !== ((await readFileIfExists(paths.revokedClients)) ?? "")) {
+      await writeFileDurably(paths.revokedClients, serials);
+    }
+  } catch (error) {
+    logLine(`cannot fetch the revoked client certificates: ${describeError(error)}`);
+  }
+}
+
+/** Makes etcd reject the revoked clients from its next handshake on. It never throws. */
+export async function applyRevokedClients(machine: Machine): Promise<void> {
+  await fetchRevokedClients(machine);
+  const buildList = async (): Promise<Buffer> =>
+    buildMemberRevocationList((await loadCachedApprovedState(machine)).config);
+  try {
+    if ((await readFileIfExists(paths.revokedClients)) === undefined) return;
+    if (!(await isRevocationListOutdated(await buildList()))) return;
+    // Build the list again under the lock, whose last holder may have approved another state.
+    if (await withLock(async () => replaceRevocationList(await buildList()))) {
+      recordEvent("change", "updated the list of revoked client certificates");
+    }
+  } catch (error) {
+    logLine(`cannot update the list of revoked client certificates: ${describeError(error)}`);
+  }
+}
+
+/** Applies revocations for as long as this process lives, in case Pulumi cannot reach it. */
+export async function watchRevokedClients(machine: Machine): Promise<never> {
+  for (;;) {
+    await sleep(revocationPollMs);
+    await applyRevokedClients(machine);
+  }
+}

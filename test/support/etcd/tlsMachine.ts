@@ -1,0 +1,264 @@
+/** A real etcd member whose TLS files the agent's code installs. */
+
+import assert from "node:assert/strict";
+import { spawn, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { buildSync } from "esbuild";
+import {
+  renderMemberConfig,
+  type MemberConfig,
+} from "../../../components/contract/memberConfig.ts";
+import { config } from "../../unit/agent/config.ts";
+import { generateTestKey, type Key } from "../agent/testCertificates.ts";
+import { createRootCa, type Root, type SignedAuthority } from "./certificateTree.ts";
+
+const repository = join(dirname(fileURLToPath(import.meta.url)), "../../..");
+
+type Files =
+  | "clientCa"
+  | "peerCa"
+  | "serverCertificate"
+  | "serverKey"
+  | "peerCertificate"
+  | "peerKey"
+  | "agentCertificate"
+  | "agentKey"
+  | "revoked";
+
+type Certificates = Partial<MemberConfig["certificates"]>;
+
+/** A desired state with these certificates. */
+function buildState(member: string, certificates: Certificates): MemberConfig {
+  const { certificates: usual, initialMembers } = config();
+  const others = initialMembers.filter(({ name }) => name !== member);
+  return config({ member, initialMembers: others, certificates: { ...usual, ...certificates } });
+}
+
+/** What is used of the agent's code. */
+interface PkiLibrary {
+  applyRevokedClients(machine: object): Promise<void>;
+  checkDroppedCaUnused(
+    old: MemberConfig,
+    desired: MemberConfig,
+    record: { readonly roster: readonly { readonly name: string; readonly address: string }[] },
+  ): Promise<void>;
+  installTlsFiles(
+    contents: Readonly<Record<Files, Buffer>>,
+    owner: { readonly uid: number; readonly gid: number },
+  ): Promise<boolean>;
+  buildRevocationList(serials: readonly string[]): Buffer;
+  getSerialNumbers(pems: readonly string[]): string[];
+}
+
+/** The agent's code for another root folder than /; it reads its name when it is loaded. */
+function pkiLibrary(root: string): PkiLibrary {
+  const { outputFiles } = buildSync({
+    stdin: {
+      contents:
+        'export * from "./scripts/agent/adapters/machine/tlsFiles"; export * from "./scripts/agent/adapters/machine/revocationList"; export * from "./scripts/agent/rollout/caRotation"; export * from "./scripts/agent/adapters/machine/revokedClients";',
+      resolveDir: repository,
+    },
+    bundle: true,
+    write: false,
+    platform: "node",
+    target: "node24",
+    format: "cjs",
+    // The SDK is slow to bundle, and no test calls it.
+    packages: "external",
+  });
+  const file = join(root, "library.cjs");
+  mkdirSync(root, { recursive: true });
+  symlinkSync(join(repository, "node_modules"), join(root, "node_modules"));
+  writeFileSync(file, outputFiles[0]?.contents ?? "");
+  process.env["ETCD_AGENT_ROOT"] = root;
+  try {
+    return createRequire(import.meta.url)(file) as PkiLibrary;
+  } finally {
+    delete process.env["ETCD_AGENT_ROOT"];
+  }
+}
+
+/** A member: its files, and the keys that it keeps. */
+export class Machine {
+  readonly name: string;
+  readonly address: string;
+  readonly root: string;
+  readonly #agent: PkiLibrary;
+  #child: ChildProcess | undefined;
+
+  constructor(base: string, name: string, address: string) {
+    this.name = name;
+    this.address = address;
+    this.root = join(base, name);
+    this.#agent = pkiLibrary(this.root);
+  }
+
+  file(name: string): string {
+    return join(this.root, "etc/etcd/pki", name);
+  }
+
+  async install(
+    trees: Trees,
+    signer: number,
+    keys: Keys,
+    dropped: readonly number[] = [],
+    trusted: readonly Trees[] = [trees],
+  ) {
+    const { client, peer } = trees;
+    const [clientAuthority, peerAuthority] = [client.at(signer), peer.at(signer)];
+    const addresses = [this.address, "127.0.0.1"];
+    const revoked = dropped.flatMap((each) => [client.at(each), peer.at(each)]);
+    const text = {
+      clientCa: trusted.map((each) => each.client.root.certificate).join(""),
+      peerCa: trusted.map((each) => each.peer.root.certificate).join(""),
+      serverCertificate: await clientAuthority.sign(this.name, keys.server, addresses),
+      serverKey: keys.server.pem,
+      peerCertificate: await peerAuthority.sign(this.name, keys.peer, addresses),
+      peerKey: keys.peer.pem,
+      agentCertificate: await clientAuthority.sign("etcd-agent", keys.agent),
+      agentKey: keys.agent.pem,
+    };
+    const serials = this.#agent.getSerialNumbers(revoked.map(({ certificate }) => certificate));
+    const owner = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
+    return this.#agent.installTlsFiles(
+      {
+        ...(Object.fromEntries(
+          Object.entries(text).map(([name, content]) => [name, Buffer.from(content)]),
+        ) as Record<Exclude<Files, "revoked">, Buffer>),
+        revoked: this.#agent.buildRevocationList(serials),
+      },
+      owner,
+    );
+  }
+
+  /** As its converge asks before it drops the first authority. */
+  async checkDroppedCaUnused(trees: Trees, roster: readonly Machine[]): Promise<void> {
+    const revoked = [trees.client, trees.peer].map((tree) => tree.at(1).certificate);
+    await this.checkDrop({ authorities: "2+1" }, { authorities: "2", revoked }, roster);
+  }
+
+  async checkDrop(old: Certificates, desired: Certificates, roster: readonly Machine[]) {
+    const [from, to] = [buildState(this.name, old), buildState(this.name, desired)];
+    await this.#agent.checkDroppedCaUnused(from, to, { roster });
+  }
+
+  /** Takes what the approved state and the newest one revoke; without that, the bucket is down. */
+  async applyRevokedClients(approved: string[], wanted: string[] | undefined): Promise<void> {
+    const render = (revoked: string[]) => renderMemberConfig(buildState(this.name, { revoked }));
+    const [own, newest] = [render(approved), render(wanted ?? [])];
+    const folder = join(this.root, "etc/etcd-cluster");
+    mkdirSync(join(folder, "config"), { recursive: true });
+    writeFileSync(join(folder, "approved"), own.sha256);
+    writeFileSync(join(folder, `config/${own.sha256}.json`), own.text);
+    const objects = new Map([
+      [`config/${this.name}/wanted`, { text: `${newest.sha256}\n` }],
+      [`config/${this.name}/${newest.sha256}.json`, newest],
+    ]);
+    const get = async (key: string) =>
+      wanted ? objects.get(key) : Promise.reject(new Error("the bucket does not answer"));
+    await this.#agent.applyRevokedClients({ cluster: "test", member: this.name, bucket: { get } });
+  }
+
+  start(programs: string, machines: readonly Machine[]): void {
+    const peers = machines.map((each) => `${each.name}=https://${each.address}:2380`).join(",");
+    this.#child = spawn(
+      join(programs, "etcd"),
+      [
+        "--name",
+        this.name,
+        "--data-dir",
+        join(this.root, "data"),
+        "--log-level",
+        "error",
+        "--listen-client-urls",
+        `https://${this.address}:2379`,
+        "--advertise-client-urls",
+        `https://${this.address}:2379`,
+        "--listen-peer-urls",
+        `https://${this.address}:2380`,
+        "--initial-advertise-peer-urls",
+        `https://${this.address}:2380`,
+        "--initial-cluster",
+        peers,
+        "--initial-cluster-token",
+        "test",
+        "--client-cert-auth",
+        "--trusted-ca-file",
+        this.file("client-ca.crt"),
+        "--cert-file",
+        this.file("server.crt"),
+        "--key-file",
+        this.file("server.key"),
+        "--peer-client-cert-auth",
+        "--peer-trusted-ca-file",
+        this.file("peer-ca.crt"),
+        "--peer-cert-file",
+        this.file("peer.crt"),
+        "--peer-key-file",
+        this.file("peer.key"),
+        "--client-crl-file",
+        this.file("revoked.crl"),
+        "--peer-crl-file",
+        this.file("revoked.crl"),
+        "--heartbeat-interval",
+        "50",
+        "--election-timeout",
+        "500",
+      ],
+      { stdio: "ignore" },
+    );
+  }
+
+  get runs(): boolean {
+    const child = this.#child;
+    return child !== undefined && child.exitCode === null && child.signalCode === null;
+  }
+
+  async stop(): Promise<void> {
+    if (this.#child === undefined || !this.runs) return;
+    const exit = once(this.#child, "exit");
+    this.#child.kill("SIGKILL");
+    await exit;
+  }
+}
+
+export interface Keys {
+  readonly server: Key;
+  readonly peer: Key;
+  readonly agent: Key;
+}
+
+export async function newKeys(): Promise<Keys> {
+  return {
+    server: await generateTestKey(),
+    peer: await generateTestKey(),
+    agent: await generateTestKey(),
+  };
+}
+
+interface Tree {
+  readonly root: Root;
+  at(number: number): SignedAuthority;
+}
+
+export interface Trees {
+  readonly client: Tree;
+  readonly peer: Tree;
+}
+
+export async function newTree(name: string): Promise<Tree> {
+  const root = await createRootCa(`${name} root`);
+  const made = [await root.authority(`${name} CA`), await root.authority(`${name} CA 2`)];
+  return {
+    root,
+    at: (number) => {
+      const authority = made[number - 1];
+      assert.ok(authority !== undefined);
+      return authority;
+    },
+  };
+}
