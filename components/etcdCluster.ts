@@ -13,6 +13,7 @@ import { ReplacementGuard } from "./guards/replacements.ts";
 import { BackupBucket, bucketInternals } from "./parts/backupBucket.ts";
 import { getPartInternals } from "./parts/context.ts";
 import { getNodeGroupInternals, EtcdNodeGroup } from "./parts/etcdNodeGroup.ts";
+import type { EtcdNodeGroupArgs } from "./parts/etcdNodeGroupArgs.ts";
 import { LoadBalancer } from "./parts/loadBalancer.ts";
 import { Network, networkInternals } from "./parts/network.ts";
 import { TlsAuthority } from "./parts/tlsAuthority.ts";
@@ -54,7 +55,7 @@ export interface BastionLogin {
 export class EtcdCluster extends pulumi.ComponentResource {
   /** The members' endpoints, `https://<address>:2379`; the best choice for clients. */
   readonly clientEndpoints!: pulumi.Output<string[]>;
-  /** The load balancer's endpoint, for clients that accept only one. */
+  /** The load balancer's endpoint, for clients that accept only one; empty without one. */
   readonly loadBalancerEndpoint!: pulumi.Output<string>;
   /** CA certificates that clients use to verify the members, PEM: one, or two during a rotation. */
   readonly caCertificate!: pulumi.Output<string>;
@@ -177,9 +178,16 @@ function createClusterParts(
   const firewall = createFirewall(context, getPartInternals(networkInternals, network).resources);
   const authority = new TlsAuthority(`${name}-tls`, {}, inside, { context });
   const place = { vpcId, subnetIds, securityGroupId: firewall.groupIds.balancer };
-  const balancer = new LoadBalancer(`${name}-balancer`, place, inside, { context });
+  const balancer = context.options.loadBalancer
+    ? new LoadBalancer(`${name}-balancer`, place, inside, { context })
+    : undefined;
   const parts = { network, authority, bucket, balancer, adminCidrs: context.args.adminCidrs };
-  const group = new EtcdNodeGroup(name, parts, inside, { context, firewall, replacements });
+  // Only a standalone node group requires a load balancer.
+  const group = new EtcdNodeGroup(name, parts as EtcdNodeGroupArgs, inside, {
+    context,
+    firewall,
+    replacements,
+  });
   return { group, backupCopy: copy?.bucketName ?? pulumi.output("") };
 }
 

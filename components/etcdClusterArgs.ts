@@ -84,6 +84,11 @@ export interface EtcdClusterArgs {
    */
   clientCidrs?: string[] | undefined;
   /**
+   * Whether to create a load balancer, for clients that accept only one endpoint. Defaults to true.
+   * Without one, `loadBalancerEndpoint` is empty.
+   */
+  loadBalancer?: boolean | undefined;
+  /**
    * Domain of the private DNS zone, for this cluster only. Defaults to `<clusterName>.internal`. In
    * the VPC the zone hides every other name below the domain, so do not take one that is in use,
    * like `corp.example`. When it changes, the members' certificates lose the old names before the
@@ -423,6 +428,16 @@ export interface MonitoringArgs {
    * Defaults to none.
    */
   email?: string | undefined;
+  /**
+   * CIDR blocks that may scrape etcd's metrics on port 2381, at most 10. The port needs no
+   * certificate, and serves no keys. Defaults to none. Works without `enabled` too.
+   */
+  scrapeCidrs?: string[] | undefined;
+  /**
+   * Whether the agents send their metrics to CloudWatch, which the alarms need. Defaults to
+   * `enabled`; in a cluster that was created before this setting existed, to true.
+   */
+  agentMetrics?: boolean | undefined;
   /**
    * Age of the newest backup in minutes that raises an alarm, above `backup.everyMinutes`, at most
    * 14400. Defaults to 2 × `backup.everyMinutes` + 15.

@@ -34,7 +34,7 @@ groups:
           description: "Check `fsync-slow` and the CPU load of the machines first, then the network between the zones. A rolling update of all members causes two changes at most."
           runbook: "docs/operations.md#leader-changes"
       - alert: EtcdMembersUnexpected
-        expr: "abs(etcdcluster_member_count_maximum{cluster=\"etcd\",member=\"\"} - 3) > 0 or absent(etcdcluster_member_count_maximum{cluster=\"etcd\",member=\"\"})"
+        expr: "abs(etcdcluster_member_count_maximum{cluster=\"etcd\",member=\"\"} - 3) > 0 or (absent(etcdcluster_member_count_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_member_count_maximum{cluster=\"etcd\",member=\"\"}[1d]))"
         for: 30m
         labels:
           severity: warning
@@ -44,7 +44,7 @@ groups:
           description: "If a change of `size` was interrupted, run `pulumi up` again; it continues where it stopped. If the list has a member that does not belong to the cluster, remove it with `etcd-cluster etcdctl -- member remove <id>`."
           runbook: "docs/operations.md#members-unexpected"
       - alert: EtcdClusterIdMismatch
-        expr: "max(etcdcluster_cluster_id_mismatch_maximum{cluster=\"etcd\",member=\"\"}) > 0 or absent(etcdcluster_cluster_id_mismatch_maximum{cluster=\"etcd\",member=\"\"})"
+        expr: "max(etcdcluster_cluster_id_mismatch_maximum{cluster=\"etcd\",member=\"\"}) > 0 or (absent(etcdcluster_cluster_id_mismatch_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_cluster_id_mismatch_maximum{cluster=\"etcd\",member=\"\"}[1d]))"
         for: 2m
         labels:
           severity: critical
@@ -74,7 +74,7 @@ groups:
           description: "Run `etcd-cluster logs` for any other member to find the suspicious object. If it was put there by hand, delete it. Otherwise evict the member (docs/runbooks/members.md#evict-a-compromised-member). If all members have this alarm, an old cluster record was put back."
           runbook: "docs/operations.md#member-distrusted"
       - alert: EtcdVolumeHangs
-        expr: "max(etcdcluster_volume_hangs_maximum{cluster=\"etcd\",member=\"\"}) > 0 or absent(etcdcluster_volume_hangs_maximum{cluster=\"etcd\",member=\"\"})"
+        expr: "max(etcdcluster_volume_hangs_maximum{cluster=\"etcd\",member=\"\"}) > 0 or (absent(etcdcluster_volume_hangs_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_volume_hangs_maximum{cluster=\"etcd\",member=\"\"}[1d]))"
         for: 1m
         labels:
           severity: critical
@@ -84,7 +84,7 @@ groups:
           description: "`etcd-cluster status` names the member. While the others have a quorum it heals by itself: after two minutes it gets another machine, and if the volume hangs there too, another volume (docs/runbooks/members.md#after-a-volume-was-lost). Nothing is replaced if the others have no quorum, or if the member has abandoned a volume in the last six hours: look at `aws ec2 describe-volume-status`, and either wait or run `etcd-cluster replace-volume`."
           runbook: "docs/operations.md#volume-hangs"
       - alert: EtcdWaiting
-        expr: "max(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"}) > 0 or absent(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"})"
+        expr: "max(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"}) > 0 or (absent(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"}[1d]))"
         for: 15m
         labels:
           severity: warning
@@ -94,7 +94,7 @@ groups:
           description: "`etcd-cluster status` shows which member, and why. Look the name of a wait up in docs/membership.md#waits-and-what-ends-them, and a refusal in docs/membership.md#what-a-refusal-needs. `failing` is an error that the agent keeps retrying: `etcd-cluster logs <name>` shows it."
           runbook: "docs/operations.md#waiting"
       - alert: EtcdFactsMissing
-        expr: "max(etcdcluster_unknown_maximum{cluster=\"etcd\",member=\"\"}) > 0 or absent(etcdcluster_unknown_maximum{cluster=\"etcd\",member=\"\"})"
+        expr: "max(etcdcluster_unknown_maximum{cluster=\"etcd\",member=\"\"}) > 0 or (absent(etcdcluster_unknown_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_unknown_maximum{cluster=\"etcd\",member=\"\"}[1d]))"
         for: 15m
         labels:
           severity: warning
@@ -104,7 +104,7 @@ groups:
           description: "The dashboard shows which member; `etcd-cluster logs <name>` shows why: it cannot reach the bucket, or etcd's metrics listener on port 2381 does not answer."
           runbook: "docs/operations.md#facts-missing"
       - alert: EtcdCorrupt
-        expr: "max(etcdcluster_corrupt_maximum{cluster=\"etcd\",member=\"\"}) > 0 or absent(etcdcluster_corrupt_maximum{cluster=\"etcd\",member=\"\"})"
+        expr: "max(etcdcluster_corrupt_maximum{cluster=\"etcd\",member=\"\"}) > 0 or (absent(etcdcluster_corrupt_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_corrupt_maximum{cluster=\"etcd\",member=\"\"}[1d]))"
         for: 1m
         labels:
           severity: critical
@@ -113,6 +113,16 @@ groups:
           summary: "etcd has raised its CORRUPT alarm and accepts no writes: the members' data differs."
           description: "After `etcd-cluster migrate out` this alarm is expected: leave it. Otherwise, do not take a backup or move the leader, and follow docs/runbooks/members.md#repair-a-corrupt-member."
           runbook: "docs/operations.md#corrupt"
+      - alert: EtcdNoHealthyTarget
+        expr: "max(aws_networkelb_healthy_host_count_maximum{load_balancer=~\"net/etcd/.+\"}) < 1"
+        for: 5m
+        labels:
+          severity: critical
+          cluster: "etcd"
+        annotations:
+          summary: "No member passes the load balancer's health check. Its clients may not reach etcd."
+          description: "If `etcd-cluster status` shows no healthy member, start there. Otherwise the load balancer cannot reach port 2381 of the members: `aws elbv2 describe-target-health` gives the reason, usually a security group or a network ACL. `pulumi up --refresh` restores the cluster's own rules. Meanwhile, clients can use `clientEndpoints`."
+          runbook: "docs/operations.md#no-healthy-target"
       - alert: EtcdDbNearQuota
         expr: "max(etcd_mvcc_db_total_size_in_bytes{job=\"etcd\"} / etcd_server_quota_backend_bytes{job=\"etcd\"}) > 0.8"
         for: 10m
@@ -124,7 +134,7 @@ groups:
           description: "The leader's agent defragments members to give back free space. If the space in use grows, find the client that writes too much, or raise `backendQuotaGiB` (8 at most) and `volumeSizeGiB` with it."
           runbook: "docs/operations.md#db-near-quota"
       - alert: EtcdNoSpace
-        expr: "max(etcdcluster_no_space_maximum{cluster=\"etcd\",member=\"\"}) > 0 or absent(etcdcluster_no_space_maximum{cluster=\"etcd\",member=\"\"})"
+        expr: "max(etcdcluster_no_space_maximum{cluster=\"etcd\",member=\"\"}) > 0 or (absent(etcdcluster_no_space_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_no_space_maximum{cluster=\"etcd\",member=\"\"}[1d])) or max(etcd_mvcc_db_total_size_in_bytes{job=\"etcd\"} / etcd_server_quota_backend_bytes{job=\"etcd\"}) >= 1 or (max(etcd_mvcc_db_total_size_in_bytes{job=\"etcd\"} / etcd_server_quota_backend_bytes{job=\"etcd\"}) > 0.9 and sum(rate(grpc_server_handled_total{job=\"etcd\",grpc_code=\"ResourceExhausted\"}[5m])) > 0)"
         for: 10m
         labels:
           severity: critical
@@ -154,7 +164,7 @@ groups:
           description: "As for `fsync-slow`. Large values and large transactions also cause this."
           runbook: "docs/operations.md#commit-slow"
       - alert: EtcdJournalOld
-        expr: "max(etcdcluster_journal_age_maximum{cluster=\"etcd\",member=\"\"}) > 61 or absent(etcdcluster_journal_age_maximum{cluster=\"etcd\",member=\"\"})"
+        expr: "max(etcdcluster_journal_age_maximum{cluster=\"etcd\",member=\"\"}) > 61 or (absent(etcdcluster_journal_age_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_journal_age_maximum{cluster=\"etcd\",member=\"\"}[1d]))"
         for: 5m
         labels:
           severity: critical
@@ -164,7 +174,7 @@ groups:
           description: "`etcd-cluster status` names the leader, and `etcd-cluster logs <leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. After a gap in the log the leader takes a backup, and the alarm stays raised until that backup exists. If the leader cannot keep up, check its network, and look for a client that writes too much."
           runbook: "docs/operations.md#journal-old"
       - alert: EtcdBackupOld
-        expr: "max(etcdcluster_backup_age_maximum{cluster=\"etcd\",member=\"\"}) > 15300 or absent(etcdcluster_backup_age_maximum{cluster=\"etcd\",member=\"\"})"
+        expr: "max(etcdcluster_backup_age_maximum{cluster=\"etcd\",member=\"\"}) > 15300 or (absent(etcdcluster_backup_age_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_backup_age_maximum{cluster=\"etcd\",member=\"\"}[1d]))"
         for: 5m
         labels:
           severity: critical
@@ -173,8 +183,18 @@ groups:
           summary: "The newest backup is too old. If all volumes were lost now, later writes could be recovered only from the log archive, if that is on and complete."
           description: "`etcd-cluster status` names the leader, and `etcd-cluster logs <leader>` shows what failed: usually access to the bucket, the role or the key. Until it is fixed, save a snapshot yourself: `etcd-cluster etcdctl -- snapshot save <file>`."
           runbook: "docs/operations.md#backup-old"
+      - alert: EtcdCopyBehind
+        expr: "max(etcdcluster_copy_lag_maximum{cluster=\"etcd\",member=\"\"}) > 1800 or (absent(etcdcluster_copy_lag_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_copy_lag_maximum{cluster=\"etcd\",member=\"\"}[1d]))"
+        for: 5m
+        labels:
+          severity: warning
+          cluster: "etcd"
+        annotations:
+          summary: "A backup has not reached the copy in the second region. If this region were lost now, recent writes could be lost with it."
+          description: "`etcd-cluster status` shows the age of the copy's newest backup. Check that the bucket still has its replication rules, and that the role `<cluster>-backup-copy-<region>` may use both buckets and both keys; `pulumi up --refresh` restores what was changed by hand. S3 does not retry a failed object, and does not copy older ones after `backup.secondRegion` was set, so finish with `etcd-cluster backup create`."
+          runbook: "docs/operations.md#copy-behind"
       - alert: EtcdDrillFailed
-        expr: "min(etcdcluster_drill_ok_minimum{cluster=\"etcd\",member=\"\"}) < 1 or absent(etcdcluster_drill_ok_minimum{cluster=\"etcd\",member=\"\"})"
+        expr: "min(etcdcluster_drill_ok_minimum{cluster=\"etcd\",member=\"\"}) < 1 or (absent(etcdcluster_drill_ok_minimum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_drill_ok_minimum{cluster=\"etcd\",member=\"\"}[1d]))"
         for: 2m
         labels:
           severity: critical
@@ -184,7 +204,7 @@ groups:
           description: "`etcd-cluster status` shows the backup that failed, and the newest good one. Run `etcd-cluster backup create`: the drill is repeated after an hour if there is a newer backup. If that fails too, save a snapshot by hand and compare the members (`etcd-cluster verify`)."
           runbook: "docs/operations.md#drill-failed"
       - alert: EtcdDrillOld
-        expr: "max(etcdcluster_drill_age_maximum{cluster=\"etcd\",member=\"\"}) > 176400 or absent(etcdcluster_drill_age_maximum{cluster=\"etcd\",member=\"\"})"
+        expr: "max(etcdcluster_drill_age_maximum{cluster=\"etcd\",member=\"\"}) > 176400 or (absent(etcdcluster_drill_age_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_drill_age_maximum{cluster=\"etcd\",member=\"\"}[1d]))"
         for: 15m
         labels:
           severity: warning
@@ -194,7 +214,7 @@ groups:
           description: "`etcd-cluster logs <follower>`: every follower runs drills, and logs why one did not run (no room on the volume, no access to the bucket, no backup)."
           runbook: "docs/operations.md#drill-old"
       - alert: EtcdCertificateEnding
-        expr: "min(etcdcluster_certificate_days_left_minimum{cluster=\"etcd\",member=\"\"}) < 30 or absent(etcdcluster_certificate_days_left_minimum{cluster=\"etcd\",member=\"\"})"
+        expr: "min(etcdcluster_certificate_days_left_minimum{cluster=\"etcd\",member=\"\"}) < 30 or (absent(etcdcluster_certificate_days_left_minimum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_certificate_days_left_minimum{cluster=\"etcd\",member=\"\"}[1d]))"
         for: 15m
         labels:
           severity: warning

@@ -88,5 +88,6 @@ export interface ClusterInfrastructure {
   readonly bucket: BucketResources;
   readonly firewall: Firewall;
   readonly authority: CertificateIssuer;
-  readonly balancer: LoadBalancerResources;
+  /** Undefined with `loadBalancer: false`. */
+  readonly balancer: LoadBalancerResources | undefined;
 }

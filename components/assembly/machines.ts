@@ -93,7 +93,7 @@ export function createMachines(
         bucketArn: bucket.bucketArn,
         securityGroupId: firewall.groupIds.members,
         authority,
-        balancerName: balancer.dnsName,
+        balancerName: balancer?.dnsName,
       },
       machines: {
         ...machines,

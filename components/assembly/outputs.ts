@@ -31,7 +31,7 @@ export function collectClusterOutputs(
     clientEndpoints: pulumi
       .all(nodes.identities.map(({ address }) => address))
       .apply((addresses) => addresses.map((address) => `https://${address}:${tcpPorts.client}`)),
-    loadBalancerEndpoint: balancer.endpoint,
+    loadBalancerEndpoint: balancer?.endpoint ?? pulumi.output(""),
     caCertificate: authority.caBundlePem,
   };
   authority.forEachConsumer((consumer) => {

@@ -14,7 +14,7 @@ export function publishMemberEndpoints(
 ): void {
   const { name, options, tags, inside } = context;
   for (const { member, address } of nodes.identities) {
-    balancer.registerTarget(member, address, nodes.inService);
+    balancer?.registerTarget(member, address, nodes.inService);
   }
   new DnsDiscovery(
     `${name}-names`,
@@ -34,7 +34,7 @@ export function publishMemberEndpoints(
 /** Creates the alarms, their topic and the dashboard; undefined if monitoring is off. */
 export function createMonitoring(
   context: ClusterContext,
-  { bucket }: ClusterInfrastructure,
+  { bucket, balancer }: ClusterInfrastructure,
   nodes: ClusterMembers,
 ): ClusterMonitoring | undefined {
   const { name, args, options, tags, inside, partition, accountId } = context;
@@ -53,6 +53,7 @@ export function createMonitoring(
           tags,
           email: options.monitoring.email,
           verified: nodes.verified,
+          balancerDimensions: balancer?.metricDimensions,
         },
         inside,
       )

@@ -73,6 +73,8 @@ export const statusResponseSchema = z.object({
       at: z.number(),
       problems: z.record(shellSafeWordSchema, z.string()),
       newest: z.object({ key: shellSafeWordSchema, takenAt: z.number() }).optional(),
+      /** Present with a second region. `copiedAt` is when the newest backup there was taken. */
+      copy: z.object({ copiedAt: z.number().optional() }).optional(),
       drill: z
         .object({ at: z.number(), ok: z.boolean(), by: shellSafeWordSchema, said: z.string() })
         .optional(),

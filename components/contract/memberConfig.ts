@@ -197,6 +197,8 @@ export const memberConfigSchema = z
      * reports the pending reboot.
      */
     rebootForUpdates: z.literal(true).exactOptional(),
+    /** Present if the agent must not send its metrics to CloudWatch. */
+    metrics: z.literal(false).exactOptional(),
     /** etcd's users and their permissions. */
     access: accessControlSchema,
     /**
@@ -210,6 +212,8 @@ export const memberConfigSchema = z
       drillEveryHours: z.int().min(1).max(720),
       /** Maximum seconds until a write reaches the log archive; absent if the archive is off. */
       journalSeconds: z.int().min(1).max(60).exactOptional(),
+      /** Present if S3 replicates the bucket to a second region. */
+      hasCopy: z.literal(true).exactOptional(),
     }),
     /** Tags for volumes that the agent creates, in addition to the cluster and member tags. */
     tags: tagsSchema.optional(),

@@ -4,6 +4,6 @@ export const tcpPorts = {
   https: 443,
   client: 2379,
   peer: 2380,
-  /** Serves metrics and /readyz without TLS; open only to the load balancer's health checks. */
+  /** Serves metrics and /readyz without TLS; open to the load balancer and to `scrapeCidrs`. */
   metrics: 2381,
 } as const;

@@ -171,14 +171,16 @@ export class ChangeGuard {
     this.resolveAllowed(
       all.apply(async ({ shape: wanted, settings }) => {
         const { found, etcdVersion } = await first;
-        const reboots = found.shape.rebootsByDefault ?? found.memberNames.length === 0;
+        const isNew = found.memberNames.length === 0;
+        const { rebootsByDefault = isNew, metricsFollowMonitoring = isNew } = found.shape;
         const shape: GuardedClusterSettings = {
           ...wanted,
           etcdVersion,
-          ...(reboots && { rebootsByDefault: true }),
+          ...(rebootsByDefault && { rebootsByDefault }),
+          ...(metricsFollowMonitoring && { metricsFollowMonitoring }),
         };
         const defaultTags = await this.aws.defaultTags();
-        const isNewZone = ownZone && found.memberNames.length === 0;
+        const isNewZone = ownZone && isNew;
         abortOnProblems([
           ...checkProviderDefaultTags(defaultTags, tagNames),
           ...(isNewZone ? checkHostedZoneTagLimit(Object.keys(defaultTags)) : []),

@@ -98,7 +98,9 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
       network: getPartInternals(networkInternals, args.network),
       authority: getPartInternals(tlsAuthorityInternals, args.authority),
       bucket: getPartInternals(bucketInternals, args.bucket),
-      balancer: getPartInternals(loadBalancerInternals, args.balancer),
+      ...(context.options.loadBalancer && {
+        balancer: getPartInternals(loadBalancerInternals, args.balancer),
+      }),
     };
     const network = parts.network.resources;
     if (cluster === undefined) {
@@ -111,7 +113,7 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
       network,
       authority: parts.authority.resources,
       bucket: parts.bucket.resources,
-      balancer: parts.balancer.resources,
+      balancer: parts.balancer?.resources,
       firewall:
         cluster?.firewall ?? createFirewall(context, network, args.balancer.securityGroupId),
     };

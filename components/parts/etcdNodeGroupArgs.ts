@@ -36,6 +36,7 @@ const nonNodeGroupSettings = [
   "clientCertificates",
   "kmsKeyArn",
   "objectTags",
+  "loadBalancer",
   "backup",
 ] as const;
 

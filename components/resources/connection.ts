@@ -13,7 +13,7 @@ export interface EtcdConnection {
    * one.
    */
   endpoints: string[];
-  /** The load balancer's endpoint, for clients that accept only one. */
+  /** The load balancer's endpoint, for clients that accept only one; empty without one. */
   loadBalancerEndpoint: string;
   /** CA certificates that clients use to verify the members, PEM: one, or two during a rotation. */
   caCertificate: string;

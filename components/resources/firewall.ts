@@ -27,6 +27,7 @@ export interface FirewallArgs {
   bastion: { readonly create: boolean };
   /** CIDR blocks from which clients may reach etcd, in addition to the clients' security group. */
   clientCidrs: readonly string[];
+  monitoring: { readonly scrapeCidrs: readonly string[] };
   /** Security group of the VPC endpoints for AWS's API; undefined if there is a NAT gateway. */
   endpointSecurityGroupId: pulumi.Output<string> | undefined;
   tags: Record<string, pulumi.Input<string>>;

@@ -52,6 +52,8 @@ export class LoadBalancerResources {
   readonly endpoint: pulumi.Output<string>;
 
   readonly targetGroupArn: pulumi.Output<string>;
+  /** The CloudWatch dimensions of the target group's metrics. */
+  readonly metricDimensions: Record<string, pulumi.Output<string>>;
 
   private readonly namePrefix: string;
   private readonly parent: pulumi.Resource;
@@ -119,6 +121,10 @@ export class LoadBalancerResources {
     this.dnsName = balancer.dnsName;
     this.endpoint = pulumi.interpolate`https://${balancer.dnsName}:${tcpPorts.client}`;
     this.targetGroupArn = targetGroup.arn;
+    this.metricDimensions = {
+      LoadBalancer: balancer.arnSuffix,
+      TargetGroup: targetGroup.arnSuffix,
+    };
   }
 
   /** Registers a member's address in the target group once the member is in service. */

@@ -33,8 +33,8 @@ export interface SharedMemberArgs {
   bucketArn: pulumi.Output<string>;
   securityGroupId: pulumi.Output<string>;
   authority: CertificateIssuer;
-  /** DNS name of the load balancer, which is in every server certificate. */
-  balancerName: pulumi.Output<string>;
+  /** DNS name of the load balancer, if there is one. It is in every server certificate. */
+  balancerName: pulumi.Output<string> | undefined;
   tags: InputTags;
 }
 
@@ -220,11 +220,12 @@ export class MemberIdentity extends pulumi.ComponentResource {
     const own = `${member}.${domain}`;
     const isAddress = (name: string): boolean => parseIpv4Address(name) !== undefined;
     const names = endpointNames.filter((name) => !isAddress(name));
+    const balancerNames = args.balancerName === undefined ? [] : [args.balancerName];
     return {
       serverKey: authority.issueServer(`${member}-server`, {
         commonName: own,
         // Clients that use `--discovery-srv` verify the certificate against the bare domain.
-        dnsNames: [own, domain, args.balancerName, "localhost", ...names],
+        dnsNames: [own, domain, ...balancerNames, "localhost", ...names],
         ipAddresses: [this.address, "127.0.0.1", ...endpointNames.filter(isAddress)],
       }),
       peerKey: authority.issuePeer(`${member}-peer`, {

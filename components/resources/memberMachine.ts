@@ -20,7 +20,7 @@ import type { MemberIdentity } from "./memberIdentity.ts";
 import { ownerTagKeys } from "../contract/tags.ts";
 import { buildMemberTags, type ExtraTags, type InputTags } from "./tags.ts";
 import type { ApprovedDeployment } from "../guards/transition.ts";
-import { shouldRebootForUpdates } from "../plan/changes/transition.ts";
+import { shouldRebootForUpdates, shouldSendAgentMetrics } from "../plan/changes/transition.ts";
 
 /** The arguments that the machines of all members share. */
 export interface SharedMachineArgs {
@@ -281,6 +281,7 @@ function buildDesiredState(
       reboots: args.allowed.apply(({ shape }) =>
         shouldRebootForUpdates(options.rebootForUpdates, shape),
       ),
+      metrics: args.allowed.apply(({ shape }) => shouldSendAgentMetrics(options.monitoring, shape)),
       tags: args.extraTags.launched,
       objectTags: options.objectTags,
     })
@@ -298,6 +299,7 @@ function buildDesiredState(
         artifacts,
         etcdVersion,
         reboots,
+        metrics,
         tags,
         objectTags,
       }): MemberConfig => ({
@@ -342,6 +344,7 @@ function buildDesiredState(
         initialMembers,
         recovery: { ...options.recovery },
         ...(reboots && { rebootForUpdates: true }),
+        ...(!metrics && { metrics }),
         access: options.accessControl,
         backup: {
           everyMinutes: options.backup.everyMinutes,
@@ -350,6 +353,7 @@ function buildDesiredState(
           ...(options.backup.journalSeconds === 0
             ? {}
             : { journalSeconds: options.backup.journalSeconds }),
+          ...(options.backup.secondRegion !== undefined && { hasCopy: true }),
         },
         ...omitEmptyTagField("tags", omitAgentManagedTags(tags)),
         ...omitEmptyTagField("objectTags", objectTags),

@@ -31,6 +31,8 @@ export interface ClusterMonitoringArgs {
    * metrics exist would fire.
    */
   verified: readonly pulumi.Resource[];
+  /** The dimensions of the load balancer's metrics; undefined without a load balancer. */
+  balancerDimensions: Record<string, pulumi.Input<string>> | undefined;
   tags: Record<string, pulumi.Input<string>>;
 }
 
@@ -51,8 +53,8 @@ const consoleHostsByPartition: Readonly<Record<string, string>> = {
  * 3. if configured, an e-mail subscription, which the owner of the address has to confirm;
  * 4. a dashboard with one row per question.
  *
- * CloudWatch charges for alarms, metrics and the dashboard; docs/costs.md has the sum. The bastion,
- * the load balancer and the NAT gateways are not monitored.
+ * CloudWatch charges for alarms, metrics and the dashboard; docs/costs.md has the sum. The bastion
+ * and the NAT gateways are not monitored.
  */
 export class ClusterMonitoring extends pulumi.ComponentResource {
   /** ARN of the SNS topic for alarm notifications. */
@@ -84,6 +86,7 @@ export class ClusterMonitoring extends pulumi.ComponentResource {
             `${name}-${suffix}`,
             {
               ...(alarm as aws.cloudwatch.MetricAlarmArgs),
+              ...(row.scope === "balancer" && { dimensions: args.balancerDimensions }),
               alarmActions: actions,
               okActions: actions,
               tags: { ...args.tags, severity: row.severity },

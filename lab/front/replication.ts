@@ -47,6 +47,8 @@ const objectTaggingOperations = ["PutObjectTagging", "DeleteObjectTagging"];
 export class S3ReplicationEmulator {
   /** Replication configurations by source bucket. */
   readonly configurations = new Map<string, BucketReplicationConfig>();
+  /** The replication status of each object's newest version, by `<bucket>/<key>`. */
+  readonly statuses = new Map<string, "PENDING" | "COMPLETED" | "FAILED">();
   private readonly copyQueues = new Map<string, Promise<void>>();
   private readonly parts: {
     readonly clients: MotoClients;
@@ -72,9 +74,17 @@ export class S3ReplicationEmulator {
     if (roleName === undefined || rule === undefined) return;
     const version = tagsOnly ? params.text("versionId") : headers["x-amz-version-id"]?.toString();
     const place = `${bucket}/${key}`;
+    const setStatus = (status: "PENDING" | "COMPLETED" | "FAILED"): void => {
+      if (!tagsOnly) this.statuses.set(place, status);
+    };
+    setStatus("PENDING");
     const turn = (this.copyQueues.get(place) ?? Promise.resolve())
       .then(() => this.copy({ ...rule, roleName, bucket, region, key, version, tagsOnly }))
+      .then(() => {
+        setStatus("COMPLETED");
+      })
       .catch((error: unknown) => {
+        setStatus("FAILED");
         this.parts.log(`S3 did not copy ${place} to ${rule.to}: ${errorMessage(error)}`);
       })
       .finally(() => {

@@ -81,6 +81,8 @@ export function buildInitialStackConfig(request: AcceptanceStackOptions): StackC
 
 /** The config change that each update step applies with `pulumi up`. */
 export const configChangesByStep = {
+  // Only new machines get the larger root volume, so the steps that follow launch from it.
+  template: { "etcd-cluster:rootVolumeSizeGiB": 9 },
   grow: { "etcd-cluster:size": acceptanceClusterSizes.last },
   version: { "etcd-cluster:etcdVersion": acceptanceEtcdVersions.next },
   // With a renewal window of a year, the next `pulumi up` renews all certificates.

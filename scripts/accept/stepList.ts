@@ -41,6 +41,16 @@ export const acceptanceSteps = {
     proves: "clients reach the members through it, and accept their certificates",
     minutes: 1,
   },
+  template: {
+    does: "change the members' launch templates",
+    proves: "Auto Scaling accepts a new version while its network interface is in use",
+    minutes: 2,
+  },
+  reboot: {
+    does: "let a follower reboot, as after an update",
+    proves: "the same machine comes back, finds its volume, and rejoins",
+    minutes: 4,
+  },
   machine: {
     does: "terminate a follower's machine",
     proves: "Auto Scaling launches a replacement, which rejoins as the same member with its data",

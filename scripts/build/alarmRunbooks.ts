@@ -8,6 +8,8 @@ import { resolveClusterOptions } from "../../components/plan/settings/options.ts
 export const documentedCluster: AlarmSettings = resolveClusterOptions("etcd", {
   region: "eu-central-1",
   adminCidrs: [],
+  // A second region adds an alarm, which needs its runbook too.
+  backup: { secondRegion: "eu-west-1" },
 });
 
 function formatThresholdTime(seconds: number): string {

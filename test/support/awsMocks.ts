@@ -93,9 +93,13 @@ export const outputs: Outputs = {
   "aws:route53/record:Record": noOutputs,
   "aws:lb/loadBalancer:LoadBalancer": () => ({
     arn: "arn:balancer",
+    arnSuffix: "net/etcd/0123",
     dnsName: "etcd-0123456789abcdef.elb.eu-central-1.amazonaws.com",
   }),
-  "aws:lb/targetGroup:TargetGroup": () => ({ arn: "arn:targets" }),
+  "aws:lb/targetGroup:TargetGroup": () => ({
+    arn: "arn:targets",
+    arnSuffix: "targetgroup/etcd-client/4567",
+  }),
   "aws:lb/targetGroupAttachment:TargetGroupAttachment": noOutputs,
   "aws:lb/listener:Listener": noOutputs,
   "aws:sns/topic:Topic": (_, inputs) => ({

@@ -39,6 +39,8 @@ export interface GuardedClusterSettings {
    * Whether `rebootForUpdates` defaults to true; absent in clusters created before that setting.
    */
   readonly rebootsByDefault?: true;
+  /** Whether `monitoring.enabled: false` also stops the agents' metrics; absent in old clusters. */
+  readonly metricsFollowMonitoring?: true;
 }
 
 /**
@@ -58,6 +60,7 @@ export const previousRunSettingsSchema = z.object({
   sshKeyGeneration: z.number().optional(),
   iamPath: z.string().optional(),
   rebootsByDefault: z.boolean().optional(),
+  metricsFollowMonitoring: z.boolean().optional(),
   /** Whether the members' agents support a change of architecture. */
   anyProcessor: z.boolean().optional(),
 });
@@ -84,6 +87,17 @@ export function shouldRebootForUpdates(
   { rebootsByDefault, size }: GuardedClusterSettings,
 ): boolean {
   return configured ?? (rebootsByDefault === true && size > 1);
+}
+
+/**
+ * A cluster created before `monitoring.agentMetrics` existed keeps sending metrics unless that is
+ * false, because its owner's own alarms may depend on them.
+ */
+export function shouldSendAgentMetrics(
+  monitoring: { readonly enabled: boolean; readonly agentMetrics: boolean | undefined },
+  { metricsFollowMonitoring }: Pick<GuardedClusterSettings, "metricsFollowMonitoring">,
+): boolean {
+  return monitoring.agentMetrics ?? (monitoring.enabled || metricsFollowMonitoring !== true);
 }
 
 /** Returns a warning if the etcd patch release is older than the recommended one. */

@@ -7,8 +7,9 @@ export interface AlarmSettings {
   readonly clusterName: string;
   readonly size: number;
   readonly backendQuotaGiB: number;
+  readonly loadBalancer: boolean;
   readonly monitoring: ResolvedMonitoringSettings;
-  readonly backup: { readonly journalSeconds: number };
+  readonly backup: { readonly journalSeconds: number; readonly secondRegion: string | undefined };
 }
 
 /** How urgently an operator must react to an alarm. */
@@ -22,9 +23,9 @@ export type AlarmSeverity = (typeof AlarmSeverity)[keyof typeof AlarmSeverity];
 
 /**
  * Whose metric an alarm watches. `eachMember` makes one alarm per member; `acrossMembers` makes one
- * alarm on the largest of the members' values.
+ * alarm on the largest of the members' values. `balancer` is a metric of AWS, not of the agents.
  */
-export type AlarmMetricScope = "cluster" | "eachMember" | "acrossMembers";
+export type AlarmMetricScope = "cluster" | "eachMember" | "acrossMembers" | "balancer";
 
 /** One alarm, independent of CloudWatch and Prometheus. */
 export interface AlarmDefinition {
@@ -35,7 +36,7 @@ export interface AlarmDefinition {
   readonly meaning: string;
   /** What the operator should do when the alarm is raised. */
   readonly action: string;
-  /** The metric's name as the agent publishes it to CloudWatch. */
+  /** The metric's name in CloudWatch. */
   readonly metric: string;
   readonly scope: AlarmMetricScope;
   readonly statistic: "Maximum" | "Minimum" | "Sum";
@@ -49,6 +50,8 @@ export interface AlarmDefinition {
   readonly periods: number;
   /** The condition in PromQL, if etcd's own metrics can express it. Otherwise it is derived. */
   readonly prometheus?: string;
+  /** PromQL on etcd's own metrics that catches most cases. It is added to the derived condition. */
+  readonly prometheusApproximation?: string;
 }
 
 export const secondsPerMinute = 60;

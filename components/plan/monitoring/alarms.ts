@@ -2,7 +2,7 @@
  * The table of alarms, from which CloudWatch alarms, Prometheus rules, runbooks and the dashboard's
  * thresholds are generated. "Mixin" below is etcd's own monitoring mixin.
  * Cluster-wide alarms use metrics that every member sends, so one dead machine does not raise them.
- * Missing data raises every alarm.
+ * Missing data raises every alarm on the agents' metrics.
  */
 
 import { computeQuorumSize } from "../network/layout.ts";
@@ -18,6 +18,7 @@ export function defineAlarms(settings: AlarmSettings): AlarmDefinition[] {
   return [
     ...defineQuorumAlarms(settings),
     ...defineMemberAlarms(settings),
+    ...(settings.loadBalancer ? [defineBalancerAlarm(settings)] : []),
     ...defineDiskAlarms(settings),
     ...defineBackupAlarms(settings),
   ];
@@ -225,4 +226,24 @@ function defineMemberAlarms({ size }: AlarmSettings): AlarmDefinition[] {
       periods: 1,
     },
   ];
+}
+
+function defineBalancerAlarm({ clusterName }: AlarmSettings): AlarmDefinition {
+  return {
+    key: "no-healthy-target",
+    severity: AlarmSeverity.critical,
+    meaning: "No member passes the load balancer's health check. Its clients may not reach etcd.",
+    action:
+      "If `etcd-cluster status` shows no healthy member, start there. Otherwise the load balancer cannot reach port 2381 of the members: `aws elbv2 describe-target-health` gives the reason, usually a security group or a network ACL. `pulumi up --refresh` restores the cluster's own rules. Meanwhile, clients can use `clientEndpoints`.",
+    metric: "HealthyHostCount",
+    scope: "balancer",
+    statistic: "Maximum",
+    comparison: "<",
+    threshold: 1,
+    unit: "target",
+    // Five minutes, because new targets take a few to pass their first health checks.
+    periodSeconds: secondsPerMinute,
+    periods: 5,
+    prometheus: `max(aws_networkelb_healthy_host_count_maximum{load_balancer=~"net/${clusterName}/.+"}) < 1`,
+  };
 }

@@ -30,7 +30,7 @@ export interface CloudWatchAlarmArgs {
   readonly threshold: number;
   readonly evaluationPeriods: number;
   readonly datapointsToAlarm: number;
-  readonly treatMissingData: "breaching";
+  readonly treatMissingData: "breaching" | "notBreaching";
   readonly namespace?: string;
   readonly metricName?: string;
   readonly dimensions?: Readonly<Record<string, string>>;
@@ -77,7 +77,8 @@ function buildCloudWatchAlarm(
     threshold: alarm.threshold,
     evaluationPeriods: alarm.periods,
     datapointsToAlarm: alarm.periods,
-    treatMissingData: "breaching",
+    // A new load balancer sends no metrics for minutes, which must not page anyone.
+    treatMissingData: alarm.scope === "balancer" ? "notBreaching" : "breaching",
     ...buildAlarmMetricArgs(alarm, settings, member),
   };
 }
@@ -87,6 +88,11 @@ function buildAlarmMetricArgs(
   { clusterName: cluster, size }: AlarmSettings,
   member: string | undefined,
 ): Partial<CloudWatchAlarmArgs> {
+  if (alarm.scope === "balancer") {
+    // The caller adds the dimensions, which are known only once the load balancer exists.
+    const { metric: metricName, statistic, periodSeconds: period } = alarm;
+    return { namespace: "AWS/NetworkELB", metricName, statistic, period };
+  }
   const metric = (memberName: string | undefined): CloudWatchAlarmMetric => ({
     namespace: metricNamespace,
     metricName: alarm.metric,

@@ -7,6 +7,10 @@ import {
   secondsPerMinute,
 } from "./alarm.ts";
 
+/** The fullest member's database, as a fraction of its quota, in PromQL. */
+const quotaUsed =
+  'max(etcd_mvcc_db_total_size_in_bytes{job="etcd"} / etcd_server_quota_backend_bytes{job="etcd"})';
+
 export function defineDiskAlarms({ backendQuotaGiB }: AlarmSettings): AlarmDefinition[] {
   return [
     {
@@ -24,8 +28,7 @@ export function defineDiskAlarms({ backendQuotaGiB }: AlarmSettings): AlarmDefin
       unit: "bytes",
       periodSeconds: 5 * secondsPerMinute,
       periods: 2,
-      prometheus:
-        'max(etcd_mvcc_db_total_size_in_bytes{job="etcd"} / etcd_server_quota_backend_bytes{job="etcd"}) > 0.8',
+      prometheus: `${quotaUsed} > 0.8`,
     },
     {
       key: "no-space",
@@ -43,6 +46,9 @@ export function defineDiskAlarms({ backendQuotaGiB }: AlarmSettings): AlarmDefin
       // Ten minutes give the leader's agent two attempts to compact and defragment.
       periodSeconds: secondsPerMinute,
       periods: 10,
+      // etcd raises NOSPACE for the write that would exceed the quota, so the database may stay
+      // just below it. etcd's own gauge of alarms is missing in 3.5.
+      prometheusApproximation: `${quotaUsed} >= 1 or (${quotaUsed} > 0.9 and sum(rate(grpc_server_handled_total{job="etcd",grpc_code="ResourceExhausted"}[5m])) > 0)`,
     },
     {
       key: "fsync-slow",
@@ -127,6 +133,27 @@ export function defineBackupAlarms({ monitoring, backup }: AlarmSettings): Alarm
       periodSeconds: secondsPerMinute,
       periods: 5,
     },
+    ...(backup.secondRegion === undefined
+      ? []
+      : [
+          {
+            key: "copy-behind",
+            severity: AlarmSeverity.warning,
+            meaning:
+              "A backup has not reached the copy in the second region. If this region were lost now, recent writes could be lost with it.",
+            action:
+              "`etcd-cluster status` shows the age of the copy's newest backup. Check that the bucket still has its replication rules, and that the role `<cluster>-backup-copy-<region>` may use both buckets and both keys; `pulumi up --refresh` restores what was changed by hand. S3 does not retry a failed object, and does not copy older ones after `backup.secondRegion` was set, so finish with `etcd-cluster backup create`.",
+            metric: "copyLag",
+            scope: "cluster",
+            statistic: "Maximum",
+            comparison: ">",
+            // S3 replicates most objects within seconds, and nearly all within 15 minutes.
+            threshold: 30 * secondsPerMinute,
+            unit: "s",
+            periodSeconds: secondsPerMinute,
+            periods: 5,
+          } satisfies AlarmDefinition,
+        ]),
     {
       key: "drill-failed",
       severity: AlarmSeverity.critical,

@@ -14,10 +14,14 @@ export function formatPrometheusRules(settings: AlarmSettings): string {
     const name = alarm.key.replace(/(^|-)([a-z])/g, (_, __, letter: string) =>
       letter.toUpperCase(),
     );
+    const conditions = [
+      alarm.prometheus ?? formatAgentCondition(alarm, settings.clusterName),
+      alarm.prometheusApproximation ?? [],
+    ];
     // Every JSON string is a YAML string.
     return [
       `      - alert: Etcd${name}`,
-      `        expr: ${JSON.stringify(alarm.prometheus ?? formatAgentCondition(alarm, settings.clusterName))}`,
+      `        expr: ${JSON.stringify(conditions.flat().join(" or "))}`,
       // These expressions have their own range, such as `[15m]`, so `for` would count it twice.
       `        for: ${alarm.scope === "acrossMembers" ? 0 : minutes}m`,
       `        labels:`,
@@ -54,5 +58,7 @@ function formatAgentCondition(alarm: AlarmDefinition, clusterName: string): stri
   if (scope === "eachMember") return `${series} ${comparison} ${threshold}`;
   const aggregate = statistic === "Minimum" ? "min" : "max";
   const value = expected === undefined ? `${aggregate}(${series})` : `abs(${series} - ${expected})`;
-  return `${value} ${comparison} ${threshold} or absent(${series})`;
+  // Only a metric that has stopped is a fault: without the exporter, it has never been there.
+  const stopped = `absent(${series}) and on() present_over_time(${series}[1d])`;
+  return `${value} ${comparison} ${threshold} or (${stopped})`;
 }

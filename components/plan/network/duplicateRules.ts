@@ -22,7 +22,7 @@ export function checkDuplicateIngressRules(
   existing: readonly ExistingSecurityGroupRule[],
   region: string,
 ): SettingProblem[] {
-  return planned.flatMap(({ group, direction, port, peer, description }) =>
+  return planned.flatMap(({ group, direction, port, peer, setting = "" }) =>
     existing
       .filter(
         (rule) =>
@@ -36,7 +36,7 @@ export function checkDuplicateIngressRules(
           rule.cidrIpv4 === peer.cidr,
       )
       .map(({ securityGroupId, securityGroupRuleId, cidrIpv4 }) => ({
-        path: description === "clients" ? "clientCidrs" : "adminCidrs",
+        path: setting,
         value: cidrIpv4,
         rule: `the security group ${securityGroupId} has the same rule already, added by hand, and AWS refuses a second one`,
         remedy: `remove it, and run \`pulumi up\` right afterwards: aws ec2 revoke-security-group-ingress --region ${region} --group-id ${securityGroupId} --security-group-rule-ids ${securityGroupRuleId}`,

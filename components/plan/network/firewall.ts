@@ -28,11 +28,14 @@ export interface FirewallRule {
   readonly port: number;
   readonly peer: FirewallRulePeer;
   readonly description: string;
+  /** The setting that lists the rule's CIDR block, if any. */
+  readonly setting?: string;
 }
 
 export interface FirewallOptions {
   readonly adminCidrs: readonly string[];
   readonly clientCidrs: readonly string[];
+  readonly monitoring?: { readonly scrapeCidrs: readonly string[] };
   /** True if machines have no internet access, and reach AWS only through VPC endpoints. */
   readonly closed: boolean;
   /** Whether the VPC is an existing one, which may have DNS and time servers of its own. */
@@ -142,6 +145,7 @@ export function buildFirewallRules(options: FirewallOptions): FirewallRule[] {
       port: tcpPorts.ssh,
       peer: { kind: "cidr", cidr },
       description: "administrators",
+      setting: "adminCidrs",
     })),
     ...options.clientCidrs.flatMap((cidr) =>
       (["members", "balancer"] as const).map((group): FirewallRule => ({
@@ -151,7 +155,17 @@ export function buildFirewallRules(options: FirewallOptions): FirewallRule[] {
         port: tcpPorts.client,
         peer: { kind: "cidr", cidr },
         description: "clients",
+        setting: "clientCidrs",
       })),
     ),
+    ...(options.monitoring?.scrapeCidrs ?? []).map((cidr): FirewallRule => ({
+      name: `members-metrics-from-${formatCidrForName(cidr)}`,
+      group: "members",
+      direction: "ingress",
+      port: tcpPorts.metrics,
+      peer: { kind: "cidr", cidr },
+      description: "metrics scrapers",
+      setting: "monitoring.scrapeCidrs",
+    })),
   ];
 }

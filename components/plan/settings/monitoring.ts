@@ -66,6 +66,16 @@ export function validateMonitoringSettings(
       [1, Math.max(1, certificateRenewalDays)],
       "before certificateRenewalDays, no `up` would end the alarm",
     ),
+    ...(monitoring.enabled && monitoring.agentMetrics === false
+      ? [
+          {
+            path: "monitoring.agentMetrics",
+            value: false,
+            rule: "without the agents' metrics, every alarm would be raised",
+            remedy: "leave it out, or set monitoring.enabled to false",
+          },
+        ]
+      : []),
     ...checkAlarmTopicArn(topicArn, region),
     ...(email !== undefined && !/^[^\s@,;<>]{1,64}@[^\s@,;<>]+\.[^\s@,;<>.]+$/.test(email)
       ? [

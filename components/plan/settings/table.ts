@@ -169,6 +169,10 @@ export const settingsTable = {
     note: "a higher number replaces Pulumi's SSH key, all host keys and the bastion",
   }),
   clientCidrs: cidrListSetting,
+  loadBalancer: defineBooleanSetting(
+    true,
+    withChangeNote(changesInPlace, "it is created or deleted; a new one has another name"),
+  ),
   domain: {
     form: is.lowerCaseTextSchema,
     otherwise: "`<clusterName>.internal`",
@@ -361,6 +365,12 @@ export const settingsTable = {
         change: changesInPlace,
       },
       email: { form: is.trimmedTextSchema, change: changesInPlace },
+      scrapeCidrs: { ...cidrListSetting, most: [10, "a security group has 60 rules"] },
+      agentMetrics: {
+        form: is.booleanSchema,
+        otherwise: "as `enabled`, in a new cluster",
+        change: changesInPlace,
+      },
       backupAgeMinutes: defineComputedDefaultSetting("2 × `backup.everyMinutes` + 15"),
       drillAgeHours: defineComputedDefaultSetting("2 × `backup.drillEveryHours` + 1"),
       certificateDaysLeft: defineComputedDefaultSetting(

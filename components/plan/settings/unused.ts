@@ -11,7 +11,9 @@ export function listUnusedSettingWarnings({
   egress,
   monitoring = {},
 }: ClusterOptions): string[] {
-  const { enabled, ...others } = monitoring;
+  const { enabled, ...rest } = monitoring;
+  // The metrics are of use without the alarms too.
+  const others = { ...rest, scrapeCidrs: undefined, agentMetrics: undefined };
   const given = (values: object): string[] =>
     Object.entries(values).flatMap(([name, value]) => (value === undefined ? [] : [name]));
   return [

@@ -127,21 +127,28 @@ export function validateBastionSettings({
 }
 
 export function validateClientCidrs(options: ResolvedClusterOptions): SettingProblem[] {
-  const path = "clientCidrs";
-  const world = options.clientCidrs.flatMap((value, index): SettingProblem[] => {
-    const cidr = parseCidr(value);
-    return cidr !== undefined && cidr.prefix < 8
-      ? [
-          {
-            path: `${path}[${index}]`,
-            value,
-            rule: "etcd's client port is never opened to the whole internet",
-            remedy: "list the blocks of your clients, or give them the clientSecurityGroup",
-          },
-        ]
-      : [];
-  });
-  return [...validateCidrList(path, options.clientCidrs), ...world];
+  return [
+    ...validateNarrowCidrList("clientCidrs", options.clientCidrs, {
+      rule: "etcd's client port is never opened to the whole internet",
+      remedy: "list the blocks of your clients, or give them the clientSecurityGroup",
+    }),
+    ...validateNarrowCidrList("monitoring.scrapeCidrs", options.monitoring.scrapeCidrs, {
+      rule: "etcd's metrics port has no authentication, and is never opened to the whole internet",
+      remedy: "list the blocks of your Prometheus servers",
+    }),
+  ];
+}
+
+/** Validates a list of CIDRs, and reports `tooWide` for each block that is larger than a /8. */
+function validateNarrowCidrList(
+  path: string,
+  values: readonly string[],
+  tooWide: Pick<SettingProblem, "rule" | "remedy">,
+): SettingProblem[] {
+  const wide = values.flatMap((value, index) =>
+    (parseCidr(value)?.prefix ?? 32) < 8 ? [{ path: `${path}[${index}]`, value, ...tooWide }] : [],
+  );
+  return [...validateCidrList(path, values), ...wide];
 }
 
 /** Checks that a list has only valid CIDRs, and that none overlap. */

@@ -122,6 +122,7 @@ const buildS3Response = (code: number, xml = ""): HttpResponse => ({
 
 export function createReplicationApiRules({
   configurations,
+  statuses,
 }: S3ReplicationEmulator): ApiRulesByOperation {
   return {
     "s3:PutBucketReplication": {
@@ -141,6 +142,16 @@ export function createReplicationApiRules({
           "The replication configuration was not found",
           404,
         );
+      },
+    },
+    "s3:HeadObject": {
+      after: (response, call) => {
+        const status = statuses.get(`${getBucketParam(call)}/${call.params.text("Key") ?? ""}`);
+        if (status === undefined || response.status !== 200) return response;
+        return {
+          ...response,
+          headers: { ...response.headers, "x-amz-replication-status": status },
+        };
       },
     },
     "s3:DeleteBucketReplication": {

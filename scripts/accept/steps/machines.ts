@@ -160,3 +160,19 @@ export async function runVolumeLossStep(context: AcceptanceStepContext): Promise
   await stack.operator("state", "adopt-volumes", "--confirm", stack.cluster);
   await stack.up();
 }
+
+/** Asks for a reboot as Debian's packages do. Auto Scaling must not replace the machine for it. */
+export async function runRebootStep({ stack, signal }: AcceptanceStepContext): Promise<void> {
+  const { name, instanceId } = (await findLeaderAndFollower(stack)).follower;
+  const request = "/run/reboot-required";
+  await stack.on(name, "touch", request);
+  // The reboot empties /run. Until then the command fails, as it does while the machine is down.
+  await pollUntilDefined(`${name} has rebooted`, awsWaitTimeoutSeconds, signal, () =>
+    stack.on(name, "test", "!", "-e", request).catch(() => undefined),
+  );
+  await waitForHealthyMembers(stack);
+  const back = (await listMemberStatuses(stack)).find((each) => each.name === name);
+  if (back?.instanceId !== instanceId) {
+    throw new Error(`${name}'s machine was replaced while it rebooted`);
+  }
+}

@@ -10,7 +10,7 @@ import {
 } from "./context.ts";
 import { runBackupRestoreStep, runLeaderFreezeStep } from "./data.ts";
 import { runAwsBehaviourProbes } from "./probes.ts";
-import { runMachineLossStep, runVolumeLossStep } from "./machines.ts";
+import { runMachineLossStep, runRebootStep, runVolumeLossStep } from "./machines.ts";
 import type { PulumiCommandResult } from "./stack.ts";
 
 /** Runs a step; returns a caveat for the report if AWS was harder than the lab. */
@@ -52,6 +52,17 @@ async function expectNoOpUp({ stack }: AcceptanceStepContext): Promise<string | 
 const readCertificateSerial = ({ stack }: AcceptanceStepContext): Promise<string> =>
   stack.on("m1", "openssl", "x509", "-noout", "-serial", "-in", "/etc/etcd/pki/server.crt");
 
+/** The version of the launch template from which m1's next machine would start. */
+async function readTemplateVersion({
+  groups,
+  stack,
+}: AcceptanceStepContext): Promise<string | undefined> {
+  const { AutoScalingGroups = [] } = await groups.describeAutoScalingGroups({
+    AutoScalingGroupNames: [`${stack.cluster}-m1`],
+  });
+  return AutoScalingGroups[0]?.LaunchTemplate?.Version;
+}
+
 export const acceptanceStepRunners: Readonly<
   Record<Exclude<AcceptanceStepName, "destroy" | "left">, AcceptanceStepRunner>
 > = {
@@ -74,6 +85,14 @@ export const acceptanceStepRunners: Readonly<
   },
   doubts: withoutCaveat(runAwsBehaviourProbes),
   balancer: withoutCaveat(runBalancerStep),
+  template: async (context) => {
+    const before = await readTemplateVersion(context);
+    const caveat = await applyConfigChange(context, "template");
+    if ((await readTemplateVersion(context)) === before)
+      throw new Error("m1's auto scaling group still has its old launch template");
+    return caveat;
+  },
+  reboot: withoutCaveat(runRebootStep),
   machine: withoutCaveat(runMachineLossStep),
   volume: withoutCaveat(runVolumeLossStep),
   leader: withoutCaveat(runLeaderFreezeStep),

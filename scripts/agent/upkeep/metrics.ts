@@ -13,6 +13,7 @@ import type { AgentState } from "../adapters/machine/agentState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
 import { maxClockSkewMs } from "../decisions/backupSchedule.ts";
 import { hasDrillPassed, type DrillResult } from "../decisions/drill.ts";
+import type { BackupCopyState } from "./backupCopy.ts";
 import type { UpkeepObservation } from "./observe.ts";
 
 /** The values to send to CloudWatch. Unknown values are omitted; alarms treat that as breaching. */
@@ -39,6 +40,8 @@ export interface MemberMetricValues {
    * log archive is off.
    */
   readonly journalAgeSeconds: number | undefined;
+  /** How long a backup has waited to reach the second region. Absent if there is none. */
+  readonly copyLagSeconds?: number | undefined;
   /**
    * Time since a backup last passed a drill on this member; before the first drill, since the
    * member was first due to run one. Absent where none is due.
@@ -86,6 +89,7 @@ const clusterWideMetricNames = [
   "commitP99",
   "backupAge",
   "journalAge",
+  "copyLag",
   "drillAge",
   "drillOk",
   "certificateDaysLeft",
@@ -140,6 +144,7 @@ export function buildMetricData(facts: MemberMetricValues): MetricDatum[] {
     ...datum("corrupt", "None", facts.corrupt),
     ...datum("backupAge", "Seconds", facts.backupAgeSeconds),
     ...datum("journalAge", "Seconds", facts.journalAgeSeconds),
+    ...datum("copyLag", "Seconds", facts.copyLagSeconds),
     ...datum("drillAge", "Seconds", facts.drillAgeSeconds),
     ...datum("drillOk", "None", facts.drillOk),
     ...datum("certificateDaysLeft", "Count", facts.certificateDaysLeft),
@@ -242,6 +247,7 @@ export function computeMetricValues(
     readonly counters: EtcdCounters | undefined;
     readonly newestAt: number | undefined;
     readonly ownAt: number | undefined;
+    readonly copy?: BackupCopyState | undefined;
   },
   drills: { readonly drilled: DrillResult | undefined } | undefined,
 ): MemberMetricValues {
@@ -285,6 +291,7 @@ export function computeMetricValues(
         : isLeader
           ? since(view.archiveGapSince ?? lastDone(view.archivedAt))
           : 0,
+    ...(earlier.copy && { copyLagSeconds: since(earlier.copy.pending?.since ?? now) }),
     drillAgeSeconds: drills && since(lastDone(drilled?.provenAt)),
     drillOk: drills && (drilled === undefined || hasDrillPassed(drilled)),
     certificateDaysLeft: view.certificateDaysLeft,

@@ -32,6 +32,7 @@ import { syncAuthIfDue, isAuthSyncDue } from "./accessTask.ts";
 import { runDefragAction } from "./defragment.ts";
 import { requireSpaceToDefragment } from "./freeSpace.ts";
 import { readUpkeepState, writeUpkeepState, type UpkeepState } from "./upkeepState.ts";
+import { trackBackupCopy } from "./backupCopy.ts";
 import { computeMetricValues, publishMetrics } from "./metrics.ts";
 import { observeForUpkeep, type UpkeepObservation, readTlsIfInstalled } from "./observe.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
@@ -169,8 +170,16 @@ class UpkeepRun {
   }
 
   async #publish(view: UpkeepObservation): Promise<void> {
+    const copy =
+      view.config.backup.hasCopy &&
+      (await trackBackupCopy(this.#state.copy ?? {}, view.newest, view.now, (key) =>
+        // A backup that cannot be asked about counts as not copied, so the alarm reports it.
+        this.#machine.bucket.isReplicated(key).catch(() => false),
+      ));
+    this.#state = { ...this.#state, copy };
+    if (view.config.metrics === false) return;
     const { since = view.now, counters, newest, own, drilled } = this.#state;
-    const earlier = { since, counters, newestAt: newest?.takenAt, ownAt: own?.at };
+    const earlier = { since, counters, newestAt: newest?.takenAt, ownAt: own?.at, copy };
     const drills = runsRegularDrills(view, this.#state) ? { drilled } : undefined;
     await publishMetrics(this.#machine.clients, computeMetricValues(view, earlier, drills));
     const seen = view.counters === undefined ? {} : { counters: view.counters };

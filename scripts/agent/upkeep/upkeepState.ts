@@ -11,6 +11,7 @@ import { paths } from "../adapters/os/paths.ts";
 import { logGrowthSchema } from "../decisions/backupSchedule.ts";
 import { drillResultSchema } from "../decisions/drill.ts";
 import { thinningInputsSchema } from "../decisions/thinning.ts";
+import { backupCopyStateSchema } from "./backupCopy.ts";
 
 const epochMsSchema = z.int().min(0);
 const messageSchema = z.string().max(2000);
@@ -34,6 +35,8 @@ const upkeepStateSchema = z.object({
   journalMarkedUpTo: z.string().optional(),
   /** The newest backup of any member. */
   newest: z.object({ key: z.string(), takenAt: epochMsSchema }).optional(),
+  /** How far the copy in the second region has come; absent if there is none. */
+  copy: backupCopyStateSchema.optional(),
   /** How much raft log was written since the newest backup. */
   logGrowth: logGrowthSchema.optional(),
   /** The last backup that upkeep took on this machine. */

@@ -6,8 +6,8 @@ import { getAwsClientConfig, type AwsRetryMode } from "./credentials.ts";
 import { sanitizeToOneLine } from "../terminal/untrustedText.ts";
 
 /**
- * Whether an alarm watches this cluster's metrics. The alarm's name is not enough to tell, because
- * one cluster's name may be a prefix of another's.
+ * Whether an alarm watches this cluster's metrics, or its load balancer's. The alarm's name is not
+ * enough to tell, because one cluster's name may be a prefix of another's.
  */
 export function isClusterAlarm(
   cluster: string,
@@ -17,7 +17,11 @@ export function isClusterAlarm(
     ...Dimensions,
     ...Metrics.flatMap((each) => each.MetricStat?.Metric?.Dimensions ?? []),
   ];
-  return all.some(({ Name, Value }) => Name === "Cluster" && Value === cluster);
+  return all.some(
+    ({ Name, Value = "" }) =>
+      (Name === "Cluster" && Value === cluster) ||
+      (Name === "LoadBalancer" && Value.startsWith(`net/${cluster}/`)),
+  );
 }
 
 export async function listClusterAlarms(

@@ -59,6 +59,15 @@ function formatBackupSummary(members: readonly MemberStatusWithInstance[], now: 
   return parts.length === 0 ? [] : [parts.join("; ")];
 }
 
+function describeBackupCopy(members: readonly MemberStatusWithInstance[], now: number): string[] {
+  const times = members.flatMap(({ upkeep }) => (upkeep?.copy ? [upkeep.copy.copiedAt ?? 0] : []));
+  if (times.length === 0) return [];
+  const newest = Math.max(...times);
+  return newest === 0
+    ? ["second region: no backup is known to have arrived"]
+    : [`second region: its newest backup was taken ${formatTimeAgo(newest, now)}`];
+}
+
 function formatBucketSummary(
   bucket: Exclude<BackupBucketStatus, { problem: string }>,
   now: number,
@@ -155,6 +164,7 @@ export function formatStatusDetails(
     ...(verbose
       ? listStatusNotes(members, now).map(fillCommandPlaceholders)
       : formatBackupSummary(members, now)),
+    ...describeBackupCopy(members, now),
     ...describeBucketStatus(findings, now),
     ...(deletionProtection === undefined ? [] : [`deletion protection is ${protection}`]),
     ...(expiry === undefined ? [] : [formatCertificateExpiry(expiry, now)]),

@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { after, before, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
+import { waitFor } from "../../support/poll.ts";
 import { chosen } from "../lab/chosen.ts";
 import { install } from "./installed.ts";
 import { recipes } from "./page.ts";
@@ -62,47 +63,61 @@ const writes: Body = async (home, command, context) => {
   }
 };
 
-/** Prometheus sees every member, knows the alarms' rules, and notices who is gone. */
+/**
+ * Prometheus scrapes without a certificate, and has the right alerts pending or firing: none in
+ * health, then those of a lost member and of a lost quorum.
+ */
 const scrapes: Body = async (home, command) => {
-  const targets = (await world.endpoints()).map((url) => url.replace("https://", ""));
+  const endpoints = await world.endpoints();
+  const targets = endpoints.map((url) => `${new URL(url).hostname}:2381`);
   writeFileSync(join(home, "members.json"), JSON.stringify([{ targets }]));
   copyFileSync(
     join(repositoryRoot, "docs", "prometheus-rules.yml"),
     join(home, "prometheus-rules.yml"),
   );
   const program = new Program(home, command, {});
-  const ask = async (path: string): Promise<unknown> => {
-    const answer = await fetch(`http://127.93.3.1:9090/api/v1/${path}`);
-    return ((await answer.json()) as { data: unknown }).data;
-  };
-  const sees = async (query: string, wanted: number): Promise<void> => {
-    const end = performance.now() + 90_000;
-    for (let seen: unknown; ;) {
+  const expectAlerts = async (...wanted: string[]): Promise<void> => {
+    const since = Date.now();
+    await waitFor(`the alerts [${wanted.join()}]`, 120, async () => {
       program.mustRun();
-      try {
-        const data = (await ask(`query?query=${encodeURIComponent(query)}`)) as {
-          result: { value: [number, string] }[];
-        };
-        seen = data.result[0]?.value[1];
-      } catch (error) {
-        seen = error;
-      }
-      if (seen === String(wanted)) return;
-      assert.ok(performance.now() < end, `${query}: ${String(seen)}. ${program.problems}`);
-      await sleep(200);
-    }
+      const answer = await fetch("http://127.93.3.1:9090/api/v1/rules");
+      const rules = ((await answer.json()) as PrometheusRules).data.groups[0]?.rules ?? [];
+      // A busy host's disk really is slow.
+      const active = rules.filter(
+        ({ name, alerts }) => alerts.length > 0 && !name.endsWith("Slow"),
+      );
+      assert.deepEqual(
+        active.map(({ name }) => name),
+        wanted,
+      );
+      return rules.length > 0 &&
+        rules.every(
+          ({ health, lastEvaluation }) => health === "ok" && Date.parse(lastEvaluation) > since,
+        )
+        ? true
+        : undefined;
+    });
   };
   try {
-    await sees('sum(up{job="etcd"})', 3);
-    await sees('sum(etcd_server_is_leader{job="etcd"})', 1);
-    const { groups } = (await ask("rules")) as { groups: { rules: unknown[] }[] };
-    assert.ok(groups.flatMap(({ rules }) => rules).length > 0, "it has no rules");
-    await world.withoutLeader("killed", async () => sees('sum(up{job="etcd"})', 2));
-    await sees('sum(up{job="etcd"})', 3);
+    await expectAlerts();
+    await world.withoutLeader("killed", async () => {
+      await expectAlerts("EtcdQuorumAtRisk", "EtcdMemberDown");
+      await world.whileFrozen(endpoints[1] ?? "", async () =>
+        expectAlerts("EtcdNoLeader", "EtcdQuorumAtRisk", "EtcdMemberDown"),
+      );
+    });
   } finally {
     await program.stop();
   }
 };
+
+interface PrometheusRules {
+  data: {
+    groups: {
+      rules: { name: string; health: string; lastEvaluation: string; alerts: unknown[] }[];
+    }[];
+  };
+}
 
 /** CoreDNS answers from what is in etcd, and again soon after the leader's death. */
 const resolves: Body = async (home, command, context) => {

@@ -77,6 +77,17 @@ export class World {
     }
   }
 
+  /** Runs something while the member with this endpoint hangs. */
+  async whileFrozen(endpoint: string, meanwhile: () => Promise<void>): Promise<void> {
+    const { etcd, members } = this.#cluster;
+    const member = members.find(({ address }) => address === new URL(endpoint).hostname);
+    if (member === undefined) throw new Error(`no member has the endpoint ${endpoint}`);
+    etcd.signal(member, "SIGSTOP");
+    await meanwhile().finally(() => {
+      etcd.signal(member, "SIGCONT");
+    });
+  }
+
   /** etcdctl, against the leader. */
   async etcdctl(...args: readonly string[]): Promise<string> {
     return this.#cluster.etcd.etcdctl(await this.#leader(), ...args);

@@ -76,6 +76,10 @@ example("restore-into-new-cluster", async (first) => {
   const [old = "", copy = ""] = [backupBucket, backupCopy];
   const before = await recordOf(old);
   await copied(old, copy);
+  await waitFor("status to show the copy's age", 180, async () => {
+    const { stdout } = await first.shell("npx --no -- etcd-cluster status || [ $? = 3 ]");
+    return /^second region: its newest backup was taken /m.exec(stdout) ?? undefined;
+  });
   await control("POST", `region/${secondRegion}`);
   await assert.rejects(recordOf(old), { message: `The region ${firstRegion} is down.` });
 

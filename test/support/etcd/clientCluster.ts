@@ -102,6 +102,8 @@ export class ClientCluster {
     this.etcd.start(member, this.members, state, [
       "--listen-client-urls",
       `${clientUrl},https://${address}:${port}`,
+      "--listen-metrics-urls",
+      `http://${address}:2381`,
       "--client-cert-auth",
       "--trusted-ca-file",
       ca,

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, mock, test } from "node:test";
+import { isClusterAlarm } from "../../../scripts/cli/aws/alarms.ts";
 import { parseBootProgress } from "../../../scripts/cli/aws/console.ts";
 import { runFenceCommand } from "../../../scripts/cli/commands/fence.ts";
 import { runReplaceCommand, runRestartCommand } from "../../../scripts/cli/commands/replace.ts";
@@ -101,6 +102,18 @@ Next:
       if it stays so: a new machine
 `,
   );
+});
+
+test("the second region is as recent as the best-informed member says", async () => {
+  const show = async (...copies: (object | undefined)[]) => {
+    deploy(...copies.map((copy) => ({ ...healthy, upkeep: { at: 1, problems: {}, copy } })));
+    const { text } = await capture(async () => runStatusCommand(false, false));
+    return /^second region: (.*)/m.exec(text)?.[1];
+  };
+  const hoursAgo = (hours: number) => ({ copiedAt: Date.now() - hours * 3_600_000 });
+  assert.equal(await show(hoursAgo(9), hoursAgo(5), {}), "its newest backup was taken 5 h ago");
+  assert.equal(await show({}), "no backup is known to have arrived");
+  assert.equal(await show(undefined), undefined);
 });
 
 test("etcd's errors are shown only on request", async () => {
@@ -222,4 +235,10 @@ test("what a boot waits for is its last complaint on the console, until it is th
     "no \\u{1b}[2Jkey",
   );
   assert.equal(parseBootProgress(""), undefined);
+});
+
+test("the load balancer's alarm is the cluster's, but not that of a longer name", () => {
+  const isOwn = (Value: string) =>
+    isClusterAlarm("etcd", { Dimensions: [{ Name: "LoadBalancer", Value }] });
+  assert.deepEqual(["net/etcd/0123", "net/etcd-dev/0123"].map(isOwn), [true, false]);
 });

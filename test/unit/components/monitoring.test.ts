@@ -44,6 +44,13 @@ describe("monitoring", () => {
         const { inputs } = cluster.find(types.alarm, `etcd-monitoring-${suffix}`);
         expect(inputs).toEqual({
           ...alarm,
+          ...(row.key === "no-healthy-target" && {
+            namespace: "AWS/NetworkELB",
+            dimensions: {
+              LoadBalancer: "net/etcd/0123",
+              TargetGroup: "targetgroup/etcd-client/4567",
+            },
+          }),
           alarmActions: [topicArn],
           okActions: [topicArn],
           tags: { team: "storage", "etcd-cluster:cluster": "etcd", severity: row.severity },

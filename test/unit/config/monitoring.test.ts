@@ -17,6 +17,14 @@ refuses([
   [{ backup: { keepLast: 1 } }, /2 to 10000/, /range/],
   [{ backup: { keepDays: 0.5 } }, /1 to 3650/, /range/],
   [{ backup: { drillEveryHours: 721 } }, /1 to 720/, /range/],
+  [
+    { monitoring: { scrapeCidrs: ["0.0.0.0/0"] } },
+    /no authentication/,
+    /Prometheus servers/,
+    "monitoring.scrapeCidrs[0]",
+    "0.0.0.0/0",
+  ],
+  [{ monitoring: { agentMetrics: false } }, /every alarm would be raised/, /enabled to false/],
   [{ monitoring: { backupAgeMinutes: 15 } }, /above backup.everyMinutes.*121 to 14400/, /range/],
   [{ monitoring: { drillAgeHours: 24 } }, /above backup.drillEveryHours.*25 to 2160/, /range/],
   [{ monitoring: { certificateDaysLeft: 122 } }, /1 to 121/, /range/],
@@ -50,6 +58,7 @@ accepts([
   { recovery: { mode: "manual" } },
   { backup: { everyMinutes: 1, keepLast: 2, drillEveryHours: 1 } },
   { monitoring: { enabled: false } },
+  { monitoring: { enabled: false, agentMetrics: true, scrapeCidrs: "10.1.0.7, 10.2.0.0/24" } },
   { monitoring: { email: "etcd.alarms+prod@example.com" } },
   {
     monitoring: {

@@ -40,6 +40,14 @@ const clusters: Record<string, Partial<EtcdClusterArgs>> = {
     volumeSizeGiB: 8,
     monitoring: { enabled: false },
   },
+  "cheapest three": {
+    instanceType: "t3.micro",
+    bastionInstanceType: "t3.nano",
+    backendQuotaGiB: 0.5,
+    volumeSizeGiB: 8,
+    loadBalancer: false,
+    monitoring: { enabled: false },
+  },
   dev: readStackArgs("dev"),
   defaults: {},
   prod: readStackArgs("prod"),
@@ -70,9 +78,9 @@ async function priceCluster(args: Partial<EtcdClusterArgs>): Promise<Record<stri
       priceHourly("natGateway", count("NatGateway")) +
       priceHourly("endpointPerZone", endpointZones),
     "public addresses": priceHourly("publicAddress", count("Eip")),
-    "load balancer": priceHourly("loadBalancer", 1),
+    "load balancer": priceHourly("loadBalancer", options.loadBalancer ? 1 : 0),
     "metrics, alarms, dashboard":
-      metrics * usdPerMonth.metric +
+      (options.monitoring.enabled ? metrics : 0) * usdPerMonth.metric +
       count("MetricAlarm") * usdPerMonth.alarm +
       count("Dashboard") * usdPerMonth.dashboard,
     "KMS key, DNS zone, requests":

@@ -29,10 +29,18 @@ import {
 import { expectGolden } from "../../support/golden.ts";
 
 const basisOf = (size: number): AlarmSettings =>
-  resolveClusterOptions("etcd", { region: "eu-central-1", size, adminCidrs: [] });
+  resolveClusterOptions("etcd", {
+    region: "eu-central-1",
+    size,
+    adminCidrs: [],
+    backup: { secondRegion: "eu-west-1" },
+  });
 const basis = basisOf(3);
+/** The alarms on the agents' metrics. */
 const made = (of: AlarmSettings) =>
-  defineAlarms(of).flatMap((row) => buildCloudWatchAlarms(row, of).map(({ alarm }) => alarm));
+  defineAlarms({ ...of, loadBalancer: false }).flatMap((row) =>
+    buildCloudWatchAlarms(row, of).map(({ alarm }) => alarm),
+  );
 
 /** What a member that is well says at some minute of an ordinary day. */
 function wellAt(minute: number, member: string, size: number): MemberMetricValues {
@@ -56,6 +64,7 @@ function wellAt(minute: number, member: string, size: number): MemberMetricValue
     memberCount: size,
     clusterIdMismatch: 0,
     journalAgeSeconds: member === "m1" ? 60 : 0,
+    copyLagSeconds: (minute % 31) * 60,
     fsyncP99: 9.9,
     commitP99: 24.9,
     leaderChanges: 0,
@@ -293,6 +302,11 @@ describe("raised for its cause only", () => {
       // Older than 61 seconds from minute 2 on, for five minutes.
       { "etcd-journal-old": 7 },
     ],
+    [
+      "a backup that does not reach the second region",
+      (at) => ({ copyLagSeconds: at * 60 }),
+      { "etcd-copy-behind": 36 },
+    ],
     ["a backup that is not right", all({ drillOk: false }), { "etcd-drill-failed": 2 }],
     [
       "no drill for two days and two hours",
@@ -476,6 +490,20 @@ describe("Prometheus's rules", () => {
     ]) {
       expect(wrongIn(expr)).not.toEqual([]);
     }
+  });
+
+  test("the page lists the alerts that need no exporter, and exports the others' metrics", () => {
+    const page = readFileSync(join(import.meta.dirname, "../../../docs/clients.md"), "utf8");
+    const rules = (parse(text) as Rules).groups[0]?.rules ?? [];
+    const listed = /^These alerts work with .*?\./m.exec(page)?.[0].match(/Etcd\w+/g);
+    expect(listed).toEqual(
+      rules.filter(({ expr }) => expr.includes('job="etcd"')).map(({ alert }) => alert),
+    );
+    const exported = [...page.matchAll(/aws_metric_name: (\w+)/g)].map(([, name]) => name);
+    const needed = defineAlarms(basis).filter(
+      ({ prometheus }) => !prometheus?.includes('job="etcd"'),
+    );
+    expect(exported.sort()).toEqual(needed.map(({ metric }) => metric).sort());
   });
 
   test("as YAML, one for every row of the table", () => {

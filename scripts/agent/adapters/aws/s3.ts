@@ -358,6 +358,15 @@ export class Bucket implements ObjectStore {
     return { bytes: head.ContentLength ?? 0, metadata: head.Metadata ?? {} };
   }
 
+  /** Whether S3 has finished replicating an object to the second region. */
+  async isReplicated(key: string): Promise<boolean> {
+    const { HeadObjectCommand } = await import("./sdk/s3.ts");
+    const s3 = await this.#clients.s3();
+    const { ReplicationStatus = "" } = await s3.send(new HeadObjectCommand(this.#named(key)));
+    // S3's API has both spellings.
+    return ["COMPLETED", "COMPLETE"].includes(ReplicationStatus);
+  }
+
   /** Objects with a prefix, in order. The caller has to handle a listing that is truncated. */
   async list(prefix: string, range: ObjectKeyRange = {}): Promise<ObjectListing> {
     return listObjects(this.#clients, { bucket: this.#name, folder: this.#folder }, prefix, range);
