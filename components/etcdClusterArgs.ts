@@ -205,6 +205,12 @@ export interface EtcdClusterArgs {
    */
   rebootForUpdates?: boolean | undefined;
   /**
+   * When Debian's updates, their reboots and routine defragmentation may start, in UTC, such as
+   * `"sun 02:00-05:00"` or `"tue,thu 23:00-01:00"`. Healing and `pulumi up` never wait for it.
+   * Defaults to none: each member updates on a weekday of its own, and the rest happens when due.
+   */
+  maintenanceWindow?: string | undefined;
+  /**
    * Validity of certificates in days, 30 to 1825. Defaults to 1825 for members' certificates, and
    * to 365 for clients'.
    */

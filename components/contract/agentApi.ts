@@ -8,6 +8,7 @@ import { z } from "zod";
 import * as answers from "./agentResponses.ts";
 import { memberNamePattern } from "./memberName.ts";
 import { keysResponseSchema } from "./pastKeys.ts";
+import { usageResponseSchema } from "./usage.ts";
 
 const secondsPattern = /^[1-9][0-9]{0,4}$/;
 
@@ -140,6 +141,7 @@ export const agentCommands = {
     },
     answer: keysResponseSchema,
   },
+  usage: { required: { depth: /^\d$/ }, optional: { prefix: /^/ }, answer: usageResponseSchema },
   import: {
     required: { uid: uuidPattern },
     optional: { key: backupKeyPattern },
@@ -153,6 +155,7 @@ export const agentCommands = {
   },
   logins: { required: {}, optional: {}, answer: ignoredResponseSchema },
   reboot: { required: {}, optional: {}, answer: ignoredResponseSchema },
+  "os-update": { required: {}, optional: {}, answer: ignoredResponseSchema },
   look: { required: {}, optional: {}, answer: ignoredResponseSchema },
   upkeep: { required: {}, optional: {}, answer: ignoredResponseSchema },
 } as const;

@@ -77,6 +77,15 @@ const etcdEnvironmentSchema = z
 
 const tagsSchema = z.record(z.string().min(1).max(128), z.string().max(256));
 
+/** A weekly period in UTC. Day 0 is Sunday, and a period may end on the day after its start. */
+const maintenanceWindowSchema = z.strictObject({
+  days: z.array(z.int().min(0).max(6)).min(1),
+  startMinute: z.int().min(0).max(1439),
+  minutes: z.int().min(1).max(1440),
+});
+
+export type MaintenanceWindow = z.infer<typeof maintenanceWindowSchema>;
+
 export const memberConfigSchema = z
   .strictObject({
     /** Format version of the desired state; an agent rejects any other number. */
@@ -199,6 +208,8 @@ export const memberConfigSchema = z
     rebootForUpdates: z.literal(true).exactOptional(),
     /** Present if the agent must not send its metrics to CloudWatch. */
     metrics: z.literal(false).exactOptional(),
+    /** When OS updates, their reboots and routine defragmentation may start; if absent, always. */
+    maintenanceWindow: maintenanceWindowSchema.exactOptional(),
     /** etcd's users and their permissions. */
     access: accessControlSchema,
     /**

@@ -13,6 +13,7 @@ import { buildEtcdEnvironment } from "../plan/machine/etcdEnvironment.ts";
 import { renderMemberConfig, type MemberConfig } from "../contract/memberConfig.ts";
 import { listOperatorAccounts, type MemberLogins } from "../contract/operators.ts";
 import { buildPhysicalNames } from "../plan/names.ts";
+import { parseMaintenanceWindow } from "../plan/settings/maintenanceWindow.ts";
 import type { ResolvedClusterOptions } from "../plan/settings/options.ts";
 import { followWantedPointer, bucketKeys } from "../contract/storage.ts";
 import { renderUserData } from "../plan/machine/userData.ts";
@@ -265,6 +266,7 @@ function buildDesiredState(
 ): pulumi.Output<MemberConfig> {
   const { options, identity } = args;
   const { member } = identity;
+  const maintenanceWindow = parseMaintenanceWindow(options.maintenanceWindow ?? "");
   const known = pulumi
     .output({
       bucket: args.bucketName,
@@ -345,6 +347,7 @@ function buildDesiredState(
         recovery: { ...options.recovery },
         ...(reboots && { rebootForUpdates: true }),
         ...(!metrics && { metrics }),
+        ...(maintenanceWindow && { maintenanceWindow }),
         access: options.accessControl,
         backup: {
           everyMinutes: options.backup.everyMinutes,

@@ -33,11 +33,13 @@ etcd-agent moment --before-revision N | --at MILLISECONDS
 etcd-agent keys [--prefix KEY] --before-revision N | --at MILLISECONDS
 etcd-agent import --uid UUID [--key NAME]
 etcd-agent history --since-seconds N [--prefix KEY] [--values yes]
+etcd-agent usage --depth N [--prefix KEY]
 etcd-agent status
 etcd-agent backup --reason WORD
 etcd-agent logins
 etcd-agent view SSH-COMMAND
 etcd-agent reboot
+etcd-agent os-update
 etcd-agent look
 etcd-agent upkeep`;
 
@@ -71,7 +73,7 @@ async function runAgentCommand(
     return new ChildExitCode(runViewerCommand(args.join(" ")));
   }
   enableEventSpool();
-  if (["history", "moment", "keys"].includes(name ?? "")) {
+  if (["history", "moment", "keys", "usage"].includes(name ?? "")) {
     for (const flag of replayV8Flags) setFlagsFromString(flag);
   }
   if (name === "boot") {

@@ -18,7 +18,7 @@ export function defineDiskAlarms({ backendQuotaGiB }: AlarmSettings): AlarmDefin
       severity: AlarmSeverity.warning,
       meaning: `A member's database has reached 80 % of its quota (${backendQuotaGiB} GiB). At 100 % etcd accepts no writes.`,
       action:
-        "The leader's agent defragments members to give back free space. If the space in use grows, find the client that writes too much, or raise `backendQuotaGiB` (8 at most) and `volumeSizeGiB` with it.",
+        "The leader's agent defragments members to give back free space. If the space in use grows, `etcd-cluster usage` shows which prefixes take it: delete keys if they are `LIVE`, and slow their writer or shorten `compaction` if they are `OLD` revisions. Or raise `backendQuotaGiB` (8 at most) and `volumeSizeGiB` with it.",
       metric: "dbSize",
       scope: "cluster",
       statistic: "Maximum",
@@ -36,7 +36,7 @@ export function defineDiskAlarms({ backendQuotaGiB }: AlarmSettings): AlarmDefin
       meaning:
         "etcd has raised its NOSPACE alarm and accepts no writes. Compacting and defragmenting did not help.",
       action:
-        "The leader's agent checks every five seconds: it compacts, defragments, and disarms the alarm as soon as every member that answers has room; `etcd-cluster status` says why the alarm stays. If live data fills the quota, delete keys (`etcd-cluster etcdctl -- del --prefix <prefix>`), or raise `backendQuotaGiB` (8 at most, and a third of `volumeSizeGiB` at most) and run `pulumi up`.",
+        "The leader's agent checks every five seconds: it compacts, defragments, and disarms the alarm as soon as every member that answers has room; `etcd-cluster status` says why the alarm stays. If live data fills the quota, find the largest prefixes with `etcd-cluster usage` and delete keys (`etcd-cluster etcdctl -- del --prefix <prefix>`), or raise `backendQuotaGiB` (8 at most, and a third of `volumeSizeGiB` at most) and run `pulumi up`.",
       metric: "noSpace",
       scope: "cluster",
       statistic: "Maximum",

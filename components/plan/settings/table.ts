@@ -277,6 +277,7 @@ export const settingsTable = {
     otherwise: "true in a new cluster",
     change: changesInPlace,
   },
+  maintenanceWindow: { form: is.lowerCaseTextSchema, change: changesInPlace },
   certificateValidityDays: {
     ...defineNumberSetting(365, [30, 1825], changesInPlace),
     otherwise: "365 for clients, 1825 for members",

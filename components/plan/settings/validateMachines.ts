@@ -1,6 +1,7 @@
-/** Validates the instance types, the image and the volumes' settings. */
+/** Validates the instance types, the image, the volumes' settings and the maintenance window. */
 
 import { getInstanceArchitecture } from "../machine/artifacts.ts";
+import { validateMaintenanceWindow } from "./maintenanceWindow.ts";
 import type { ResolvedClusterOptions } from "./options.ts";
 import type { SettingProblem } from "../../contract/problems.ts";
 import { hasDebianImages } from "../network/regions.ts";
@@ -11,6 +12,7 @@ export function validateMachineSettings(options: ResolvedClusterOptions): Settin
     ...validateSpotSetting(options),
     ...validateAmiSetting(options),
     ...validateVolumeSettings(options),
+    ...validateMaintenanceWindow(options.maintenanceWindow),
   ];
 }
 

@@ -20,6 +20,8 @@ const timeoutGraceSeconds = 15;
 /** Long enough to back up the largest database; upkeep also runs a restore drill with it. */
 const backupTimeoutSeconds = 1800;
 const upkeepTimeoutSeconds = 3500;
+/** The longest that apt may keep the other members waiting for the update lock. */
+const osUpdateTimeoutSeconds = 900;
 /** Timeout of the checks that the agent runs every minute. */
 const checkTimeoutSeconds = 60;
 
@@ -224,6 +226,10 @@ export const commandHandlers: Readonly<Record<AgentCommandName, CommandHandler>>
     const { parsePastKeysRequest, runKeysCommand } = await import("./history.ts");
     return withTimeout(replayTimeoutSeconds, "keys", runKeysCommand(parsePastKeysRequest(options)));
   }),
+  usage: defineHandler("usage", async ({ prefix = "", depth }) => {
+    const { runUsageCommand } = await import("./usage.ts");
+    return withTimeout(backupTimeoutSeconds, "usage", runUsageCommand(prefix, Number(depth)));
+  }),
   import: defineHandler("import", async ({ uid, key }) => {
     const { importAsBackup } = await import("./import.ts");
     return withTimeout(replayTimeoutSeconds, "import", importAsBackup(uid, key));
@@ -255,6 +261,10 @@ export const commandHandlers: Readonly<Record<AgentCommandName, CommandHandler>>
   reboot: defineHandler("reboot", async () => {
     const { rebootIfAllowed } = await import("../rollout/reboot.ts");
     return withTimeout(3 * checkTimeoutSeconds, "reboot", rebootIfAllowed());
+  }),
+  "os-update": defineHandler("os-update", async () => {
+    const { updateOsIfAllowed } = await import("../rollout/osUpdate.ts");
+    return withTimeout(osUpdateTimeoutSeconds, "os-update", updateOsIfAllowed());
   }),
   look: defineHandler("look", async () => {
     const { checkUpkeepDue } = await import("../upkeep/tasks.ts");

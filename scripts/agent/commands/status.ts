@@ -56,9 +56,10 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
     readUpkeepStatus(),
     queryEtcdStatus(config.address),
   ]);
+  const turn = config.maintenanceWindow === undefined ? "its turn" : "the maintenance window";
   const reboot =
     config.rebootForUpdates === true
-      ? "an update asks for a reboot, which follows in its turn, when all members are healthy"
+      ? `an update asks for a reboot, which follows in ${turn}, when all members are healthy`
       : "an update asks for a reboot: set rebootForUpdates, and run `pulumi up`";
   const notices = [notice?.trim() ?? [], existsSync(paths.rebootRequired) ? reboot : []].flat();
   return {

@@ -13,6 +13,9 @@ import { compareMemberNames, type EtcdAlarm } from "../cluster/memberList.ts";
 const minDefragDbBytes = 100_000_000;
 const minDefragFreeShare = 0.45;
 
+/** The share of the quota at which the alarm db-near-quota is raised. */
+const urgentQuotaShare = 0.8;
+
 const minDefragIntervalMs = 3_600_000;
 
 /** A member's role and database size, as its own etcd reports them. */
@@ -37,6 +40,8 @@ export interface DefragFacts {
   /** When members were last defragmented, as far as this machine knows. */
   readonly defragmentedAt: Readonly<Record<string, number>>;
   readonly now: number;
+  /** Set while the maintenance window is closed: only a database near its quota cannot wait. */
+  readonly outsideWindow?: { readonly quotaBytes: number } | undefined;
 }
 
 export type DefragAction =
@@ -84,11 +89,12 @@ export function chooseDefragAction(facts: DefragFacts): DefragAction {
 
 function isWorthDefragmenting(
   { name, dbBytes, inUseBytes }: DefragMember,
-  { defragmentedAt, now }: DefragFacts,
+  { defragmentedAt, now, outsideWindow }: DefragFacts,
 ): boolean {
   const last = defragmentedAt[name];
   return (
     dbBytes >= minDefragDbBytes &&
+    dbBytes >= urgentQuotaShare * (outsideWindow?.quotaBytes ?? 0) &&
     (dbBytes - inUseBytes) / dbBytes >= minDefragFreeShare &&
     (last === undefined || now < last || now - last >= minDefragIntervalMs)
   );

@@ -5,7 +5,7 @@ export interface RebootFacts {
   /** The setting `rebootForUpdates`. */
   readonly isAllowed: boolean;
   readonly isLeader: boolean;
-  /** Seconds since the OS update requested the reboot. */
+  /** Seconds since the OS update requested the reboot, or since the window opened if later. */
   readonly seconds: number;
   /** Other members that need a reboot too. */
   readonly others: readonly string[];

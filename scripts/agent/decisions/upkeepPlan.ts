@@ -8,6 +8,7 @@ import { mayBeCorrupt } from "./alarms.ts";
 import { findBackupDueReason, type BackupScheduleFacts, type LogGrowth } from "./backupSchedule.ts";
 import { chooseDefragAction, type DefragAction, type DefragMember } from "./defragment.ts";
 import { isDrillDue, leaderDrillIntervalHours, type DrillResult } from "./drill.ts";
+import { findWindowStart } from "./maintenanceWindow.ts";
 
 /** A roster member's status, as this machine sees it. */
 export interface ObservedMember {
@@ -94,7 +95,9 @@ function toDefragMember({ name, status, healthy }: ObservedMember): DefragMember
 }
 
 export function planDefragmentation(facts: UpkeepFacts, history: UpkeepHistory): DefragAction {
-  const { own, members, alarms, now } = facts;
+  const { config, own, members, alarms, now } = facts;
+  const isOpen = findWindowStart(config.maintenanceWindow, now) !== undefined;
+  const quotaBytes = Number(config.etcd.environment["ETCD_QUOTA_BACKEND_BYTES"] ?? 0);
   return alarms === undefined || confirmedGeneration(facts) === undefined
     ? { kind: "idle", reason: "the alarms cannot be read, or this is not the cluster's data" }
     : chooseDefragAction({
@@ -104,6 +107,7 @@ export function planDefragmentation(facts: UpkeepFacts, history: UpkeepHistory):
         expected: members.length,
         members: members.flatMap(toDefragMember),
         defragmentedAt: history.defragmentedAt,
+        outsideWindow: isOpen ? undefined : { quotaBytes },
       });
 }
 

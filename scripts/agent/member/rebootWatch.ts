@@ -1,13 +1,15 @@
-/** Checks once a minute whether an OS update requires a reboot. */
+/** Checks once a minute whether OS updates are due, and whether one requires a reboot. */
 
 import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { agentBinaryPath } from "../../../components/contract/machinePaths.ts";
 import { loadCachedApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { runOrThrow } from "../adapters/os/process.ts";
 import { recordEventIfChanged } from "../adapters/machine/eventSpool.ts";
+import { findWindowStart } from "../decisions/maintenanceWindow.ts";
 
 /** apt and unattended-upgrades hold this lock for their whole run. */
 const aptLockPath = "/var/lib/dpkg/lock-frontend";
@@ -18,10 +20,14 @@ export async function isFileLocked(file: string): Promise<boolean> {
   return (await runOrThrow("lslocks", args, { timeoutSeconds: 30 })).split("\n").includes(file);
 }
 
-/** Polls for a pending reboot for the life of the process. Never throws. */
+/** Polls for due updates and a pending reboot for the life of the process. Never throws. */
 export async function watchForPendingReboot(machine: Machine): Promise<never> {
   let lastMessage = "";
+  let lastUpdate: string | undefined;
   for (;;) {
+    const update = await attemptOsUpdate(machine).catch(describeError);
+    if (update !== undefined && update !== lastUpdate) logLine(`Debian's updates: ${update}`);
+    lastUpdate = update;
     await sleep(60_000);
     if (!existsSync(paths.rebootRequired)) continue;
     await recordEventIfChanged("reboot", ["machine", "an update asks for a reboot"]);
@@ -31,10 +37,29 @@ export async function watchForPendingReboot(machine: Machine): Promise<never> {
   }
 }
 
+/**
+ * Runs `os-update` if it is due. It gets a unit of its own, so that a restart of the agent ends
+ * neither apt nor the renewal of the update lock.
+ */
+async function attemptOsUpdate(machine: Machine): Promise<string | undefined> {
+  const { config } = await loadCachedApprovedState(machine);
+  if (config.maintenanceWindow === undefined) return undefined;
+  // Imported lazily, to keep the agent's memory small.
+  const { isOsUpdateDue, suspendAptTimer } = await import("../rollout/osUpdate.ts");
+  await suspendAptTimer();
+  if (!(await isOsUpdateDue(config))) return undefined;
+  const unit = ["--unit=etcd-os-update", "--property=KillMode=process", "--collect"];
+  const args = [...unit, "--quiet", "--pipe", "--wait", agentBinaryPath, "os-update"];
+  return (await runOrThrow("systemd-run", args, { timeoutSeconds: 960 })).trim();
+}
+
 /** Runs `reboot` in a child process, so that the memory it takes is freed afterwards. */
 async function attemptReboot(machine: Machine): Promise<string> {
   const { config } = await loadCachedApprovedState(machine);
   if (config.rebootForUpdates !== true) return "the setting rebootForUpdates is off";
+  if (findWindowStart(config.maintenanceWindow, Date.now()) === undefined) {
+    return "waiting for the maintenance window";
+  }
   // A package may request the reboot while apt is still installing other packages.
   if (await isFileLocked(aptLockPath)) return "waiting for apt to finish";
   const [, program = ""] = process.argv;

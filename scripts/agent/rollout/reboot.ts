@@ -15,6 +15,7 @@ import { withLock } from "../adapters/os/lock.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { runOrThrow } from "../adapters/os/process.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
+import { findWindowStart } from "../decisions/maintenanceWindow.ts";
 import { findRebootBlocker } from "../decisions/reboot.ts";
 import { decideMemberUpdate } from "../decisions/rollingUpdate.ts";
 import { leaveLoadBalancer, rejoinLoadBalancer } from "./balancer.ts";
@@ -41,10 +42,13 @@ export async function rebootIfAllowed(): Promise<RebootOutcome> {
   const { mtimeMs } = await stat(paths.rebootRequired);
   return withLock(async () => {
     const { config } = await loadApprovedState(machine);
+    const windowStart = findWindowStart(config.maintenanceWindow, Date.now());
+    if (windowStart === undefined) return { kind: "wait", needs: "the maintenance window" };
+    const seconds = (Date.now() - Math.max(mtimeMs, windowStart)) / 1000;
     const { record } = await requireClusterRecord(machine.bucket);
     const needs =
       (await readReplacementRequest()) ??
-      (await queueForReboot(config, record, (Date.now() - mtimeMs) / 1000)) ??
+      (await queueForReboot(config, record, seconds)) ??
       (await findRestartBlocker(config, record));
     if (needs !== undefined) return { kind: "wait", needs };
     return withUpdateLock(config, async () => drainAndReboot(machine, config, record));

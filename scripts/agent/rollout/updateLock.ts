@@ -43,6 +43,12 @@ export async function acquireUpdateLock({ address, member }: LocalMember): Promi
   }
 }
 
+/** Whether any member holds the lock, this one included. */
+export async function isUpdateLockHeld(address: string): Promise<boolean> {
+  const holder = withEtcdClient(address, etcdCallTimeoutMs, (etcd) => etcd.read(updateLockKey));
+  return (await holder) !== undefined;
+}
+
 /** Another member holds the lock, or some other client of etcd has written its key. */
 class UpdateLockHeldError extends Error {
   constructor(holder: string) {

@@ -28,6 +28,7 @@ import {
   shouldRunDrill,
   trackRole,
 } from "../decisions/upkeepPlan.ts";
+import { isUpdateLockHeld, withUpdateLock } from "../rollout/updateLock.ts";
 import { syncAuthIfDue, isAuthSyncDue } from "./accessTask.ts";
 import { runDefragAction } from "./defragment.ts";
 import { requireSpaceToDefragment } from "./freeSpace.ts";
@@ -122,7 +123,7 @@ class UpkeepRun {
       await this.#part("backup", () => this.#backup(view));
       if (planDefragmentation(view, this.#state).kind !== "idle") {
         // Observe again, because leadership may have moved during a long backup.
-        await this.#part("defragmentation", async () => this.#defragment(await this.#look()));
+        await this.#part("defragmentation", async () => this.#defragmentInTurn());
       }
       await this.#part("drill", () => this.#drill(view));
       await this.#part("thinning", () => this.#thinOut(view));
@@ -237,6 +238,24 @@ class UpkeepRun {
       this.#did(what);
     });
     if (access !== undefined) this.#state = { ...this.#state, access };
+  }
+
+  /**
+   * A maintenance window makes defragmentations, updates and reboots due at the same moment, so
+   * with one, a defragmentation takes the update lock in the name of the member that it stops.
+   */
+  async #defragmentInTurn(): Promise<void> {
+    const view = await this.#look();
+    const { address, maintenanceWindow } = view.config;
+    const action = planDefragmentation(view, this.#state);
+    if (maintenanceWindow === undefined || action.kind !== "defragment") {
+      return this.#defragment(view);
+    }
+    if (await isUpdateLockHeld(address)) return;
+    await withUpdateLock({ address, member: action.member }, async () => {
+      await this.#defragment(await this.#look());
+      return { kind: "done" };
+    });
   }
 
   async #defragment(view: UpkeepObservation): Promise<void> {

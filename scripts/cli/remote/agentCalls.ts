@@ -52,7 +52,7 @@ const lowPrioritySystemdFlags = [
  * @param newerOptions are dropped, and the command retried, if an older agent rejects them
  */
 export async function callAgentAtLowPriority<
-  Name extends "history" | "moment" | "keys" | "import" | "prepare" | "move-in",
+  Name extends "history" | "moment" | "keys" | "usage" | "import" | "prepare" | "move-in",
 >(
   session: SshSession,
   member: string,
@@ -94,7 +94,7 @@ export async function callAgentAtLowPriority<
     throw new Error(`${member}: its agent is of an earlier release: run \`pulumi up\` first`);
   }
   const schema = agentCommands[name].answer;
-  const hasKeys = ["keys", "history", "moment"].includes(name);
+  const hasKeys = ["keys", "history", "moment", "usage"].includes(name);
   const answer = parseAgentAnswer<object>(
     outcome,
     schema,

@@ -13,7 +13,7 @@ import { S3 } from "@aws-sdk/client-s3";
 import { destroyMachinesAndVolumes } from "../../../lab/cli/fault/actions.ts";
 import { labAdminCredentials, labApiEndpoint } from "../../../lab/paths.ts";
 import { waitFor } from "../../support/poll.ts";
-import { Cluster, defaultsStack } from "../faults/harness/cluster.ts";
+import { Cluster, defaultsStack, writeConfig } from "../faults/harness/cluster.ts";
 import { untilAged } from "../faults/harness/volumes.ts";
 import { assertWhole } from "../faults/harness/whole.ts";
 import { now } from "../faults/writer/clock.ts";
@@ -126,6 +126,49 @@ test("members that need a reboot take it one after another, the leader last", as
     machines,
     all.map(({ machine }) => machine?.instanceId),
   );
+});
+
+test("updates and reboots wait for the maintenance window", async (t) => {
+  const setWindow = async (hoursFromNow?: number) => {
+    const hour = (offset: number) => `${(new Date().getUTCHours() + offset) % 24}:00`;
+    const window =
+      hoursFromNow === undefined
+        ? {}
+        : {
+            "etcd-cluster:maintenanceWindow": `daily ${hour(hoursFromNow)}-${hour(hoursFromNow + 2)}`,
+          };
+    writeConfig(defaultsStack, { ...defaultsStack.settings, ...window });
+    await must("pulumi", ["up", "--yes", "--skip-preview"], place());
+  };
+  const onM1 = async (...args: string[]) => command("ssh", "m1", "--", "sudo", ...args);
+  const runAptTimer = async () => {
+    await onM1("systemctl", "start", "apt-daily-upgrade.service");
+    return onM1("journalctl", "--unit=apt-daily-upgrade.service", "--lines=5");
+  };
+  const updated = async () =>
+    (await events()).filter(({ text }) => text.startsWith("installs Debian")).map(({ by }) => by);
+  await setWindow(6);
+  const [first] = await cluster.members();
+  const request = join(first?.machine?.root ?? "", "run/reboot-required");
+  writeFileSync(request, "");
+  await waitFor("the reboot to be put off", 180, async () => {
+    await sleep(5000);
+    const log = await command("logs", "m1", "--unit", "agent");
+    return log.includes("waiting for the maintenance window") ? true : undefined;
+  });
+  assert.match(await runAptTimer(), /Skipped due to 'exec-condition'/);
+  assert.deepEqual(await updated(), []);
+  await underWriter(t, async () => {
+    await setWindow(0);
+    await waitFor("three updates and a reboot", 900, async () => {
+      await sleep(5000);
+      return (await updated()).length >= 3 && !existsSync(request) ? true : undefined;
+    });
+    await command("verify", "--timeout-seconds", "180");
+  });
+  assert.deepEqual((await updated()).toSorted(), ["m1", "m2", "m3"]);
+  await setWindow();
+  assert.match(await runAptTimer(), /Finished apt-daily-upgrade/);
 });
 
 test("the status and the bucket know when the operators' certificate expires", async () => {

@@ -105,6 +105,7 @@ export const examples: Readonly<Record<SettingPath, Example>> = {
   backendQuotaGiB: { restarts: 2 },
   grpcGateway: { restarts: true },
   rebootForUpdates: { first: false, second: true },
+  maintenanceWindow: { first: "sun 02:00-05:00", second: "tue,thu 23:00-01:00" },
   maxRequestMiB: { restarts: 3 },
   maxTxnOps: { restarts: 256 },
   electionTimeoutMs: { restarts: 2000 },

@@ -66,6 +66,7 @@ export class UpkeepCluster {
   #programs = "";
   #authority: TestCa | undefined;
   #endpoint = "";
+  #window: object | undefined;
   #access: Access = { enabled: false, users: [] };
 
   constructor(
@@ -301,6 +302,12 @@ export class UpkeepCluster {
     for (const member of this.members) this.#approve(member);
   }
 
+  /** Sets or removes the maintenance window on every member. */
+  desireWindow(window: object | undefined): void {
+    this.#window = window;
+    for (const member of this.members) this.#approve(member);
+  }
+
   #approve(member: Member): void {
     const text = `${JSON.stringify(this.#config(member, this.#known().certificate))}\n`;
     const sha256 = createHash("sha256").update(text).digest("hex");
@@ -427,6 +434,7 @@ export class UpkeepCluster {
       },
       initialMembers: this.members,
       recovery: { mode: "automatic", quorumLossSeconds: 180, volumeLossSeconds: 600 },
+      maintenanceWindow: this.#window,
       access: this.#access,
       backup: this.#settings,
     };

@@ -179,6 +179,7 @@ export class BboltReader {
       lastKey: async () => (await this.#last(page, 0))?.key,
       items: async () => this.#all(page, 0),
       from: (key) => this.#from(page, key, 0),
+      backwards: () => this.#backwards(page, 0),
     };
   }
 
@@ -288,6 +289,17 @@ export class BboltReader {
     }
   }
 
+  async *#backwards(page: BboltPage, depth: number): AsyncGenerator<BboltLeafItem[]> {
+    assertTreeDepth(depth);
+    if (page.isLeaf) {
+      yield (await this.#all(page, depth)).reverse();
+      return;
+    }
+    for (let place = page.count - 1; place >= 0; place -= 1) {
+      yield* this.#backwards(await this.#page(this.#child(page, place).id), depth + 1);
+    }
+  }
+
   async #last(page: BboltPage, depth: number): Promise<BboltLeafItem | undefined> {
     assertTreeDepth(depth);
     if (page.isLeaf) {
@@ -307,6 +319,8 @@ export interface BboltBucket {
   items(): Promise<{ readonly key: Buffer; readonly value: Buffer }[]>;
   /** The keys and values from a key on, in order, page by page. */
   from(key: Buffer): AsyncIterable<{ readonly key: Buffer; readonly value: Buffer }>;
+  /** All keys and values from the last to the first, a page at a time. */
+  backwards(): AsyncIterable<readonly { readonly key: Buffer; readonly value: Buffer }[]>;
 }
 
 function slicePage(page: BboltPage, start: number, length: number): Buffer {

@@ -12,13 +12,18 @@ import { buildEtcdctlCommand } from "./etcdctl.ts";
 const snapshotSaveTimeoutSeconds = 900;
 
 /** Saves a snapshot of this machine's etcd. */
-export async function saveSnapshot(address: string, file: string): Promise<void> {
+export async function saveSnapshot(
+  address: string,
+  file: string,
+  signal?: AbortSignal,
+): Promise<void> {
   const { program, options } = buildEtcdctlCommand(address);
   await mkdir(dirname(file), { recursive: true });
   await runAtLowPriority(
     program,
     [...options, "snapshot", "save", file],
     snapshotSaveTimeoutSeconds,
+    signal,
   );
 }
 

@@ -87,6 +87,11 @@ export const paths = {
   eventsPaid: `${agentRootFolder}/run/etcd-cluster/events/paid`,
   /** Debian's packages create this file when they need a reboot. */
   rebootRequired: `${agentRootFolder}/run/reboot-required`,
+  /** The script that apt's timer runs, and the drop-in that suspends those runs. */
+  aptDaily: `${agentRootFolder}/usr/lib/apt/apt.systemd.daily`,
+  aptDropIn: `${agentRootFolder}/etc/systemd/system/apt-daily-upgrade.service.d/etcd-cluster.conf`,
+  /** When apt last ran in a maintenance window, in milliseconds since 1970. */
+  osUpdatedAt: `${agentRootFolder}/var/cache/etcd-cluster/os-updated-at`,
   /** Exists while the data volume hangs. */
   hang: `${agentRootFolder}/run/etcd-cluster/hang.json`,
   /** Volumes by their ids, as udev shows them. */
@@ -132,6 +137,8 @@ export const paths = {
   backupLock: `${agentRootFolder}${backupLockPath}`,
   /** Held while the log archive is replayed for an operator. */
   historyLock: `${agentRootFolder}/run/etcd-cluster/history.lock`,
+  /** Held while the keyspace is measured for an operator. */
+  usageLock: `${agentRootFolder}/run/etcd-cluster/usage.lock`,
   /** Held while upkeep runs. */
   upkeepLock: `${agentRootFolder}/run/etcd-cluster/upkeep-run.lock`,
   /** Everything committed before this file's modification time is in the log archive. */

@@ -15,12 +15,13 @@ export interface ProgramResult {
 export async function runProgram(
   file: string,
   args: readonly string[],
-  options: { readonly timeoutSeconds?: number } = {},
+  options: { readonly timeoutSeconds?: number; readonly signal?: AbortSignal | undefined } = {},
 ): Promise<ProgramResult> {
   const child = spawn(file, args, {
     stdio: ["ignore", "pipe", "pipe"],
     timeout: (options.timeoutSeconds ?? 30) * 1000,
     killSignal: "SIGKILL",
+    signal: options.signal,
   });
   const stdout: Buffer[] = [];
   const stderr: Buffer[] = [];
@@ -92,7 +93,8 @@ export async function runAtLowPriority(
   program: string,
   args: readonly string[],
   timeoutSeconds: number,
+  signal?: AbortSignal,
 ): Promise<string> {
   const [first, ...rest] = lowPriorityPrefix;
-  return runOrThrow(first, [...rest, program, ...args], { timeoutSeconds });
+  return runOrThrow(first, [...rest, program, ...args], { timeoutSeconds, signal });
 }

@@ -86,6 +86,7 @@ const workFolderLocks = {
   backup: paths.backupLock,
   drill: paths.upkeepLock,
   history: paths.historyLock,
+  usage: paths.usageLock,
 };
 
 type WorkFolderTask = keyof typeof workFolderLocks;
@@ -96,7 +97,7 @@ type WorkFolderTask = keyof typeof workFolderLocks;
  */
 export async function removeAbandonedWorkFolders(): Promise<void> {
   if ((await readRestoreRequest()) === undefined) await rm(paths.staged, { force: true });
-  for (const name of ["backup", "drill", "history"] as const) {
+  for (const name of ["backup", "drill", "history", "usage"] as const) {
     if (!existsSync(join(paths.upkeep, name))) continue;
     try {
       await withLock(() => removeWorkFolder(name), 0, workFolderLocks[name]);

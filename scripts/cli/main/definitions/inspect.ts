@@ -3,6 +3,7 @@
 import { Option, type Command } from "commander";
 import type { EventsCommandOptions } from "../../commands/events.ts";
 import type { LogsCommandOptions } from "../../commands/logs.ts";
+import type { UsageCommandOptions } from "../../commands/usage.ts";
 import {
   defineClusterCommand,
   withExitCode,
@@ -54,6 +55,22 @@ export function addInspectCommands(program: Command): void {
           options.timeoutSeconds,
           options.json,
         ),
+      ),
+    );
+
+  defineClusterCommand(program, "usage", {
+    readOnly: true,
+    summary: "show what fills the database, by prefix",
+    description:
+      "Lists the largest prefixes with their keys, live bytes, bytes of old revisions and writes since the last compaction, and the largest keys. It reads a snapshot on a follower, and also works during NOSPACE.",
+    examples: ["usage", "usage --prefix /registry/events/ --depth 1 --json"],
+  })
+    .option("--prefix <prefix>", "only the keys that start with this", "")
+    .option("--depth <n>", "group keys by this many slashes after the prefix", "2")
+    .addOption(createJsonOption())
+    .action(
+      withExitCode(async (options: UsageCommandOptions) =>
+        (await import("../../commands/usage.ts")).runUsageCommand(options),
       ),
     );
 

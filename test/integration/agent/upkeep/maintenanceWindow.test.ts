@@ -1,0 +1,134 @@
+/** Tests the work of a maintenance window, with real etcds and a stand-in for apt. */
+
+import assert from "node:assert/strict";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { after, test } from "node:test";
+import { execa } from "execa";
+import { bundleAndLoad } from "../../../support/agent/agentLibrary.ts";
+import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
+import { connectToFirstMember } from "../../../support/agent/usageCommand.ts";
+import { eventually, until } from "../../../support/poll.ts";
+
+const cluster = new UpkeepCluster("127.78.54", 3, 2 ** 26);
+await cluster.start();
+after(async () => cluster.stop());
+
+/** A daily window of two hours that starts some minutes from now. */
+const windowIn = (minutes: number) => ({
+  days: [0, 1, 2, 3, 4, 5, 6],
+  startMinute: (Math.floor(Date.now() / 60_000) + minutes) % 1440,
+  minutes: 120,
+});
+
+function writeOn(member: string, path: string, content: string): void {
+  const file = join(cluster.root(member), path);
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(file, content, { mode: 0o700 });
+}
+
+const [runs, hold] = [cluster.root("apt-runs"), cluster.root("apt-hold")];
+const readRuns = () => readFileSync(runs, "utf8");
+writeFileSync(runs, "");
+for (const { name } of cluster.members) {
+  const apt = `#!/bin/sh\necho ${name} "$@" >> ${runs}\nwhile [ -e ${hold} ]; do sleep 0.1; done\n`;
+  writeOn(name, "usr/lib/apt/apt.systemd.daily", apt);
+}
+
+/** Runs a command of the agent; returns what it waits for, or else its outcome. */
+async function ask(member: string, command = "os-update"): Promise<string> {
+  const { stdout, stderr, exitCode } = await cluster.agent(member, command);
+  assert.equal(exitCode, 0, stderr);
+  const { kind, needs } = JSON.parse(stdout) as { kind: string; needs?: string };
+  return needs ?? kind;
+}
+
+test("outside the window, a member neither updates nor reboots", async () => {
+  cluster.desireWindow(windowIn(60));
+  writeOn("m1", "run/reboot-required", "");
+  assert.deepEqual(
+    [await ask("m1"), await ask("m1", "reboot"), readRuns()],
+    ["the next maintenance window", "the maintenance window", ""],
+  );
+});
+
+test("in the window, members update once, one at a time, while the others are healthy", async () => {
+  cluster.desireWindow(windowIn(-60));
+  writeFileSync(hold, "");
+  const first = eventually(async () => {
+    assert.equal(await ask("m1"), "done");
+  });
+  await until("apt runs on m1", () => readRuns() === "m1 install\n");
+  await eventually(async () => {
+    assert.equal(await ask("m2"), "its turn: m1 is being changed");
+  });
+  rmSync(hold);
+  await first;
+  assert.equal(await ask("m1"), "the next maintenance window");
+  await eventually(async () => {
+    assert.equal(await ask("m2"), "done");
+  });
+  await cluster.kill("m2");
+  await cluster.serving("m3");
+  assert.match(await ask("m3"), /m2/);
+  assert.equal(readRuns(), "m1 install\nm2 install\n");
+});
+
+test("apt's timer is skipped only while the desired state has a window", async (t) => {
+  writeOn("m1", "bin/systemctl", `#!/bin/sh\necho "$@" >> ${cluster.root("systemctl")}\n`);
+  const path = process.env["PATH"] ?? "";
+  process.env["PATH"] = `${cluster.root("m1")}/bin:${path}`;
+  t.after(() => (process.env["PATH"] = path));
+  const files = ["scripts/agent/rollout/osUpdate", "scripts/agent/adapters/os/paths"];
+  const agent = bundleAndLoad(files, cluster.root("m1")) as {
+    suspendAptTimer(): Promise<void>;
+    paths: { aptDropIn: string };
+  };
+  await agent.suspendAptTimer();
+  await agent.suspendAptTimer();
+  assert.equal(readFileSync(cluster.root("systemctl"), "utf8"), "daemon-reload\n");
+  const dropIn = readFileSync(agent.paths.aptDropIn, "utf8");
+  const script = /^ExecCondition=\/bin\/sh -c '([^']+)'$/m.exec(dropIn)?.[1] ?? assert.fail(dropIn);
+  const check = async () =>
+    (await execa("sh", ["-c", script.replaceAll("$$", "$")], { reject: false })).exitCode;
+  assert.equal(await check(), 1);
+  cluster.desireWindow(undefined);
+  assert.equal(await check(), 0);
+  assert.equal(await ask("m3"), "the next maintenance window");
+});
+
+test("a defragmentation waits for the window, and for the update lock", async (t) => {
+  const single = new UpkeepCluster("127.78.55", 1, 2 ** 28);
+  await single.start();
+  const client = connectToFirstMember(single);
+  t.after(async () => {
+    client.close();
+    await single.stop();
+  });
+  // Without etcd's programs, upkeep spends no time on backups and drills.
+  rmSync(join(single.root("m1"), "opt/etcd-cluster/etcd/current"));
+  for (let at = 0; at < 100; at += 1) await client.put("large").value(Buffer.alloc(2 ** 20));
+  const { header } = await client.put("large").value("");
+  await single.etcdctl("m1", "compact", "--physical", header.revision);
+  const isDefragmented = async () =>
+    (await single.upkeep("m1")).done.some((task) => task.startsWith("defragmented m1"));
+  await until(
+    "etcd has freed the pages",
+    async () => {
+      await client.put("large").value("");
+      return /"DBSizeInUse" : \d{1,7}$/m.test(
+        await single.etcdctl("m1", "endpoint", "status", "-w", "fields"),
+      );
+    },
+    60,
+    200,
+  );
+  single.desireWindow(windowIn(60));
+  assert.equal(await isDefragmented(), false);
+  single.desireWindow(windowIn(-60));
+  await client.put("etcd-cluster/turn").value("m1");
+  assert.equal(await isDefragmented(), false);
+  await client.delete().key("etcd-cluster/turn");
+  assert.equal(await isDefragmented(), true);
+  assert.equal(await client.get("etcd-cluster/turn").string(), null);
+});
