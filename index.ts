@@ -55,6 +55,9 @@ export const memberHostKeys = cluster.memberHostKeys;
 export const sshPrivateKey = cluster.sshPrivateKey;
 /** Machines in this security group may reach etcd. */
 export const clientSecurityGroup = cluster.clientSecurityGroup;
+/** Names and ARNs of the machines' IAM roles, by machine. */
+export const roleNames = cluster.roleNames;
+export const roleArns = cluster.roleArns;
 /** Version of etcd. */
 export const etcdVersion = cluster.etcdVersion;
 /** Region, cluster name and VPC, for scripts. */

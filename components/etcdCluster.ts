@@ -94,6 +94,10 @@ export class EtcdCluster extends pulumi.ComponentResource {
    * group on that machine, and add an egress rule to this group.
    */
   readonly bastionSecurityGroup!: pulumi.Output<string>;
+  /** Names of the machines' IAM roles, by machine: `m1`, `m2`, … and the cluster's `bastion`. */
+  readonly roleNames!: Readonly<Record<string, pulumi.Output<string>>>;
+  /** ARNs of the machines' IAM roles, by machine. */
+  readonly roleArns!: Readonly<Record<string, pulumi.Output<string>>>;
   /** Ids of the private subnets by zone, for other machines in the cluster's VPC. */
   readonly privateSubnetIds!: Readonly<Record<string, pulumi.Output<string>>>;
   /**

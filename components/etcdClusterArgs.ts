@@ -4,6 +4,7 @@ import type * as pulumi from "@pulumi/pulumi";
 
 import type { AccessControlOptions } from "./contract/accessControl.ts";
 import type { OperatorOptions } from "./contract/operators.ts";
+import type { MachinesArgs } from "./machinesArgs.ts";
 import type { ArtifactSource } from "./plan/machine/artifacts.ts";
 import type { CompactionMode, Egress, LogLevel, RecoveryMode } from "./plan/settings/choices.ts";
 
@@ -287,6 +288,8 @@ export interface EtcdClusterArgs {
    * require one. Defaults to none.
    */
   permissionsBoundary?: string | undefined;
+  /** A boot script, policies and security groups for your own agents. Defaults to none. */
+  machines?: MachinesArgs | undefined;
   /**
    * Tags for all resources that support them, at most 45, except objects in the bucket. Defaults to
    * none; the cluster always adds its own tags. Machines, their disks, and volumes that a member

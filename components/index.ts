@@ -15,6 +15,7 @@ export type {
   MonitoringArgs,
   RecoveryArgs,
 } from "./etcdClusterArgs.ts";
+export type { MachinesArgs } from "./machinesArgs.ts";
 export { BackupBucket, type BackupBucketArgs } from "./parts/backupBucket.ts";
 export { EtcdNodeGroup } from "./parts/etcdNodeGroup.ts";
 export type { EtcdNodeGroupArgs } from "./parts/etcdNodeGroupArgs.ts";

@@ -69,6 +69,7 @@ export function createMachines(
     tags,
     extraTags: extra,
   };
+  const extraGroupIds = [...new Set(args.machines?.securityGroupIds)];
   const imageFor = createAmiSelector(context);
   const bastion = options.bastion.create
     ? new Bastion(
@@ -78,7 +79,7 @@ export function createMachines(
           imageId: imageFor(options.bastionInstanceType),
           subnetId: network.getSubnetId(places.first, "publicSubnetId"),
           // The bastion joins the clients' security group so that operators can tunnel to etcd.
-          securityGroupIds: [firewall.groupIds.bastion, firewall.groupIds.clients],
+          securityGroupIds: [firewall.groupIds.bastion, firewall.groupIds.clients, ...extraGroupIds],
         },
         inside,
       )
@@ -91,7 +92,7 @@ export function createMachines(
       foundation: {
         ...machines,
         bucketArn: bucket.bucketArn,
-        securityGroupId: firewall.groupIds.members,
+        securityGroupIds: [firewall.groupIds.members, ...extraGroupIds],
         authority,
         balancerName: balancer?.dnsName,
       },

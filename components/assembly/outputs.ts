@@ -39,6 +39,10 @@ export function collectClusterOutputs(
     const cluster = { ...endpoints, keyArn: bucket.keyArn, tags: context.tags };
     deliverConnection(context.name, consumer, cluster, context.inside);
   });
+  const roles = [
+    ...nodes.identities.map(({ member, role }) => [member, role] as const),
+    ...(bastion === undefined ? [] : [["bastion", bastion.role] as const]),
+  ];
   return {
     ...endpoints,
     clientCertificate: client.certificatePem,
@@ -71,6 +75,8 @@ export function collectClusterOutputs(
     keyName,
     clientSecurityGroup: firewall.groupIds.clients,
     bastionSecurityGroup: firewall.groupIds.bastion,
+    roleNames: Object.fromEntries(roles.map(([machine, role]) => [machine, role.roleName])),
+    roleArns: Object.fromEntries(roles.map(([machine, role]) => [machine, role.roleArn])),
     privateSubnetIds: network.privateSubnetIds,
     etcdVersion,
     vpcId: network.vpcId,

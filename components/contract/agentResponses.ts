@@ -65,7 +65,7 @@ export const statusResponseSchema = z.object({
       reason: z.string().optional(),
     })
     .optional(),
-  /** A pending AWS notice for the instance, such as a spot interruption. */
+  /** Text for people: a pending AWS notice, a reboot that is due, or a failed boot script. */
   notice: z.string().optional(),
   /** Results of the last periodic maintenance run (backup, drill, defragmentation). */
   upkeep: z

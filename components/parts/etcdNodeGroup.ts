@@ -68,6 +68,10 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
   readonly clientSecurityGroup: pulumi.Output<string>;
   /** Name, zone, address, volume and auto scaling group of every member. */
   readonly members: pulumi.Output<MemberSummary[]>;
+  /** Names of the machines' IAM roles, by machine: `m1`, `m2`, … and the cluster's `bastion`. */
+  readonly roleNames: Readonly<Record<string, pulumi.Output<string>>>;
+  /** ARNs of the machines' IAM roles, by machine. */
+  readonly roleArns: Readonly<Record<string, pulumi.Output<string>>>;
   /** ARN of the SNS topic for alarm notifications; undefined if monitoring is off. */
   readonly alarmTopicArn: pulumi.Output<string> | undefined;
   /** An IAM policy, JSON, for people who look at the cluster; it reads no key or value. */
@@ -136,6 +140,8 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
     this.clientConnections = outputs.clientConnections;
     this.clientSecurityGroup = outputs.clientSecurityGroup;
     this.members = outputs.members;
+    this.roleNames = outputs.roleNames;
+    this.roleArns = outputs.roleArns;
     this.alarmTopicArn = outputs.alarmTopicArn;
     this.viewerPolicy = outputs.viewerPolicy;
     this.operatorPolicy = outputs.operatorPolicy;

@@ -56,11 +56,13 @@ export class Bastion extends pulumi.ComponentResource {
   readonly instanceId: pulumi.Output<string>;
   /** SSH host key, `ssh-ed25519 AAAA…`. */
   readonly hostKey: pulumi.Output<string>;
+  readonly role: MachineRole;
 
   constructor(name: string, args: BastionArgs, opts?: pulumi.ComponentResourceOptions) {
     super("etcd-cluster:index:Bastion", name, {}, opts);
     const tags = { ...args.tags, Name: `${args.options.clusterName}-bastion` };
     const role = this.createRole(name, args);
+    this.role = role;
     const { hostKey, parameter } = this.createHostKey(name, args);
     // The instance ignores AMI changes, but another architecture needs another AMI. So the name
     // includes the architecture, which forces a new instance and interface.
@@ -120,7 +122,7 @@ export class Bastion extends pulumi.ComponentResource {
         // A root disk cannot shrink, so a new size applies only to the next instance. A newer
         // default AMI must not replace the bastion during an unrelated update.
         ignoreChanges: ["rootBlockDevice.volumeSize", ...(args.imageIsPinned ? [] : ["ami"])],
-        dependsOn: [...args.bootDependencies, role.policy, parameter, address],
+        dependsOn: [...args.bootDependencies, ...role.policies, parameter, address],
       },
     );
     this.elasticIp = address.publicIp;
@@ -188,5 +190,6 @@ function renderBastionUserData(options: ResolvedClusterOptions): string {
   const generation = sshKeyGeneration === 1 ? "" : `# SSH key generation ${sshKeyGeneration}\n`;
   const script = readMachineScript("bastion.sh") + generation;
   const values = { CLUSTER: options.clusterName, REGION: options.region };
-  return Buffer.from(renderUserData(script, values)).toString("base64");
+  const userData = renderUserData(script, values, options.machines.bootScript);
+  return Buffer.from(userData).toString("base64");
 }

@@ -21,7 +21,9 @@ export interface IamRoleArgs {
   tags: Record<string, pulumi.Input<string>>;
 }
 
-export type MachineRoleArgs = Omit<IamRoleArgs, "trust" | "policyName">;
+export interface MachineRoleArgs extends Omit<IamRoleArgs, "trust" | "policyName"> {
+  options: IamRoleArgs["options"] & Pick<ResolvedClusterOptions, "machines">;
+}
 
 function buildIamPathArgs({ iamPath }: IamRoleArgs["options"]): { path?: string } {
   return iamPath === "/" ? {} : { path: iamPath };
@@ -58,13 +60,13 @@ export function createRoleWithPolicy(
   return { role, policy };
 }
 
-/** A machine's identity in AWS: a role with one inline policy, and its instance profile. */
+/** A machine's identity in AWS: a role with its policies, and its instance profile. */
 export class MachineRole extends pulumi.ComponentResource {
   readonly profileName: pulumi.Output<string>;
-  /**
-   * The role's inline policy. Machines must wait for it, or all their AWS calls are denied at boot.
-   */
-  readonly policy: aws.iam.RolePolicy;
+  readonly roleName: pulumi.Output<string>;
+  readonly roleArn: pulumi.Output<string>;
+  /** The role's policies. Machines must wait for them, or their AWS calls are denied at boot. */
+  readonly policies: readonly pulumi.Resource[];
 
   constructor(name: string, args: MachineRoleArgs, opts?: pulumi.ComponentResourceOptions) {
     super("etcd-cluster:index:MachineRole", name, {}, opts);
@@ -74,7 +76,19 @@ export class MachineRole extends pulumi.ComponentResource {
       { ...args, trust, policyName: "machine" },
       this,
     );
-    this.policy = policy;
+    this.roleName = role.name;
+    this.roleArn = role.arn;
+    const attachments = [...new Set(args.options.machines.policyArns)].map(
+      (policyArn) =>
+        new aws.iam.RolePolicyAttachment(
+          // Named after the policy, not its position: when a policy moved up in the list, deleting
+          // the attachment at its old position would detach it.
+          `${name}-${policyArn.split(":").slice(4).join("-")}`,
+          { role: role.name, policyArn },
+          { parent: this },
+        ),
+    );
+    this.policies = [policy, ...attachments];
     const profile = new aws.iam.InstanceProfile(
       name,
       { name: args.roleName, role: role.name, ...buildIamPathArgs(args.options), tags: args.tags },

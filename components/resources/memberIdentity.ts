@@ -31,7 +31,7 @@ export interface SharedMemberArgs {
   accountId: pulumi.Output<string>;
   kmsKeyArn: pulumi.Output<string>;
   bucketArn: pulumi.Output<string>;
-  securityGroupId: pulumi.Output<string>;
+  securityGroupIds: pulumi.Input<string>[];
   authority: CertificateIssuer;
   /** DNS name of the load balancer, if there is one. It is in every server certificate. */
   balancerName: pulumi.Output<string> | undefined;
@@ -62,15 +62,14 @@ export class MemberIdentity extends pulumi.ComponentResource {
   readonly address: pulumi.Output<string>;
   readonly networkInterfaceId: pulumi.Output<string>;
   readonly volumeId: pulumi.Output<string>;
-  /** Instance profile for the member's machines. */
-  readonly profileName: pulumi.Output<string>;
+  readonly role: MachineRole;
   /** SSH host key, `ssh-ed25519 AAAA…`. */
   readonly hostKey: pulumi.Output<string>;
   /** The public certificates that go into the member's desired state. */
   readonly certificates: pulumi.Output<MemberConfig["certificates"]>;
   /** Names of the SSM SecureStrings that hold the member's private keys. */
   readonly parameters: MemberConfig["parameters"];
-  /** The SSM parameters and IAM policy that must exist before the member's machine boots. */
+  /** The SSM parameters and IAM policies that must exist before the member's machine boots. */
   readonly bootDependencies: pulumi.Resource[];
 
   constructor(name: string, args: MemberIdentityArgs, opts?: pulumi.ComponentResourceOptions) {
@@ -84,7 +83,7 @@ export class MemberIdentity extends pulumi.ComponentResource {
       name,
       {
         subnetId: args.subnetId,
-        securityGroups: [args.securityGroupId],
+        securityGroups: args.securityGroupIds,
         ...(fixedAddress === undefined ? {} : { privateIps: [fixedAddress] }),
         description: `etcd member ${args.member} of ${options.clusterName}`,
         tags,
@@ -122,7 +121,7 @@ export class MemberIdentity extends pulumi.ComponentResource {
       },
       { parent: this },
     );
-    this.profileName = role.profileName;
+    this.role = role;
     const hostKey = new tls.PrivateKey(
       `${name}-ssh-host${formatSshKeySuffix(options.sshKeyGeneration)}`,
       { algorithm: "ED25519" },
@@ -185,7 +184,7 @@ export class MemberIdentity extends pulumi.ComponentResource {
       agentKey: at("agentKey", ofSigner),
       sshHostKey: at("sshHostKey"),
     };
-    this.bootDependencies = [role.policy, ...parameters];
+    this.bootDependencies = [...role.policies, ...parameters];
     this.registerOutputs({ address: this.address, volumeId: this.volumeId, hostKey: this.hostKey });
   }
 

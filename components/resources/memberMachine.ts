@@ -198,7 +198,7 @@ export class MemberMachine extends pulumi.ComponentResource {
         instanceType: options.instanceType,
         ...(options.spot ? { instanceMarketOptions: { marketType: "spot" } } : {}),
         keyName: args.keyName,
-        iamInstanceProfile: { name: identity.profileName },
+        iamInstanceProfile: { name: identity.role.profileName },
         networkInterfaces: [
           {
             deviceIndex: 0,
@@ -246,12 +246,16 @@ export class MemberMachine extends pulumi.ComponentResource {
 /** The user data is the same for every version, so that an upgrade does not replace the machine. */
 function renderMemberUserData(args: MemberMachineArgs): pulumi.Output<string> {
   return args.bucketName.apply((bucket) =>
-    renderUserData(args.bootScript, {
-      CLUSTER: args.options.clusterName,
-      MEMBER: args.identity.member,
-      BUCKET: bucket,
-      REGION: args.options.region,
-    }),
+    renderUserData(
+      args.bootScript,
+      {
+        CLUSTER: args.options.clusterName,
+        MEMBER: args.identity.member,
+        BUCKET: bucket,
+        REGION: args.options.region,
+      },
+      args.options.machines.bootScript,
+    ),
   );
 }
 

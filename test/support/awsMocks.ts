@@ -72,6 +72,7 @@ export const outputs: Outputs = {
     arn: `arn:aws:iam::123456789012:role${String(path)}${String(name)}`,
   }),
   "aws:iam/rolePolicy:RolePolicy": noOutputs,
+  "aws:iam/rolePolicyAttachment:RolePolicyAttachment": noOutputs,
   "aws:iam/instanceProfile:InstanceProfile": noOutputs,
   "aws:kms/key:Key": (_, { region = "eu-central-1" }) => ({
     arn: `arn:aws:kms:${String(region)}:123456789012:key/0000`,

@@ -3,6 +3,8 @@
  * no version.
  */
 
+import { renderBootScriptConfig } from "./bootScript.ts";
+
 /** EC2's limit on user data, before base64 encoding. */
 export const maxUserDataBytes = 16_384;
 
@@ -45,7 +47,13 @@ export function fillScriptPlaceholders(
   });
 }
 
-export function renderUserData(template: string, values: Readonly<Record<string, string>>): string {
+/** `bootScript` is the user's own script, from `machines.bootScript`. */
+export function renderUserData(
+  template: string,
+  values: Readonly<Record<string, string>>,
+  bootScript = "",
+): string {
+  const config = cloudInitConfig + (bootScript === "" ? "" : renderBootScriptConfig(bootScript));
   const boundary = "==etcd-cluster-boot==";
   const part = (type: string, name: string, body: string): string =>
     [
@@ -61,7 +69,7 @@ export function renderUserData(template: string, values: Readonly<Record<string,
     `Content-Type: multipart/mixed; boundary="${boundary}"`,
     "MIME-Version: 1.0",
     "",
-    part("text/cloud-config", "machine.yaml", cloudInitConfig),
+    part("text/cloud-config", "machine.yaml", config),
     // The script runs at every boot, because the machine may reboot before the first run has
     // finished.
     part("text/x-shellscript-per-boot", "boot.sh", fillScriptPlaceholders(template, values)),

@@ -116,6 +116,24 @@ export const amiIdSchema = trimmedTextSchema.refine(
   "an image id like ami-0123456789abcdef0 is expected",
 );
 
+export const securityGroupIdSchema = trimmedTextSchema.refine(
+  (value) => /^sg-[0-9a-f]{8,17}$/.test(value),
+  "a security group's id like sg-0123456789abcdef0 is expected",
+);
+
+export const managedPolicyArnPattern = /^arn:aws[a-z-]*:iam::(?:\d{12}|aws):policy\/[\w+=,.@/-]+$/;
+
+export const policyArnSchema = trimmedTextSchema.refine(
+  (value) => managedPolicyArnPattern.test(value),
+  "a managed policy's ARN like arn:aws:iam::aws:policy/CloudWatchAgentServerPolicy is expected",
+);
+
+/** Accepts a script. A blank line before `#!`, or Windows line ends, would hide its interpreter. */
+export const scriptSchema = withTextNormalizer(
+  (typed) => typed.replaceAll("\r\n", "\n"),
+  textSchema,
+);
+
 /** Accepts a number in YAML's syntax, except that leading zeros do not make it octal. */
 export const numberSchema = withTextNormalizer(
   (typed) =>

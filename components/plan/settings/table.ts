@@ -393,6 +393,26 @@ export const settingsTable = {
     change: markImmutable("a role cannot change its path, and running machines keep their role"),
   },
   permissionsBoundary: { form: is.trimmedTextSchema, change: changesInPlace },
+  machines: {
+    fields: {
+      bootScript: {
+        form: is.scriptSchema,
+        change: withChangeNote(changesNewMachinesOnly, "the bastion is replaced at once"),
+      },
+      policyArns: {
+        form: is.buildWordListSchema(is.policyArnSchema),
+        default: [],
+        most: [10, "by default, IAM attaches no more to a role"],
+        change: changesInPlace,
+      },
+      securityGroupIds: {
+        form: is.buildWordListSchema(is.allowPulumiOutput(is.securityGroupIdSchema)),
+        default: [],
+        most: [3, "a network interface has five, of which the bastion needs two"],
+        change: changesInPlace,
+      },
+    },
+  },
   tags: {
     form: is.buildMapSchema(is.allowPulumiOutput(is.textSchema)),
     default: {},

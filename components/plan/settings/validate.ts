@@ -15,6 +15,7 @@ import {
   getAwsPartition,
 } from "../network/regions.ts";
 import { checkSettingRanges } from "./range.ts";
+import { managedPolicyArnPattern } from "./schemas.ts";
 import { settingsTable } from "./table.ts";
 import { validateArtifactSources } from "./validateArtifacts.ts";
 import { validateCertificateSettings } from "./validateCertificates.ts";
@@ -147,7 +148,7 @@ function validateIamRoleSettings({
           },
         ]),
     ...(permissionsBoundary === undefined ||
-    /^arn:aws[a-z-]*:iam::(?:\d{12}|aws):policy\/[\w+=,.@/-]+$/.test(permissionsBoundary)
+    managedPolicyArnPattern.test(permissionsBoundary)
       ? []
       : [
           {

@@ -1,6 +1,7 @@
-/** Validates the instance types, the image, the volumes' settings and the maintenance window. */
+/** Validates the instance types, the image, the boot script, the volumes and the update window. */
 
 import { getInstanceArchitecture } from "../machine/artifacts.ts";
+import { maxBootScriptBytes } from "../machine/bootScript.ts";
 import { validateMaintenanceWindow } from "./maintenanceWindow.ts";
 import type { ResolvedClusterOptions } from "./options.ts";
 import type { SettingProblem } from "../../contract/problems.ts";
@@ -11,6 +12,7 @@ export function validateMachineSettings(options: ResolvedClusterOptions): Settin
     ...validateInstanceTypes(options),
     ...validateSpotSetting(options),
     ...validateAmiSetting(options),
+    ...validateBootScript(options),
     ...validateVolumeSettings(options),
     ...validateMaintenanceWindow(options.maintenanceWindow),
   ];
@@ -95,6 +97,25 @@ function validateAmiSetting(options: ResolvedClusterOptions): SettingProblem[] {
             "copy an image of Debian 13 there (docs/upgrades.md#debian), and set amiId to its id",
         },
       ];
+}
+
+function validateBootScript({ machines }: ResolvedClusterOptions): SettingProblem[] {
+  const { bootScript = "" } = machines;
+  const path = "machines.bootScript";
+  const bytes = Buffer.byteLength(bootScript);
+  if (bytes > maxBootScriptBytes) {
+    const rule = `it has ${bytes} bytes, and the user data has room for ${maxBootScriptBytes}`;
+    return [{ path, rule, remedy: "let a short script download the rest and run it" }];
+  }
+  if (bootScript.startsWith("#cloud-config")) {
+    const rule = "this is a cloud-config, and the machine would run it as a shell script";
+    return [{ path, rule, remedy: "write its steps as a script" }];
+  }
+  if (/^[\w./-]+\.sh$/.test(bootScript)) {
+    const rule = "this is a file's name, and the file is not copied to the machines";
+    return [{ path, value: bootScript, rule, remedy: "give the text of the script" }];
+  }
+  return [];
 }
 
 function validateVolumeSettings(options: ResolvedClusterOptions): SettingProblem[] {

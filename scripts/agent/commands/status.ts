@@ -5,6 +5,7 @@ import { stat, statfs } from "node:fs/promises";
 
 import type { AgentResponse } from "../../../components/contract/agentApi.ts";
 import { type AgentState, readAgentState } from "../adapters/machine/agentState.ts";
+import { readBootScriptNotice } from "../adapters/machine/bootScript.ts";
 import { readVolumeIdInUse } from "../adapters/volume/device.ts";
 import { withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { readFileIfExists } from "../adapters/os/files.ts";
@@ -61,7 +62,7 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
     config.rebootForUpdates === true
       ? `an update asks for a reboot, which follows in ${turn}, when all members are healthy`
       : "an update asks for a reboot: set rebootForUpdates, and run `pulumi up`";
-  const notices = [notice?.trim() ?? [], existsSync(paths.rebootRequired) ? reboot : []].flat();
+  const notices = [notice?.trim() ?? [], existsSync(paths.rebootRequired) ? reboot : [], (await readBootScriptNotice()) ?? []].flat();
   return {
     name: config.member,
     zone: config.zone,

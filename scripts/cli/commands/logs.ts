@@ -14,6 +14,7 @@ const systemdUnitsByAlias = new Map([
   ["upkeep", "etcd-upkeep.service"],
   ["volume", "var-lib-etcd.mount"],
   ["boot", "cloud-final.service"],
+  ["script", "boot-script.service"],
 ]);
 
 /** Builds journalctl's `--unit` options from short or full unit names; the default is all units. */

@@ -44,7 +44,7 @@ export interface MemberStatusRow {
   readonly health: string;
   /** The agent's last report of what it is doing, with the name of what it waits for. */
   readonly agent: NonNullable<AgentStatusAnswer["agent"]> | null;
-  /** AWS's notice about the member's instance, such as a scheduled retirement. */
+  /** A notice about the member's instance, such as a retirement or a failed boot script. */
   readonly notice: string | null;
   /** Results of the last upkeep: the newest backup, the last drill, and failures. */
   readonly upkeep: NonNullable<AgentStatusAnswer["upkeep"]> | null;

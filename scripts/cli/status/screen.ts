@@ -80,7 +80,7 @@ function flattenClusterStatus({ members, alarms }: WatchedCluster): Map<string, 
     if (instanceId !== null) facts.set(`${name}, machine`, instanceId);
     if (version !== null) facts.set(`${name}, etcd`, version);
     if (agent !== null) facts.set(`${name}, agent`, formatAgentState(agent));
-    if (notice !== null) facts.set(`${name}, announced by AWS`, notice);
+    if (notice !== null) facts.set(`${name}, notice`, notice);
     if ((behind.get(name) ?? 0) > maxIgnoredRevisionLag) {
       facts.set(`${name}, data`, `more than ${maxIgnoredRevisionLag} revisions behind`);
     }

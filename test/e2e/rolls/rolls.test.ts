@@ -2,6 +2,7 @@
 
 import { rolls } from "./harness/roll.ts";
 import { accessRolls } from "./rolls/accessControl.ts";
+import { bootScriptRolls } from "./rolls/bootScript.ts";
 import { caRolls } from "./rolls/caRotation.ts";
 import { flagRolls } from "./rolls/flags.ts";
 import { interruptedRolls } from "./rolls/interrupted.ts";
@@ -28,4 +29,5 @@ interruptedRolls();
 releaseRolls();
 sizeRolls();
 quotaRolls();
+bootScriptRolls();
 rolls.run();

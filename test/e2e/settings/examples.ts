@@ -1,7 +1,7 @@
 /** The values that `make test-settings` gives each setting. */
 
 import type { SettingPath } from "../../../components/plan/changes/immutableSettings.ts";
-import { boundary, builtArchive, rebuiltArchive, topic, type Made } from "./harness/made.ts";
+import { agentGroup, agentPolicy, boundary, builtArchive, rebuiltArchive, topic, type Made } from "./harness/made.ts";
 
 /** Well-formed ids. They are refused before any look-up. */
 const other = {
@@ -155,6 +155,10 @@ export const examples: Readonly<Record<SettingPath, Example>> = {
   deletionProtection: { first: true, third: false },
   iamPath: { refused: "/platform/" },
   permissionsBoundary: { second: boundary, third: undefined },
+  // test/e2e/rolls/rolls/bootScript.ts replaces members with boot scripts.
+  "machines.bootScript": { restarts: "touch /root/booted" },
+  "machines.policyArns": { first: agentPolicy, second: [] },
+  "machines.securityGroupIds": { first: agentGroup, second: [] },
   tags: { first: { team: "storage" }, second: {} },
   objectTags: { first: { class: "internal" }, third: {} },
 };

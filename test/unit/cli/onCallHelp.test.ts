@@ -56,7 +56,7 @@ test("a raised alarm points to commands, not to files of the checkout", () => {
 });
 
 test("logs shows all units, or the named ones", () => {
-  assert.equal(buildJournalUnitFlags().length, 5);
+  assert.equal(buildJournalUnitFlags().length, 6);
   assert.deepEqual(buildJournalUnitFlags("Agent, etcd.service,etcd-upkeep"), [
     "--unit=agent-boot.service",
     "--unit=etcd.service",

@@ -122,7 +122,7 @@ describe("what has changed", () => {
     const ill = { members, alarms: { raised: ["dev-no-leader"] } };
     assert.deepEqual(texts(well, ill), [
       "m1, backup: failed: no room for 3 GiB",
-      "m2, announced by AWS: its host is retired",
+      "m2, notice: its host is retired",
       "m2, data: more than 1000 revisions behind",
       "last backup: backups/m1/2",
       "last restore drill: FAILED: it does not start",
@@ -134,7 +134,7 @@ describe("what has changed", () => {
       alarms: {},
     };
     assert.deepEqual(texts(ill, { ...after, alarms: { raised: [] } }), [
-      "m2, announced by AWS: over",
+      "m2, notice: over",
       "m2, data: over",
       "alarm dev-no-leader: over",
     ]);

@@ -1,5 +1,6 @@
 /** Where the agent keeps its files. */
 
+import { bootScriptResultPath } from "../../../../components/contract/bootScript.ts";
 import {
   etcdDataDirectory,
   pkiFiles,
@@ -92,6 +93,7 @@ export const paths = {
   aptDropIn: `${agentRootFolder}/etc/systemd/system/apt-daily-upgrade.service.d/etcd-cluster.conf`,
   /** When apt last ran in a maintenance window, in milliseconds since 1970. */
   osUpdatedAt: `${agentRootFolder}/var/cache/etcd-cluster/os-updated-at`,
+  bootScriptResult: `${agentRootFolder}${bootScriptResultPath}`,
   /** Exists while the data volume hangs. */
   hang: `${agentRootFolder}/run/etcd-cluster/hang.json`,
   /** Volumes by their ids, as udev shows them. */

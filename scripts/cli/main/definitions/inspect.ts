@@ -130,7 +130,7 @@ export function addInspectCommands(program: Command): void {
   })
     .option(
       "-u, --unit <names>",
-      "only etcd, agent, upkeep, volume or boot; separate several with commas",
+      "only etcd, agent, upkeep, volume, boot or script; separate several with commas",
       (names: string, earlier?: string) => (earlier === undefined ? names : `${earlier},${names}`),
     )
     .option("-n, --lines <n>", 'the number of lines to show, or "all"', "300")

@@ -3,6 +3,7 @@
 import { appendFileSync, copyFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
+import { EC2 } from "@aws-sdk/client-ec2";
 import { IAM } from "@aws-sdk/client-iam";
 import { SNS } from "@aws-sdk/client-sns";
 import { ensureLabArtifacts } from "../../../../lab/cli/stackConfig.ts";
@@ -49,6 +50,22 @@ export const boundary: Made = async () => {
   const PolicyDocument = JSON.stringify({ Version: "2012-10-17", Statement: [statement] });
   const { Policy } = await new IAM(lab).createPolicy({ PolicyName: "boundary", PolicyDocument });
   return Policy?.Arn;
+};
+
+/** A list of one managed policy, as a log shipper needs. */
+export const agentPolicy: Made = async () => {
+  const statement = { Effect: "Allow", Action: "logs:PutLogEvents", Resource: "*" };
+  const PolicyDocument = JSON.stringify({ Version: "2012-10-17", Statement: [statement] });
+  const { Policy } = await new IAM(lab).createPolicy({ PolicyName: "agents", PolicyDocument });
+  return [Policy?.Arn];
+};
+
+/** A list of one security group in the cluster's VPC. */
+export const agentGroup: Made = async () => {
+  const ec2 = new EC2(lab);
+  const { Vpcs } = await ec2.describeVpcs({ Filters: [{ Name: "cidr", Values: ["10.42.0.0/16"] }] });
+  const group = { GroupName: "agents", Description: "agents", VpcId: Vpcs?.[0]?.VpcId };
+  return [(await ec2.createSecurityGroup(group)).GroupId];
 };
 
 /** A topic that exists already. */
