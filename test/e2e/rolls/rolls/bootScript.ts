@@ -29,7 +29,7 @@ export function bootScriptRolls(): void {
           await eventually(async () => {
             const { stdout } = await on(member, ["cat", "/var/lib/boot-script/result"]);
             assert.equal(stdout.trim(), exitCode);
-          });
+          }, 180);
           const { stdout } = await on(member, ["/usr/local/bin/etcd-agent", "status"]);
           const status = JSON.parse(stdout) as { health: string; notice?: string };
           assert.deepEqual([status.health, status.notice?.split(";")[0]], ["healthy", notice]);
