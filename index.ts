@@ -34,6 +34,8 @@ export const userCertificates = pulumi.secret(
 );
 /** Endpoints, CA certificates, certificate and key for each of `clientCertificates`; secret. */
 export const clientConnections = cluster.clientConnections;
+/** With `grpcGateway`, a connection with a password for each of `accessControl.users`; secret. */
+export const gatewayConnections = cluster.gatewayConnections;
 /** Name, zone, address, volume and auto scaling group of every member. */
 export const members = cluster.members;
 /** Name of the bucket with backups, artifacts and the cluster record. */

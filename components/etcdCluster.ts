@@ -19,7 +19,11 @@ import { Network, networkInternals } from "./parts/network.ts";
 import { TlsAuthority } from "./parts/tlsAuthority.ts";
 import type { MemberHealth } from "./plan/machine/health.ts";
 import type { MemberSummary } from "./plan/network/layout.ts";
-import type { ClientCertificate, EtcdConnection } from "./resources/connection.ts";
+import type {
+  ClientCertificate,
+  EtcdConnection,
+  GatewayConnection,
+} from "./resources/connection.ts";
 
 /**
  * Each cluster's node group. It is not a field, because other languages see even private fields as
@@ -107,6 +111,11 @@ export class EtcdCluster extends pulumi.ComponentResource {
   readonly connection!: pulumi.Output<EtcdConnection>;
   /** A connection for each of `clientCertificates`, by name; a secret. */
   readonly clientConnections!: pulumi.Output<Record<string, EtcdConnection>>;
+  /**
+   * With `grpcGateway`, a connection with a password for each of `accessControl.users`, by name;
+   * secrets. Clients of the JSON gateway, such as Patroni, need it when access control is on.
+   */
+  readonly gatewayConnections!: Readonly<Record<string, pulumi.Output<GatewayConnection>>>;
   /** Version of etcd: the configured one, or the one that the cluster already has. */
   readonly etcdVersion!: pulumi.Output<string>;
   /** Id of the VPC. */

@@ -146,10 +146,9 @@ export interface EtcdClusterArgs {
   backendQuotaGiB?: number | undefined;
   /**
    * Let clients use JSON over HTTP on 2379 beside gRPC, with the same certificates: for Patroni and
-   * others without gRPC. Off by default; such clients then get `404 page not found`. Not with
-   * `accessControl`: on this path etcd ignores the certificate's name, so such clients would have
-   * no permissions. etcd reads a whole JSON body before it checks `maxRequestMiB`, so one request
-   * of 100 MB takes about 500 MB of a member's memory.
+   * others without gRPC. Off by default; such clients then get `404 page not found`. With
+   * `accessControl`, they need the output `gatewayConnections`. etcd reads a whole JSON body before
+   * it checks `maxRequestMiB`, so one request of 100 MB takes about 500 MB of a member's memory.
    */
   grpcGateway?: boolean | undefined;
   /**

@@ -30,5 +30,9 @@ export type { ArtifactSource } from "./plan/machine/artifacts.ts";
 export { MemberRole, type MemberHealth } from "./plan/machine/health.ts";
 export type { MemberSummary } from "./plan/network/layout.ts";
 export { CompactionMode, Egress, LogLevel, RecoveryMode } from "./plan/settings/choices.ts";
-export type { ClientCertificate, EtcdConnection } from "./resources/connection.ts";
+export type {
+  ClientCertificate,
+  EtcdConnection,
+  GatewayConnection,
+} from "./resources/connection.ts";
 export type { IssuedCertificate } from "./resources/tlsAuthority.ts";

@@ -28,6 +28,8 @@ export interface ClusterMachines {
   /** The cluster's bastion or the user's own; undefined if SSH reaches the members directly. */
   readonly jumpHost: JumpHost | undefined;
   readonly nodes: ClusterMembers;
+  /** The secret behind the passwords of etcd's users; undefined if none needs a password. */
+  readonly passwordKey: pulumi.Output<string> | undefined;
 }
 
 export function createMachines(
@@ -79,13 +81,21 @@ export function createMachines(
           imageId: imageFor(options.bastionInstanceType),
           subnetId: network.getSubnetId(places.first, "publicSubnetId"),
           // The bastion joins the clients' security group so that operators can tunnel to etcd.
-          securityGroupIds: [firewall.groupIds.bastion, firewall.groupIds.clients, ...extraGroupIds],
+          securityGroupIds: [
+            firewall.groupIds.bastion,
+            firewall.groupIds.clients,
+            ...extraGroupIds,
+          ],
         },
         inside,
       )
     : undefined;
   const jumpHost =
     bastion?.toJumpHost(operator.privateKeyOpenssh) ?? resolveExistingBastion(args.bastion);
+  const passwordKey =
+    options.grpcGateway && options.accessControl.users.length > 0
+      ? new tls.PrivateKey(`${name}-passwords`, { algorithm: "ED25519" }, inside).privateKeyPem
+      : undefined;
   const nodes = new ClusterMembers(
     name,
     {
@@ -95,6 +105,7 @@ export function createMachines(
         securityGroupIds: [firewall.groupIds.members, ...extraGroupIds],
         authority,
         balancerName: balancer?.dnsName,
+        passwordKey,
       },
       machines: {
         ...machines,
@@ -111,7 +122,7 @@ export function createMachines(
     memberOptions,
   );
   bucket.enableVersioningAfter(nodes.documents);
-  return { operator, keyName, bastion, jumpHost, nodes };
+  return { operator, keyName, bastion, jumpHost, nodes, passwordKey };
 }
 
 /**

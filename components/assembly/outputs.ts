@@ -3,8 +3,9 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import { tcpPorts } from "../contract/ports.ts";
+import { deriveUserPassword } from "../contract/userPassword.ts";
 import { formatPrometheusRules } from "../plan/monitoring/prometheusRules.ts";
-import { buildEtcdConnection, deliverConnection } from "../resources/connection.ts";
+import { type GatewayConnection, buildEtcdConnection, deliverConnection } from "../resources/connection.ts";
 import type { ClusterMonitoring } from "../resources/monitoring.ts";
 import type { ClusterContext } from "./context.ts";
 import { renderPeoplePolicies } from "./description.ts";
@@ -21,7 +22,7 @@ export type ClusterOutputs = ReturnType<typeof collectClusterOutputs>;
 export function collectClusterOutputs(
   context: ClusterContext,
   { network, bucket, firewall, authority, balancer }: ClusterInfrastructure,
-  { operator, keyName, bastion, jumpHost, nodes }: ClusterMachines,
+  { operator, keyName, bastion, jumpHost, nodes, passwordKey }: ClusterMachines,
   monitoring: ClusterMonitoring | undefined,
 ) {
   const { options, etcdVersion } = context;
@@ -39,6 +40,21 @@ export function collectClusterOutputs(
     const cluster = { ...endpoints, keyArn: bucket.keyArn, tags: context.tags };
     deliverConnection(context.name, consumer, cluster, context.inside);
   });
+  const buildGatewayConnection = (
+    username: string,
+    key: pulumi.Output<string>,
+  ): pulumi.Output<GatewayConnection> => {
+    const issued = authority.issueGatewayClient(username);
+    bucket.recordCertificateExpiry(`gateway-${username}`, issued.endsAt);
+    return pulumi.all([buildEtcdConnection(endpoints, issued), key]).apply(([connection, pem]) => ({
+      ...connection,
+      username,
+      password: deriveUserPassword(pem, username),
+    }));
+  };
+  const gatewayConnections = options.accessControl.users.flatMap(({ name }) =>
+    passwordKey === undefined ? [] : [[name, buildGatewayConnection(name, passwordKey)] as const],
+  );
   const roles = [
     ...nodes.identities.map(({ member, role }) => [member, role] as const),
     ...(bastion === undefined ? [] : [["bastion", bastion.role] as const]),
@@ -56,6 +72,7 @@ export function collectClusterOutputs(
         ]),
       ),
     ),
+    gatewayConnections: Object.fromEntries(gatewayConnections),
     members: nodes.members,
     backupBucket: bucket.bucketName,
     bastionHost: pulumi.output(jumpHost?.host ?? ""),

@@ -1,7 +1,7 @@
 /**
- * etcd's role-based access control. A user is the common name of a client certificate; there are no
- * passwords. Agents and operators have full access, and every other user has the configured
- * permissions.
+ * etcd's role-based access control. A user is the common name of a client certificate; only
+ * clients of the JSON gateway log in with a password. Agents and operators have full access, and
+ * every other user has the configured permissions.
  */
 
 import type { SettingProblem } from "./problems.ts";
@@ -45,6 +45,8 @@ export interface AccessControlConfig {
   enabled: boolean;
   /** All users' permissions, sorted by name and prefix. */
   users: { name: string; permissions: KeyPermission[] }[];
+  /** The SSM parameter from which the users' passwords are derived; absent if they have none. */
+  passwordKey?: string | undefined;
 }
 
 /**

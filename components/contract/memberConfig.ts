@@ -13,19 +13,6 @@ import { parseCaRotation } from "./authorities.ts";
 import { toCanonicalJson } from "./canonicalJson.ts";
 import { memberNameSchema } from "./memberName.ts";
 
-const accessControlSchema: z.ZodType<AccessControlConfig> = z.strictObject({
-  enabled: z.boolean(),
-  users: z
-    .array(
-      z.strictObject({
-        name: z.string().regex(etcdUserNamePattern),
-        permissions: z.array(
-          z.strictObject({ prefix: z.string().max(256), access: z.enum(KeyAccess) }),
-        ),
-      }),
-    )
-    .max(100),
-});
 const sha256HexSchema = z.string().regex(/^[0-9a-f]{64}$/, "64 lower-case hexadecimal digits");
 const ipv4Schema = z.ipv4();
 const volumeIdSchema = z.string().regex(/^vol-[0-9a-f]{8,17}$/, "an EBS volume id");
@@ -40,6 +27,20 @@ const ssmParameterNameSchema = z
   .string()
   .max(1011)
   .regex(/^(\/[a-z0-9-]+){3}$/, "/<cluster>/<member>/<what>");
+const accessControlSchema: z.ZodType<AccessControlConfig> = z.strictObject({
+  enabled: z.boolean(),
+  users: z
+    .array(
+      z.strictObject({
+        name: z.string().regex(etcdUserNamePattern),
+        permissions: z.array(
+          z.strictObject({ prefix: z.string().max(256), access: z.enum(KeyAccess) }),
+        ),
+      }),
+    )
+    .max(100),
+  passwordKey: ssmParameterNameSchema.exactOptional(),
+});
 
 /**
  * Matches a KMS key ARN, including multi-Region keys (`mrk-…`). Aliases are rejected, because IAM

@@ -90,6 +90,7 @@ export const memberSecretNames = {
   peerKey: "peer-key",
   agentKey: "agent-key",
   sshHostKey: "ssh-host-key",
+  passwordKey: "password-key",
 } as const;
 
 /**

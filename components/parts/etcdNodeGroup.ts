@@ -19,6 +19,7 @@ import {
   buildEtcdConnection,
   type ClientCertificate,
   type EtcdConnection,
+  type GatewayConnection,
 } from "../resources/connection.ts";
 import { bucketInternals } from "./backupBucket.ts";
 import type { NodeGroupClusterInputs } from "./clusterInputs.ts";
@@ -64,6 +65,11 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
   readonly connection: pulumi.Output<EtcdConnection>;
   /** A connection for each of the authority's `clientCertificates`, by name; a secret. */
   readonly clientConnections: pulumi.Output<Record<string, EtcdConnection>>;
+  /**
+   * With `grpcGateway`, a connection with a password for each of `accessControl.users`, by name;
+   * secrets. Clients of the JSON gateway, such as Patroni, need it when access control is on.
+   */
+  readonly gatewayConnections: Readonly<Record<string, pulumi.Output<GatewayConnection>>>;
   /** Id of the security group whose machines may reach etcd. */
   readonly clientSecurityGroup: pulumi.Output<string>;
   /** Name, zone, address, volume and auto scaling group of every member. */
@@ -139,6 +145,7 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
     this.connection = outputs.connection;
     this.clientConnections = outputs.clientConnections;
     this.clientSecurityGroup = outputs.clientSecurityGroup;
+    this.gatewayConnections = outputs.gatewayConnections;
     this.members = outputs.members;
     this.roleNames = outputs.roleNames;
     this.roleArns = outputs.roleArns;

@@ -23,6 +23,17 @@ export interface EtcdConnection {
   key: string;
 }
 
+/**
+ * What a client of the JSON gateway needs under access control. etcd's gateway refuses a certificate
+ * with a common name, so this one has none, and the client logs in with a password.
+ */
+export interface GatewayConnection extends EtcdConnection {
+  /** The user's name in `accessControl.users`. */
+  username: string;
+  /** The user's password. */
+  password: string;
+}
+
 /** A client's certificate and key, with a ready-to-use connection. */
 export interface ClientCertificate extends IssuedCertificate {
   /** Endpoints, CA certificates, certificate and key in one object; a secret. */

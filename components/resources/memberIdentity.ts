@@ -35,6 +35,8 @@ export interface SharedMemberArgs {
   authority: CertificateIssuer;
   /** DNS name of the load balancer, if there is one. It is in every server certificate. */
   balancerName: pulumi.Output<string> | undefined;
+  /** The secret from which the passwords of etcd's users are derived, if they have any. */
+  passwordKey: pulumi.Output<string> | undefined;
   tags: InputTags;
 }
 
@@ -69,6 +71,8 @@ export class MemberIdentity extends pulumi.ComponentResource {
   readonly certificates: pulumi.Output<MemberConfig["certificates"]>;
   /** Names of the SSM SecureStrings that hold the member's private keys. */
   readonly parameters: MemberConfig["parameters"];
+  /** The access control settings for the member's desired state. */
+  readonly access: MemberConfig["access"];
   /** The SSM parameters and IAM policies that must exist before the member's machine boots. */
   readonly bootDependencies: pulumi.Resource[];
 
@@ -184,6 +188,11 @@ export class MemberIdentity extends pulumi.ComponentResource {
       agentKey: at("agentKey", ofSigner),
       sshHostKey: at("sshHostKey"),
     };
+    this.access = options.accessControl;
+    if (args.passwordKey !== undefined) {
+      parameters.push(parameter(memberSecretNames.passwordKey, args.passwordKey));
+      this.access = { ...this.access, passwordKey: at("passwordKey") };
+    }
     this.bootDependencies = [...role.policies, ...parameters];
     this.registerOutputs({ address: this.address, volumeId: this.volumeId, hostKey: this.hostKey });
   }

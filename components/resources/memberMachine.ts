@@ -352,7 +352,7 @@ function buildDesiredState(
         ...(reboots && { rebootForUpdates: true }),
         ...(!metrics && { metrics }),
         ...(maintenanceWindow && { maintenanceWindow }),
-        access: options.accessControl,
+        access: identity.access,
         backup: {
           everyMinutes: options.backup.everyMinutes,
           keepLast: options.backup.keepLast,

@@ -79,6 +79,8 @@ interface CertificateProfile {
   readonly lifetime: CertificateLifetime;
   /** Set for a client: its certificates can be revoked, and the root may sign them directly. */
   readonly client?: ClientCertificateOptions;
+  /** Leaves the common name out of the subject; the ledger still records it. */
+  readonly isNameless?: true;
 }
 
 /** A named client's certificate, and the options that it was issued with. */
@@ -186,6 +188,13 @@ export class CertificateIssuer {
     return this.issueClient("operator", operatorUserName, {});
   }
 
+  /** Issues a user's certificate for etcd's JSON gateway, which has no common name. */
+  issueGatewayClient(user: string): IssuedCertificateWithKeys {
+    const profile = { uses: ["client_auth"], lifetime: this.args.clients, client: {} };
+    const request = { commonName: user };
+    return this.issue("client", `gateway-${user}`, request, { ...profile, isNameless: true });
+  }
+
   /**
    * Issues a named client's certificate once, and returns the same one on later calls. Throws if
    * the name is invalid or reserved.
@@ -240,7 +249,7 @@ export class CertificateIssuer {
     hierarchy: CaHierarchyName,
     what: string,
     request: CertificateRequest,
-    { uses, lifetime, client }: CertificateProfile,
+    { uses, lifetime, client, isNameless }: CertificateProfile,
   ): IssuedCertificateWithKeys {
     const { commonName } = request;
     const keyNumber = 1 + (client ? countRevokedKeys(this.args.revokedClientKeys, commonName) : 0);
@@ -257,7 +266,7 @@ export class CertificateIssuer {
       name,
       {
         privateKeyPem: key.privateKeyPem,
-        subject: { commonName, organization: this.args.clusterName },
+        subject: { commonName: isNameless ? "" : commonName, organization: this.args.clusterName },
         ...(request.dnsNames === undefined ? {} : { dnsNames: request.dnsNames }),
         ...(request.ipAddresses === undefined ? {} : { ipAddresses: request.ipAddresses }),
       },

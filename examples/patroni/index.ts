@@ -1,12 +1,18 @@
-/** PostgreSQL with automatic failover by Patroni, on an etcd cluster. */
+/** PostgreSQL with automatic failover by Patroni: one or more clusters that share one etcd. */
 
 import * as pulumi from "@pulumi/pulumi";
 import { EtcdCluster } from "etcd-cluster";
 
 import { PatroniCluster } from "./patroniCluster";
+import { patroniPermissions } from "./plan";
 
 const config = new pulumi.Config();
 const region = new pulumi.Config("aws").require("region");
+/** Names of further PostgreSQL clusters. Each can read and write only its own keys in etcd. */
+const others = config.getObject<string[]>("otherClusters") ?? [];
+const users = Object.fromEntries(
+  ["patroni", ...others].map((name) => [name, patroniPermissions(name)]),
+);
 
 const cluster = new EtcdCluster("patroni-etcd", {
   region,
@@ -15,16 +21,26 @@ const cluster = new EtcdCluster("patroni-etcd", {
   instanceType: "t3.small",
   volumeSizeGiB: 10,
   grpcGateway: true,
+  accessControl: others.length === 0 ? undefined : { enabled: true, users },
   monitoring: { enabled: false },
   deletionProtection: config.getBoolean("deletionProtection") ?? true,
 });
 
-const database = new PatroniCluster("patroni", {
+const shared = {
   cluster,
   region,
   instanceType: "t3.medium",
   deletionProtection: config.getBoolean("deletionProtection") ?? true,
-});
+};
+const database = new PatroniCluster("patroni", shared);
+
+/** The same outputs as below, for each of the other clusters. */
+export const otherClusters = Object.fromEntries(
+  others.map((name) => {
+    const { connectionString, password, caCertificate, members } = new PatroniCluster(name, shared);
+    return [name, { connectionString, password, caCertificate, machines: members }];
+  }),
+);
 
 /** Leads libpq to the primary; the password is `password`, `sslrootcert` a file with `caCertificate`. */
 export const connectionString = database.connectionString;

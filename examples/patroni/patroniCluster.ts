@@ -3,7 +3,7 @@
 import * as aws from "@pulumi/aws";
 import * as command from "@pulumi/command";
 import * as pulumi from "@pulumi/pulumi";
-import type { EtcdCluster } from "etcd-cluster";
+import type { EtcdCluster, EtcdConnection } from "etcd-cluster";
 
 import { PatroniFirewall } from "./firewall";
 import { databaseProblems, databaseSql, patroniConfig, ports } from "./plan";
@@ -23,7 +23,10 @@ const clientSettings = {
 
 /** What a PatroniCluster may be asked for. */
 export interface PatroniClusterArgs {
-  /** The store, with `grpcGateway` on: Patroni speaks JSON to it. The machines stand in its VPC, one in each of its first three zones. */
+  /**
+   * The store, with `grpcGateway` on: Patroni speaks JSON to it. The machines stand in its VPC, one in each of its first three zones.
+   * With access control, it needs a user with this component's name and `patroniPermissions(name)`.
+   */
   cluster: EtcdCluster;
   /** AWS region, the one of the cluster. */
   region: string;
@@ -134,7 +137,10 @@ export class PatroniCluster extends pulumi.ComponentResource {
     });
     const addresses = pulumi.all(machines.map(({ address }) => address));
 
-    const store = cluster.issueClientCertificate(name);
+    const gateway = cluster.gatewayConnections[name];
+    const store: pulumi.Output<EtcdConnection> =
+      gateway ?? cluster.issueClientCertificate(name).connection;
+    const login = gateway?.apply(({ username, password }) => ({ username, password }));
     const password = secrets.password(this.user);
     const passwords = pulumi
       .all([
@@ -147,14 +153,15 @@ export class PatroniCluster extends pulumi.ComponentResource {
       const { machine, address } = each;
       const server = secrets.certificate(machine, address);
       const config = pulumi
-        .all([address, addresses, cluster.clientEndpoints, passwords])
-        .apply(([own, all, endpoints, known]) =>
+        .all([address, addresses, cluster.clientEndpoints, passwords, login])
+        .apply(([own, all, endpoints, known, etcdLogin]) =>
           patroniConfig({
             scope: name,
             machine,
             address: own,
             addresses: all,
             endpoints,
+            etcdLogin,
             passwords: known,
             database: this.database,
             user: this.user,
@@ -165,8 +172,8 @@ export class PatroniCluster extends pulumi.ComponentResource {
         "config.yml": config,
         "database.sql": password.apply((text) => databaseSql(this.database, this.user, text)),
         "etcd-ca.crt": cluster.caCertificate,
-        "etcd.crt": store.certificatePem,
-        "etcd.key": store.privateKeyPem,
+        "etcd.crt": store.apply(({ certificate }) => certificate),
+        "etcd.key": store.apply(({ key }) => key),
         "ca.crt": secrets.caCertificate,
         "server.crt": server.certificatePem,
         "server.key": server.privateKeyPem,

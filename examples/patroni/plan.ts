@@ -46,11 +46,20 @@ export interface PatroniSettings {
   readonly addresses: readonly string[];
   /** etcd's endpoints, `https://<address>:2379`. */
   readonly endpoints: readonly string[];
+  /** Patroni's user in etcd, if the cluster has access control. */
+  readonly etcdLogin?: { readonly username: string; readonly password: string } | undefined;
   /** The applications' database, and its owner. */
   readonly database: string;
   readonly user: string;
   readonly volumeSizeGiB: number;
   readonly passwords: Passwords;
+}
+
+const namespace = "/patroni/";
+
+/** The entry in the cluster's `accessControl.users` that confines a PatroniCluster to its own keys. */
+export function patroniPermissions(name: string): { prefix: string; access: "readwrite" }[] {
+  return [{ prefix: `${namespace}${name}/`, access: "readwrite" }];
 }
 
 /** Patroni's configuration; JSON is YAML. */
@@ -68,7 +77,7 @@ export function patroniConfig(settings: PatroniSettings): string {
   });
   return JSON.stringify({
     scope,
-    namespace: "/patroni/",
+    namespace,
     name: machine,
     restapi: {
       listen: `${address}:${ports.rest}`,
@@ -85,6 +94,7 @@ export function patroniConfig(settings: PatroniSettings): string {
       cacert: machineFiles["etcd-ca.crt"].file,
       cert: machineFiles["etcd.crt"].file,
       key: machineFiles["etcd.key"].file,
+      ...settings.etcdLogin,
     },
     bootstrap: {
       dcs: clusterWide(settings),

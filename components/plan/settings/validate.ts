@@ -147,8 +147,7 @@ function validateIamRoleSettings({
             remedy: "write it like /platform/",
           },
         ]),
-    ...(permissionsBoundary === undefined ||
-    managedPolicyArnPattern.test(permissionsBoundary)
+    ...(permissionsBoundary === undefined || managedPolicyArnPattern.test(permissionsBoundary)
       ? []
       : [
           {

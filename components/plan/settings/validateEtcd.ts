@@ -1,4 +1,4 @@
-/** Validates etcd's version, gateway, election timeout and compaction against each other. */
+/** Validates etcd's version, election timeout and compaction against each other. */
 
 import { checkEtcdVersionSupported } from "../../contract/etcdVersions.ts";
 import type { SettingProblem } from "../../contract/problems.ts";
@@ -8,7 +8,6 @@ import type { ResolvedClusterOptions } from "./options.ts";
 export function validateEtcdSettings(options: ResolvedClusterOptions): SettingProblem[] {
   return [
     ...validateEtcdVersion(options),
-    ...validateGrpcGateway(options),
     ...validateElectionTimeout(options),
     ...validateCompaction(options),
   ];
@@ -17,22 +16,6 @@ export function validateEtcdSettings(options: ResolvedClusterOptions): SettingPr
 function validateEtcdVersion({ etcdVersion: value }: ResolvedClusterOptions): SettingProblem[] {
   const problem = value === undefined ? undefined : checkEtcdVersionSupported(value);
   return problem === undefined ? [] : [{ path: "etcdVersion", value, ...problem }];
-}
-
-function validateGrpcGateway({
-  grpcGateway,
-  accessControl,
-}: ResolvedClusterOptions): SettingProblem[] {
-  return grpcGateway && accessControl.enabled
-    ? [
-        {
-          path: "grpcGateway",
-          value: grpcGateway,
-          rule: "with access control, etcd refuses every request through the JSON gateway, because the gateway does not pass on the client certificate's name",
-          remedy: "turn one of the two off, or give clients of the gateway a cluster of their own",
-        },
-      ]
-    : [];
 }
 
 function validateElectionTimeout({

@@ -62,7 +62,11 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
     config.rebootForUpdates === true
       ? `an update asks for a reboot, which follows in ${turn}, when all members are healthy`
       : "an update asks for a reboot: set rebootForUpdates, and run `pulumi up`";
-  const notices = [notice?.trim() ?? [], existsSync(paths.rebootRequired) ? reboot : [], (await readBootScriptNotice()) ?? []].flat();
+  const notices = [
+    notice?.trim() ?? [],
+    existsSync(paths.rebootRequired) ? reboot : [],
+    (await readBootScriptNotice()) ?? [],
+  ].flat();
   return {
     name: config.member,
     zone: config.zone,

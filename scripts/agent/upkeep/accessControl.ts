@@ -1,7 +1,7 @@
 /** Applies the setting `accessControl` to etcd. */
 
 import { KeyAccess, type AccessControlConfig } from "../../../components/contract/accessControl.ts";
-import type { AuthCalls } from "../adapters/etcd/client.ts";
+import { isPasswordAccepted, type AuthCalls } from "../adapters/etcd/client.ts";
 import {
   planAuthActions,
   type AuthAction,
@@ -23,15 +23,25 @@ const accessByPermissionType: Readonly<Record<string, KeyAccess>> = {
 /**
  * Makes etcd's users, roles and auth state match the desired ones, and describes each change.
  * @param enabled whether access control is enabled now
+ * @param passwords the passwords of the users that need one
  */
 export async function syncUsersAndRoles(
   calls: AuthCalls,
   desired: AccessControlConfig,
   enabled: boolean,
+  passwords: ReadonlyMap<string, string>,
 ): Promise<string[]> {
-  const actions = planAuthActions(await readAuthState(calls, desired, enabled), desired);
+  const state = await readAuthState(calls, desired, enabled);
+  const withoutPassword: string[] = [];
+  for (const [name, password] of passwords) {
+    // etcd checks passwords only while access control is on.
+    if (state.users.has(name) && !(enabled && (await isPasswordAccepted(calls, name, password)))) {
+      withoutPassword.push(name);
+    }
+  }
+  const actions = planAuthActions({ ...state, withoutPassword }, desired);
   for (const action of actions) {
-    await applyAuthAction(calls, action);
+    await applyAuthAction(calls, action, passwords);
   }
   return actions.map(formatAuthAction);
 }
@@ -68,7 +78,11 @@ function parseEtcdPermission(perm: {
   return { key: perm.key.toString("hex"), end: perm.range_end.toString("hex"), access };
 }
 
-async function applyAuthAction({ auth, bounded }: AuthCalls, action: AuthAction): Promise<void> {
+async function applyAuthAction(
+  { auth, bounded }: AuthCalls,
+  action: AuthAction,
+  passwords: ReadonlyMap<string, string>,
+): Promise<void> {
   const bytes = (digits: string): Buffer => Buffer.from(digits, "hex");
   switch (action.kind) {
     case "enable":
@@ -77,14 +91,13 @@ async function applyAuthAction({ auth, bounded }: AuthCalls, action: AuthAction)
     case "disable":
       await auth.authDisable(bounded());
       return;
-    case "addUser":
-      await auth.userAdd(
-        // Users have no password: they are identified by their certificate. (The library's types
-        // are older than the field.)
-        { name: action.user, options: { no_password: true } },
-        bounded(),
-      );
+    case "addUser": {
+      // A user without a password is identified by its certificate alone.
+      const password = passwords.get(action.user);
+      const login = password === undefined ? { options: { no_password: true } } : { password };
+      await auth.userAdd({ name: action.user, ...login }, bounded());
       return;
+    }
     case "deleteUser":
       await auth.userDelete({ name: action.user }, bounded());
       return;

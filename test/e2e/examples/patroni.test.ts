@@ -10,14 +10,18 @@ import { setPacketDrops } from "../../../lab/cli/fault/actions.ts";
 import { listLabMachines } from "../../../lab/cli/fault/members.ts";
 import { waitFor } from "../../support/poll.ts";
 import { control, inside } from "../lab/support.ts";
-import { example } from "./harness/example.ts";
+import { example, type Body } from "./harness/example.ts";
 import { Writer, type SshSession } from "./patroni/writer.ts";
 
+const machinesSchema = z.array(
+  z.object({ name: z.string(), address: z.string(), instanceId: z.string() }),
+);
 /** What the test needs of the stack's outputs. */
 const outputSchema = z.object({
   connectionString: z.string(),
   password: z.string(),
-  machines: z.array(z.object({ name: z.string(), address: z.string(), instanceId: z.string() })),
+  machines: machinesSchema,
+  otherClusters: z.record(z.string(), z.object({ machines: machinesSchema })),
   etcdMembers: z.array(z.object({ name: z.string(), address: z.string() })),
 });
 type Outputs = z.infer<typeof outputSchema>;
@@ -146,6 +150,38 @@ async function secretsAreSilent(outputs: Outputs): Promise<void> {
   }
 }
 
+/** With a machine's own settings, reads and writes a key of each cluster; prints what etcd said. */
+const probeKeys = `
+import json
+from patroni.dcs.etcd3 import Etcd3, PermissionDenied
+from patroni.postgresql.mpp import get_mpp
+config = json.load(open("/etc/patroni/config.yml"))
+timing = dict(ttl=30, loop_wait=10, retry_timeout=10)
+client = Etcd3({**config, **config["etcd3"], **timing}, get_mpp({}))._client
+for scope in ("patroni", "reports"):
+    key = f"/patroni/{scope}/probe"
+    for call in (lambda: client.put(key, "1"), lambda: client.range(key)):
+        try:
+            call()
+            print("allowed", end=" ")
+        except PermissionDenied:
+            print("denied", end=" ")
+`;
+
+/** Both PostgreSQL clusters are whole, and each reaches only its own keys. */
+async function assertClustersIsolated(outputs: Outputs): Promise<void> {
+  const { reports } = outputs.otherClusters;
+  assert.ok(reports);
+  for (const [{ machines }, expected] of [
+    [outputs, "allowed allowed denied denied"],
+    [reports, "denied denied allowed allowed"],
+  ] as const) {
+    const address = machines[0]?.address ?? "";
+    await whole({ ...outputs, machines }, address);
+    assert.equal((await ask(address, ["python3", "-"], probeKeys)).trim(), expected);
+  }
+}
+
 const now = (): number => Date.now() / 1000;
 
 /**
@@ -260,9 +296,9 @@ async function storeLosesItsLeader(outputs: Outputs, context: TestContext): Prom
 
 /**
  * PostgreSQL fails over when it must, loses nothing, and does not when only its store has a bad
- * minute.
+ * minute. A second cluster shares the store, under access control.
  */
-example("patroni", async (stack, context) => {
+const testFailover: Body = async (stack, context) => {
   const outputs = outputSchema.parse(await stack.outputs());
   const first = await whole(outputs, outputs.machines[0]?.address ?? "");
   const primary = machineNamed(outputs, leaderOf(first)?.Member ?? "");
@@ -272,5 +308,11 @@ example("patroni", async (stack, context) => {
   );
   await secretsAreSilent(outputs);
   await storeLosesItsLeader(outputs, context);
+  await assertClustersIsolated(outputs);
   await primaryDies(outputs, context);
+};
+
+example("patroni", testFailover, {
+  prepare: (stack) => stack.set("otherClusters", '["reports"]'),
+  upSeconds: 900,
 });

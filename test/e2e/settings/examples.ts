@@ -1,7 +1,15 @@
 /** The values that `make test-settings` gives each setting. */
 
 import type { SettingPath } from "../../../components/plan/changes/immutableSettings.ts";
-import { agentGroup, agentPolicy, boundary, builtArchive, rebuiltArchive, topic, type Made } from "./harness/made.ts";
+import {
+  agentGroup,
+  agentPolicy,
+  boundary,
+  builtArchive,
+  rebuiltArchive,
+  topic,
+  type Made,
+} from "./harness/made.ts";
 
 /** Well-formed ids. They are refused before any look-up. */
 const other = {

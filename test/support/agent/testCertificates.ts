@@ -79,7 +79,7 @@ export async function createTestCa(name: string): Promise<TestCa> {
     sign: async (subject, addresses) => {
       const own = await generateTestKey();
       const certificate = await x509.X509CertificateGenerator.create({
-        subject: `CN=${subject}`,
+        subject: subject === "" ? "O=test" : `CN=${subject}`,
         issuer: authority.subject,
         ...getCertificateDefaults(),
         publicKey: own.pair.publicKey,

@@ -42,6 +42,8 @@ export class UpkeepCloud {
    * `/latest/meta-data/`.
    */
   readonly metadata = new Map([["instance-life-cycle", "on-demand"]]);
+  /** The values in the parameter store, by name. */
+  readonly parameters = new Map<string, string>();
   /** S3 answers 503. */
   storeIsDown = false;
   /** The same for this many of the next calls. */
@@ -112,6 +114,11 @@ export class UpkeepCloud {
     if (request.headers["x-amz-target"]?.toString().endsWith(".PutMetricData") === true) {
       this.calls.push(JSON.parse(body.toString()) as (typeof this.calls)[number]);
       response.writeHead(200, { "content-type": "application/x-amz-json-1.0" }).end("{}");
+      return;
+    }
+    if (request.headers["x-amz-target"] === "AmazonSSM.GetParameter") {
+      const { Name } = JSON.parse(body.toString()) as { Name: string };
+      response.end(JSON.stringify({ Parameter: { Value: this.parameters.get(Name) } }));
       return;
     }
     if (url.pathname === "/" && body.includes("DryRun=true")) {

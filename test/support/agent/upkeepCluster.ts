@@ -42,6 +42,7 @@ export interface Upkeep {
 /** The desired state's part about access control. */
 export interface Access {
   readonly enabled: boolean;
+  readonly passwordKey?: string;
   readonly users: readonly {
     readonly name: string;
     readonly permissions: readonly { readonly prefix: string; readonly access: string }[];
@@ -335,6 +336,12 @@ export class UpkeepCluster {
     const [program, own] = this.#etcdctl("m1", []);
     const pair = ["--cert", join(folder, "crt"), "--key", join(folder, "key")];
     return (await execa(program, [...own.slice(0, 6), ...pair, ...args])).stdout;
+  }
+
+  /** TLS options for a client whose certificate has no common name. */
+  async issueNamelessClient(): Promise<{ ca: string; cert: string; key: string }> {
+    const { certificate: cert, key } = await this.#known().sign("", []);
+    return { ca: this.#known().certificate, cert, key };
   }
 
   /** One run of upkeep. */

@@ -79,16 +79,11 @@ refuses([
     "adminCidrs",
     "41 entries",
   ],
-  [
-    { grpcGateway: true, accessControl: { enabled: true } },
-    /does not pass on the client certificate's name/,
-    /turn one of the two off/,
-    "grpcGateway",
-  ],
   [{ certificateValidityDays: 7 }, /30 to 1825/, /range/],
 ]);
 
 accepts([
+  { grpcGateway: true, accessControl: { enabled: true } },
   { adminCidrs: ["0.0.0.0/0"], allowAdminFromAnywhere: true },
   { clientCidrs: ["10.42.0.0/16", "10.7.0.0/16"] },
   { certificateValidityDays: 30 },

@@ -6,6 +6,7 @@ import {
   machineFiles,
   machinePolicy,
   patroniConfig,
+  patroniPermissions,
   userData,
 } from "../../../examples/patroni/plan.ts";
 import { machineFile } from "../../../examples/patroni/postgresMachine.ts";
@@ -46,6 +47,18 @@ describe("what keeps committed rows", () => {
 });
 
 describe("connections", () => {
+  test("Patroni logs in to etcd, and its permission ends where a longer name would begin", () => {
+    const etcdLogin = { username: "patroni", password: "e".repeat(43) };
+    expect(JSON.parse(patroniConfig({ ...settings, etcdLogin }))).toMatchObject({
+      namespace: "/patroni/",
+      scope: "patroni",
+      etcd3: etcdLogin,
+    });
+    expect(patroniPermissions("patroni")).toEqual([
+      { prefix: "/patroni/patroni/", access: "readwrite" },
+    ]);
+  });
+
   test("TCP connections need TLS and a password", () => {
     for (const rule of config.postgresql.pg_hba) {
       expect(rule).toMatch(/^local all postgres peer$|^hostssl .* scram-sha-256$/);

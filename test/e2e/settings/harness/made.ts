@@ -63,7 +63,9 @@ export const agentPolicy: Made = async () => {
 /** A list of one security group in the cluster's VPC. */
 export const agentGroup: Made = async () => {
   const ec2 = new EC2(lab);
-  const { Vpcs } = await ec2.describeVpcs({ Filters: [{ Name: "cidr", Values: ["10.42.0.0/16"] }] });
+  const { Vpcs } = await ec2.describeVpcs({
+    Filters: [{ Name: "cidr", Values: ["10.42.0.0/16"] }],
+  });
   const group = { GroupName: "agents", Description: "agents", VpcId: Vpcs?.[0]?.VpcId };
   return [(await ec2.createSecurityGroup(group)).GroupId];
 };

@@ -4,8 +4,12 @@
  */
 
 import assert from "node:assert/strict";
+import { request as post } from "node:https";
 import { join } from "node:path";
+import { json } from "node:stream/consumers";
 import { after, before, describe, it } from "node:test";
+import { deriveUserPassword } from "../../../../components/contract/userPassword.ts";
+import { generateTestKey } from "../../../support/agent/testCertificates.ts";
 import { UpkeepCluster, type Access } from "../../../support/agent/upkeepCluster.ts";
 
 const cluster = new UpkeepCluster("127.84.0", 3, 2 ** 28);
@@ -30,6 +34,26 @@ async function leaderDoes(): Promise<readonly string[]> {
 
 async function denied(user: string, ...args: readonly string[]): Promise<void> {
   await assert.rejects(cluster.etcdctlAs(user, ...args), /permission denied/, `${user} ${args[0]}`);
+}
+
+/** Calls m1's JSON gateway with a certificate that has no common name. */
+async function callGateway(path: string, body: object, authorization?: string) {
+  const headers = authorization === undefined ? {} : { authorization };
+  const options = { ...(await cluster.issueNamelessClient()), method: "POST", headers };
+  return (await new Promise((resolve, reject) => {
+    post(`https://127.84.0.11:2379/v3/${path}`, options, (answer) => {
+      resolve(json(answer));
+    })
+      .on("error", reject)
+      .end(JSON.stringify(body));
+  })) as { token?: string; message?: string };
+}
+
+/** Logs in as Patroni does, and writes a key. Returns etcd's refusal, if any. */
+async function putByGateway(passwordKey: string, name: string, key: string) {
+  const password = deriveUserPassword(passwordKey, name);
+  const { token, message } = await callGateway("auth/authenticate", { name, password });
+  return message ?? (await callGateway("kv/put", { key: btoa(key) }, token)).message;
 }
 
 async function verifyAll(): Promise<void> {
@@ -154,6 +178,41 @@ void describe("access control", { timeout: 300_000 }, () => {
     await cluster.etcdctl("m1", "auth", "disable");
     assert.deepEqual(await leaderDoes(), ["access control: enabled"]);
     await verifyAll();
+  });
+
+  void it("with the JSON gateway: users get passwords, and stay confined to their prefixes", async () => {
+    const [first, second] = [(await generateTestKey()).pem, (await generateTestKey()).pem];
+    const users = ["patroni", "reports"].map((name) => ({
+      name,
+      permissions: [{ prefix: `/${name}/`, access: "readwrite" }],
+    }));
+    cluster.cloud.parameters.set("/test/m1/password-key", first);
+    cluster.desire({ enabled: true, users, passwordKey: "/test/m1/password-key" });
+    // The user patroni exists already, without a password.
+    assert.match((await leaderDoes()).join(), /^deleteUser patroni; .*addUser reports;/);
+    const refusal = "etcdserver: permission denied";
+    assert.equal(await putByGateway(first, "patroni", "/patroni/leader"), undefined);
+    assert.equal(await putByGateway(first, "reports", "/reports/leader"), undefined);
+    assert.equal(await putByGateway(first, "patroni", "/reports/leader"), refusal);
+    assert.equal(await putByGateway(first, "reports", "/patroni/leader"), refusal);
+    const withoutLogin = await callGateway("kv/put", { key: btoa("/patroni/leader") });
+    assert.equal(withoutLogin.message, refusal);
+    await denied("", "get", "/patroni/leader");
+    assert.equal(await cluster.etcdctlAs("patroni", "put", "/patroni/a", "1"), "OK");
+
+    cluster.forget(await cluster.leader());
+    const { done } = await cluster.upkeep(await cluster.leader());
+    assert.doesNotMatch(done.join(), /deleteUser/, "right passwords are left alone");
+
+    // As after a restore into another cluster, which has another key.
+    cluster.cloud.parameters.set("/test/m1/password-key", second);
+    cluster.forget(await cluster.leader());
+    await cluster.upkeep(await cluster.leader());
+    assert.equal(await putByGateway(second, "patroni", "/patroni/leader"), undefined);
+    assert.match(
+      (await putByGateway(first, "patroni", "/patroni/a")) ?? "",
+      /authentication failed/,
+    );
   });
 
   void it("turned off again", async () => {
