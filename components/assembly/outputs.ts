@@ -5,7 +5,11 @@ import * as pulumi from "@pulumi/pulumi";
 import { tcpPorts } from "../contract/ports.ts";
 import { deriveUserPassword } from "../contract/userPassword.ts";
 import { formatPrometheusRules } from "../plan/monitoring/prometheusRules.ts";
-import { type GatewayConnection, buildEtcdConnection, deliverConnection } from "../resources/connection.ts";
+import {
+  type GatewayConnection,
+  buildEtcdConnection,
+  deliverConnection,
+} from "../resources/connection.ts";
 import type { ClusterMonitoring } from "../resources/monitoring.ts";
 import type { ClusterContext } from "./context.ts";
 import { renderPeoplePolicies } from "./description.ts";

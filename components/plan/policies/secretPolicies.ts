@@ -19,7 +19,7 @@ export function buildMachineSecretStatements(scope: PolicyScope, owner: string):
       Resource: "*",
       Condition: {
         StringLike: {
-          [parameterArn]: [`${parameters}/*/m?/*-key`, `${parameters}/*/bastion/ssh-host-key`],
+          [parameterArn]: [`${parameters}/*/m?/*-key*`, `${parameters}/*/bastion/ssh-host-key`],
         },
         StringNotLike: { [parameterArn]: own },
       },

@@ -154,7 +154,7 @@ export class Machine {
     mkdirSync(join(folder, "config"), { recursive: true });
     writeFileSync(join(folder, "approved"), own.sha256);
     writeFileSync(join(folder, `config/${own.sha256}.json`), own.text);
-    const objects = new Map([
+    const objects = new Map<string, { text: string }>([
       [`config/${this.name}/wanted`, { text: `${newest.sha256}\n` }],
       [`config/${this.name}/${newest.sha256}.json`, newest],
     ]);

@@ -40,7 +40,7 @@ async function denied(user: string, ...args: readonly string[]): Promise<void> {
 async function callGateway(path: string, body: object, authorization?: string) {
   const headers = authorization === undefined ? {} : { authorization };
   const options = { ...(await cluster.issueNamelessClient()), method: "POST", headers };
-  return (await new Promise((resolve, reject) => {
+  return (await new Promise<unknown>((resolve, reject) => {
     post(`https://127.84.0.11:2379/v3/${path}`, options, (answer) => {
       resolve(json(answer));
     })
