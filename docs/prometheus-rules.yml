@@ -131,7 +131,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "A member's database has reached 80 % of its quota (2 GiB). At 100 % etcd accepts no writes."
-          description: "The leader's agent defragments members to give back free space. If the space in use grows, find the client that writes too much, or raise `backendQuotaGiB` (8 at most) and `volumeSizeGiB` with it."
+          description: "The leader's agent defragments members to give back free space. If the space in use grows, `etcd-cluster usage` shows which prefixes take it: delete keys if they are `LIVE`, and slow their writer or shorten `compaction` if they are `OLD` revisions. Or raise `backendQuotaGiB` (8 at most) and `volumeSizeGiB` with it."
           runbook: "docs/operations.md#db-near-quota"
       - alert: EtcdNoSpace
         expr: "max(etcdcluster_no_space_maximum{cluster=\"etcd\",member=\"\"}) > 0 or (absent(etcdcluster_no_space_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_no_space_maximum{cluster=\"etcd\",member=\"\"}[1d])) or max(etcd_mvcc_db_total_size_in_bytes{job=\"etcd\"} / etcd_server_quota_backend_bytes{job=\"etcd\"}) >= 1 or (max(etcd_mvcc_db_total_size_in_bytes{job=\"etcd\"} / etcd_server_quota_backend_bytes{job=\"etcd\"}) > 0.9 and sum(rate(grpc_server_handled_total{job=\"etcd\",grpc_code=\"ResourceExhausted\"}[5m])) > 0)"
@@ -141,7 +141,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "etcd has raised its NOSPACE alarm and accepts no writes. Compacting and defragmenting did not help."
-          description: "The leader's agent checks every five seconds: it compacts, defragments, and disarms the alarm as soon as every member that answers has room; `etcd-cluster status` says why the alarm stays. If live data fills the quota, delete keys (`etcd-cluster etcdctl -- del --prefix <prefix>`), or raise `backendQuotaGiB` (8 at most, and a third of `volumeSizeGiB` at most) and run `pulumi up`."
+          description: "The leader's agent checks every five seconds: it compacts, defragments, and disarms the alarm as soon as every member that answers has room; `etcd-cluster status` says why the alarm stays. If live data fills the quota, find the largest prefixes with `etcd-cluster usage` and delete keys (`etcd-cluster etcdctl -- del --prefix <prefix>`), or raise `backendQuotaGiB` (8 at most, and a third of `volumeSizeGiB` at most) and run `pulumi up`."
           runbook: "docs/operations.md#no-space"
       - alert: EtcdFsyncSlow
         expr: "max(histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=\"etcd\"}[5m]))) > 0.01"
