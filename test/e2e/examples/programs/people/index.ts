@@ -1,10 +1,11 @@
-/** A cluster with an admin and a viewer, and a role with each of its two policies. */
+/** A cluster, a machine of the user's own, and a role with each of the cluster's two policies. */
 
 import * as aws from "@pulumi/aws";
 import { Config } from "@pulumi/pulumi";
-import { EtcdCluster } from "etcd-cluster";
+import { EtcdCluster, type EtcdClusterArgs } from "etcd-cluster";
 
 const config = new Config();
+const settings = config.getObject<Partial<EtcdClusterArgs>>("settings");
 export const region = new Config("aws").require("region");
 const cluster = new EtcdCluster("shop", {
   region,
@@ -13,12 +14,26 @@ const cluster = new EtcdCluster("shop", {
   instanceType: "t3.small",
   volumeSizeGiB: 10,
   deletionProtection: false,
-  accessControl: { enabled: true },
-  operators: {
-    ada: { role: "admin", sshPublicKey: config.require("ada") },
-    vic: { role: "viewer", sshPublicKey: config.require("vic") },
-  },
+  accessControl: { enabled: true, users: { app: [{ prefix: "/app/", access: "readwrite" }] } },
+  clientCertificates: { app: {}, batch: { leafOnly: true } },
+  ...settings,
 });
+export const { members, bastionHost, bastionHostKey, memberHostKeys, keyName } = cluster;
+export const { clientConnections } = cluster;
+
+const image = aws.ec2.getAmiOutput({
+  mostRecent: true,
+  // Debian's account.
+  owners: ["136693071363"],
+  filters: [{ name: "name", values: ["debian-13-amd64-*"] }],
+});
+export const appMachine = new aws.ec2.Instance("app", {
+  ami: image.id,
+  instanceType: "t3.nano",
+  keyName,
+  subnetId: Object.values(cluster.privateSubnetIds)[0] ?? "",
+  vpcSecurityGroupIds: [cluster.clientSecurityGroup],
+}).id;
 
 const assumeRolePolicy = aws.getCallerIdentityOutput().accountId.apply((account) => {
   const Principal = { AWS: `arn:aws:iam::${account}:root` };
@@ -26,9 +41,10 @@ const assumeRolePolicy = aws.getCallerIdentityOutput().accountId.apply((account)
   return JSON.stringify({ Version: "2012-10-17", Statement });
 });
 
-const policies = { viewer: cluster.viewerPolicy, operator: cluster.operatorPolicy };
+// Without settings, the program also runs with a release that has no such policies.
+const policies = settings && { viewer: cluster.viewerPolicy, operator: cluster.operatorPolicy };
 export const roles = Object.fromEntries(
-  Object.entries(policies).map(([name, policy]) => {
+  Object.entries(policies ?? {}).map(([name, policy]) => {
     const role = new aws.iam.Role(name, { name: `people-${name}`, assumeRolePolicy });
     new aws.iam.RolePolicy(name, { name, role: role.name, policy });
     return [name, role.arn];

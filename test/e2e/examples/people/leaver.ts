@@ -1,0 +1,150 @@
+/** Follows the runbook "Someone has left" for an admin who also had the state, under a writer. */
+
+import assert from "node:assert/strict";
+import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { SSM } from "@aws-sdk/client-ssm";
+import { waitFor } from "../../../support/poll.ts";
+import { privateKeyPieces, run } from "../../lab/support.ts";
+import type { ExampleStack } from "../harness/stack.ts";
+import { copyKeys, exportState, tryKeys } from "./copiedSecrets.ts";
+import { changeSettings, etcdFolder, findMachinePid, listOperators } from "./shop.ts";
+import { readEtcdStarts, readOutputs, runFrom, signIn, ssh, type Connection } from "./shop.ts";
+
+/** Plain etcdctl with the connection that the application's parameter holds now. */
+async function readEtcdctlCommand(stack: ExampleStack): Promise<string[]> {
+  const { Parameter } = await new SSM({}).getParameter({ Name: "/app/etcd", WithDecryption: true });
+  const { endpoints, ...pems } = JSON.parse(Parameter?.Value ?? "") as Connection;
+  const folder = mkdtempSync(join(stack.folder, "connection-"));
+  const files = { cacert: pems.caCertificate, cert: pems.certificate, key: pems.key };
+  const flags = Object.entries(files).map(([flag, text]) => {
+    writeFileSync(join(folder, flag), text);
+    return `--${flag}=${join(folder, flag)}`;
+  });
+  return [join(etcdFolder, "etcdctl"), `--endpoints=${endpoints.join(",")}`, ...flags];
+}
+
+/** Writes a key a second from the application's machine, and tries each up to three times. */
+async function startWriter(stack: ExampleStack, machine: number) {
+  let etcdctl = await readEtcdctlCommand(stack);
+  const [acknowledged, failed]: [string[], string[]] = [[], []];
+  const stopping = new AbortController();
+  let retries = 0;
+  const writing = (async () => {
+    for (let n = 0; !stopping.signal.aborted; n += 1) {
+      const put = async () => runFrom(machine, [...etcdctl, "put", `/app/n/${n}`, "x"]);
+      let outcome = await put();
+      for (let again = 0; again < 2 && outcome.code !== 0; again += 1, retries += 1)
+        outcome = await put();
+      if (outcome.code === 0) acknowledged.push(`/app/n/${n}`);
+      else failed.push(outcome.stderr);
+      await sleep(1000);
+    }
+  })();
+  return {
+    takeCredentials: async () => (etcdctl = await readEtcdctlCommand(stack)),
+    stop: async () => {
+      stopping.abort();
+      await writing;
+      return { acknowledged, failed, retries, etcdctl };
+    },
+  };
+}
+
+/** Revokes a `leafOnly` key while m1 has no machine, so that no member gets its turn to update. */
+export async function revokeClient(stack: ExampleStack): Promise<void> {
+  const { succeed: ada } = signIn(stack, await readOutputs(stack), "operator", "ada");
+  const copyBatchKeys = async () =>
+    (await copyKeys(stack, await exportState(stack))).filter(({ name }) => name.includes("batch"));
+  const old = await copyBatchKeys();
+  const everywhere = [["m1:2379", "m2:2379", "m3:2379"]];
+  assert.deepEqual(Object.values(await tryKeys(stack, old)), everywhere);
+  await ada("fence m1 --confirm shop");
+  await changeSettings(stack, { revokedClientKeys: { batch: 1 } });
+  const place = { cwd: stack.folder, env: stack.environment, timeoutSeconds: 1800 };
+  const up = run("pulumi", ["up", "--yes", "--skip-preview"], place);
+  await waitFor("m2 and m3 to reject the key", 300, async () => {
+    await sleep(5000);
+    assert.deepEqual(await tryKeys(stack, old, ["m2", "m3"]), {});
+    return true;
+  });
+  await ada("unfence m1");
+  await up;
+  await ada("verify --timeout-seconds 600");
+  assert.deepEqual(await tryKeys(stack, old), {});
+  await stack.up(1200);
+  assert.deepEqual(Object.values(await tryKeys(stack, await copyBatchKeys())), everywhere);
+}
+
+export async function lockOutLeaver(stack: ExampleStack, context: TestContext): Promise<void> {
+  const before = await readOutputs(stack);
+  const { succeed: ada } = signIn(stack, before, "operator", "ada");
+  const { key: backup } = JSON.parse(await ada("backup create --json")) as { key: string };
+  const state = await exportState(stack);
+  const file = join(stack.folder, "lea");
+  const publicKey = readFileSync(`${file}.pub`, "utf8");
+  const keys = [...(await copyKeys(stack, state)), { name: "lea", file, publicKey }];
+  const uses = await tryKeys(stack, keys);
+  for (const [name, what] of Object.entries(uses))
+    context.diagnostic(`${name}: ${what.join(", ")}`);
+  assert.deepEqual(
+    Object.keys(uses),
+    keys.map(({ name }) => name),
+  );
+
+  const app = await findMachinePid(before.appMachine);
+  const writer = await startWriter(stack, app);
+  context.after(writer.stop);
+  const started = performance.now();
+  const report = (what: string): void => {
+    context.diagnostic(`${what} after ${((performance.now() - started) / 1000).toFixed(0)} s`);
+  };
+  const apply = async (changes: object): Promise<void> => {
+    await changeSettings(stack, changes);
+    await stack.up(1800);
+    await writer.takeCredentials();
+  };
+  const m1 = before.members[0]?.address ?? "";
+  const hold = async (host: string, login: string, keyFile: string) =>
+    ssh(before, { host, login, keyFile }, "echo open; sleep 850; echo survived");
+  const sessions = [m1, before.bastionHost].map(async (host) => hold(host, "op-lea", file));
+  const starts = await readEtcdStarts(before);
+
+  await apply({ operators: listOperators(stack, "ada", "vic") });
+  for (const { code, stdout } of await Promise.all(sessions))
+    assert.deepEqual([code, stdout], [255, "open"]);
+  report("the operator was removed");
+  await apply({ sshKeyGeneration: 2 });
+  assert.deepEqual(await readEtcdStarts(before), starts);
+  report("the SSH keys were replaced");
+  for (const { name } of before.members) await ada(`replace ${name} --confirm shop`);
+  report("the machines were replaced");
+  await changeSettings(stack, { rootAuthorities: "2+1" });
+  assert.match(await stack.refusedPreview(), /1\+2 comes next/);
+  for (const rootAuthorities of ["1+2", "2+1", "2"]) {
+    await apply({ rootAuthorities });
+    report(`the roots were ${rootAuthorities}`);
+  }
+
+  assert.deepEqual(await tryKeys(stack, keys), {});
+  await ada("replace m3 --confirm shop");
+  assert.deepEqual(await tryKeys(stack, keys), {});
+  const now = await exportState(stack);
+  const isKept = (piece: string) => privateKeyPieces(now).includes(piece);
+  assert.equal(privateKeyPieces(state).filter(isKept).length, 0);
+  const { keyName, appMachine } = await readOutputs(stack);
+  assert.deepEqual([keyName, appMachine], [before.keyName, before.appMachine]);
+
+  const { acknowledged, failed, retries, etcdctl } = await writer.stop();
+  context.diagnostic(`${acknowledged.length} writes, ${retries} retries`);
+  assert.deepEqual(failed, []);
+  const listKeys = async () =>
+    (await runFrom(app, [...etcdctl, "get", "--prefix", "--keys-only", "/app/"])).stdout
+      .split("\n")
+      .filter(Boolean);
+  assert.deepEqual(await listKeys(), ["/app/a", ...acknowledged.toSorted()]);
+  await ada(`restore --copy ${backup} --confirm shop`);
+  assert.deepEqual(await listKeys(), ["/app/a"]);
+}

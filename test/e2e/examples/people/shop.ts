@@ -1,0 +1,134 @@
+/** The cluster of the program `people`: its settings, its machines, and the people who use it. */
+
+import assert from "node:assert/strict";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { STS } from "@aws-sdk/client-sts";
+import { listLabMachines } from "../../../../lab/cli/fault/members.ts";
+import { defaultLabEtcdVersion, findBuiltEtcdFolder } from "../../../../lab/toolchain/artifacts.ts";
+import { inside, run, type Outcome } from "../../lab/support.ts";
+import type { ExampleStack } from "../harness/stack.ts";
+
+export interface Connection {
+  endpoints: string[];
+  caCertificate: string;
+  certificate: string;
+  key: string;
+}
+
+export interface ShopOutputs {
+  region: string;
+  roles: Record<string, string>;
+  members: { name: string; address: string }[];
+  bastionHost: string;
+  bastionHostKey: string;
+  memberHostKeys: Record<string, string>;
+  keyName: string;
+  appMachine: string;
+  clientConnections: Record<string, Connection>;
+}
+
+export const etcdFolder = findBuiltEtcdFolder(defaultLabEtcdVersion) ?? "";
+
+export async function readOutputs(stack: ExampleStack): Promise<ShopOutputs> {
+  return (await stack.outputs()) as unknown as ShopOutputs;
+}
+
+/** Merges settings into the stack's config, without running `pulumi up`. */
+export async function changeSettings(stack: ExampleStack, changes: object): Promise<void> {
+  const file = join(stack.folder, "settings.json");
+  const before = existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as object) : {};
+  const text = JSON.stringify({ ...before, ...changes });
+  writeFileSync(file, text);
+  await stack.set("settings", text);
+}
+
+/** The setting `operators` for these people. Only vic is a viewer. */
+export function listOperators(stack: ExampleStack, ...names: string[]): object {
+  const describe = (name: string) => ({
+    role: name === "vic" ? "viewer" : "admin",
+    sshPublicKey: readFileSync(join(stack.folder, `${name}.pub`), "utf8"),
+  });
+  return Object.fromEntries(names.map((name) => [name, describe(name)]));
+}
+
+/** The host's pid of the running machine that has this address or instance id. */
+export async function findMachinePid(addressOrId: string): Promise<number> {
+  const machine = (await listLabMachines()).find(
+    ({ id, address, publicAddress, leaderPid }) =>
+      leaderPid !== undefined && [id, address, publicAddress].includes(addressOrId),
+  );
+  assert.ok(machine?.leaderPid, `no machine is running at ${addressOrId}`);
+  return machine.leaderPid;
+}
+
+/** Runs one of the host's programs with a machine's address and firewall. */
+export async function runFrom(pid: number, argv: string[], timeoutSeconds = 60): Promise<Outcome> {
+  return run("nsenter", ["-t", String(pid), "-n", "--", ...argv], { timeoutSeconds });
+}
+
+/** Each member's machine, and the start of its etcd. */
+export async function readEtcdStarts({ members }: ShopOutputs): Promise<string[]> {
+  const script = "cat /etc/machine-id; systemctl show -p InvocationID etcd.service";
+  const read = async ({ address }: { address: string }) =>
+    (await inside(await findMachinePid(address), ["sh", "-c", script])).stdout;
+  return Promise.all(members.map(read));
+}
+
+/** Plain ssh with one key file: to the bastion from outside, or to a member from the bastion. */
+export async function ssh(
+  { bastionHost }: ShopOutputs,
+  to: { host: string; login: string; keyFile: string },
+  ...words: string[]
+): Promise<Outcome> {
+  const options = [
+    ...["IdentitiesOnly=yes", "IdentityAgent=none", "BatchMode=yes", "ConnectTimeout=20"],
+    ...["StrictHostKeyChecking=no", "UserKnownHostsFile=/dev/null", "LogLevel=ERROR"],
+  ].map((option) => `-o${option}`);
+  const argv = ["-F/dev/null", ...options, "-i", to.keyFile, `${to.login}@${to.host}`, ...words];
+  return to.host === bastionHost
+    ? run("ssh", argv, { timeoutSeconds: 900 })
+    : runFrom(await findMachinePid(bastionHost), ["ssh", ...argv], 900);
+}
+
+/** Temporary credentials that have only the viewer's or the operator's policy. */
+export async function assumeRole({ roles }: ShopOutputs, role: string, session = role) {
+  const request = { RoleArn: roles[role], RoleSessionName: session };
+  const { Credentials: got } = await new STS({}).assumeRole(request);
+  return {
+    accessKeyId: got?.AccessKeyId ?? "",
+    secretAccessKey: got?.SecretAccessKey ?? "",
+    sessionToken: got?.SessionToken ?? "",
+  };
+}
+
+/** The packed command in an empty folder, without Pulumi, and with one role's credentials. */
+export function signIn(stack: ExampleStack, outputs: ShopOutputs, role: string, name?: string) {
+  const inFolder = (path: string): string => join(stack.folder, path);
+  const attempt = async (line: string): Promise<Outcome> => {
+    const credentials = await assumeRole(outputs, role, name);
+    const variables = Object.entries({
+      ...Object.fromEntries(
+        Object.entries(stack.environment).filter(([key]) => key.startsWith("AWS_")),
+      ),
+      AWS_ACCESS_KEY_ID: credentials.accessKeyId,
+      AWS_SECRET_ACCESS_KEY: credentials.secretAccessKey,
+      AWS_SESSION_TOKEN: credentials.sessionToken,
+      HOME: inFolder("empty"),
+      PATH: `${inFolder("bin")}:${etcdFolder}:/usr/bin:/bin`,
+    }).map(([key, value]) => `${key}=${value}`);
+    const command = join(dirname(stack.folder), "node_modules/.bin/etcd-cluster");
+    const login = name === undefined ? [] : ["--operator", name, "--ssh-key", inFolder(name)];
+    const words = [command, "--cluster", "shop", "--region", outputs.region, ...login];
+    const place = { cwd: inFolder("empty"), timeoutSeconds: 900 };
+    return run("env", ["-i", ...variables, ...words, ...line.split(" ")], place);
+  };
+  const succeed = async (line: string): Promise<string> => {
+    const { code, stdout, stderr } = await attempt(line);
+    // A busy host raises the alarm `fsync-slow`, and these two then exit with 3.
+    const isAlarm = code === 3 && /^(status|alarms)/.test(line);
+    assert.ok(code === 0 || isAlarm, `${line}\n${stdout}\n${stderr}`);
+    return stdout;
+  };
+  return { attempt, succeed };
+}
