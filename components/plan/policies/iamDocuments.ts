@@ -18,7 +18,7 @@ import {
   type PolicyScope,
   type PolicyStatement,
 } from "./policyDocument.ts";
-import { buildMachineSecretStatements } from "./secretPolicies.ts";
+import { buildMachineSecretStatements, buildOwnSecretsCondition } from "./secretPolicies.ts";
 
 /** What a member's IAM policy depends on. */
 export interface MemberPolicyScope extends PolicyScope {
@@ -275,6 +275,7 @@ function buildMemberVolumeStatements(scope: MemberPolicyScope): PolicyStatement[
 function allowDecryptViaServices(
   scope: PolicyScope,
   keyArn: string,
+  owner: string,
   ...services: readonly string[]
 ): PolicyStatement {
   return {
@@ -286,6 +287,7 @@ function allowDecryptViaServices(
       StringEquals: {
         "kms:ViaService": services.map((name) => formatKmsViaService(name, scope.region)),
       },
+      ...buildOwnSecretsCondition(scope, owner),
     },
   };
 }
@@ -299,7 +301,7 @@ export function buildMemberRolePolicy(scope: MemberPolicyScope): PolicyDocument 
     ...buildMemberBucketStatements(scope),
     ...buildMachineSecretStatements(scope, scope.member),
     ...buildMemberVolumeStatements(scope),
-    allowDecryptViaServices(scope, scope.keyArn, "s3", "ssm"),
+    allowDecryptViaServices(scope, scope.keyArn, scope.member, "s3", "ssm"),
     {
       Sid: "EncryptObjects",
       Effect: "Allow",
@@ -342,7 +344,7 @@ export function buildBastionRolePolicy(
 ): PolicyDocument {
   return buildPolicyDocument(
     ...buildMachineSecretStatements(scope, "bastion"),
-    allowDecryptViaServices(scope, scope.keyArn, "ssm"),
+    allowDecryptViaServices(scope, scope.keyArn, "bastion", "ssm"),
     {
       // Auto Scaling's Describe actions have no resource-level permissions.
       Sid: "SeeWhyNoMachineComes",

@@ -11,11 +11,8 @@ const allowEverywhere = (...Action: string[]): PolicyStatement => ({
   Action,
   Resource: "*",
 });
-const attachedPolicies = {
-  // The part of the managed policy that concerns parameters.
-  AmazonSSMManagedInstanceCore: allowEverywhere("ssm:GetParameter", "ssm:GetParameters"),
-  "every read of SSM, and decryption with every key": allowEverywhere("ssm:Get*", "kms:Decrypt"),
-};
+// The part of AmazonSSMManagedInstanceCore that concerns parameters.
+const managedPolicy = allowEverywhere("ssm:GetParameter", "ssm:GetParameters");
 
 const keysOf = (owner: string, of = cluster) =>
   (owner === "bastion" ? [memberSecretNames.sshHostKey] : Object.values(memberSecretNames)).map(
@@ -25,14 +22,15 @@ const keysOf = (owner: string, of = cluster) =>
 const allKeys = [cluster, "other"].flatMap((of) =>
   ["m1", "m2", "m7", "bastion"].flatMap((owner) => keysOf(owner, of)),
 );
-const companySecret = "/company/log-shipper/api-key";
+// SecureStrings that the user names, under the cluster's KMS key.
+const userNamed = ["/company/log-shipper/api-key", "/shop/etcd-connection"];
 
 /** A read of a SecureString needs the call to SSM, and SSM's call to KMS in the caller's name. */
 async function listReadable(asker: Asker, attached: PolicyStatement): Promise<string[]> {
   const own = getPoliciesInForce(asker, renderPolicyDocuments());
   const role = { Version: "2012-10-17", Statement: [...(own.role?.Statement ?? []), attached] };
   const readable: string[] = [];
-  for (const name of [...allKeys, companySecret]) {
+  for (const name of [...allKeys, ...userNamed]) {
     const arn = `arn:aws:ssm:${region}:${accountId}:parameter${name}`;
     const get = { action: "ssm:GetParameters", resource: arn, context: {} };
     const decrypt = {
@@ -49,11 +47,16 @@ async function listReadable(asker: Asker, attached: PolicyStatement): Promise<st
   return readable;
 }
 
-describe.each(Object.entries(attachedPolicies))("with %s", (_, attached) => {
-  test.each([
-    [Asker.member, "m1"],
-    [Asker.bastion, "bastion"],
-  ])("a %s reads its own keys and the company's secret, and no other key", async (as, owner) => {
-    expect(await listReadable(as, attached)).toEqual([...keysOf(owner), companySecret]);
+describe.each([
+  [Asker.member, "m1"],
+  [Asker.bastion, "bastion"],
+])("a %s", (as, owner) => {
+  test("with AmazonSSMManagedInstanceCore reads its own keys, and no client's", async () => {
+    expect(await listReadable(as, managedPolicy)).toEqual(keysOf(owner));
+  });
+
+  test("that may read and decrypt everything still reads no other machine's key", async () => {
+    const attached = allowEverywhere("ssm:Get*", "kms:Decrypt");
+    expect(await listReadable(as, attached)).toEqual([...keysOf(owner), ...userNamed]);
   });
 });

@@ -38,8 +38,12 @@ describe("each clause changes the answer to a question", () => {
     bucket: Object.values(Asker),
     key: Object.values(Asker),
   };
+  // These clauses matter only beside an attached policy, as in broadPolicy.test.ts.
+  const againstBroadPolicies = /^NeverDecryptOtherMachinesKeys:|:PARAMETER_ARN$/;
   const mutants = (Object.keys(askers) as (keyof Documents)[]).flatMap((which) =>
-    loosened(documents[which]).map((mutant) => [which, mutant.what, mutant] as const),
+    loosened(documents[which])
+      .filter(({ what }) => !againstBroadPolicies.test(what))
+      .map((mutant) => [which, mutant.what, mutant] as const),
   );
 
   /** The first request that the loosened policy allows although it must be denied. */
