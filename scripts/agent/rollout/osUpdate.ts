@@ -3,13 +3,16 @@
  * time. Without a window, apt's own timer installs them.
  */
 
+import { statSync } from "node:fs";
+
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
+import { findBootScriptBlocker } from "../adapters/machine/bootScript.ts";
 import { loadCachedApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
 import { paths } from "../adapters/os/paths.ts";
-import { runOrThrow } from "../adapters/os/process.ts";
+import { runOrThrow, runProgram } from "../adapters/os/process.ts";
 import { findWindowStart } from "../decisions/maintenanceWindow.ts";
 import { findRestartBlocker } from "./reboot.ts";
 import { readReplacementRequest } from "./replaceMachine.ts";
@@ -38,6 +41,16 @@ export async function isOsUpdateDue({ maintenanceWindow }: MemberConfig): Promis
   return start !== undefined && Number((await readFileIfExists(paths.osUpdatedAt)) ?? 0) < start;
 }
 
+/** apt's script exits with 0 after a failure too: only a stamp from today shows a success. */
+async function runApt(): Promise<void> {
+  const today = new Date().setHours(0, 0, 0, 0);
+  await runProgram(paths.aptDaily, ["install"], { timeoutSeconds: aptTimeoutSeconds });
+  if ((statSync(paths.aptUpgradeStamp, { throwIfNoEntry: false })?.mtimeMs ?? 0) >= today) return;
+  const failure = "Debian's updates have failed: `sudo unattended-upgrade --dry-run -v` says why";
+  recordEvent("machine", failure);
+  throw new Error(failure);
+}
+
 /** Installs the updates if they are due and it is this member's turn. */
 export async function updateOsIfAllowed(): Promise<{ readonly kind: "done" } | UpdateBlocked> {
   const machine = await loadMachineIdentity();
@@ -45,14 +58,17 @@ export async function updateOsIfAllowed(): Promise<{ readonly kind: "done" } | U
   if (!(await isOsUpdateDue(config))) return { kind: "wait", needs: "the next maintenance window" };
   const { record } = await requireClusterRecord(machine.bucket);
   const findBlocker = async (): Promise<UpdateBlocked | undefined> => {
-    const needs = (await readReplacementRequest()) ?? (await findRestartBlocker(config, record));
+    const needs =
+      (await readReplacementRequest()) ??
+      (await findBootScriptBlocker()) ??
+      (await findRestartBlocker(config, record));
     return needs === undefined ? undefined : { kind: "wait", needs };
   };
   const install = async (): Promise<{ readonly kind: "done" }> => {
     // Record the attempt first, or a failing apt would take the lock again every minute.
     await writeFileDurably(paths.osUpdatedAt, String(Date.now()));
     recordEvent("machine", "installs Debian's updates in the maintenance window");
-    await runOrThrow(paths.aptDaily, ["install"], { timeoutSeconds: aptTimeoutSeconds });
+    await runApt();
     return { kind: "done" };
   };
   // Check again under the lock: its last holder may have just stopped its etcd. The machine's own

@@ -5,6 +5,7 @@ import { stat } from "node:fs/promises";
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { withEtcdClient } from "../adapters/etcd/client.ts";
+import { findBootScriptBlocker } from "../adapters/machine/bootScript.ts";
 import {
   loadApprovedState,
   loadMachineIdentity,
@@ -48,6 +49,7 @@ export async function rebootIfAllowed(): Promise<RebootOutcome> {
     const { record } = await requireClusterRecord(machine.bucket);
     const needs =
       (await readReplacementRequest()) ??
+      (await findBootScriptBlocker()) ??
       (await queueForReboot(config, record, seconds)) ??
       (await findRestartBlocker(config, record));
     if (needs !== undefined) return { kind: "wait", needs };

@@ -91,6 +91,8 @@ export const paths = {
   /** The script that apt's timer runs, and the drop-in that suspends those runs. */
   aptDaily: `${agentRootFolder}/usr/lib/apt/apt.systemd.daily`,
   aptDropIn: `${agentRootFolder}/etc/systemd/system/apt-daily-upgrade.service.d/etcd-cluster.conf`,
+  /** apt's script touches this file when the updates have succeeded, at most once a day. */
+  aptUpgradeStamp: `${agentRootFolder}/var/lib/apt/periodic/upgrade-stamp`,
   /** When apt last ran in a maintenance window, in milliseconds since 1970. */
   osUpdatedAt: `${agentRootFolder}/var/cache/etcd-cluster/os-updated-at`,
   bootScriptResult: `${agentRootFolder}${bootScriptResultPath}`,

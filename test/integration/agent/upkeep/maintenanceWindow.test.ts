@@ -1,7 +1,7 @@
 /** Tests the work of a maintenance window, with real etcds and a stand-in for apt. */
 
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import { execa } from "execa";
@@ -28,11 +28,17 @@ function writeOn(member: string, path: string, content: string): void {
 }
 
 const [runs, hold] = [cluster.root("apt-runs"), cluster.root("apt-hold")];
+const fail = cluster.root("apt-fail");
 const readRuns = () => readFileSync(runs, "utf8");
 writeFileSync(runs, "");
 for (const { name } of cluster.members) {
   const apt = `#!/bin/sh\necho ${name} "$@" >> ${runs}\nwhile [ -e ${hold} ]; do sleep 0.1; done\n`;
-  writeOn(name, "usr/lib/apt/apt.systemd.daily", apt);
+  // Like apt's script, it exits with 0 in any case, and renews its stamp only after a success.
+  const stamp = "var/lib/apt/periodic/upgrade-stamp";
+  writeOn(name, stamp, "");
+  utimesSync(join(cluster.root(name), stamp), 0, 0);
+  const end = `[ -e ${fail} ] || touch ${join(cluster.root(name), stamp)}\n`;
+  writeOn(name, "usr/lib/apt/apt.systemd.daily", apt + end);
 }
 
 /** Runs a command of the agent; returns what it waits for, or else its outcome. */
@@ -50,6 +56,29 @@ test("outside the window, a member neither updates nor reboots", async () => {
     [await ask("m1"), await ask("m1", "reboot"), readRuns()],
     ["the next maintenance window", "the maintenance window", ""],
   );
+});
+
+test("in the window, neither an update nor a reboot disturbs a running boot script", async () => {
+  cluster.desireWindow(windowIn(-60));
+  writeOn("m1", "run/reboot-required", "");
+  writeOn("m1", "var/lib/boot-script/result", "running\n");
+  const answers = [await ask("m1"), await ask("m1", "reboot"), readRuns()];
+  writeOn("m1", "var/lib/boot-script/result", "1\n");
+  assert.deepEqual(answers, ["the boot script to finish", "the boot script to finish", ""]);
+});
+
+test("updates that fail are reported, although apt's script exits with 0", async () => {
+  writeFileSync(fail, "");
+  await eventually(async () => {
+    const { stderr, exitCode } = await cluster.agent("m3", "os-update");
+    assert.match(stderr, /Debian's updates have failed/);
+    assert.equal(exitCode, 1);
+  });
+  rmSync(fail);
+  rmSync(join(cluster.root("m3"), "var/cache/etcd-cluster/os-updated-at"));
+  writeFileSync(runs, "");
+  const events = readFileSync(join(cluster.root("m3"), "var/cache/etcd-cluster/events"), "utf8");
+  assert.match(events, /Debian's updates have failed/);
 });
 
 test("in the window, members update once, one at a time, while the others are healthy", async () => {
