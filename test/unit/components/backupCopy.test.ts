@@ -24,15 +24,22 @@ beforeAll(async () => {
 
 const inputsOf = (type: string, name: string) => cluster.find(type, name).inputs;
 
-test("everything else stays as it is without a copy", () => {
-  const others = cluster.resources.filter(
-    (each) => !copy.includes(each) && !each.name.endsWith("-deletion-protection"),
-  );
+test("a copy adds an alarm and a field of the desired states, and changes nothing else", () => {
+  const follows = /^command:|-(deletion-protection|monitoring|m\d-config|m\d-wanted)$/;
   const plain = (all: readonly RecordedResource[]) =>
-    all.map(({ type, name, inputs }) => `${type} ${name} ${JSON.stringify(inputs)}`).sort();
-  expect(plain(others)).toEqual(
-    plain(without.resources.filter(({ name }) => !name.endsWith("-deletion-protection"))),
+    all
+      .filter(({ type, name }) => !follows.test(`${type} ${name}`))
+      .map(({ type, name, inputs }) => `${type} ${name} ${JSON.stringify(inputs)}`)
+      .sort();
+  const others = cluster.resources.filter(
+    (each) => !copy.includes(each) && each.name !== "etcd-monitoring-copy-behind",
   );
+  expect(plain(others)).toEqual(plain(without.resources));
+  const [first, second] = [without, cluster].map((each) =>
+    String(each.find("aws:s3/bucketObjectv2:BucketObjectv2", "etcd-m1-config").inputs["content"]),
+  );
+  expect(second?.replace(/"hasCopy": ?true,\s*/, "")).toBe(first);
+  expect(second).not.toBe(first);
 });
 
 test("the bucket and its key are in the second region, and locked down and kept like the first ones", () => {

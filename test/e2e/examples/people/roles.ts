@@ -67,7 +67,7 @@ export async function refuseViewer(stack: ExampleStack, context: TestContext): P
     "delete a backup": () => s3.deleteObject({ Bucket, Key: backups[0]?.key }),
     "read the log archive": () => s3.getObject({ Bucket, Key: log?.Key }),
     "read a desired state": () => s3.getObject({ Bucket, Key: "config/m1/wanted" }),
-    "change the description": () => s3.putObject({ Bucket, Key: "description.json", Body: "" }),
+    "change the description": () => s3.putObject({ Bucket, Key: "description.json", Body: "{}" }),
     "read a member's key": () => ssm.getParameter({ Name: "/shop/m1/agent-key" }),
     "read a client's key": () => ssm.getParameter({ Name: "/app/etcd" }),
     "fence a member": () => new AutoScaling({ credentials }).updateAutoScalingGroup(fence),
@@ -86,7 +86,8 @@ export async function refuseViewer(stack: ExampleStack, context: TestContext): P
     ["values", m1, [agent("history", "--values", "yes")], forced],
     ["a restart", m1, [agent("restart")], forced],
     ["a private key", m1, ["sudo cat /etc/etcd/pki/agent.key"], forced],
-    ["file transfer", m1, ["-s", "sftp"], forced],
+    // sshd discards the error output of a subsystem.
+    ["file transfer", m1, ["-s", "sftp"], /^$/],
     ["a tunnel", m1, ["-v", "-W", `${m1}:2379`], prohibited],
     ["a shell on the bastion", bastion, ["-T"], forced],
     ["a tunnel through the bastion", bastion, ["-v", "-W", `${m1}:2379`], prohibited],
@@ -94,7 +95,7 @@ export async function refuseViewer(stack: ExampleStack, context: TestContext): P
     await context.test(`SSH: ${what}`, async () => {
       const { code, stdout, stderr } = await ssh(outputs, { ...login, host }, ...words);
       assert.match(stderr, refusal);
-      assert.deepEqual([code, stdout], [refusal === forced ? 77 : 255, ""]);
+      assert.deepEqual([code, stdout], [refusal === prohibited ? 255 : 77, ""]);
     });
   }
 }
