@@ -182,7 +182,7 @@ export interface EtcdClusterArgs {
   watchProgressSeconds?: number | undefined;
   /**
    * How much etcd logs: `debug`, `info`, `warn` or `error`. Defaults to `info`. With `debug`, the
-   * systemd journal has the keys of all requests.
+   * systemd journal has the keys of all requests, and the values that are written.
    */
   logLevel?: LogLevel;
   /**

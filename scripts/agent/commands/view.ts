@@ -13,8 +13,16 @@ const journalArgv = ["env", "SYSTEMD_COLORS=0", "journalctl", "--no-pager", "--o
 
 /** The cluster's own units. The rest of the journal has admins' command lines, with values. */
 const unitFlagPattern =
-  /^--unit=((etcd|agent-boot|etcd-upkeep|cloud-final)\.service|var-lib-etcd\.mount)$/;
+  /^--unit=((etcd|agent-boot|etcd-upkeep|cloud-final|boot-script)\.service|var-lib-etcd\.mount)$/;
 const rangeFlagPattern = /^--(follow|lines=(\d+|all)|(since|until)=[\w@:.+ -]+)$/;
+
+/**
+ * Drops etcd's debug lines, which have every value that is written. It also drops etcd's lines that
+ * begin with no level, because journald splits a long line. grep exits with 1 if nothing is left.
+ */
+const debugFilterScript = String.raw`"$@" | {
+  LC_ALL=C grep --line-buffered -avP '^\S+ \S+ etcd\[\d+\]: (?!\{"level":"(?!debug))' || [ $? = 1 ]
+}`;
 
 /** Decodes the arguments that the CLI sends in base64 as a command's last word. */
 function decodeRemoteArgv(command: string): string[] {
@@ -39,7 +47,8 @@ export function resolveViewerCommand(command: string): string[] | undefined {
     startsWith(journalArgv) &&
     flags.some((flag) => unitFlagPattern.test(flag)) &&
     flags.every((flag) => unitFlagPattern.test(flag) || rangeFlagPattern.test(flag));
-  return isStatus || isLogs ? argv : undefined;
+  if (isLogs) return ["bash", "--norc", "-o", "pipefail", "-c", debugFilterScript, "bash", ...argv];
+  return isStatus ? argv : undefined;
 }
 
 /** Runs the command that a viewer has sent, and returns its exit code. */

@@ -1,5 +1,10 @@
 /** Tests what a viewer's forced command lets through. */
 
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+
 import { agentBinaryPath } from "../../../../components/contract/machinePaths.ts";
 import { resolveViewerCommand } from "../../../../scripts/agent/commands/view.ts";
 import {
@@ -20,7 +25,35 @@ test.each([
   [[...loop, agentBinaryPath, "status"]],
   [[...logs, ...buildJournalTimeFlags({ since: "2h", until: "1h" }), "--follow"]],
 ])("allowed: %j", (argv) => {
-  expect(resolve(argv)).toEqual(argv);
+  expect(resolve(argv)?.slice(-argv.length)).toEqual(argv);
+});
+
+test("the logs lack etcd's debug lines, which have values, and keep journalctl's exit code", () => {
+  const from = (program: string, text: string) =>
+    `2026-12-28T08:56:09+00:00 m1 ${program}: ${text}`;
+  const shown = [
+    from("etcd[7]", '{"level":"warn","msg":"apply request took too long"}'),
+    from("etcd-agent[8]", "waiting for a quorum"),
+  ];
+  const hidden = [
+    from("etcd[7]", '{"level":"debug","msg":"applyEntryNormal","raftReq":"put:<value:\\"hush'),
+    // journald splits a long line into several.
+    from("etcd[7]", 'hush\\" > "}'),
+  ];
+  const folder = mkdtempSync(join(tmpdir(), "view-"));
+  const print = (lines: string[], code: number): string => {
+    const script = `#!/bin/sh\ncat << 'END'\n${lines.join("\n")}\nEND\nexit ${code}\n`;
+    writeFileSync(join(folder, "journalctl"), script, { mode: 0o755 });
+    const [program = "", ...args] = resolve([...journal, "--unit=etcd.service"]) ?? [];
+    return execFileSync(program, args, { env: { PATH: `${folder}:/usr/bin:/bin` } }).toString();
+  };
+  try {
+    expect(print([...hidden, ...shown], 0)).toBe(`${shown.join("\n")}\n`);
+    expect(print(hidden, 0)).toBe("");
+    expect(() => print(shown, 1)).toThrow("Command failed");
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
 });
 
 test.each([
