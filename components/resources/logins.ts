@@ -17,6 +17,8 @@ export interface LoginsTarget {
   readonly parent: pulumi.Resource;
   readonly connection: command.remote.CommandArgs["connection"];
   readonly operators: Readonly<Record<string, OperatorOptions>>;
+  /** Changes after an interrupted run, which may have added a person that the state lacks. */
+  readonly attempt: pulumi.Output<number>;
   /** The resources after which the machine can run the command. */
   readonly earlier: readonly pulumi.Resource[];
 }
@@ -32,7 +34,7 @@ export function updateMemberLogins(name: string, target: LoginsTarget): void {
       connection: target.connection,
       create: formatMemberLoginsCommand(),
       addPreviousOutputInEnv: false,
-      triggers: [computeSha256Hex(JSON.stringify(target.operators))],
+      triggers: [computeSha256Hex(JSON.stringify(target.operators)), target.attempt],
     },
     { parent: target.parent, dependsOn: waitForResources(target.earlier) },
   );
@@ -54,7 +56,7 @@ export function updateBastionLogins(
         .apply((addresses) => formatBastionLoginsCommand(target.operators, addresses)),
       stdin: readMachineScript("logins.py"),
       addPreviousOutputInEnv: false,
-      triggers: [bastionId],
+      triggers: [bastionId, target.attempt],
     },
     { parent: target.parent, dependsOn: waitForResources(target.earlier) },
   );

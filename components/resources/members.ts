@@ -148,7 +148,7 @@ export class ClusterMembers {
     const attempt = allowed.apply(({ attempt: number }) => number);
     const configs = machines.map(({ machine }) => machine.configSha256);
     const reach = this.createReachCommand(args, [attempt, ...configs]);
-    const logins = { parent: this.parent, operators: options.operators };
+    const logins = { parent: this.parent, operators: options.operators, attempt };
     const { jumpHost, bastionId } = args.ssh;
     if (jumpHost !== undefined && bastionId !== undefined) {
       const target = { ...logins, connection: buildJumpHostConnection(jumpHost), earlier: reach };

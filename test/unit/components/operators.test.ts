@@ -2,9 +2,11 @@
 
 import { isDeepStrictEqual } from "node:util";
 
-import type { EtcdClusterArgs } from "../../../components/index.ts";
+import { EtcdCluster, type EtcdClusterArgs } from "../../../components/index.ts";
 import { checkClusterTransition } from "../../../components/plan/changes/transition.ts";
-import { recordCluster } from "../../support/cluster.ts";
+import { answers, outputs } from "../../support/awsMocks.ts";
+import { minimalArgs, recordCluster } from "../../support/cluster.ts";
+import { record } from "../../support/recordingMocks.ts";
 
 jest.mock("../../../components/artifacts/machineFiles.ts", () => ({
   ...jest.requireActual<object>("../../../components/artifacts/machineFiles.ts"),
@@ -38,6 +40,16 @@ test("a new operator changes no desired state, launch template or machine", asyn
     "Command etcd-bastion-logins",
     "Command etcd-m1-logins",
   ]);
+});
+
+test("the logins are applied again after an interrupted run, which may have added a person", async () => {
+  const build = () => new EtcdCluster("etcd", { ...minimalArgs, size: 1 });
+  const after = await record(build, outputs, answers, { "etcd-cluster:index:Begun": { run: 1 } });
+  const isRunAgain = (name: string) => {
+    const [old, now] = [before, after].map((each) => each.find("command:remote:Command", name));
+    return !isDeepStrictEqual(old?.inputs["triggers"], now?.inputs["triggers"]);
+  };
+  expect(["etcd-bastion-logins", "etcd-m1-logins"].map(isRunAgain)).toEqual([true, true]);
 });
 
 test("a new generation replaces every SSH key and the bastion, and no member", async () => {
