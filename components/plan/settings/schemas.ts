@@ -91,9 +91,10 @@ export const sshPublicKeySchema = withTextNormalizer(
   textSchema,
 );
 
-/** Like `sshPublicKeySchema`, but keeps several lines whole, so that validation can refuse them. */
+/** Like `sshPublicKeySchema`, but keeps several keys whole, so that validation can refuse them. */
 export const singleSshPublicKeySchema = withTextNormalizer(
-  (typed) => (/\n|PRIVATE KEY/.test(typed) ? typed : sshPublicKeySchema.parse(typed)),
+  (typed) =>
+    /\n|PRIVATE KEY|\sAAAA.*\sAAAA/.test(typed) ? typed : sshPublicKeySchema.parse(typed),
   textSchema,
 );
 

@@ -32,7 +32,8 @@ function splitSshKeyFields(key: Buffer): Buffer[] {
 function checkSshPublicKey(key: string): string | undefined {
   if (key.includes("PRIVATE KEY")) return "this is a private key, which only its owner may have";
   if (key.includes("\n")) return "it has several lines, and an operator has one key on one line";
-  const [type = "", encoded = ""] = key.split(" ");
+  const [type = "", encoded = "", ...rest] = key.split(/\s+/);
+  if (rest.length > 0) return "it has several keys, and an operator has one";
   const layout = sshKeyLayouts.get(type);
   if (layout === undefined) {
     return `a public key begins with one of ${[...sshKeyLayouts.keys()].join(", ")}`;

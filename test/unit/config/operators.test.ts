@@ -28,6 +28,8 @@ refuses([
   badKey(ecdsa.replace(/^\S+/, "ssh-rsa"), /not a whole ssh-rsa key/),
   badKey(rsa1024, /2048 to 8192 bits/),
   badKey(`${ed25519} laptop\n${ecdsa} desktop`, /several lines/),
+  // YAML folds the lines of a plain value into one.
+  badKey(`${ed25519} laptop ${ecdsa} desktop`, /several keys/),
   badKey(`from="10.0.0.1" ${ed25519}`, /begins with one of ssh-ed25519/),
   badKey("~/.ssh/id_ed25519.pub", /begins with one of ssh-ed25519/),
   [
