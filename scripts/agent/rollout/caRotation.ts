@@ -33,7 +33,7 @@ export function refuseBadCaRotation(old: MemberConfig, desired: MemberConfig): v
     const to = desired.certificates[field] ?? initialCaRotation;
     if (isForbiddenCaRollback(from, to)) {
       throw new NonRetryableError(
-        `${desired.member}: its ${what} are at ${from}, and Pulumi wants ${to}. ${staleStateMessage}`,
+        `${desired.member}: its ${what} are at ${from}, and Pulumi wants ${to}. If a run with ${from} was interrupted, set ${path} to ${from} again. Otherwise ${staleStateMessage}`,
       );
     }
     const problem = checkCaRotationStep(from, to, path);

@@ -48,10 +48,11 @@ describe("a member's next authorities", () => {
 
 test.each([
   [undefined, "2+1", 'm1: rootAuthorities is "2+1": the cluster is at 1'],
+  ["2", undefined, "m1: its root authorities are at 2, and Pulumi wants 1."],
   [
     "2",
-    undefined,
-    "m1: its root authorities are at 2, and Pulumi wants 1. Pulumi's state is older",
+    "2+1",
+    "If a run with 2 was interrupted, set rootAuthorities to 2 again. Otherwise Pulumi's",
   ],
 ])("a member's roots cannot go from %s to %s", (from, to, message) => {
   const withRoots = (roots: string | undefined) =>
