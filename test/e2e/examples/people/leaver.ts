@@ -7,7 +7,7 @@ import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SSM } from "@aws-sdk/client-ssm";
 import { waitFor } from "../../../support/poll.ts";
-import { privateKeyPieces, run } from "../../lab/support.ts";
+import { must, privateKeyPieces, run } from "../../lab/support.ts";
 import type { ExampleStack } from "../harness/stack.ts";
 import { copyKeys, exportState, tryKeys } from "./copiedSecrets.ts";
 import { changeSettings, etcdFolder, findMachinePid, listOperators } from "./shop.ts";
@@ -112,6 +112,11 @@ export async function lockOutLeaver(stack: ExampleStack, context: TestContext): 
   const sessions = [m1, before.bastionHost].map(async (host) => hold(host, "op-lea", file));
   const starts = await readEtcdStarts(before);
 
+  const passphrase = "known only to those who stay";
+  const place = { cwd: stack.folder, env: stack.environment, input: `${passphrase}\n` };
+  await must("pulumi", ["stack", "change-secrets-provider", "passphrase"], place);
+  await assert.rejects(exportState(stack), /incorrect passphrase/);
+  stack.environment["PULUMI_CONFIG_PASSPHRASE"] = passphrase;
   await apply({ operators: listOperators(stack, "ada", "vic") });
   for (const { code, stdout } of await Promise.all(sessions))
     assert.deepEqual([code, stdout], [255, "open"]);
@@ -121,6 +126,8 @@ export async function lockOutLeaver(stack: ExampleStack, context: TestContext): 
   report("the SSH keys were replaced");
   for (const { name } of before.members) await ada(`replace ${name} --confirm shop`);
   report("the machines were replaced");
+  await apply({ sshKeyGeneration: 3 });
+  report("the SSH keys were replaced again");
   await changeSettings(stack, { rootAuthorities: "2+1" });
   assert.match(await stack.refusedPreview(), /1\+2 comes next/);
   for (const rootAuthorities of ["1+2", "2+1", "2"]) {
