@@ -1,6 +1,6 @@
 /**
  * Installs and runs the programs of docs/clients.md, and kills the member that each one uses.
- * CLIENT selects some.
+ * CLIENT selects some. With FIRING=1, Prometheus's alerts must fire, after ten quiet minutes.
  */
 
 import assert from "node:assert/strict";
@@ -63,11 +63,14 @@ const writes: Body = async (home, command, context) => {
   }
 };
 
+/** Whether alerts must fire, which takes ten minutes each, or only be pending. */
+const mustFire = process.env["FIRING"] === "1";
+
 /**
- * Prometheus scrapes without a certificate, and has the right alerts pending or firing: none in
- * health, then those of a lost member and of a lost quorum.
+ * Prometheus scrapes without a certificate, and has the right alerts: none in health, then those of
+ * a lost member, of a lost quorum and of NOSPACE.
  */
-const scrapes: Body = async (home, command) => {
+const scrapes: Body = async (home, command, context) => {
   const endpoints = await world.endpoints();
   const targets = endpoints.map((url) => `${new URL(url).hostname}:2381`);
   writeFileSync(join(home, "members.json"), JSON.stringify([{ targets }]));
@@ -76,36 +79,51 @@ const scrapes: Body = async (home, command) => {
     join(home, "prometheus-rules.yml"),
   );
   const program = new Program(home, command, {});
-  const expectAlerts = async (...wanted: string[]): Promise<void> => {
-    const since = Date.now();
-    await waitFor(`the alerts [${wanted.join()}]`, 120, async () => {
-      program.mustRun();
-      const answer = await fetch("http://127.93.3.1:9090/api/v1/rules");
-      const rules = ((await answer.json()) as PrometheusRules).data.groups[0]?.rules ?? [];
-      // A busy host's disk really is slow.
-      const active = rules.filter(
-        ({ name, alerts }) => alerts.length > 0 && !name.endsWith("Slow"),
-      );
-      assert.deepEqual(
-        active.map(({ name }) => name),
-        wanted,
-      );
-      return rules.length > 0 &&
-        rules.every(
-          ({ health, lastEvaluation }) => health === "ok" && Date.parse(lastEvaluation) > since,
-        )
-        ? true
-        : undefined;
-    });
+  const readRules = async () => {
+    program.mustRun();
+    const answer = await fetch("http://127.93.3.1:9090/api/v1/rules");
+    const rules = ((await answer.json()) as PrometheusRules).data.groups[0]?.rules ?? [];
+    // A busy host's disk really is slow.
+    const active = rules.filter(({ name, state }) => state !== "inactive" && !/Slow$/.test(name));
+    return { rules, active, names: active.map(({ name }) => name) };
   };
+  const expectAlerts = async (wanted: string[], meanwhile?: () => Promise<unknown>) => {
+    const since = Date.now();
+    const probe = async () => {
+      await meanwhile?.();
+      const { rules, active, names } = await readRules();
+      assert.deepEqual(names, wanted);
+      assert.ok(!mustFire || active.every(({ state }) => state === "firing"), "still pending");
+      const isFresh = rules.every(
+        ({ health, lastEvaluation }) => health === "ok" && Date.parse(lastEvaluation) > since,
+      );
+      return (rules.length > 0 && isFresh) || undefined;
+    };
+    const what = `the alerts [${wanted.join()}]`;
+    const { seconds } = await waitFor(what, mustFire ? 720 : 120, probe, 2000);
+    context.diagnostic(`${what} after ${seconds.toFixed(0)} s`);
+  };
+  const isWritten = async (value: string): Promise<boolean> =>
+    world.etcdctl("put", "/filler", value).then(
+      () => true,
+      (error: unknown) => !String(error).includes("database space exceeded"),
+    );
   try {
-    await expectAlerts();
+    await expectAlerts([]);
+    for (const end = Date.now() + (mustFire ? 600_000 : 0); Date.now() < end; await sleep(5000)) {
+      await isWritten("x");
+      assert.deepEqual((await readRules()).names, []);
+    }
     await world.withoutLeader("killed", async () => {
-      await expectAlerts("EtcdQuorumAtRisk", "EtcdMemberDown");
+      await expectAlerts(["EtcdQuorumAtRisk", "EtcdMemberDown"]);
       await world.whileFrozen(endpoints[1] ?? "", async () =>
-        expectAlerts("EtcdNoLeader", "EtcdQuorumAtRisk", "EtcdMemberDown"),
+        expectAlerts(["EtcdNoLeader", "EtcdQuorumAtRisk", "EtcdMemberDown"]),
       );
     });
+    while (await isWritten("x".repeat(120_000)));
+    await expectAlerts(["EtcdDbNearQuota", "EtcdNoSpace"], async () => isWritten("x"));
+    await world.reclaimSpace();
+    await expectAlerts([]);
   } finally {
     await program.stop();
   }
@@ -114,7 +132,7 @@ const scrapes: Body = async (home, command) => {
 interface PrometheusRules {
   data: {
     groups: {
-      rules: { name: string; health: string; lastEvaluation: string; alerts: unknown[] }[];
+      rules: { name: string; health: string; lastEvaluation: string; state: string }[];
     }[];
   };
 }

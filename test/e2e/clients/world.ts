@@ -20,6 +20,8 @@ export class World {
     "100",
     "--election-timeout",
     "1000",
+    "--quota-backend-bytes",
+    String(32 << 20),
   ]);
   #authority: TestCa | undefined;
   #files: Files | undefined;
@@ -86,6 +88,16 @@ export class World {
     await meanwhile().finally(() => {
       etcd.signal(member, "SIGCONT");
     });
+  }
+
+  /** Drops old revisions, and ends the NOSPACE alarm. */
+  async reclaimSpace(): Promise<void> {
+    const { etcd, members } = this.#cluster;
+    const answer = await this.etcdctl("get", "/", "--write-out=json");
+    const { revision } = (JSON.parse(answer) as { header: { revision: number } }).header;
+    await this.etcdctl("compact", "--physical", String(revision));
+    for (const member of members) await etcd.etcdctl(member, "defrag");
+    await this.etcdctl("alarm", "disarm");
   }
 
   /** etcdctl, against the leader. */
