@@ -28,8 +28,6 @@ export interface ClusterMachines {
   /** The cluster's bastion or the user's own; undefined if SSH reaches the members directly. */
   readonly jumpHost: JumpHost | undefined;
   readonly nodes: ClusterMembers;
-  /** The secret behind the passwords of etcd's users; undefined if none needs a password. */
-  readonly passwordKey: pulumi.Output<string> | undefined;
 }
 
 export function createMachines(
@@ -92,10 +90,6 @@ export function createMachines(
     : undefined;
   const jumpHost =
     bastion?.toJumpHost(operator.privateKeyOpenssh) ?? resolveExistingBastion(args.bastion);
-  const passwordKey =
-    options.grpcGateway && options.accessControl.users.length > 0
-      ? new tls.PrivateKey(`${name}-passwords`, { algorithm: "ED25519" }, inside).privateKeyPem
-      : undefined;
   const nodes = new ClusterMembers(
     name,
     {
@@ -105,7 +99,6 @@ export function createMachines(
         securityGroupIds: [firewall.groupIds.members, ...extraGroupIds],
         authority,
         balancerName: balancer?.dnsName,
-        passwordKey,
       },
       machines: {
         ...machines,
@@ -122,7 +115,7 @@ export function createMachines(
     memberOptions,
   );
   bucket.enableVersioningAfter(nodes.documents);
-  return { operator, keyName, bastion, jumpHost, nodes, passwordKey };
+  return { operator, keyName, bastion, jumpHost, nodes };
 }
 
 /**

@@ -3,7 +3,6 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import { tcpPorts } from "../contract/ports.ts";
-import { deriveUserPassword } from "../contract/userPassword.ts";
 import { formatPrometheusRules } from "../plan/monitoring/prometheusRules.ts";
 import {
   type GatewayConnection,
@@ -26,7 +25,7 @@ export type ClusterOutputs = ReturnType<typeof collectClusterOutputs>;
 export function collectClusterOutputs(
   context: ClusterContext,
   { network, bucket, firewall, authority, balancer }: ClusterInfrastructure,
-  { operator, keyName, bastion, jumpHost, nodes, passwordKey }: ClusterMachines,
+  { operator, keyName, bastion, jumpHost, nodes }: ClusterMachines,
   monitoring: ClusterMonitoring | undefined,
 ) {
   const { options, etcdVersion } = context;
@@ -44,21 +43,14 @@ export function collectClusterOutputs(
     const cluster = { ...endpoints, keyArn: bucket.keyArn, tags: context.tags };
     deliverConnection(context.name, consumer, cluster, context.inside);
   });
-  const buildGatewayConnection = (
-    username: string,
-    key: pulumi.Output<string>,
-  ): pulumi.Output<GatewayConnection> => {
-    const issued = authority.issueGatewayClient(username);
-    bucket.recordCertificateExpiry(`gateway-${username}`, issued.endsAt);
-    return pulumi.all([buildEtcdConnection(endpoints, issued), key]).apply(([connection, pem]) => ({
-      ...connection,
-      username,
-      password: deriveUserPassword(pem, username),
-    }));
+  const buildGatewayConnection = (user: string): pulumi.Output<GatewayConnection> => {
+    const { issued, login } = authority.issueGatewayClient(user);
+    bucket.recordCertificateExpiry(`gateway-${user}`, issued.endsAt);
+    return pulumi
+      .all([buildEtcdConnection(endpoints, issued), login])
+      .apply(([connection, credentials]) => ({ ...connection, ...credentials }));
   };
-  const gatewayConnections = options.accessControl.users.flatMap(({ name }) =>
-    passwordKey === undefined ? [] : [[name, buildGatewayConnection(name, passwordKey)] as const],
-  );
+  const gatewayUsers = options.grpcGateway ? options.accessControl.users : [];
   const roles = [
     ...nodes.identities.map(({ member, role }) => [member, role] as const),
     ...(bastion === undefined ? [] : [["bastion", bastion.role] as const]),
@@ -76,7 +68,9 @@ export function collectClusterOutputs(
         ]),
       ),
     ),
-    gatewayConnections: Object.fromEntries(gatewayConnections),
+    gatewayConnections: Object.fromEntries(
+      gatewayUsers.map(({ name }) => [name, buildGatewayConnection(name)]),
+    ),
     members: nodes.members,
     backupBucket: bucket.bucketName,
     bastionHost: pulumi.output(jumpHost?.host ?? ""),

@@ -43,10 +43,10 @@ export const etcdUserNamePattern = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$/;
 /** The access control settings as the agents read them, with defaults applied. */
 export interface AccessControlConfig {
   enabled: boolean;
-  /** All users' permissions, sorted by name and prefix. */
-  users: { name: string; permissions: KeyPermission[] }[];
-  /** The SSM parameter from which the users' passwords are derived; absent if they have none. */
-  passwordKey?: string | undefined;
+  /** All users' permissions, sorted by name and prefix. Logins depend on `revokedKeys`. */
+  users: { name: string; permissions: KeyPermission[]; revokedKeys?: number }[];
+  /** With the JSON gateway, the SSM parameters from each of which every user gets a login. */
+  passwordKeys?: string[];
 }
 
 /**

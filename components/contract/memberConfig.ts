@@ -36,10 +36,11 @@ const accessControlSchema: z.ZodType<AccessControlConfig> = z.strictObject({
         permissions: z.array(
           z.strictObject({ prefix: z.string().max(256), access: z.enum(KeyAccess) }),
         ),
+        revokedKeys: z.int().min(0).exactOptional(),
       }),
     )
     .max(100),
-  passwordKey: ssmParameterNameSchema.exactOptional(),
+  passwordKeys: z.array(ssmParameterNameSchema).exactOptional(),
 });
 
 /**

@@ -28,9 +28,9 @@ export interface EtcdConnection {
  * with a common name, so this one has none, and the client logs in with a password.
  */
 export interface GatewayConnection extends EtcdConnection {
-  /** The user's name in `accessControl.users`. */
+  /** The login's name: the user's, with a suffix that changes whenever the password does. */
   username: string;
-  /** The user's password. */
+  /** The login's password. */
   password: string;
 }
 

@@ -35,8 +35,6 @@ export interface SharedMemberArgs {
   authority: CertificateIssuer;
   /** DNS name of the load balancer, if there is one. It is in every server certificate. */
   balancerName: pulumi.Output<string> | undefined;
-  /** The secret from which the passwords of etcd's users are derived, if they have any. */
-  passwordKey: pulumi.Output<string> | undefined;
   tags: InputTags;
 }
 
@@ -189,9 +187,17 @@ export class MemberIdentity extends pulumi.ComponentResource {
       sshHostKey: at("sshHostKey"),
     };
     this.access = options.accessControl;
-    if (args.passwordKey !== undefined) {
-      parameters.push(parameter(memberSecretNames.passwordKey, args.passwordKey));
-      this.access = { ...this.access, passwordKey: at("passwordKey") };
+    if (options.grpcGateway && this.access.users.length > 0) {
+      const passwordKeys = [...authority.getPasswordKeys()].map(([generation, key]) => {
+        const suffix = formatParameterSuffix(generation);
+        parameters.push(parameter(memberSecretNames.passwordKey + suffix, key));
+        return at("passwordKey", suffix);
+      });
+      const users = this.access.users.map((user) => ({
+        ...user,
+        revokedKeys: authority.countRevokedKeys(user.name),
+      }));
+      this.access = { ...this.access, users, passwordKeys };
     }
     this.bootDependencies = [...role.policies, ...parameters];
     this.registerOutputs({ address: this.address, volumeId: this.volumeId, hostKey: this.hostKey });

@@ -5,6 +5,7 @@ import * as tls from "@pulumi/tls";
 
 import { checkClientName, operatorUserName } from "../contract/accessControl.ts";
 import { parseCaRotationOrThrow } from "../contract/authorities.ts";
+import { deriveGatewayLogin } from "../contract/gatewayLogin.ts";
 import { markAsRunError } from "../engine/refusal.ts";
 import type { ClientCertificateOptions } from "../etcdClusterArgs.ts";
 import { countRevokedKeys } from "../plan/changes/revocation.ts";
@@ -132,6 +133,7 @@ export class CertificateIssuer {
   private readonly hierarchies: Readonly<Record<CaHierarchyName, CaHierarchy>>;
   private readonly trusted: readonly CaGeneration[];
   private readonly ledger: ClientLedgerStore;
+  private passwordKeys: ReadonlyMap<CaGeneration, pulumi.Output<string>> | undefined;
 
   constructor(name: string, args: CertificateIssuerArgs, parent: pulumi.Resource) {
     this.parent = parent;
@@ -188,11 +190,36 @@ export class CertificateIssuer {
     return this.issueClient("operator", operatorUserName, {});
   }
 
-  /** Issues a user's certificate for etcd's JSON gateway, which has no common name. */
-  issueGatewayClient(user: string): IssuedCertificateWithKeys {
+  /**
+   * Issues what a user needs at etcd's JSON gateway: a certificate without a common name, and a
+   * login. The login changes whenever the certificate's key does.
+   */
+  issueGatewayClient(user: string): {
+    issued: IssuedCertificateWithKeys;
+    login: pulumi.Output<ReturnType<typeof deriveGatewayLogin>>;
+  } {
     const profile = { uses: ["client_auth"], lifetime: this.args.clients, client: {} };
     const request = { commonName: user };
-    return this.issue("client", `gateway-${user}`, request, { ...profile, isNameless: true });
+    const [key] = this.getPasswordKeys().values();
+    if (key === undefined) throw new Error("no authority is trusted");
+    return {
+      issued: this.issue("client", `gateway-${user}`, request, { ...profile, isNameless: true }),
+      login: key.apply((pem) => deriveGatewayLogin(pem, user, this.countRevokedKeys(user))),
+    };
+  }
+
+  /** The secrets behind the gateway's logins: one for each trusted CA, the signing one first. */
+  getPasswordKeys(): ReadonlyMap<CaGeneration, pulumi.Output<string>> {
+    return (this.passwordKeys ??= new Map(
+      this.trusted.map((each) => [
+        each,
+        pulumi.secret(this.createKey(`passwords${formatResourceSuffix(each)}`).privateKeyPemPkcs8),
+      ]),
+    ));
+  }
+
+  countRevokedKeys(client: string): number {
+    return countRevokedKeys(this.args.revokedClientKeys, client);
   }
 
   /**
@@ -252,7 +279,7 @@ export class CertificateIssuer {
     { uses, lifetime, client, isNameless }: CertificateProfile,
   ): IssuedCertificateWithKeys {
     const { commonName } = request;
-    const keyNumber = 1 + (client ? countRevokedKeys(this.args.revokedClientKeys, commonName) : 0);
+    const keyNumber = 1 + (client ? this.countRevokedKeys(commonName) : 0);
     const formatName = (generation: CaGeneration): string =>
       what + formatResourceSuffix(generation) + formatNumberSuffix("~key", keyNumber);
     // A renewal keeps the key, so that a process never reads a mismatched certificate and key. A

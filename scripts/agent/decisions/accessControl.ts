@@ -26,8 +26,6 @@ export interface EtcdAuthState {
   readonly users: ReadonlyMap<string, readonly string[]>;
   /** Permissions by role. */
   readonly roles: ReadonlyMap<string, readonly KeyRangePermission[]>;
-  /** Configured users that exist and need a password, but are not known to have the right one. */
-  readonly withoutPassword?: readonly string[];
 }
 
 /** One call to etcd's auth API. */
@@ -80,13 +78,9 @@ export function planAuthActions(facts: EtcdAuthState, desired: AccessControlConf
   if (!desired.enabled) {
     return facts.enabled ? [{ kind: "disable" }] : planAdminUsers(facts);
   }
-  // etcd cannot give a password to a user that was created without one, so it is created again.
-  const { withoutPassword = [] } = facts;
-  const users = new Map([...facts.users].filter(([user]) => !withoutPassword.includes(user)));
   return [
     ...planAdminUsers(facts),
-    ...withoutPassword.map((user) => ({ kind: "deleteUser", user }) as const),
-    ...desired.users.flatMap((user) => planUserPermissions({ ...facts, users }, user)),
+    ...desired.users.flatMap((user) => planUserPermissions(facts, user)),
     ...planStaleRoleRemoval(facts, desired),
     ...(facts.enabled ? [] : [{ kind: "enable" } as const]),
   ];

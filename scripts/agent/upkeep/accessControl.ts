@@ -1,7 +1,8 @@
 /** Applies the setting `accessControl` to etcd. */
 
 import { KeyAccess, type AccessControlConfig } from "../../../components/contract/accessControl.ts";
-import { isPasswordAccepted, type AuthCalls } from "../adapters/etcd/client.ts";
+import { deriveGatewayLogin } from "../../../components/contract/gatewayLogin.ts";
+import type { AuthCalls } from "../adapters/etcd/client.ts";
 import {
   planAuthActions,
   type AuthAction,
@@ -23,23 +24,23 @@ const accessByPermissionType: Readonly<Record<string, KeyAccess>> = {
 /**
  * Makes etcd's users, roles and auth state match the desired ones, and describes each change.
  * @param enabled whether access control is enabled now
- * @param passwords the passwords of the users that need one
+ * @param passwordKeys the keys from each of which every user gets a login for the JSON gateway
  */
 export async function syncUsersAndRoles(
   calls: AuthCalls,
-  desired: AccessControlConfig,
+  configured: AccessControlConfig,
   enabled: boolean,
-  passwords: ReadonlyMap<string, string>,
+  passwordKeys: readonly string[],
 ): Promise<string[]> {
-  const state = await readAuthState(calls, desired, enabled);
-  const withoutPassword: string[] = [];
-  for (const [name, password] of passwords) {
-    // etcd checks passwords only while access control is on.
-    if (state.users.has(name) && !(enabled && (await isPasswordAccepted(calls, name, password)))) {
-      withoutPassword.push(name);
-    }
-  }
-  const actions = planAuthActions({ ...state, withoutPassword }, desired);
+  const logins = passwordKeys.flatMap((key) =>
+    configured.users.map(({ name, permissions, revokedKeys }) => {
+      const { username, password } = deriveGatewayLogin(key, name, revokedKeys);
+      return { name: username, permissions, password };
+    }),
+  );
+  const passwords = new Map(logins.map(({ name, password }) => [name, password]));
+  const desired = { ...configured, users: [...configured.users, ...logins] };
+  const actions = planAuthActions(await readAuthState(calls, desired, enabled), desired);
   for (const action of actions) {
     await applyAuthAction(calls, action, passwords);
   }

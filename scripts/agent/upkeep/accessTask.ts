@@ -1,7 +1,6 @@
 /** The task of upkeep that keeps etcd's users and roles as they are configured. */
 
 import { toCanonicalJson } from "../../../components/contract/canonicalJson.ts";
-import { deriveUserPassword } from "../../../components/contract/userPassword.ts";
 import { readPrivateKeyParameter } from "../adapters/aws/parameterStore.ts";
 import {
   queryAuthStatus,
@@ -38,24 +37,16 @@ export async function syncAuthIfDue(
     const status = await queryAuthStatus(access);
     if (!hasAuthDrifted(view, last, status)) return undefined;
     const desired = view.config.access;
-    const done = await syncUsersAndRoles(
-      access,
-      desired,
-      status.enabled,
-      await readPasswords(view),
+    const passwordKeys = await Promise.all(
+      (desired.enabled ? (desired.passwordKeys ?? []) : []).map((name) =>
+        readPrivateKeyParameter(view.machine.clients, name),
+      ),
     );
+    const done = await syncUsersAndRoles(access, desired, status.enabled, passwordKeys);
     if (done.length > 0) report(done.join("; "));
     const { revision } = await queryAuthStatus(access);
     return { desired: toCanonicalJson(desired), revision };
   });
-}
-
-/** The users' passwords by name; empty unless the JSON gateway and access control are both on. */
-async function readPasswords({ machine, config }: UpkeepObservation): Promise<Map<string, string>> {
-  const { enabled, users, passwordKey } = config.access;
-  if (!enabled || passwordKey === undefined) return new Map();
-  const key = await readPrivateKeyParameter(machine.clients, passwordKey);
-  return new Map(users.map(({ name }) => [name, deriveUserPassword(key, name)]));
 }
 
 function hasAuthDrifted(

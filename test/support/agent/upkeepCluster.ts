@@ -42,8 +42,9 @@ export interface Upkeep {
 /** The desired state's part about access control. */
 export interface Access {
   readonly enabled: boolean;
-  readonly passwordKey?: string;
+  readonly passwordKeys?: readonly string[];
   readonly users: readonly {
+    readonly revokedKeys?: number;
     readonly name: string;
     readonly permissions: readonly { readonly prefix: string; readonly access: string }[];
   }[];

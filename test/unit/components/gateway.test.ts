@@ -1,42 +1,98 @@
 /** Tests what clients of the JSON gateway get under access control. */
 
-import { deriveUserPassword } from "../../../components/contract/userPassword.ts";
-import { recordCluster } from "../../support/cluster.ts";
-import { resolve } from "../../support/recordingMocks.ts";
+import * as pulumi from "@pulumi/pulumi";
+
+import { deriveGatewayLogin } from "../../../components/contract/gatewayLogin.ts";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { RunStateStore } from "../../../components/engine/lastRun.ts";
+import { EtcdCluster, type EtcdClusterArgs } from "../../../components/index.ts";
+import { answers, outputs } from "../../support/awsMocks.ts";
+import { minimalArgs } from "../../support/cluster.ts";
+import { record, resolve } from "../../support/recordingMocks.ts";
 
 jest.mock("../../../components/artifacts/machineFiles.ts", () => ({
   ...jest.requireActual<object>("../../../components/artifacts/machineFiles.ts"),
   locateAgentBundle: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
 }));
 
-test("the formula for passwords is fixed, and ignores a final newline", () => {
-  // printf patroni | openssl dgst -sha256 -hmac key -binary | basenc --base64url
-  expect(deriveUserPassword("key\n", "patroni")).toBe(
-    "MnqQkAA8R_ozmU8NX5wW5YbtSLdBIyXJjRneVSMJAIM",
-  );
-});
-
-test("each user has a secret password that the agents can derive, and a nameless certificate", async () => {
-  const accessControl = { enabled: true, users: { patroni: [], reports: [] } };
-  const found = await recordCluster({ grpcGateway: true, accessControl });
-  const inputsOf = (name: string) => found.resources.find((each) => each.name === name)?.inputs;
-  const config = JSON.parse(String(inputsOf("etcd-m2-config")?.["content"])) as { access: object };
-  expect(config.access).toMatchObject({ passwordKey: "/etcd/m2/password-key" });
-  const parameter = inputsOf("etcd-m2-password-key");
-  expect(parameter).toMatchObject({ name: "/etcd/m2/password-key", type: "SecureString" });
-
-  const connections = Object.entries(found.result.gatewayConnections);
-  expect(connections.map(([name]) => name)).toEqual(["patroni", "reports"]);
-  for (const [username, connection] of connections) {
-    const password = deriveUserPassword(String(parameter?.["value"]), username);
-    expect(await resolve(connection)).toMatchObject({
-      secret: true,
-      value: { username, password },
-    });
+/** Runs a cluster whose user patroni also has a named certificate. */
+async function run(args: Partial<EtcdClusterArgs>, ledger = {}) {
+  const gateway = {
+    size: 1,
+    grpcGateway: true,
+    clientCertificates: { patroni: {} },
+    accessControl: { enabled: true, users: { patroni: [], reports: [] } },
+  };
+  const build = () => new EtcdCluster("etcd", { ...minimalArgs, ...gateway, ...args });
+  const found = await record(build, outputs, answers, { "etcd-cluster:index:Issued": ledger });
+  const { inputs } = found.find("aws:s3/bucketObjectv2:BucketObjectv2", "etcd-m1-config");
+  const { access, certificates } = JSON.parse(String(inputs["content"])) as MemberConfig;
+  const keys = (access.passwordKeys ?? []).map((name) => {
+    const parameter = found
+      .all("aws:ssm/parameter:Parameter")
+      .find((each) => each.inputs["name"] === name && each.inputs["type"] === "SecureString");
+    return String(parameter?.inputs["value"]);
+  });
+  const readConnection = async (user: string) => {
+    const { secret, value } = await resolve(found.result.gatewayConnections[user]!);
+    expect(secret).toBe(true);
+    const { username, password, key, certificate } = value;
     expect(JSON.stringify(found.resources)).not.toContain(password);
-    const request = found
-      .all("tls:index/certRequest:CertRequest")
-      .find(({ name }) => name === `etcd-tls-gateway-${username}`);
-    expect(request?.inputs["subject"]).toEqual({ commonName: "", organization: "etcd" });
-  }
+    return { login: { username, password }, key, certificate };
+  };
+  return {
+    found,
+    revoked: certificates.revoked,
+    patroni: await readConnection("patroni"),
+    reports: await readConnection("reports"),
+    /** The logins that an agent derives. */
+    accepted: keys.flatMap((key) =>
+      access.users.map(({ name, revokedKeys }) => deriveGatewayLogin(key, name, revokedKeys)),
+    ),
+  };
+}
+
+test("the formula for logins is fixed, and ignores a final newline", () => {
+  // printf patroni~0 | openssl dgst -sha256 -hmac key
+  expect(deriveGatewayLogin("key\n", "patroni")).toEqual({
+    username: "patroni~03dbc84b",
+    password: "b679c5fe75b4767e28e22dc62bda30aa6ff47ccd8d1334166fcdf6ac",
+  });
 });
+
+test("a rotation replaces the logins, and both work in between", async () => {
+  const [first, trusting, signing, last] = [
+    await run({}),
+    await run({ rootAuthorities: "1+2" }),
+    await run({ rootAuthorities: "2+1" }),
+    await run({ rootAuthorities: "2" }),
+  ];
+  for (const { accepted, patroni, reports } of [first, last]) {
+    expect(accepted).toEqual([patroni.login, reports.login]);
+  }
+  expect(last.patroni.login.password).not.toBe(first.patroni.login.password);
+  expect(trusting.accepted).toEqual([...first.accepted, ...last.accepted]);
+  expect(signing.accepted).toEqual([...last.accepted, ...first.accepted]);
+  expect([trusting.patroni, signing.patroni]).toEqual([first.patroni, last.patroni]);
+}, 120_000);
+
+test("revoking a user takes its login, and its certificates with and without a name", async () => {
+  const save = jest.spyOn(RunStateStore.prototype, "saveForNextRun");
+  const before = await run({});
+  const request = before.found.find(
+    "tls:index/certRequest:CertRequest",
+    "etcd-tls-gateway-patroni",
+  );
+  expect(request.inputs["subject"]).toEqual({ commonName: "", organization: "etcd" });
+  const saved = await resolve(pulumi.all(save.mock.calls.map(([state]) => state)));
+  const ledger = saved.value.find((state) => "certificates" in state);
+  const after = await run({ revokedClientKeys: { patroni: 1 } }, ledger);
+  const sign = outputs["tls:index/locallySignedCert:LocallySignedCert"];
+  expect([...after.revoked].sort()).toEqual(
+    ["consumer", "gateway"].map((kind) => sign?.(`etcd-tls-${kind}-patroni`, {})["certPem"]),
+  );
+  expect(after.patroni.key).not.toBe(before.patroni.key);
+  expect(after.patroni.login.password).not.toBe(before.patroni.login.password);
+  expect(after.accepted).toEqual([after.patroni.login, before.reports.login]);
+  expect(after.reports).toEqual(before.reports);
+}, 120_000);

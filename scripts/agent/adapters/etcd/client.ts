@@ -10,10 +10,8 @@ import { basename, dirname, join } from "node:path";
 import { noop } from "cockatiel";
 import {
   Etcd3,
-  EtcdAuthenticationFailedError,
   EtcdPermissionDeniedError,
   EtcdUserNotFoundError,
-  GRPCUnknownError,
   type ICallable,
   type IHashKVResponse,
 } from "etcd3";
@@ -352,23 +350,6 @@ export interface AuthCalls {
 export interface AuthStatus {
   readonly enabled: boolean;
   readonly revision: string;
-}
-
-export async function isPasswordAccepted(
-  { auth, bounded }: AuthCalls,
-  name: string,
-  password: string,
-): Promise<boolean> {
-  try {
-    await auth.authenticate({ name, password }, bounded());
-    return true;
-  } catch (error) {
-    // For a user that has no password, etcd answers with the code Unknown.
-    if (error instanceof EtcdAuthenticationFailedError || error instanceof GRPCUnknownError) {
-      return false;
-    }
-    throw error;
-  }
 }
 
 export async function queryAuthStatus({ auth, bounded }: AuthCalls): Promise<AuthStatus> {

@@ -8,7 +8,7 @@ import { request as post } from "node:https";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { after, before, describe, it } from "node:test";
-import { deriveUserPassword } from "../../../../components/contract/userPassword.ts";
+import { deriveGatewayLogin } from "../../../../components/contract/gatewayLogin.ts";
 import { generateTestKey } from "../../../support/agent/testCertificates.ts";
 import { UpkeepCluster, type Access } from "../../../support/agent/upkeepCluster.ts";
 
@@ -50,8 +50,8 @@ async function callGateway(path: string, body: object, authorization?: string) {
 }
 
 /** Logs in as Patroni does, and writes a key. Returns etcd's refusal, if any. */
-async function putByGateway(passwordKey: string, name: string, key: string) {
-  const password = deriveUserPassword(passwordKey, name);
+async function putByGateway(passwordKey: string, user: string, key: string, revokedKeys = 0) {
+  const { username: name, password } = deriveGatewayLogin(passwordKey, user, revokedKeys);
   const { token, message } = await callGateway("auth/authenticate", { name, password });
   return message ?? (await callGateway("kv/put", { key: btoa(key) }, token)).message;
 }
@@ -180,16 +180,17 @@ void describe("access control", { timeout: 300_000 }, () => {
     await verifyAll();
   });
 
-  void it("with the JSON gateway: users get passwords, and stay confined to their prefixes", async () => {
+  void it("with the JSON gateway: logins are confined, overlap in a rotation, and can be revoked", async () => {
     const [first, second] = [(await generateTestKey()).pem, (await generateTestKey()).pem];
     const users = ["patroni", "reports"].map((name) => ({
       name,
       permissions: [{ prefix: `/${name}/`, access: "readwrite" }],
     }));
     cluster.cloud.parameters.set("/test/m1/password-key", first);
-    cluster.desire({ enabled: true, users, passwordKey: "/test/m1/password-key" });
-    // The user patroni exists already, without a password.
-    assert.match((await leaderDoes()).join(), /^deleteUser patroni; .*addUser reports;/);
+    cluster.cloud.parameters.set("/test/m1/password-key-2", second);
+    const passwordKeys = ["/test/m1/password-key", "/test/m1/password-key-2"];
+    cluster.desire({ enabled: true, users, passwordKeys: passwordKeys.slice(0, 1) });
+    assert.doesNotMatch((await leaderDoes()).join(), /deleteUser/);
     const refusal = "etcdserver: permission denied";
     assert.equal(await putByGateway(first, "patroni", "/patroni/leader"), undefined);
     assert.equal(await putByGateway(first, "reports", "/reports/leader"), undefined);
@@ -200,19 +201,22 @@ void describe("access control", { timeout: 300_000 }, () => {
     await denied("", "get", "/patroni/leader");
     assert.equal(await cluster.etcdctlAs("patroni", "put", "/patroni/a", "1"), "OK");
 
-    cluster.forget(await cluster.leader());
-    const { done } = await cluster.upkeep(await cluster.leader());
-    assert.doesNotMatch(done.join(), /deleteUser/, "right passwords are left alone");
-
-    // As after a restore into another cluster, which has another key.
-    cluster.cloud.parameters.set("/test/m1/password-key", second);
-    cluster.forget(await cluster.leader());
-    await cluster.upkeep(await cluster.leader());
+    cluster.desire({ enabled: true, users, passwordKeys });
+    await leaderDoes();
+    assert.equal(await putByGateway(first, "patroni", "/patroni/leader"), undefined);
     assert.equal(await putByGateway(second, "patroni", "/patroni/leader"), undefined);
-    assert.match(
-      (await putByGateway(first, "patroni", "/patroni/a")) ?? "",
-      /authentication failed/,
-    );
+
+    cluster.desire({
+      enabled: true,
+      users: users.map((user) => ({ ...user, revokedKeys: user.name === "reports" ? 1 : 0 })),
+      passwordKeys: passwordKeys.slice(1),
+    });
+    await leaderDoes();
+    const unknown = "etcdserver: authentication failed, invalid user ID or password";
+    assert.equal(await putByGateway(first, "patroni", "/patroni/leader"), unknown);
+    assert.equal(await putByGateway(second, "patroni", "/patroni/leader"), undefined);
+    assert.equal(await putByGateway(second, "reports", "/reports/leader"), unknown);
+    assert.equal(await putByGateway(second, "reports", "/reports/leader", 1), undefined);
   });
 
   void it("turned off again", async () => {
