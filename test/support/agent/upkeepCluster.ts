@@ -327,7 +327,7 @@ export class UpkeepCluster {
 
   /** etcdctl with another user than the agent. */
   async etcdctlAs(user: string, ...args: readonly string[]): Promise<string> {
-    const folder = join(this.#base, "users", user);
+    const folder = join(this.#base, "users", `user-${user}`);
     if (!existsSync(folder)) {
       const { certificate, key } = await this.#known().sign(user, []);
       mkdirSync(folder, { recursive: true });

@@ -84,7 +84,7 @@ test("revoking a user takes its login, and its certificates with and without a n
     "etcd-tls-gateway-patroni",
   );
   expect(request.inputs["subject"]).toEqual({ commonName: "", organization: "etcd" });
-  const saved = await resolve(pulumi.output(save.mock.calls.map(([state]) => state)));
+  const saved = await resolve(pulumi.output([...save.mock.calls].map(([state]) => state)));
   const ledger = saved.value.find((state) => "certificates" in state);
   const after = await run({ revokedClientKeys: { patroni: 1 } }, ledger);
   const sign = outputs["tls:index/locallySignedCert:LocallySignedCert"];

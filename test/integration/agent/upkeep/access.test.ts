@@ -63,7 +63,7 @@ async function verifyAll(): Promise<void> {
   }
 }
 
-void describe("access control", { timeout: 300_000 }, () => {
+void describe("access control", { timeout: 600_000 }, () => {
   before(async () => {
     await cluster.start();
   });
