@@ -105,7 +105,7 @@ export function defineBackupAlarms({ monitoring, backup }: AlarmSettings): Alarm
             meaning:
               "Writes no longer reach the bucket. If all volumes were lost now, every write since the newest backup could be lost.",
             action:
-              "`etcd-cluster status` names the leader, and `etcd-cluster logs <leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. After a gap in the log the leader takes a backup, and the alarm stays raised until that backup exists. If the leader cannot keep up, check its network, and look for a client that writes too much.",
+              "`etcd-cluster status` names the leader, and `etcd-cluster logs <leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. After a gap in the log the leader takes a backup, and the alarm stays raised until that backup exists. If the leader cannot keep up, check its network, and find the client that writes most with `etcd-cluster usage`.",
             metric: "journalAge",
             scope: "cluster",
             statistic: "Maximum",

@@ -44,7 +44,8 @@ export async function isOsUpdateDue({ maintenanceWindow }: MemberConfig): Promis
 /** apt's script exits with 0 after a failure too: only a stamp from today shows a success. */
 async function runApt(): Promise<void> {
   const today = new Date().setHours(0, 0, 0, 0);
-  await runProgram(paths.aptDaily, ["install"], { timeoutSeconds: aptTimeoutSeconds });
+  // Without arguments, it refreshes the package lists first. A new machine may have none yet.
+  await runProgram(paths.aptDaily, [], { timeoutSeconds: aptTimeoutSeconds });
   if ((statSync(paths.aptUpgradeStamp, { throwIfNoEntry: false })?.mtimeMs ?? 0) >= today) return;
   const failure = "Debian's updates have failed: `sudo unattended-upgrade --dry-run -v` says why";
   recordEvent("machine", failure);

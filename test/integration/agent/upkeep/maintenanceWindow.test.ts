@@ -87,7 +87,7 @@ test("in the window, members update once, one at a time, while the others are he
   const first = eventually(async () => {
     assert.equal(await ask("m1"), "done");
   });
-  await until("apt runs on m1", () => readRuns() === "m1 install\n");
+  await until("apt runs on m1", () => readRuns() === "m1\n");
   await eventually(async () => {
     assert.equal(await ask("m2"), "its turn: m1 is being changed");
   });
@@ -100,7 +100,7 @@ test("in the window, members update once, one at a time, while the others are he
   await cluster.kill("m2");
   await cluster.serving("m3");
   assert.match(await ask("m3"), /m2/);
-  assert.equal(readRuns(), "m1 install\nm2 install\n");
+  assert.equal(readRuns(), "m1\nm2\n");
 });
 
 test("apt's timer is skipped only while the desired state has a window", async (t) => {
