@@ -233,7 +233,7 @@ export function userData(settings: BootSettings, readFile: (name: string) => str
   const units = ["patroni-machine.service", "patroni-secrets.timer"];
   const document = {
     write_files: [
-      ...["setup.sh", "secrets.py", "database.sh"].map(script),
+      ...["setup.sh", "secrets.py", "database.sh", "start.py"].map(script),
       ...[...units, "patroni-secrets.service"].map(unit),
       { path: "/etc/systemd/system/patroni.service.d/machine.conf", content: read("patroni.conf") },
       { path: "/etc/patroni-machine.env", content: `${environment.join("\n")}\n` },

@@ -11,6 +11,7 @@ import { listLabMachines } from "../../../lab/cli/fault/members.ts";
 import { waitFor } from "../../support/poll.ts";
 import { control, inside } from "../lab/support.ts";
 import { example, type Body } from "./harness/example.ts";
+import type { ExampleStack } from "./harness/stack.ts";
 import { Writer, type SshSession } from "./patroni/writer.ts";
 
 const machinesSchema = z.array(
@@ -139,7 +140,7 @@ async function secretsAreSilent(outputs: Outputs): Promise<void> {
       ...keys.map((pem) => pem.split("\n")[1] ?? ""),
     ];
     const text = await ask(address, ["bash", "-c", told]);
-    for (const place of ["Patroni takes over", "#cloud-config", "/usr/bin/patroni"]) {
+    for (const place of ["Patroni takes over", "#cloud-config", "/patroni/start.py"]) {
       assert.ok(text.includes(place), `${name}: ${place} is not where secrets are looked for`);
     }
     assert.deepEqual(
@@ -263,14 +264,39 @@ async function etcdLeader(outputs: Outputs): Promise<Outputs["etcdMembers"][numb
   return value;
 }
 
-/** The machine of etcd's leader dies; PostgreSQL has no reason to notice. */
-async function storeLosesItsLeader(outputs: Outputs, context: TestContext): Promise<void> {
+/** The member of etcd that the Patroni at this address talks to. */
+async function findMemberInUse({ etcdMembers }: Outputs, address: string): Promise<string> {
+  const { value } = await waitFor("connections to one member", 60, async () => {
+    const sockets = await ask(address, ["ss", "-Htn", "state", "established", "dport = :2379"]);
+    const inUse = etcdMembers.filter((member) => sockets.includes(`${member.address}:2379`));
+    return inUse.length === 1 ? inUse[0]?.name : undefined;
+  });
+  return value;
+}
+
+/**
+ * Every member of etcd restarts, and then the machine of its leader dies and is replaced;
+ * PostgreSQL has no reason to notice. That is the worst case for the primary's login: it talks to
+ * the member that dies, and the restarts have made the others forget its token.
+ */
+async function storeLosesItsLeader(
+  stack: ExampleStack,
+  outputs: Outputs,
+  context: TestContext,
+): Promise<void> {
+  const cli = async (args: string) => stack.shell(`npx --no -- etcd-cluster ${args}`, 600);
   const from = outputs.machines[0]?.address ?? "";
   const before = await whole(outputs, from);
   const primary = machineNamed(outputs, leaderOf(before)?.Member ?? "");
   await sql(primary.address, "TRUNCATE written");
   const { writer, heard } = await writing(outputs, from);
+  const restart = async (name: string) => cli(`restart ${name} --confirm patroni-etcd`);
+  await restart(await findMemberInUse(outputs, primary.address));
+  const inUse = await findMemberInUse(outputs, primary.address);
+  for (const { name } of outputs.etcdMembers) if (name !== inUse) await restart(name);
+  if ((await etcdLeader(outputs)).name !== inUse) await cli(`move-leader ${inUse}`);
   const leader = await etcdLeader(outputs);
+  assert.deepEqual([leader.name, await findMemberInUse(outputs, primary.address)], [inUse, inUse]);
   const machine = (await listLabMachines()).find(({ address }) => address === leader.address);
   const killed = now();
   await control("POST", `machines/${machine?.id ?? ""}/kill`);
@@ -283,6 +309,10 @@ async function storeLosesItsLeader(outputs: Outputs, context: TestContext): Prom
   });
   // Longer than the lease of Patroni's keys, so one that could not be renewed has expired.
   await sleep(45_000);
+  await cli("verify --timeout-seconds 300");
+  const journal = await ask(primary.address, ["journalctl", "--unit=patroni", "--output=cat"]);
+  assert.doesNotMatch(journal, /failed to update leader lock|[Dd]emot/);
+  context.diagnostic(`the primary logged in ${journal.split("Trying to auth").length - 1} times`);
   const after = await whole(outputs, from);
   const pick = (all: Row[]) => ({ leader: leaderOf(all)?.Member, timeline: leaderOf(all)?.TL });
   assert.deepEqual(pick(after), pick(before), "PostgreSQL failed over");
@@ -307,7 +337,7 @@ const testFailover: Body = async (stack, context) => {
     "CREATE TABLE written (number integer PRIMARY KEY); ALTER TABLE written OWNER TO app",
   );
   await secretsAreSilent(outputs);
-  await storeLosesItsLeader(outputs, context);
+  await storeLosesItsLeader(stack, outputs, context);
   await assertClustersIsolated(outputs);
   await primaryDies(outputs, context);
 };
