@@ -41,6 +41,7 @@ for (const [script, timeout, outcome] of [
       const bytes = Buffer.from(content, encoding === "b64" ? "base64" : "utf8");
       writeFileSync(path, bytes, { mode: permissions });
     }
+    expect(config.runcmd[0].slice(0, 2)).toEqual(["systemd-run", "--no-block"]);
     execFileSync(config.runcmd[0].at(-1) ?? "");
     expect(await readOutcome()).toBe(outcome);
   });

@@ -14,8 +14,9 @@ const allowEverywhere = (...Action: string[]): PolicyStatement => ({
 // The part of AmazonSSMManagedInstanceCore that concerns parameters.
 const managedPolicy = allowEverywhere("ssm:GetParameter", "ssm:GetParameters");
 
+const memberKeys = [...Object.values(memberSecretNames), `${memberSecretNames.peerKey}-root-2`];
 const keysOf = (owner: string, of = cluster) =>
-  (owner === "bastion" ? [memberSecretNames.sshHostKey] : Object.values(memberSecretNames)).map(
+  (owner === "bastion" ? [memberSecretNames.sshHostKey] : memberKeys).map(
     (name) => `/${of}/${owner}/${name}`,
   );
 // The other cluster has the same KMS key, as with a shared `kmsKeyArn`.
