@@ -106,7 +106,7 @@ async function tryTlsKey(outputs: ShopOutputs, { file }: CopiedKey, from: number
   const found: string[] = [];
   for (const { name, address } of outputs.members) {
     for (const port of [2379, 2380]) {
-      const curl = ["curl", "-sk", "--noproxy", "*", "-m", "20", "--cert", file];
+      const curl = ["curl", "-sk", "--http1.1", "--noproxy", "*", "-m", "20", "--cert", file];
       const { stdout } = await runFrom(from, [...curl, `https://${address}:${port}/version`]);
       if (stdout.includes("etcdserver")) found.push(`${name}:${port}`);
     }
