@@ -264,14 +264,18 @@ async function etcdLeader(outputs: Outputs): Promise<Outputs["etcdMembers"][numb
   return value;
 }
 
-/** The member of etcd that the Patroni at this address talks to. */
+const readPatroniLog = async (address: string): Promise<string> =>
+  ask(address, ["journalctl", "--unit=patroni", "--output=cat"]);
+
+/** The member of etcd that the Patroni at this address talks to, after its next cycle. */
 async function findMemberInUse({ etcdMembers }: Outputs, address: string): Promise<string> {
-  const { value } = await waitFor("connections to one member", 60, async () => {
-    const sockets = await ask(address, ["ss", "-Htn", "state", "established", "dport = :2379"]);
-    const inUse = etcdMembers.filter((member) => sockets.includes(`${member.address}:2379`));
-    return inUse.length === 1 ? inUse[0]?.name : undefined;
+  const before = (await readPatroniLog(address)).length;
+  const { value: log } = await waitFor("Patroni's next cycle", 60, async () => {
+    const text = await readPatroniLog(address);
+    return text.includes("the leader with the lock", before) ? text : undefined;
   });
-  return value;
+  const last = [...log.matchAll(/Selected new etcd server https:\/\/([\d.]+)/g)].at(-1)?.[1];
+  return etcdMembers.find((member) => member.address === last)?.name ?? assert.fail(log);
 }
 
 /**
@@ -310,7 +314,7 @@ async function storeLosesItsLeader(
   // Longer than the lease of Patroni's keys, so one that could not be renewed has expired.
   await sleep(45_000);
   await cli("verify --timeout-seconds 300");
-  const journal = await ask(primary.address, ["journalctl", "--unit=patroni", "--output=cat"]);
+  const journal = await readPatroniLog(primary.address);
   assert.doesNotMatch(journal, /failed to update leader lock|[Dd]emot/);
   context.diagnostic(`the primary logged in ${journal.split("Trying to auth").length - 1} times`);
   const after = await whole(outputs, from);
