@@ -6,7 +6,7 @@ import { validateClusterArgs } from "./assembly/checks.ts";
 import { startSafetyCheck, createClusterContext, type ClusterContext } from "./assembly/context.ts";
 import { createBucketReplica, createFirewall, createKmsKey } from "./assembly/foundation.ts";
 import { readPreviousOutputs } from "./engine/lastRun.ts";
-import { withoutSourceMaps } from "./engine/stackTraces.ts";
+import { skipPromiseTraces, withoutSourceMaps } from "./engine/stackTraces.ts";
 import type { ClientCertificateOptions, EtcdClusterArgs } from "./etcdClusterArgs.ts";
 import { getDefaultProviderRegion } from "./guards/providerRegion.ts";
 import { ReplacementGuard } from "./guards/replacements.ts";
@@ -140,6 +140,7 @@ export class EtcdCluster extends pulumi.ComponentResource {
     /** @internal Set by this repository's program, which reports unused config keys itself. */
     origin?: { readonly fromStackConfig: boolean },
   ) {
+    skipPromiseTraces();
     const replacements = new ReplacementGuard();
     super("etcd-cluster:index:EtcdCluster", name, {}, replacements.attachTo(opts));
     const { group, backupCopy } = withoutSourceMaps(() => {

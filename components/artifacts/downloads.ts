@@ -1,10 +1,9 @@
 /** Downloads the archives that the machines install, and checks their hashes. */
 
 import { createHash, randomUUID } from "node:crypto";
-import { createReadStream, createWriteStream } from "node:fs";
+import { createWriteStream } from "node:fs";
 import { mkdir, rename, rm } from "node:fs/promises";
-import { homedir } from "node:os";
-import { dirname, join } from "node:path";
+import { dirname } from "node:path";
 import { Readable, Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -12,6 +11,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { errorMessage } from "../contract/errorMessage.ts";
 import type { SettingProblem } from "../contract/problems.ts";
 import { redactUrl, type ArtifactSource } from "../plan/machine/artifacts.ts";
+import { getCachePath, hashFile } from "./fileHash.ts";
 
 const retryDelaysMs = [1000, 3000];
 
@@ -20,8 +20,7 @@ const pendingDownloads = new Map<string, ReturnType<typeof download>>();
 
 /** The cache path of a download, named by its hash. All stacks of the user share the cache. */
 export function getDownloadCachePath(sha256: string): string {
-  const cache = process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache");
-  return join(cache, "etcd-cluster", "downloads", sha256);
+  return getCachePath("downloads", sha256);
 }
 
 /**
@@ -44,7 +43,7 @@ async function fetchAndVerifyArtifact(
   { path, url = "", sha256: given }: ArtifactSource,
 ): Promise<SettingProblem[]> {
   const file = path ?? getDownloadCachePath(given ?? "");
-  const actualSha256 = await hashFile(file).catch(() => undefined);
+  const actualSha256 = hashFileIfReadable(file);
   // Accept a local file as it is if no hash was configured for it.
   const sha256 = given ?? actualSha256 ?? "";
   if (actualSha256 !== undefined && actualSha256 === sha256) {
@@ -87,10 +86,12 @@ async function fetchAndVerifyArtifact(
   }
 }
 
-async function hashFile(file: string): Promise<string> {
-  const hash = createHash("sha256");
-  await pipeline(createReadStream(file), hash);
-  return hash.digest("hex");
+function hashFileIfReadable(file: string): string | undefined {
+  try {
+    return hashFile(file);
+  } catch {
+    return undefined;
+  }
 }
 
 /** Downloads a file, and keeps it only if it has the expected hash. */

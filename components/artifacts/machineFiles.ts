@@ -4,11 +4,8 @@ import { existsSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 
 import { getDownloadCachePath } from "./downloads.ts";
-import {
-  computeSha256Hex,
-  type HashedArtifactFile,
-  type ArtifactSource,
-} from "../plan/machine/artifacts.ts";
+import { hashFile } from "./fileHash.ts";
+import type { HashedArtifactFile, ArtifactSource } from "../plan/machine/artifacts.ts";
 
 /** The folder that contains the package's index module. */
 const packageRoot = dirname(import.meta.dirname);
@@ -39,7 +36,7 @@ export function locateAgentBundle(): HashedArtifactFile {
   if (!existsSync(path)) {
     throw new Error(`${path} is missing: the agent was not built. Run \`npm ci\` again`);
   }
-  return { path, sha256: computeSha256Hex(readFileSync(path)) };
+  return { path, sha256: hashFile(path) };
 }
 
 /**
@@ -48,7 +45,7 @@ export function locateAgentBundle(): HashedArtifactFile {
  */
 export function resolveArtifact({ path, sha256: given }: ArtifactSource): HashedArtifactFile {
   if (path !== undefined) {
-    return { path, sha256: given ?? computeSha256Hex(readFileSync(path)) };
+    return { path, sha256: given ?? hashFile(path) };
   }
   if (given === undefined) {
     throw new Error("an artifact without a local file needs its hash");

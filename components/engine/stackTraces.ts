@@ -1,9 +1,46 @@
-/** Speeds up resource construction by skipping source maps in the Pulumi SDK's stack traces. */
+/** Avoids the cost of the Pulumi SDK's stack traces. Traces of errors are not affected. */
+
+import { createRequire } from "node:module";
+
+/** The SDK's internal module that watches for promises that never resolve. */
+interface LeakDetector {
+  debugPromiseLeaks?: boolean;
+  debuggablePromise?: ((...args: unknown[]) => unknown) & { isTraceless?: true };
+}
+
+/**
+ * The SDK formats a stack trace for each of its promises, but prints one only under
+ * PULUMI_DEBUG_PROMISE_LEAKS. Without that variable, this leaves those traces empty.
+ */
+export function skipPromiseTraces(): void {
+  const detector = loadLeakDetector();
+  const track = detector.debuggablePromise;
+  if (track === undefined || track.isTraceless || detector.debugPromiseLeaks !== false) return;
+  const trackWithoutTrace = (...args: unknown[]): unknown => {
+    const limit = Error.stackTraceLimit;
+    // V8 captures nothing while the limit is not a number.
+    Reflect.set(Error, "stackTraceLimit", undefined);
+    try {
+      return track(...args);
+    } finally {
+      Error.stackTraceLimit = limit;
+    }
+  };
+  detector.debuggablePromise = Object.assign(trackWithoutTrace, { isTraceless: true } as const);
+}
+
+function loadLeakDetector(): LeakDetector {
+  try {
+    return createRequire(import.meta.filename)("@pulumi/pulumi/runtime/debuggable") as LeakDetector;
+  } catch {
+    // Another version of the SDK is only slower.
+    return {};
+  }
+}
 
 /**
  * Runs synchronous code with source-mapped stack traces turned off. The SDK formats a trace for
- * every property of every resource in case a promise leaks; with source maps, that takes a third of
- * the program's CPU time.
+ * every resource, and source maps make that several times slower.
  */
 export function withoutSourceMaps<Result>(work: () => Result): Result {
   const formatter: unknown = Reflect.get(Error, "prepareStackTrace");
