@@ -18,6 +18,8 @@ const simulated = "<rootDir>/test/model/simulated";
 /** In Jest's sandbox, every lookup of a global is a call into Node. These become parameters of each module instead. */
 const sandboxInjectedGlobals = ["Array", "BigInt", "JSON", "Math", "Number", "Object", "String"];
 
+const setupFilesAfterEnv = ["<rootDir>/test/support/jestCost.ts"];
+
 /** The pure functions, whose coverage is reported, and by folder. */
 const pure = ["scripts/agent/decisions", "components/plan", "components/contract"];
 
@@ -34,12 +36,14 @@ export default {
       testPathIgnorePatterns: ["/node_modules/", "<rootDir>/test/unit/cli/"],
       testEnvironment: "node",
       sandboxInjectedGlobals,
+      setupFilesAfterEnv,
       transform: { "^.+\\.ts$": ["@swc/jest", strip] },
     },
     {
       roots: ["<rootDir>/test/model"],
       testEnvironment: "node",
       sandboxInjectedGlobals,
+      setupFilesAfterEnv,
       // The agent says once a minute that it works, by a timer that the model does not wait for.
       fakeTimers: { enableGlobally: true, doNotFake: ["performance"] },
       transform: { "^.+\\.ts$": ["@swc/jest", stepwise] },

@@ -14,6 +14,7 @@ import {
   parseTapReport,
   type TestStepResults,
 } from "./testResults.ts";
+import { formatCostliestFiles, readHostSeconds } from "./testCost.ts";
 import { prepareParallelLabs, planParallelLabs } from "./parallelLabs.ts";
 import { readTestSuites } from "./suites.ts";
 
@@ -63,6 +64,8 @@ const packageBuildTests = ["checkout", "package", "reference", "schema"].map(
 
 const testReportDir = mkdtempSync(join(tmpdir(), "etcd-cluster-test-"));
 
+const costFile = join(process.env["TEST_RESULTS_DIR"] || testReportDir, "costs.tsv");
+
 const getReportPath = (name: string): string =>
   join(testReportDir, `${name.replaceAll("/", "_")}.report`);
 
@@ -91,6 +94,7 @@ function buildNodeTestStep(
     command: [
       "node",
       "--disable-warning=ExperimentalWarning",
+      "--import=./scripts/build/testCost.ts",
       "--test",
       ...options,
       "--test-reporter=spec",
@@ -274,6 +278,7 @@ const testSpawnOptions = {
     NODE_NO_WARNINGS: "1",
     NODE_COMPILE_CACHE: nodeCompileCacheFolder,
     TEST_RESULTS_DIR: undefined,
+    TEST_COST_FILE: costFile,
   },
 } as const;
 
@@ -349,6 +354,7 @@ async function runStepsSequentially(steps: readonly TestStep[]): Promise<void> {
   for (const step of steps) await runOrSkipStep(step, "at its end");
 }
 
+const hostSecondsAtStart = readHostSeconds();
 try {
   const steps = await buildSuiteSteps(process.argv[2]);
   const lab = runStepsSequentially(steps.filter(({ takes }) => takes === "lab"));
@@ -368,6 +374,9 @@ try {
     await runOrSkipStep(step, "at once");
   }
   await lab;
+  if (process.argv[2] === undefined || process.argv[2] === "quick") {
+    process.stdout.write(formatCostliestFiles(costFile, readHostSeconds() - hostSecondsAtStart));
+  }
 } finally {
   rmSync(testReportDir, { recursive: true, force: true });
 }

@@ -1,0 +1,8 @@
+/** Records the processor time of each file that Jest runs. */
+
+import { readOwnSeconds, recordFileCost } from "../../scripts/build/testCost.ts";
+
+const before = readOwnSeconds();
+afterAll(() => {
+  recordFileCost(expect.getState().testPath ?? "", readOwnSeconds() - before);
+});
