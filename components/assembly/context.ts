@@ -6,7 +6,7 @@ import * as aws from "../engine/aws.ts";
 import { type HashedArtifactFile, resolveArtifactSources } from "../plan/machine/artifacts.ts";
 import { ownerTagKeys } from "../contract/tags.ts";
 import { locateAgentBundle, resolveArtifact } from "../artifacts/machineFiles.ts";
-import { buildPhysicalNames } from "../plan/names.ts";
+import { buildPhysicalNames } from "../contract/names.ts";
 import { flattenSettings } from "../plan/settings/flatten.ts";
 import { listUnusedSettingWarnings } from "../plan/settings/unused.ts";
 import { watchIgnoredConfig } from "../guards/ignoredConfig.ts";

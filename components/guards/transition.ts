@@ -13,7 +13,7 @@ import { checkClusterNameUnused } from "../plan/changes/earlierCluster.ts";
 import type { FlatSettings } from "../plan/settings/flatten.ts";
 import type { SettingProblem } from "../contract/problems.ts";
 import type { MemberSummary, ZonePlacement } from "../plan/network/layout.ts";
-import { buildPhysicalNames } from "../plan/names.ts";
+import { buildPhysicalNames } from "../contract/names.ts";
 import {
   checkImageArchitecture,
   listPlannedLaunches,

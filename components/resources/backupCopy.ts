@@ -18,7 +18,7 @@ import {
   buildReplicationTrustPolicy,
 } from "../plan/policies/replicationPolicies.ts";
 import { buildReplicaLifecycleRules } from "../plan/bucketLifecycle.ts";
-import { buildPhysicalNames } from "../plan/names.ts";
+import { buildPhysicalNames } from "../contract/names.ts";
 import type { ResolvedClusterOptions } from "../plan/settings/options.ts";
 import { buildPolicyDocument } from "../plan/policies/policyDocument.ts";
 import type { InputTags } from "./tags.ts";

@@ -11,7 +11,7 @@ import { readMachineScript } from "../artifacts/machineFiles.ts";
 import { MachineRole } from "./machineRole.ts";
 import { getArchitectureSuffix } from "../plan/machine/artifacts.ts";
 import { buildBastionRolePolicy } from "../plan/policies/iamDocuments.ts";
-import { buildPhysicalNames } from "../plan/names.ts";
+import { buildPhysicalNames } from "../contract/names.ts";
 import type { ResolvedClusterOptions } from "../plan/settings/options.ts";
 import { memberSecretNames, buildSsmParameterName } from "../contract/storage.ts";
 import type { ExtraTags, InputTags } from "./tags.ts";

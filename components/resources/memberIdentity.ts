@@ -13,7 +13,7 @@ import { formatParameterSuffix } from "./certificateAuthorities.ts";
 import { MachineRole } from "./machineRole.ts";
 import { buildMemberRolePolicy } from "../plan/policies/iamDocuments.ts";
 import { parseIpv4Address } from "../plan/network/ipv4.ts";
-import { buildPhysicalNames } from "../plan/names.ts";
+import { buildPhysicalNames } from "../contract/names.ts";
 import type { ResolvedClusterOptions } from "../plan/settings/options.ts";
 import { buildMemberTags, type InputTags } from "./tags.ts";
 import type { ApprovedDeployment } from "../guards/transition.ts";

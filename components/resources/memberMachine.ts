@@ -12,7 +12,7 @@ import {
 import { buildEtcdEnvironment } from "../plan/machine/etcdEnvironment.ts";
 import { renderMemberConfig, type MemberConfig } from "../contract/memberConfig.ts";
 import { listOperatorAccounts, type MemberLogins } from "../contract/operators.ts";
-import { buildPhysicalNames } from "../plan/names.ts";
+import { buildPhysicalNames } from "../contract/names.ts";
 import { parseMaintenanceWindow } from "../plan/settings/maintenanceWindow.ts";
 import type { ResolvedClusterOptions } from "../plan/settings/options.ts";
 import { followWantedPointer, bucketKeys } from "../contract/storage.ts";

@@ -21,7 +21,7 @@ import { MemberIdentity, type SharedMemberArgs } from "./memberIdentity.ts";
 import { MemberMachine, type SharedMachineArgs } from "./memberMachine.ts";
 import type { NetworkResources } from "./network.ts";
 import { waitForResources } from "../engine/order.ts";
-import { buildPhysicalNames } from "../plan/names.ts";
+import { buildPhysicalNames } from "../contract/names.ts";
 import { refuseVolumeReplacements } from "../guards/replacements.ts";
 
 /** How Pulumi's remote commands connect to the members. */

@@ -10,7 +10,7 @@ import { toCanonicalJson } from "../contract/canonicalJson.ts";
 import { buildCloudWatchAlarms } from "../plan/monitoring/cloudWatchAlarms.ts";
 import { buildDashboardBody } from "../plan/monitoring/dashboard.ts";
 import { checkAlarmTopicArn } from "../plan/settings/monitoring.ts";
-import { buildPhysicalNames } from "../plan/names.ts";
+import { buildPhysicalNames } from "../contract/names.ts";
 import { waitForResources } from "../engine/order.ts";
 import { abortOnProblems } from "../engine/refusal.ts";
 

@@ -24,7 +24,7 @@ import {
   type MemberSummary,
   type ZonePlacement,
 } from "../network/layout.ts";
-import { buildPhysicalNames } from "../names.ts";
+import { buildPhysicalNames } from "../../contract/names.ts";
 
 /** The members in the component's outputs from an earlier `pulumi up`. */
 export const previousMemberOutputsSchema = z.object({

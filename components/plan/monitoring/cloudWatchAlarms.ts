@@ -2,7 +2,7 @@
 
 import { metricNamespace } from "../../contract/tags.ts";
 import { listMemberNames } from "../network/layout.ts";
-import { buildPhysicalNames } from "../names.ts";
+import { buildPhysicalNames } from "../../contract/names.ts";
 import type { AlarmDefinition, AlarmSettings } from "./alarm.ts";
 
 export interface CloudWatchAlarmMetric {

@@ -5,7 +5,7 @@ import { backupExpiryTag } from "../../contract/storage.ts";
 import { checkKmsKeyArn } from "./kmsKey.ts";
 import { computeQuorumSize, validClusterSizes, countToleratedFailures } from "../network/layout.ts";
 import { validateMonitoringSettings } from "./monitoring.ts";
-import { checkClusterName } from "../names.ts";
+import { checkClusterName } from "../../contract/names.ts";
 import type { ResolvedClusterOptions } from "./options.ts";
 import type { SettingProblem } from "../../contract/problems.ts";
 import {

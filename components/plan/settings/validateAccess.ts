@@ -9,7 +9,7 @@ import {
   type Cidr,
   overlapsCidrString,
 } from "../network/ipv4.ts";
-import { isValidCertificateDnsName } from "../names.ts";
+import { isValidCertificateDnsName } from "../../contract/names.ts";
 import type { ResolvedClusterOptions } from "./options.ts";
 import type { SettingProblem } from "../../contract/problems.ts";
 

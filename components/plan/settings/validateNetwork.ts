@@ -10,7 +10,7 @@ import {
   countToleratedFailures,
   countRequiredZones,
 } from "../network/layout.ts";
-import { checkDnsDomain, isValidCertificateDnsName } from "../names.ts";
+import { checkDnsDomain, isValidCertificateDnsName } from "../../contract/names.ts";
 import type { ResolvedClusterOptions } from "./options.ts";
 import type { SettingProblem } from "../../contract/problems.ts";
 import { isKnownRegion, looksLikeRegionName, isZoneInRegion } from "../network/regions.ts";

@@ -7,7 +7,7 @@ import {
 } from "../../../components/contract/clusterDescription.ts";
 import { errorMessage } from "../../../components/contract/errorMessage.ts";
 import { bucketKeys } from "../../../components/contract/storage.ts";
-import { buildPhysicalNames, checkClusterName } from "../../../components/plan/names.ts";
+import { buildPhysicalNames, checkClusterName } from "../../../components/contract/names.ts";
 import type { ClusterStackOutputs, NamedOperator } from "../stack/outputs.ts";
 import { getClusterSelection } from "../stack/pulumi.ts";
 import {

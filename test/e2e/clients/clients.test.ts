@@ -110,7 +110,8 @@ const scrapes: Body = async (home, command, context) => {
     );
   try {
     await expectAlerts([]);
-    for (const end = Date.now() + (mustFire ? 600_000 : 0); Date.now() < end; await sleep(5000)) {
+    for (const end = Date.now() + (mustFire ? 600_000 : 0); Date.now() < end;) {
+      await sleep(5000);
       await isWritten("x");
       assert.deepEqual((await readRules()).names, []);
     }

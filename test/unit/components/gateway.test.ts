@@ -34,7 +34,9 @@ async function run(args: Partial<EtcdClusterArgs>, ledger = {}) {
     return String(parameter?.inputs["value"]);
   });
   const readConnection = async (user: string) => {
-    const { secret, value } = await resolve(found.result.gatewayConnections[user]!);
+    const connection = found.result.gatewayConnections[user];
+    if (connection === undefined) throw new Error(`${user} has no gateway connection`);
+    const { secret, value } = await resolve(connection);
     expect(secret).toBe(true);
     const { username, password, key, certificate } = value;
     expect(JSON.stringify(found.resources)).not.toContain(password);

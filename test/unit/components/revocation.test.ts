@@ -67,19 +67,19 @@ describe("revocation", () => {
   });
 
   test("the members get the list, and the client's parameter a new key", async () => {
-    const { desired, find } = await run(
+    const found = await run(
       {
         clientCertificates: { shop: { parameterName: "/shop/etcd" } },
         revokedClientKeys: { shop: 1 },
       },
       { "etcd-cluster:index:Issued": { certificates } },
     );
-    expect(desired.certificates.revoked).toEqual([pem("first"), pem("renewed")]);
-    const parameter = find("aws:ssm/parameter:Parameter", "etcd-connection-/shop/etcd");
+    expect(found.desired.certificates.revoked).toEqual([pem("first"), pem("renewed")]);
+    const parameter = found.find("aws:ssm/parameter:Parameter", "etcd-connection-/shop/etcd");
     expect(parameter.inputs).toMatchObject({ name: "/shop/etcd", type: "SecureString" });
     expect(parameter.secretInputs).toEqual(["value"]);
     expect(JSON.parse(String(parameter.inputs["value"]))).toMatchObject({
-      endpoints: [`https://${desired.address}:2379`],
+      endpoints: [`https://${found.desired.address}:2379`],
       key: outputs["tls:index/privateKey:PrivateKey"]?.("etcd-tls-consumer-shop~key2", {})[
         "privateKeyPemPkcs8"
       ],
@@ -95,8 +95,9 @@ describe("revocation", () => {
 
 describe("the rotation of the roots", () => {
   test("restarts etcd twice, and leaves no key of the first roots", async () => {
-    const keysOf = ({ all }: Awaited<ReturnType<typeof run>>) =>
-      all("tls:index/privateKey:PrivateKey")
+    const keysOf = (found: Awaited<ReturnType<typeof run>>) =>
+      found
+        .all("tls:index/privateKey:PrivateKey")
         .map(({ name }) => name)
         .filter((name) => name.startsWith("etcd-tls-"));
     const [first, trusting, signing, last] = [

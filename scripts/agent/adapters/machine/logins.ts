@@ -37,7 +37,7 @@ export async function syncLogins(
   return logins;
 }
 
-export function describeLoginChanges(before: MemberLogins, after: MemberLogins): string[] {
+function describeLoginChanges(before: MemberLogins, after: MemberLogins): string[] {
   const logins = Object.keys({ ...before.operators, ...after.operators });
   const changes = logins.flatMap((login) => {
     const [old, now] = [before.operators[login], after.operators[login]];

@@ -82,8 +82,13 @@ export async function ssh(
   ...words: string[]
 ): Promise<Outcome> {
   const options = [
-    ...["IdentitiesOnly=yes", "IdentityAgent=none", "BatchMode=yes", "ConnectTimeout=20"],
-    ...["StrictHostKeyChecking=no", "UserKnownHostsFile=/dev/null", "LogLevel=ERROR"],
+    "IdentitiesOnly=yes",
+    "IdentityAgent=none",
+    "BatchMode=yes",
+    "ConnectTimeout=20",
+    "StrictHostKeyChecking=no",
+    "UserKnownHostsFile=/dev/null",
+    "LogLevel=ERROR",
   ].map((option) => `-o${option}`);
   const argv = ["-F/dev/null", ...options, "-i", to.keyFile, `${to.login}@${to.host}`, ...words];
   return to.host === bastionHost
