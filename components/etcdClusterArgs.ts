@@ -3,7 +3,7 @@
 import type * as pulumi from "@pulumi/pulumi";
 
 import type { AccessControlOptions } from "./contract/accessControl.ts";
-import type { OperatorOptions } from "./contract/operators.ts";
+import type { OperatorOptions } from "./contract/operatorOptions.ts";
 import type { MachinesArgs } from "./machinesArgs.ts";
 import type { ArtifactSource } from "./plan/machine/artifacts.ts";
 import type { CompactionMode, Egress, LogLevel, RecoveryMode } from "./plan/settings/choices.ts";

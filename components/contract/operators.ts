@@ -2,23 +2,7 @@
 
 import { z } from "zod";
 
-/** What a named operator may do on the cluster's machines. */
-export const OperatorRole = {
-  /** Reads the live status and the logs. Gets no shell, no tunnel and no values. */
-  viewer: "viewer",
-  /** Has a shell with sudo on the members and the bastion. */
-  admin: "admin",
-} as const;
-/** What a named operator may do on the cluster's machines. */
-export type OperatorRole = (typeof OperatorRole)[keyof typeof OperatorRole];
-
-/** A person who logs in with their own SSH key. */
-export interface OperatorOptions {
-  /** The person's public key, as in `~/.ssh/id_ed25519.pub`: Ed25519, ECDSA or RSA. */
-  sshPublicKey: string;
-  /** `viewer` reads the live status and the logs; `admin` is root on the machines. */
-  role: OperatorRole;
-}
+import { OperatorRole, type OperatorOptions } from "./operatorOptions.ts";
 
 /** With the prefix, a name fits the 32 characters of a Unix login. */
 export const operatorNamePattern = /^[a-z][a-z0-9._-]{0,28}$/;

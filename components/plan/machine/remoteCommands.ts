@@ -9,7 +9,8 @@ import {
   type AgentCommandOptions,
 } from "../../contract/agentApi.ts";
 import { agentBinaryPath } from "../../contract/machinePaths.ts";
-import { listOperatorAccounts, type OperatorOptions } from "../../contract/operators.ts";
+import type { OperatorOptions } from "../../contract/operatorOptions.ts";
+import { listOperatorAccounts } from "../../contract/operators.ts";
 
 /**
  * Formats a shell command that runs the agent. Options are not quoted, so they must be plain words.

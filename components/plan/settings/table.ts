@@ -9,7 +9,7 @@ import { z } from "zod";
 import { KeyAccess } from "../../contract/accessControl.ts";
 import { initialCaRotation } from "../../contract/authorities.ts";
 import { defaultEtcdVersion } from "../../contract/etcdVersions.ts";
-import { OperatorRole } from "../../contract/operators.ts";
+import { OperatorRole } from "../../contract/operatorOptions.ts";
 import { maxS3ObjectTags } from "../../contract/tags.ts";
 import { etcdFlagDefaults as etcd } from "../machine/etcdEnvironment.ts";
 import { maxAvailabilityZones } from "../network/layout.ts";

@@ -219,6 +219,7 @@ describe("the packed component", () => {
       "LogLevel",
       "MemberRole",
       "Network",
+      "OperatorRole",
       "RecoveryMode",
       "TlsAuthority",
     ];

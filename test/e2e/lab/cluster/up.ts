@@ -93,8 +93,8 @@ export function upTests(): void {
     const settings = ["deletionProtection=true", `zones=${zones}`];
     const up = await pulumi("up", ...settings.flatMap((each) => ["-c", `etcd-cluster:${each}`]));
     assert.equal(up.code, 0, up.stdout);
-    // The bucket: it may not be deleted with what is in it any more.
-    assert.match(up.stdout, /Resources:\n\s+~ 1 updated\n\s+\d+ unchanged/);
+    // The bucket, which may no longer be deleted with its objects, and the cluster's description.
+    assert.match(up.stdout, /Resources:\n\s+~ 2 updated\n\s+\d+ unchanged/);
     assert.doesNotMatch(up.stdout, /warning:/);
     const before_ = await stateLines(environment);
     const destroy = await pulumi("destroy", "--skip-preview");
