@@ -48,10 +48,10 @@ export interface LoggedRequest {
   /** When the entry was known to be committed: ms since 1970, by the leader's clock. */
   readonly at: number;
   /** The user that sent the request; absent for etcd's own requests while auth is disabled. */
-  readonly user?: string;
+  readonly user?: string | undefined;
   /** The version of etcd's users and roles; at most 1 if there never were any. */
-  readonly authRevision?: bigint;
-  readonly isTransaction?: boolean;
+  readonly authRevision?: bigint | undefined;
+  readonly isTransaction?: boolean | undefined;
   readonly effects: readonly KeyOperation[];
 }
 
@@ -74,45 +74,66 @@ export function matchRevisionsToRequests(
   requests: readonly LoggedRequest[],
 ): AttributedRevision[] {
   const firsts = matchEarliestRequests(revisions, requests);
-  const lasts = matchEarliestRequests([...revisions].reverse(), [...requests].reverse())
-    .map((place) => requests.length - 1 - place)
-    .reverse();
-  const sameUser = findSimilarRunEnds(requests, (a, b) => a.user === b.user);
-  const sameCause = findSimilarRunEnds(
+  // If every request has made a revision, no other match is possible.
+  const lasts =
+    revisions.length === requests.length
+      ? firsts
+      : matchEarliestRequests([...revisions].reverse(), [...requests].reverse())
+          .map((place) => requests.length - 1 - place)
+          .reverse();
+  const hasSameUser = createRunTest(requests, (a, b) => a.user === b.user);
+  const hasSameCause = createRunTest(
     requests,
     (a, b) => findLeaseRevokeCause(a) === findLeaseRevokeCause(b),
   );
-  const retries = findSimilarRunEnds(requests, isRetriedRequest);
+  const areRetries = createRunTest(requests, isRetriedRequest);
   let previous = -1;
   return revisions.map((revision, place) => {
-    const [from = 0, to = 0] = [firsts[place], lasts[place]];
-    const [first, last] = [requests[from], requests[to]];
+    const from = firsts[place] ?? 0;
+    const to = lasts[place] ?? 0;
+    const first = requests[from];
+    const last = requests[to];
     if (first === undefined || last === undefined) throw new Error("a revision without a place");
     // The first delete request that finds the keys removes them, unless etcd denies it permission.
     // In that case etcd would have denied its retries too.
-    const isPermitted = isAlwaysPermitted(first) || (retries[from] ?? 0) >= to;
+    const isPermitted = areRetries(from, to) || isAlwaysPermitted(first);
     const end =
       from > previous && isPermitted && deletesUnconditionally(first, revision) ? from : to;
     previous = end;
-    const cause = (sameCause[from] ?? 0) >= end ? findLeaseRevokeCause(first) : undefined;
-    const isUserKnown = (sameUser[from] ?? 0) >= end && cause !== "leaseExpired";
+    const cause = hasSameCause(from, end) ? findLeaseRevokeCause(first) : undefined;
+    const isUserKnown = hasSameUser(from, end) && cause !== "leaseExpired";
     const user = isUserKnown ? first.user : undefined;
     const latestAt = end === from || last.at === first.at ? undefined : last.at;
-    return { ...revision, first, last, at: first.at, latestAt, user, cause };
+    const { changes } = revision;
+    return {
+      revision: revision.revision,
+      changes,
+      first,
+      last,
+      at: first.at,
+      latestAt,
+      user,
+      cause,
+    };
   });
 }
 
-/** For each request, the array index at which its run of consecutive similar requests ends. */
-function findSimilarRunEnds(
+/**
+ * Returns a test of whether the requests between two array indexes are all alike. Its `from` must
+ * not decrease from call to call.
+ */
+function createRunTest(
   requests: readonly LoggedRequest[],
   isAlike: (a: LoggedRequest, b: LoggedRequest) => boolean,
-): number[] {
-  const ends = requests.map((_, place) => place);
-  for (let place = requests.length - 2; place >= 0; place -= 1) {
-    const [request, next] = [requests[place], requests[place + 1]];
-    if (request && next && isAlike(request, next)) ends[place] = ends[place + 1] ?? place;
-  }
-  return ends;
+): (from: number, to: number) => boolean {
+  let end = 0;
+  return (from, to) => {
+    for (end = Math.max(end, from); end < to; end += 1) {
+      const [request, next] = [requests[end], requests[end + 1]];
+      if (!request || !next || !isAlike(request, next)) return false;
+    }
+    return true;
+  };
 }
 
 /** etcd revokes an expired lease as root or without a user; no client certificate can do so. */
@@ -162,7 +183,7 @@ function matchEarliestRequests(
   });
 }
 
-const canHaveCreatedRevision = (
+export const canHaveCreatedRevision = (
   { effects }: LoggedRequest,
   { changes }: RevisionChanges,
 ): boolean =>

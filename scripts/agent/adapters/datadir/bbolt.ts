@@ -79,7 +79,7 @@ function parseMetaPage(page: Buffer): BboltMeta | string {
 }
 
 async function readFileRange(file: FileHandle, offset: number, length: number): Promise<Buffer> {
-  const buffer = Buffer.alloc(length);
+  const buffer = Buffer.allocUnsafe(length);
   let filled = 0;
   while (filled < length) {
     const { bytesRead } = await file.read(buffer, filled, length - filled, offset + filled);
@@ -157,7 +157,7 @@ export class BboltReader {
 
   /** The names of all buckets. */
   async names(): Promise<string[]> {
-    return (await this.#all(await this.#page(this.#meta.root), 0)).map(({ key }) => key.toString());
+    return (await this.#all(await this.#page(this.#meta.root))).map(({ key }) => key.toString());
   }
 
   /** Opens a bucket by name; undefined if there is none. */
@@ -177,19 +177,32 @@ export class BboltReader {
       get: async (key) => (await this.#find(page, Buffer.from(key), 0))?.value,
       find: async (key) => this.#find(page, Buffer.from(key), 0),
       lastKey: async () => (await this.#last(page, 0))?.key,
-      items: async () => this.#all(page, 0),
-      from: (key) => this.#from(page, key, 0),
-      backwards: () => this.#backwards(page, 0),
+      items: async () => this.#all(page),
+      from: (key) => this.#from(page, key),
+      pagesFrom: (key) => this.#leaves(page, key, false, 0),
+      backwards: () => this.#leaves(page, undefined, true, 0),
     };
   }
 
-  async #page(id: bigint): Promise<BboltPage> {
+  /** Reads pages without their overflow pages: in one call if they lie close together. */
+  async #heads(ids: readonly bigint[]): Promise<Buffer[]> {
     const { pageSize, highWater } = this.#meta;
-    if (id < 2n || id >= highWater) {
+    const offsets = ids.map((id) => {
+      if (id >= 2n && id < highWater) return Number(id) * pageSize;
       throw new MalformedDatabase(`page ${id} is outside of the file`);
+    });
+    const [start, end] = [Math.min(...offsets), Math.max(...offsets) + pageSize];
+    if (end - start > 2 * ids.length * pageSize) {
+      return Promise.all(offsets.map(async (at) => readFileRange(this.#file, at, pageSize)));
     }
+    const all = await readFileRange(this.#file, start, end - start);
+    return offsets.map((at) => all.subarray(at - start, at - start + pageSize));
+  }
+
+  async #page(id: bigint, knownHead?: Buffer): Promise<BboltPage> {
+    const { pageSize } = this.#meta;
     const offset = Number(id) * pageSize;
-    const head = await readFileRange(this.#file, offset, pageHeaderBytes);
+    const head = knownHead ?? Buffer.concat(await this.#heads([id]));
     if (head.length < pageHeaderBytes) {
       throw new MalformedDatabase(`page ${id} is outside of the file`);
     }
@@ -197,7 +210,8 @@ export class BboltReader {
     if (length > maxPageBytes || offset + length > this.#size) {
       throw new MalformedDatabase(`page ${id} claims ${length} bytes`);
     }
-    return this.#parse(await readFileRange(this.#file, offset, length), id, offset);
+    const bytes = length === pageSize ? head : await readFileRange(this.#file, offset, length);
+    return this.#parse(bytes, id, offset);
   }
 
   #parse(bytes: Buffer, id: bigint, offset: number): BboltPage {
@@ -259,44 +273,42 @@ export class BboltReader {
     return this.#find(await this.#page(id), key, depth + 1);
   }
 
-  async #all(page: BboltPage, depth: number): Promise<BboltLeafItem[]> {
-    assertTreeDepth(depth);
-    const places = Array.from({ length: page.count }, (_, place) => place);
-    if (page.isLeaf) {
-      return places.map((place) => this.#item(page, place));
-    }
+  async #all(page: BboltPage): Promise<BboltLeafItem[]> {
     const items: BboltLeafItem[] = [];
-    for (const place of places) {
-      items.push(...(await this.#all(await this.#page(this.#child(page, place).id), depth + 1)));
-    }
+    for await (const leaf of this.#leaves(page, undefined, false, 0)) items.push(...leaf);
     return items;
   }
 
-  async *#from(page: BboltPage, first: Buffer, depth: number): AsyncGenerator<BboltLeafItem> {
-    assertTreeDepth(depth);
-    for (let place = 0; place < page.count; place += 1) {
-      if (page.isLeaf) {
-        const item = this.#item(page, place);
-        if (item.key.compare(first) >= 0) yield item;
-      } else if (
-        // A branch holds each child's first key. Skip a child if the next child also starts at or
-        // before `first`.
-        place + 1 === page.count ||
-        this.#child(page, place + 1).key.compare(first) > 0
-      ) {
-        yield* this.#from(await this.#page(this.#child(page, place).id), first, depth + 1);
-      }
-    }
+  async *#from(page: BboltPage, first: Buffer): AsyncGenerator<BboltLeafItem> {
+    for await (const leaf of this.#leaves(page, first, false, 0)) yield* leaf;
   }
 
-  async *#backwards(page: BboltPage, depth: number): AsyncGenerator<BboltLeafItem[]> {
+  /** Yields the items of each leaf. A branch's children are read together, to wait only once. */
+  async *#leaves(
+    page: BboltPage,
+    first: Buffer | undefined,
+    isBackwards: boolean,
+    depth: number,
+  ): AsyncGenerator<BboltLeafItem[]> {
     assertTreeDepth(depth);
     if (page.isLeaf) {
-      yield (await this.#all(page, depth)).reverse();
+      const items: BboltLeafItem[] = [];
+      for (let place = 0; place < page.count; place += 1) {
+        const item = this.#item(page, place);
+        if (first === undefined || items.length > 0 || item.key.compare(first) >= 0)
+          items.push(item);
+      }
+      yield isBackwards ? items.reverse() : items;
       return;
     }
-    for (let place = page.count - 1; place >= 0; place -= 1) {
-      yield* this.#backwards(await this.#page(this.#child(page, place).id), depth + 1);
+    const all = Array.from({ length: page.count }, (_, place) => this.#child(page, place));
+    // A branch holds each child's first key.
+    const start = all.findLastIndex(({ key }) => first !== undefined && key.compare(first) <= 0);
+    const ids = all.slice(Math.max(0, start)).map(({ id }) => id);
+    if (isBackwards) ids.reverse();
+    const heads = await this.#heads(ids);
+    for (const [place, id] of ids.entries()) {
+      yield* this.#leaves(await this.#page(id, heads[place]), first, isBackwards, depth + 1);
     }
   }
 
@@ -317,8 +329,12 @@ export interface BboltBucket {
   lastKey(): Promise<Buffer | undefined>;
   /** All keys and values, of a bucket that is known to be small. */
   items(): Promise<{ readonly key: Buffer; readonly value: Buffer }[]>;
-  /** The keys and values from a key on, in order, page by page. */
+  /** The keys and values from a key on, in order. */
   from(key: Buffer): AsyncIterable<{ readonly key: Buffer; readonly value: Buffer }>;
+  /** The keys and values from a key on, a page at a time, which is faster than one by one. */
+  pagesFrom(
+    key: Buffer,
+  ): AsyncIterable<readonly { readonly key: Buffer; readonly value: Buffer }[]>;
   /** All keys and values from the last to the first, a page at a time. */
   backwards(): AsyncIterable<readonly { readonly key: Buffer; readonly value: Buffer }[]>;
 }

@@ -3,7 +3,7 @@
 import type { StoredKeyChange, RevisionChanges } from "../../cluster/keyHistory.ts";
 import { BboltReader } from "./bbolt.ts";
 import { parseRevisionKey } from "./database.ts";
-import { ProtobufReader } from "./wal/protobuf.ts";
+import { emptyBuffer, ProtobufReader } from "./wal/protobuf.ts";
 import { crc32c } from "./wal/crc32c.ts";
 import type { AgentResponse } from "../../../../components/contract/agentApi.ts";
 import { keysResponseLimits } from "../../../../components/contract/pastKeys.ts";
@@ -18,31 +18,57 @@ import { NonRetryableError } from "../os/retry.ts";
 export async function readRevisionsAfter(
   file: string,
   after: number,
-  keeps: (key: string) => boolean = () => false,
+  keeps?: (key: string) => boolean,
 ): Promise<RevisionChanges[]> {
   return BboltReader.with(file, async (bolt) => {
-    const start = Buffer.alloc(8);
-    start.writeBigInt64BE(BigInt(after) + 1n);
-    const revisions: { revision: number; changes: StoredKeyChange[] }[] = [];
-    const leases = new Map<string, bigint>();
-    for await (const item of (await bolt.bucket("key"))?.from(start) ?? []) {
-      const revision = Number(parseRevisionKey(item.key));
-      const change = parseKeyChange(item, leases, keeps);
-      const last = revisions.at(-1);
-      if (last?.revision === revision) last.changes.push(change);
-      else revisions.push({ revision, changes: [change] });
-    }
+    const revisions: RevisionChanges[] = [];
+    for await (const each of streamRevisionsAfter(bolt, after, keeps)) revisions.push(each);
     return revisions;
   });
 }
 
+/** Limits the memory for the leases of recently written keys, which explain their deletion. */
+const maxRememberedLeases = 100_000;
+
+/** Like `readRevisionsAfter`, one revision at a time. */
+export async function* streamRevisionsAfter(
+  bolt: BboltReader,
+  after: number,
+  keeps: (key: string) => boolean = () => false,
+): AsyncGenerator<RevisionChanges, undefined> {
+  const start = encodeRevisionKey(BigInt(after) + 1n);
+  const leases = new Map<string, bigint>();
+  let current: { revision: number; changes: StoredKeyChange[] } | undefined;
+  for await (const page of (await bolt.bucket("key"))?.pagesFrom(start) ?? []) {
+    if (leases.size > maxRememberedLeases) leases.clear();
+    for (const item of page) {
+      const revision = Number(parseRevisionKey(item.key));
+      const change = parseKeyChange(item, leases, keeps);
+      if (current?.revision === revision) current.changes.push(change);
+      else {
+        if (current !== undefined) yield current;
+        current = { revision, changes: [change] };
+      }
+    }
+  }
+  if (current !== undefined) yield current;
+}
+
+/** The database's key for a revision's first change. */
+export function encodeRevisionKey(revision: bigint): Buffer {
+  const key = Buffer.alloc(17);
+  key.write("_", key.writeBigInt64BE(revision));
+  return key;
+}
+
 /**
- * Reads the keys under a prefix (a Latin-1 byte string) at the database's last revision. Refuses if
- * they do not fit into one answer.
+ * Reads the keys under a prefix (a Latin-1 byte string) at a revision that is not compacted, by
+ * default the last. Refuses if they do not fit into one answer.
  */
 export async function readKeysUnderPrefix(
   file: string,
   prefix: string,
+  revision = Infinity,
 ): Promise<AgentResponse<"keys">["keys"]> {
   return BboltReader.with(file, async (bolt) => {
     const bucket = await bolt.bucket("key");
@@ -53,7 +79,8 @@ export async function readKeysUnderPrefix(
     const newest = new Map<string, { readonly place: string; readonly bytes: number }>();
     let bytes = 0;
     for await (const item of bucket?.from(Buffer.alloc(0)) ?? []) {
-      const { key, value } = parseKeyValue(item.value);
+      if (parseRevisionKey(item.key) > revision) break;
+      const { key, value } = parseKeyValue(item.value, false);
       // A restore marks its raised revision with an entry that has no key.
       if (key === "" || !key.startsWith(prefix)) continue;
       bytes -= newest.get(key)?.bytes ?? 0;
@@ -102,13 +129,15 @@ interface MvccKeyValue {
   readonly version: bigint;
 }
 
-export function parseKeyValue(bytes: Buffer): MvccKeyValue {
+/** @param withRevisions without them, `created`, `changed` and `version` are 0, which is faster */
+export function parseKeyValue(bytes: Buffer, withRevisions = true): MvccKeyValue {
   let key = "";
-  let value: Buffer = Buffer.alloc(0);
+  let value = emptyBuffer;
   let [lease, created, changed, version] = [0n, 0n, 0n, 0n];
   const reader = new ProtobufReader(bytes);
   for (let tag = reader.next(); tag !== undefined; tag = reader.next()) {
-    if (tag.field === 1) key = reader.bytes().toString("latin1");
+    if (tag.field === 1) key = reader.latin1();
+    else if (tag.field <= 4 && !withRevisions) reader.skip(tag.wire);
     else if (tag.field === 2) created = reader.uint64();
     else if (tag.field === 3) changed = reader.uint64();
     else if (tag.field === 4) version = reader.uint64();
@@ -124,14 +153,14 @@ function parseKeyChange(
   leases: Map<string, bigint>,
   keeps: (key: string) => boolean,
 ): StoredKeyChange {
-  const { key, value, lease } = parseKeyValue(item.value);
+  const { key, value, lease } = parseKeyValue(item.value, false);
   if (item.key.length === tombstoneKeyBytes) {
     const before = leases.get(key);
     leases.delete(key);
     return { key, deleted: true, ...(before === undefined ? {} : { lease: before }) };
   }
   leases.set(key, lease);
+  const change = { key, deleted: false, checksum: crc32c(0, value), lease };
   // Copy the value, because it is a view that keeps a whole page in memory.
-  const kept = keeps(key) ? { value: Buffer.from(value) } : {};
-  return { key, deleted: false, checksum: crc32c(0, value), lease, ...kept };
+  return keeps(key) ? Object.assign(change, { value: Buffer.from(value) }) : change;
 }

@@ -11,7 +11,7 @@ import { readIndexBeforeWal, WalDamageError, walkWalRecords } from "./records.ts
 import { WalSummary } from "./summary.ts";
 
 /** Writes WAL segments one after another, buffering up to a mebibyte. */
-export class WalSegmentWriter {
+class WalSegmentWriter {
   readonly #folder: string;
   #file: FileHandle | undefined;
   #segment: string | undefined;

@@ -188,7 +188,7 @@ export function* parseChunkEntries({
         `entry ${entry.index} of term ${entry.term} is in the place of ${index}`,
       );
     }
-    yield { ...entry, message: record.data };
+    yield { type: entry.type, term, index, data: entry.data, message: record.data };
     crc = record.crc;
     offset += 8 + length + ((8 - (length % 8)) % 8);
   }

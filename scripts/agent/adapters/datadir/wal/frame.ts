@@ -38,12 +38,11 @@ export class WalFrameBuffer {
     return { bytes: this.#buffer.subarray(0, this.#length), crc: this.#crc };
   }
 
-  /**
-   * Starts again with a checksum of 0, in the same buffer: what `all` has returned is overwritten.
-   */
-  clear(): void {
+  /** Starts again from a checksum, in the same buffer: what `all` has returned is overwritten. */
+  clear(crc = 0): void {
     this.#buffer.fill(0, 0, this.#length);
-    this.#length = this.#crc = 0;
+    this.#length = 0;
+    this.#crc = crc;
   }
 
   /**

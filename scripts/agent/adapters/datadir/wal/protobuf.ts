@@ -52,14 +52,12 @@ export class ProtobufReader {
   }
 
   bytes(): Buffer {
-    const length = this.number();
-    const end = this.#at + length;
-    if (end > this.#bytes.length) {
-      throw new MalformedProtobuf("a field is longer than its message");
-    }
-    const part = this.#bytes.subarray(this.#at, end);
-    this.#at = end;
-    return part;
+    return this.#bytes.subarray(this.#advance(this.number()), this.#at);
+  }
+
+  /** Reads a bytes field as a Latin-1 string. */
+  latin1(): string {
+    return this.#bytes.toString("latin1", this.#advance(this.number()), this.#at);
   }
 
   /** Reads a repeated varint field, packed or not. */
@@ -78,13 +76,13 @@ export class ProtobufReader {
   skip(wire: number): void {
     switch (wire) {
       case 0:
-        this.uint64();
+        this.number();
         return;
       case 1:
         this.#advance(8);
         return;
       case 2:
-        this.bytes();
+        this.#advance(this.number());
         return;
       case 5:
         this.#advance(4);
@@ -116,11 +114,13 @@ export class ProtobufReader {
     return byte;
   }
 
-  #advance(count: number): void {
+  /** Skips some bytes, and returns the offset of the first. */
+  #advance(count: number): number {
     if (this.#at + count > this.#bytes.length) {
       throw new MalformedProtobuf("a field is longer than its message");
     }
     this.#at += count;
+    return this.#at - count;
   }
 }
 
@@ -159,7 +159,7 @@ function assertWireType(wire: number, wanted: number): void {
   }
 }
 
-const emptyBuffer: Buffer = Buffer.alloc(0);
+export const emptyBuffer: Buffer = Buffer.alloc(0);
 
 /** Reads the numbers of a message by field, and skips all others. */
 export function readVarintFields(bytes: Buffer, ...fields: readonly number[]): bigint[] {

@@ -7,6 +7,7 @@ import type { KeyOperation } from "../../../cluster/keyHistory.ts";
 import { crc32c } from "./crc32c.ts";
 import type { RawRaftEntry } from "./entries.ts";
 import {
+  emptyBuffer,
   raftEntryTypes,
   MalformedProtobuf,
   encodeVarintFields,
@@ -16,13 +17,13 @@ import {
 
 /** The request in a raft entry. */
 export interface RaftEntryRequest {
-  readonly user?: string;
+  readonly user?: string | undefined;
   readonly effects: readonly KeyOperation[];
   /** The revision of users and roles in the request's header. */
   readonly authRevision?: bigint;
   readonly isTransaction?: boolean;
   /** For a compaction, the revision that it compacts up to. */
-  readonly compacts?: bigint;
+  readonly compacts?: bigint | undefined;
 }
 
 const emptyRequest: RaftEntryRequest = { effects: [] };
@@ -95,8 +96,8 @@ export function parseEntryRequest({ type, data }: RaftEntry): RaftEntryRequest {
 }
 
 function parseInternalRaftRequest(data: Buffer): RaftEntryRequest {
-  const effects: KeyOperation[] = [];
-  let header: Buffer = Buffer.alloc(0);
+  let effects = emptyRequest.effects;
+  let header = emptyBuffer;
   let isTransaction = false;
   let compacts: bigint | undefined;
   const reader = new ProtobufReader(data);
@@ -104,10 +105,10 @@ function parseInternalRaftRequest(data: Buffer): RaftEntryRequest {
     // Field 2 is a request to the v2 store, which changes no key.
     if (tag.field === 2) return emptyRequest;
     isTransaction ||= tag.field === 6;
-    if (tag.field === 4) effects.push(parsePutRequest(reader.bytes()));
-    else if (tag.field === 5) effects.push(parseDeleteRequest(reader.bytes()));
-    else if (tag.field === 6) effects.push(...parseTxnEffects(reader.bytes()));
-    else if (tag.field === 9) effects.push(parseLeaseRevoke(reader.bytes()));
+    if (tag.field === 4) effects = [parsePutRequest(reader.bytes())];
+    else if (tag.field === 5) effects = [parseDeleteRequest(reader.bytes())];
+    else if (tag.field === 6) effects = [...parseTxnEffects(reader.bytes())];
+    else if (tag.field === 9) effects = [parseLeaseRevoke(reader.bytes())];
     else if (tag.field === 100) header = reader.bytes();
     else if (tag.field === 7) compacts = readVarintField(reader.bytes(), 1);
     else reader.skip(tag.wire);
@@ -117,8 +118,8 @@ function parseInternalRaftRequest(data: Buffer): RaftEntryRequest {
     effects,
     isTransaction,
     authRevision: readVarintField(header, 3),
-    ...(compacts === undefined ? {} : { compacts }),
-    ...(user === "" ? {} : { user }),
+    compacts,
+    user: user === "" ? undefined : user,
   };
 }
 
@@ -128,12 +129,12 @@ function parsePutRequest(bytes: Buffer): KeyOperation {
   let keepsValue = false;
   const reader = new ProtobufReader(bytes);
   for (let tag = reader.next(); tag !== undefined; tag = reader.next()) {
-    if (tag.field === 1) key = reader.bytes().toString("latin1");
+    if (tag.field === 1) key = reader.latin1();
     else if (tag.field === 2) checksum = crc32c(0, reader.bytes());
     else if (tag.field === 5) keepsValue = reader.uint64() !== 0n;
     else reader.skip(tag.wire);
   }
-  return { kind: "put", key, ...(keepsValue ? {} : { checksum }) };
+  return keepsValue ? { kind: "put", key } : { kind: "put", key, checksum };
 }
 
 const parseDeleteRequest = (bytes: Buffer): KeyOperation => ({
@@ -181,7 +182,7 @@ function readBytesField(bytes: Buffer, field: number): string {
   let found = "";
   const reader = new ProtobufReader(bytes);
   for (let tag = reader.next(); tag !== undefined; tag = reader.next()) {
-    if (tag.field === field && tag.wire === 2) found = reader.bytes().toString("latin1");
+    if (tag.field === field && tag.wire === 2) found = reader.latin1();
     else reader.skip(tag.wire);
   }
   return found;

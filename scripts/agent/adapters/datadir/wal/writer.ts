@@ -6,14 +6,13 @@
 
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { mkdir, writeFile } from "node:fs/promises";
+import { appendFile, mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { readDatabase, type DatabaseFacts } from "../database.ts";
 import { buildV2Store } from "../v2Store.ts";
-import { WalSegmentWriter } from "./copy.ts";
 import { crc32c } from "./crc32c.ts";
-import { encodeWalFrame } from "./frame.ts";
+import { WalFrameBuffer } from "./frame.ts";
 import { getWalFolder } from "./log.ts";
 import { encodeHardState, encodeWalMetadata, walRecordTypes, encodeVarint } from "./protobuf.ts";
 
@@ -25,18 +24,20 @@ interface EncodedRaftEntry {
 
 const unusedRaftId = 1n;
 
+const writeBufferBytes = 2 ** 20;
+
 const firstSegmentName = `${"0".repeat(16)}-${"0".repeat(16)}.wal`;
 
 /** Writes a new write-ahead log, entry by entry. */
 export class WalWriter {
-  readonly #writer: WalSegmentWriter;
-  #crc = 0;
+  readonly #file: string;
+  readonly #frames = new WalFrameBuffer(0);
   #term: bigint;
   #index: bigint;
   #bytes = 0;
 
-  private constructor(writer: WalSegmentWriter, database: DatabaseFacts | undefined) {
-    this.#writer = writer;
+  private constructor(file: string, database: DatabaseFacts | undefined) {
+    this.#file = file;
     this.#term = database?.term ?? 0n;
     this.#index = database?.consistentIndex ?? 0n;
   }
@@ -48,11 +49,11 @@ export class WalWriter {
     const snapshots = join(dataDirectory, "member", "snap");
     const file = join(snapshots, "db");
     const database = existsSync(file) ? await readDatabase(file) : undefined;
-    const log = new WalWriter(new WalSegmentWriter(folder), database);
+    const log = new WalWriter(join(folder, firstSegmentName), database);
     // Use a random member id, so that no entry adds or removes this member: real ids are hashes.
     const owner = randomBytes(8).readBigUInt64LE();
-    await log.#write(walRecordTypes.crc, Buffer.alloc(0));
-    await log.#write(
+    log.#frames.add(walRecordTypes.crc, Buffer.alloc(0));
+    log.#frames.add(
       walRecordTypes.metadata,
       encodeWalMetadata({ memberId: owner, clusterId: unusedRaftId }),
     );
@@ -64,7 +65,7 @@ export class WalWriter {
       const name = `${formatPaddedHex(about.term)}-${formatPaddedHex(about.index)}.snap`;
       await writeFile(join(snapshots, name), encodeSnapFile(about), { mode: 0o600 });
     }
-    await log.#write(walRecordTypes.snapshot, Buffer.concat(position));
+    log.#frames.add(walRecordTypes.snapshot, Buffer.concat(position));
     return log;
   }
 
@@ -82,23 +83,25 @@ export class WalWriter {
     if (index !== this.#index + 1n || term < this.#term) {
       throw new Error(`entry ${index} of term ${term} cannot follow ${this.#index}`);
     }
-    await this.#write(walRecordTypes.entry, message);
+    this.#frames.add(walRecordTypes.entry, message);
     this.#term = term;
     this.#index = index;
     this.#bytes += message.length;
+    if (this.#frames.length >= writeBufferBytes) await this.#flush();
   }
 
   /** Marks all entries as committed, and closes the WAL. */
   async close(): Promise<void> {
     const state = { term: this.#term, vote: 0n, commit: this.#index };
-    await this.#write(walRecordTypes.state, encodeHardState(state));
-    await this.#writer.close();
+    this.#frames.add(walRecordTypes.state, encodeHardState(state));
+    await this.#flush();
   }
 
-  async #write(type: number, data: Buffer): Promise<void> {
-    const frame = encodeWalFrame(type, data, this.#crc);
-    this.#crc = frame.crc;
-    await this.#writer.write(firstSegmentName, frame.bytes);
+  /** Writes without fsync: after a power failure the WAL is made again. */
+  async #flush(): Promise<void> {
+    const { bytes, crc } = this.#frames.all;
+    await appendFile(this.#file, bytes, { mode: 0o600 });
+    this.#frames.clear(crc);
   }
 }
 
