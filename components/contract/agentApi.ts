@@ -222,3 +222,9 @@ export type MismatchedFieldPaths<Actual, Declared, Path extends string = ""> = [
     : [Actual] extends [Declared]
       ? never
       : Path;
+
+/**
+ * Saves the agent's long commands 100 MiB of young objects. V8 takes this limit only when it
+ * starts, so the caller sets it.
+ */
+export const lowPriorityNodeOption = "--max-semi-space-size=8";

@@ -44,6 +44,8 @@ interface TestStep {
 const etcdVersionSensitiveTests = [
   "agent/survivor",
   "agent/archive/logArchive",
+  "agent/archive/prunedReplay",
+  "agent/history/laterDatabase",
   "agent/history/restorePoint",
   "cli/migrate",
   "cli/migratePreflight",

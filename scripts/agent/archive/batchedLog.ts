@@ -16,7 +16,7 @@ import { walkWalRecords } from "../adapters/datadir/wal/records.ts";
 export interface LogBatchOptions {
   readonly portionBytes?: number;
   readonly portionEntries?: number;
-  /** Called after each batch but the last, with the database file and its last applied index. */
+  /** Called after each batch, with the database file and its last applied index. */
   readonly afterPortion?: (database: string, index: number) => Promise<void>;
 }
 

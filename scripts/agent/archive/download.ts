@@ -42,8 +42,13 @@ export interface LogReplayRange extends LogBatchOptions {
   /** Whether a log that ends before `upTo` is used as far as it goes. */
   readonly acceptsShortLog?: boolean;
   /** Called for every entry; returns the entry to add in its place. */
-  readonly each?: (entry: RawRaftEntry, object: LogArchiveObject) => RawRaftEntry;
+  readonly each?: (entry: RawRaftEntry) => RawRaftEntry;
+  /** Asked before each object: whether the rest of the log is not needed. */
+  readonly isDone?: () => boolean;
 }
+
+/** Takes the entries that follow `index`, in order. */
+type LogEntrySink = Pick<BatchedLogWriter, "index" | "add">;
 
 /**
  * Limits on parallel downloads, and on objects that wait on disk while etcd applies earlier ones.
@@ -120,13 +125,13 @@ async function restoreInitialDatabase(
 /**
  * Adds all entries. A damaged object is skipped, because other objects may hold the same entries.
  */
-async function addArchivedEntries(
+export async function addArchivedEntries(
   bucket: Bucket,
   {
     start,
     ...known
   }: { readonly start: LogPosition; readonly objects: readonly LogArchiveObject[] },
-  log: BatchedLogWriter,
+  log: LogEntrySink,
   file: string,
   part: LogReplayRange,
 ): Promise<ArchiveDownloadResult> {
@@ -141,6 +146,9 @@ async function addArchivedEntries(
     const plan = findGaplessLog(end, objects);
     const broken = await addEntriesUntilDamage(bucket, plan.objects, log, file, part);
     if (broken === undefined) {
+      if (part.isDone?.() === true) {
+        return { end: { ...plan.end, index: Number(log.index) }, problems, unreadable };
+      }
       if (plan.gap !== undefined) {
         const { first, last, before } = plan.gap;
         problems.push(`entries ${first} to ${last} are missing before ${before}`);
@@ -159,15 +167,16 @@ async function addArchivedEntries(
 async function addEntriesUntilDamage(
   bucket: Bucket,
   objects: readonly LogArchiveObject[],
-  log: BatchedLogWriter,
+  log: LogEntrySink,
   file: string,
-  { upTo = Infinity, each = (entry) => entry }: LogReplayRange,
+  { upTo = Infinity, each = (entry) => entry, isDone }: LogReplayRange,
 ): Promise<{ readonly object: LogArchiveObject; readonly reason: string } | undefined> {
   const fileOf = (place: number): string => `${file}-${place % downloadLimits.ahead}`;
   const pending: Promise<void>[] = [];
   let requested = 0;
   try {
     for (const [place, object] of objects.entries()) {
+      if (isDone?.() === true) break;
       for (const next of objects.slice(requested, place + downloadLimits.ahead)) {
         const to = fileOf(requested++);
         const download = async (): Promise<void> =>
@@ -181,11 +190,11 @@ async function addEntriesUntilDamage(
       const entries = await readObjectEntries(object, fileOf(place), pending.shift());
       if (typeof entries === "string") return { object, reason: entries };
       for (const entry of entries) {
-        if (entry.index <= log.index || entry.index > upTo) continue;
+        if (entry.index <= log.index || Number(entry.index) > upTo) continue;
         // Drop version and v2 requests: the replaying etcd may be of another minor version than the
         // one that wrote them.
         const isLeftOut = setsClusterVersion(entry) || isV2Request(entry);
-        await log.add(isLeftOut ? toEmptyEntry(entry) : each(entry, object));
+        await log.add(isLeftOut ? toEmptyEntry(entry) : each(entry));
       }
     }
     return undefined;

@@ -5,6 +5,7 @@ import { join } from "node:path";
 
 import { verboseLinePrefix } from "../../../components/contract/events.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
+import { pruneDatabase, type PruneState } from "../adapters/datadir/prune.ts";
 import type { ApplyLogFunction } from "./batchedLog.ts";
 import {
   buildDataDirFromArchive,
@@ -30,6 +31,8 @@ export interface ReplayWorkDir {
   readonly progress?: (line: string) => void;
   /** Throws if the work folder lacks space for the backup and this many bytes of log. */
   readonly checkRoom?: (backup: Pick<BackupCandidate, "key">, logBytes: number) => Promise<void>;
+  /** Drops overwritten and deleted revisions after each batch, so that the database stays small. */
+  readonly prunes?: boolean;
 }
 
 /**
@@ -43,7 +46,7 @@ export async function recoverFromArchive(
   bucket: Bucket,
   backup: BackupCandidate,
   upTo: LogPosition,
-  { folder, etcdFolder, log, progress, checkRoom }: ReplayWorkDir,
+  { folder, etcdFolder, log, progress, checkRoom, prunes }: ReplayWorkDir,
   part: LogReplayRange = {},
 ): Promise<ArchiveDownloadResult & { readonly recovered?: RecoveredSnapshot }> {
   await checkRoom?.(backup, sumArchivedLogBytes(backup.rank, backup.journal ?? [], part.upTo));
@@ -57,11 +60,16 @@ export async function recoverFromArchive(
       const ofAll = last >= index ? ` of ${last - start}` : "";
       progress?.(`${Number(index) - start}${ofAll} entries of the log are replayed`);
     };
+    let pruned: PruneState = { bytes: 0, wasPruned: false };
+    const afterPortion = async (database: string, index = Infinity): Promise<void> => {
+      await part.afterPortion?.(database, index);
+      if (prunes === true) pruned = await pruneDatabase(database, pruned, index === Infinity);
+    };
     const assembled = await buildDataDirFromArchive(
       bucket,
       backup,
       { dataDirectory, etcdFolder, apply },
-      part,
+      { ...part, afterPortion },
     );
     for (const problem of assembled.problems) log(problem);
     const base = backup.birth === undefined ? backup.key : "the source of this generation";
@@ -75,6 +83,7 @@ export async function recoverFromArchive(
       etcdFolder,
       log,
       isCopy: true,
+      afterReplay: afterPortion,
     });
     return { ...assembled, recovered };
   } finally {

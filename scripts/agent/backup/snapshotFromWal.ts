@@ -64,6 +64,8 @@ export interface SurvivorRecoveryOptions {
    * moved, not copied.
    */
   readonly isCopy?: boolean;
+  /** May read or rewrite the finished database, before it is checked and hashed. */
+  readonly afterReplay?: (database: string) => Promise<void>;
 }
 
 /** Why a survivor's data cannot be recovered. */
@@ -103,6 +105,7 @@ export async function snapshotSurvivorData(
   try {
     await assertSpaceForReplay(dataDirectory, workFolder);
     const database = await replayWalIntoDatabase(options, facts);
+    await options.afterReplay?.(database);
     const found = await verifyReplayedDatabase(database, last, etcdFolder);
     const sha256 = await appendSnapshotHash(database);
     const file = `${workFolder}.db`;

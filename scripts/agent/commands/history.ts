@@ -1,6 +1,6 @@
 /**
- * The commands `history`, `moment` and `keys`. They replay the log archive on this machine, and put
- * no load on its etcd.
+ * The commands `history`, `moment` and `keys`. They read the log archive on this machine, and ask
+ * its etcd for nothing but its status and a snapshot.
  */
 
 import {
@@ -11,6 +11,7 @@ import {
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { withEtcdClient } from "../adapters/etcd/client.ts";
+import { saveSnapshotUnlessDefragmenting } from "../adapters/etcd/snapshot.ts";
 import { loadApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
 import { withLock } from "../adapters/os/lock.ts";
@@ -20,7 +21,9 @@ import { NonRetryableError } from "../adapters/os/retry.ts";
 import { isVolumeMounted, readVolumeIdInUse } from "../adapters/volume/device.ts";
 import { assertFreeSpace, withWorkFolder } from "../adapters/volume/scratch.ts";
 import type { ReplayWorkDir } from "../archive/replay.ts";
-import type { ClusterRoster } from "../history/readHistory.ts";
+import type { MemberStatus } from "../cluster/memberList.ts";
+import type { HistoryWorkDir, LiveDatabase } from "../history/laterDatabase.ts";
+import type { ClusterRoster } from "../history/logWindow.ts";
 import { listKeyChanges, type HistoryAnswer, type HistoryRequest } from "../history/keyChanges.ts";
 import {
   findRestorePoint,
@@ -56,11 +59,13 @@ export async function runHistoryCommand(request: HistoryRequest): Promise<Histor
   );
 }
 
-async function queryLiveRevision({ address }: MemberConfig): Promise<number | undefined> {
-  return withEtcdClient(address, 2000, (etcd) => etcd.status()).then(
-    ({ revision }) => Number(revision),
-    () => undefined,
-  );
+async function queryLiveStatus({ address }: MemberConfig): Promise<MemberStatus | undefined> {
+  return withEtcdClient(address, 2000, (etcd) => etcd.status()).catch(() => undefined);
+}
+
+async function queryLiveRevision(config: MemberConfig): Promise<number | undefined> {
+  const status = await queryLiveStatus(config);
+  return status && Number(status.revision);
 }
 
 /** The output of the agent's `moment` command. */
@@ -112,7 +117,7 @@ type Bucket = Awaited<ReturnType<typeof loadMachineIdentity>>["bucket"];
 
 /** Runs an action that replays this cluster's log archive. */
 async function withLogArchive<T>(
-  action: (bucket: Bucket, cluster: ClusterRoster, workDir: ReplayWorkDir) => Promise<T>,
+  action: (bucket: Bucket, cluster: ClusterRoster, workDir: HistoryWorkDir) => Promise<T>,
 ): Promise<T> {
   const machine = await loadMachineIdentity();
   const { config } = await loadApprovedState(machine);
@@ -121,7 +126,29 @@ async function withLogArchive<T>(
   }
   const { bucket } = machine;
   const { record } = await requireClusterRecord(bucket);
-  return withReplayWorkDir(config, bucket, (workDir) => action(bucket, record, workDir));
+  return withReplayWorkDir(config, bucket, async (workDir) =>
+    action(bucket, record, { ...workDir, live: await findLiveDatabase(config) }),
+  );
+}
+
+/** This machine's etcd, if it is a follower: a snapshot of the leader could slow the writes. */
+async function findLiveDatabase(config: MemberConfig): Promise<LiveDatabase | undefined> {
+  const { address, backup } = config;
+  const status = await queryLiveStatus(config);
+  if (status?.leader === undefined || status.leader === status.id) return undefined;
+  return {
+    index: Number(status.raftAppliedIndex),
+    uploadSeconds: (backup.journalSeconds ?? 0) + 5,
+    saveSnapshot: async (file) => {
+      await assertFreeSpace({
+        dbBytes: status.dbSizeBytes,
+        quotaBytes: getQuotaBytes(config),
+        copies: 1,
+      });
+      await withEtcdClient(address, 5000, (etcd) => etcd.linearizableRead());
+      await saveSnapshotUnlessDefragmenting(address, file);
+    },
+  };
 }
 
 /**

@@ -158,7 +158,12 @@ async function prepareImportedSource(
   workDir: ReplayWorkDir,
   isWanted: (rank: ArchivedEntryPosition) => boolean,
 ): Promise<VerifiedSource | undefined> {
-  const snapshot = await buildImportedSnapshot(machine.bucket, uid, workDir, key);
+  const snapshot = await buildImportedSnapshot(
+    machine.bucket,
+    uid,
+    { ...workDir, prunes: true },
+    key,
+  );
   const { term, consistentIndex } = await readDatabase(snapshot.file);
   const rank = { generation: 1, term: Number(term), index: Number(consistentIndex) };
   return isWanted(rank)

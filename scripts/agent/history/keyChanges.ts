@@ -12,14 +12,9 @@ import { listBackups } from "../backup/store.ts";
 import { isBackupTakenBefore, type BackupInfo } from "../cluster/backupKey.ts";
 import { listCommitTimes, findGaplessLog } from "../cluster/logArchive.ts";
 import type { AttributedRevision } from "../cluster/keyHistory.ts";
-import type { ReplayWorkDir } from "../archive/replay.ts";
-import {
-  withNewestUsableBackup,
-  readHistory,
-  listLogWindow,
-  type ClusterRoster,
-  type RevisionHistory,
-} from "./readHistory.ts";
+import { fetchLaterDatabase, type HistoryWorkDir } from "./laterDatabase.ts";
+import { listLogWindow, type ClusterRoster } from "./logWindow.ts";
+import { withNewestUsableBackup, readHistory, type RevisionHistory } from "./readHistory.ts";
 
 /** The period and prefix whose key changes `history` lists. */
 export interface HistoryRequest {
@@ -72,16 +67,21 @@ export async function listKeyChanges(
   bucket: Bucket,
   cluster: ClusterRoster,
   request: HistoryRequest,
-  workDir: ReplayWorkDir,
+  workDir: HistoryWorkDir,
 ): Promise<HistoryAnswer> {
   const { since, until: periodEnd = Infinity, encoding = "utf8", values, live } = request;
   const prefix = Buffer.from(request.prefix).toString("latin1");
   const keeps = (key: string): boolean => values && key.startsWith(prefix);
-  const backups = (await listBackups(bucket, cluster.generation)).reverse();
+  const sources = {
+    bucket,
+    cluster,
+    workDir,
+    backups: await listBackups(bucket, cluster.generation),
+  };
+  const backups = sources.backups.toReversed();
   const first = backups.findLastIndex((backup) => isBackupTakenBefore(backup, since));
   const missing: MissingPeriod[] = first < 0 ? [getPeriodUntilBackup(backups[0], since)] : [];
-  let changes: KeyHistoryEntry[] = [];
-  let omitted = 0;
+  let newest: NewestChanges = { changes: [], bytes: 0, omitted: 0 };
   let until: number | undefined;
   for (let place = Math.max(first, 0); place < backups.length; place += 1) {
     const [start, next] = [backups[place], backups[place + 1]];
@@ -93,25 +93,27 @@ export async function listKeyChanges(
       .slice(0, place + 1)
       .filter(({ rank }) => rank.generation === start.rank.generation)
       .reverse();
-    let read = { changes, omitted };
+    const before = newest;
+    const restart = (): void => {
+      newest = { ...before, changes: [...before.changes] };
+    };
     const revisions = (all: readonly AttributedRevision[]): AttributedRevision[] => {
-      const fresh = all.filter(({ revision }) => revision > start.revision);
-      const inPeriod = fresh.filter(
-        ({ at, latestAt = at }) => latestAt >= since && at <= periodEnd,
-      );
-      const found = read.changes.concat(
-        inPeriod.flatMap((each) => listRevisionChanges(each, prefix)),
-      );
-      const newest = keepNewestChanges(found);
-      read = { changes: newest, omitted: read.omitted + found.length - newest.length };
+      for (const each of all) {
+        const { revision, at, latestAt = at } = each;
+        if (revision <= start.revision || latestAt < since || at > periodEnd) continue;
+        for (const change of listRevisionChanges(each, prefix)) {
+          newest.changes.push(change);
+          newest.bytes += countChangeBytes(change);
+        }
+      }
+      dropOldestChanges(newest);
       return [];
     };
-    const before = read;
     const history = await withNewestUsableBackup(
       starts,
       workDir,
       async (backup): Promise<RevisionHistory> => {
-        read = before;
+        restart();
         const window = await listLogWindow(bucket, cluster, backup, end?.rank.index ?? Infinity);
         const { objects, gap } = findGaplessLog(backup.rank, window.backup.journal);
         if (objects.length > 0) {
@@ -119,7 +121,9 @@ export async function listKeyChanges(
             ({ at }) => at > periodEnd,
           );
           const upTo = Math.min(window.upTo, later?.index ?? Infinity);
-          return readHistory(bucket, { ...window, upTo }, workDir, { values: keeps, revisions });
+          const database = await fetchLaterDatabase(sources, { ...window, upTo });
+          const filter = { values: keeps, revisions, restart };
+          return readHistory(bucket, { ...window, upTo }, workDir, filter, database);
         }
         const isPartial = window.hasMore || gap !== undefined;
         const { rank, revision } = backup;
@@ -132,7 +136,6 @@ export async function listKeyChanges(
         };
       },
     );
-    ({ changes, omitted } = read);
     until = Math.max(start.takenAt, (history && getLastRaftCommitTime(history)) ?? 0);
     if (until > periodEnd) break;
     const lastRevision = Math.max(history?.lastRevision ?? 0, start.revision);
@@ -147,9 +150,9 @@ export async function listKeyChanges(
     }
   }
   return {
-    changes: changes.map((change) => encodeChange(change, encoding)),
+    changes: newest.changes.map((change) => encodeChange(change, encoding)),
     ...(encoding === "utf8" ? {} : { encoding }),
-    omitted,
+    omitted: newest.omitted,
     missing: mergeAdjacentPeriods(missing),
     ...(until === undefined ? {} : { until }),
   };
@@ -174,21 +177,20 @@ function getLastRaftCommitTime({ backup, end }: RevisionHistory): number | undef
     ?.at;
 }
 
-/** Lists a revision's changes under a prefix. Prefix, keys and values are Latin-1 byte strings. */
+/** Lists a revision's changes under a prefix. Prefix, users, keys and values are Latin-1. */
 function listRevisionChanges(placed: AttributedRevision, prefix: string): KeyHistoryEntry[] {
   const { revision, at, latestAt, user, cause } = placed;
   const changes = placed.changes.filter(({ key }) => key.startsWith(prefix));
-  return changes.map(({ key, deleted, value }) => ({
-    revision,
-    at,
-    ...(latestAt === undefined ? {} : { latestAt }),
-    kind: deleted ? "delete" : "put",
-    ...(cause === undefined ? {} : { cause }),
-    ...(user === undefined ? {} : { user: Buffer.from(user, "latin1").toString() }),
-    key,
-    ...(value === undefined ? {} : { value: value.toString("latin1") }),
-    ...(changes.length > 1 ? { keyCount: changes.length } : {}),
-  }));
+  return changes.map(({ key, deleted, value }) => {
+    // Spreads would take several times as long, for each of millions of changes.
+    const change: KeyHistoryEntry = { revision, at, kind: deleted ? "delete" : "put", key };
+    if (latestAt !== undefined) change.latestAt = latestAt;
+    if (cause !== undefined) change.cause = cause;
+    if (user !== undefined) change.user = user;
+    if (value !== undefined) change.value = value.toString("latin1");
+    if (changes.length > 1) change.keyCount = changes.length;
+    return change;
+  });
 }
 
 function encodeChange(
@@ -196,6 +198,7 @@ function encodeChange(
   encoding: BufferEncoding,
 ): KeyHistoryEntry {
   const encode = (bytes: string): string => Buffer.from(bytes, "latin1").toString(encoding);
+  if (rest.user !== undefined) rest.user = Buffer.from(rest.user, "latin1").toString();
   return { ...rest, key: encode(key), ...(value === undefined ? {} : { value: encode(value) }) };
 }
 
@@ -214,15 +217,25 @@ export function findBoundaryChanges(
   };
 }
 
-/** Keeps the newest changes that fit into one answer. */
-function keepNewestChanges(changes: readonly KeyHistoryEntry[]): KeyHistoryEntry[] {
-  let bytes = 0;
-  let first = changes.length;
-  while (first > 0 && changes.length - first < historyAnswerLimits.changes) {
-    const { key, value = "" } = changes[first - 1] ?? { key: "" };
-    bytes += key.length + value.length;
-    if (bytes > historyAnswerLimits.bytes) break;
-    first -= 1;
+/** The newest changes so far, the size of their keys and values, and the number of older ones. */
+interface NewestChanges {
+  readonly changes: KeyHistoryEntry[];
+  bytes: number;
+  omitted: number;
+}
+
+const countChangeBytes = ({ key, value = "" }: KeyHistoryEntry): number =>
+  key.length + value.length;
+
+/** Drops the oldest changes until the rest fit into one answer. */
+function dropOldestChanges(newest: NewestChanges): void {
+  const { bytes, changes } = historyAnswerLimits;
+  let count = 0;
+  for (const change of newest.changes) {
+    if (newest.bytes <= bytes && newest.changes.length - count <= changes) break;
+    newest.bytes -= countChangeBytes(change);
+    count += 1;
   }
-  return changes.slice(first);
+  newest.changes.splice(0, count);
+  newest.omitted += count;
 }

@@ -9,7 +9,9 @@ import { NonRetryableError } from "../adapters/os/retry.ts";
 import { listBackups } from "../backup/store.ts";
 import { findGaplessLog } from "../cluster/logArchive.ts";
 import { recoverFromArchive, type ReplayWorkDir } from "../archive/replay.ts";
-import type { ClusterRoster } from "./readHistory.ts";
+import type { HistoryWorkDir, LaterDatabase } from "./laterDatabase.ts";
+import type { ClusterRoster, LogWindow } from "./logWindow.ts";
+import { findRevisionAtEntry } from "./readHistory.ts";
 import { findBoundaryChanges } from "./keyChanges.ts";
 import { withRestorePoint, type RestorePointRequest } from "./restorePoint.ts";
 
@@ -22,37 +24,68 @@ export interface PastKeysRequest {
   readonly live?: number | undefined;
 }
 
-/** Replays the log archive up to the restore point, in any generation. Changes nothing. */
+/** Reads the keys at a restore point, in any generation. Changes nothing. */
 export async function readPastKeys(
   bucket: Bucket,
   cluster: ClusterRoster,
   { prefix: text, moment, isPlan = false, live = 0 }: PastKeysRequest,
-  workDir: ReplayWorkDir,
+  workDir: HistoryWorkDir,
 ): Promise<AgentResponse<"keys">> {
   const prefix = Buffer.from(text).toString("latin1");
   const wanted = { moment, prefix: isPlan ? prefix : undefined };
-  return withRestorePoint(bucket, cluster, wanted, workDir, async (backup, upTo, revisions) => {
-    const { recovered } = await recoverFromArchive(bucket, backup, backup.rank, workDir, { upTo });
-    if (recovered === undefined) {
-      throw new Error(`a part of the log after ${backup.key} is damaged: choose an earlier moment`);
-    }
+  return withRestorePoint(bucket, cluster, wanted, workDir, async (backup, upTo, history) => {
+    const known =
+      "at" in moment ? history && findRevisionAtEntry(history, upTo) : moment.beforeRevision - 1;
+    const { file, revision } = await findOrReplayRevision(
+      bucket,
+      { backup, upTo, revision: known },
+      history?.database,
+      workDir,
+    );
     try {
       const isAtEnd = upTo === findGaplessLog(backup.rank, backup.journal).end.index;
-      const isBehind = backup.rank.generation === cluster.generation && recovered.revision < live;
+      const isBehind = backup.rank.generation === cluster.generation && revision < live;
       if ("at" in moment && isAtEnd && isBehind) {
         throw new NonRetryableError(
-          `the log in the bucket ends with revision ${recovered.revision}, and the cluster is at ${live}, so writes from before that time may be missing: try again when the upload has caught up (see the alarm journal-old), or choose an earlier time`,
+          `the log in the bucket ends with revision ${revision}, and the cluster is at ${live}, so writes from before that time may be missing: try again when the upload has caught up (see the alarm journal-old), or choose an earlier time`,
         );
       }
-      const keys = await readKeysUnderPrefix(recovered.file, prefix);
-      const revision = Number(recovered.revision);
+      const keys = await readKeysUnderPrefix(file, prefix, revision);
       const past = { generation: backup.rank.generation, revision, keys };
       if (!isPlan) return past;
       const [newest] = await listBackups(bucket, cluster.generation);
       const hasBackup = newest?.rank.generation === cluster.generation;
-      return { ...past, hasBackup, boundary: findBoundaryChanges(revisions, revision, prefix) };
+      return {
+        ...past,
+        hasBackup,
+        boundary: findBoundaryChanges(history?.revisions ?? [], revision, prefix),
+      };
     } finally {
-      await rm(recovered.file);
+      await rm(file);
     }
   });
+}
+
+/** Returns a database that has the keys as of a log entry, whose revision may be known. */
+async function findOrReplayRevision(
+  bucket: Bucket,
+  {
+    backup,
+    upTo,
+    revision,
+  }: Omit<LogWindow, "hasMore"> & { readonly revision: number | undefined },
+  later: LaterDatabase | undefined,
+  workDir: ReplayWorkDir,
+): Promise<{ readonly file: string; readonly revision: number }> {
+  if (later !== undefined) {
+    if (revision !== undefined && revision >= later.compactRevision)
+      return { file: later.file, revision };
+    await rm(later.file);
+  }
+  const pruning = { ...workDir, prunes: true };
+  const { recovered } = await recoverFromArchive(bucket, backup, backup.rank, pruning, { upTo });
+  if (recovered === undefined) {
+    throw new Error(`a part of the log after ${backup.key} is damaged: choose an earlier moment`);
+  }
+  return { file: recovered.file, revision: Number(recovered.revision) };
 }

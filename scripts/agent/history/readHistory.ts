@@ -1,75 +1,34 @@
-/** Reads the history of keys from the log archive. */
+/**
+ * Reads the history of keys. The log archive has each request's user and time, but not its outcome.
+ * That comes from a later database, or, for what is compacted there, from a replay.
+ */
 
 import { rm } from "node:fs/promises";
+import { join } from "node:path";
 
 import type { Bucket } from "../adapters/aws/s3.ts";
-import { readRevisionsAfter } from "../adapters/datadir/revisions.ts";
-import { toCompactionEntry, parseEntryRequest } from "../adapters/datadir/wal/request.ts";
-import { readReportedLeaders, listArchive, type ArchiveListing } from "../archive/list.ts";
+import { BboltReader } from "../adapters/datadir/bbolt.ts";
+import { readRevisionsAfter, streamRevisionsAfter } from "../adapters/datadir/revisions.ts";
+import type { RawRaftEntry } from "../adapters/datadir/wal/entries.ts";
+import {
+  toCompactionEntry,
+  parseEntryRequest,
+  type RaftEntryRequest,
+} from "../adapters/datadir/wal/request.ts";
+import { addArchivedEntries } from "../archive/download.ts";
+import { recoverFromArchive, type ReplayWorkDir } from "../archive/replay.ts";
 import { findNewestRestorableBackup } from "../backup/store.ts";
 import type { BackupInfo } from "../cluster/backupKey.ts";
-import { listCommitTimes, findGaplessLog, selectLeaderUploads } from "../cluster/logArchive.ts";
-import type { LogArchiveObject } from "../cluster/archiveKey.ts";
 import {
   matchRevisionsToRequests,
   type AttributedRevision,
   type LoggedRequest,
 } from "../cluster/keyHistory.ts";
+import { listCommitTimes, findGaplessLog } from "../cluster/logArchive.ts";
 import type { LogPosition } from "../cluster/logPosition.ts";
-import type { ClusterRecord } from "../cluster/record.ts";
-import { recoverFromArchive, type ReplayWorkDir } from "../archive/replay.ts";
-
-/** The fields of the cluster record that decide whose log archive is trusted. */
-export type ClusterRoster = Pick<ClusterRecord, "generation" | "roster">;
-
-/**
- * Lists the one-second objects of the log archive that leaders wrote after a position.
- *
- * @param isPast whether an object lies beyond the needed range; a few such objects may still be
- * listed
- */
-export async function listLeaderArchive(
-  bucket: Pick<Bucket, "keys" | "list">,
-  { roster }: Pick<ClusterRoster, "roster">,
-  after: LogPosition,
-  isPast: (object: LogArchiveObject) => boolean = () => false,
-): Promise<ArchiveListing> {
-  const names = roster.map(({ name }) => name);
-  const leaders = await readReportedLeaders(bucket, after.generation, names);
-  const members = [...new Set(leaders.values())];
-  const listing = await listArchive(bucket, after, { members, copy: "recent", isPast });
-  return { ...listing, objects: selectLeaderUploads(listing.objects, leaders) };
-}
-
-/** Lists the objects that leaders wrote after a position, at least up to entry `upTo`. */
-export async function listLeaderObjects(
-  bucket: Pick<Bucket, "keys" | "list">,
-  cluster: Pick<ClusterRoster, "roster">,
-  after: LogPosition,
-  upTo = Infinity,
-): Promise<readonly LogArchiveObject[]> {
-  return (await listLeaderArchive(bucket, cluster, after, ({ first }) => first > upTo)).objects;
-}
-
-/** A backup, and the part of the log after it that is to be read. */
-export interface LogWindow {
-  readonly backup: BackupInfo & { readonly journal: readonly LogArchiveObject[] };
-  /** The last entry to read, if the log reaches that far. */
-  readonly upTo: number;
-  /** Whether objects after `backup.journal` were left unlisted. */
-  readonly hasMore: boolean;
-}
-
-export async function listLogWindow(
-  bucket: Bucket,
-  cluster: ClusterRoster,
-  backup: BackupInfo,
-  upTo: number,
-): Promise<LogWindow> {
-  const isPast = ({ first }: LogArchiveObject): boolean => first > upTo;
-  const { objects, hasMore } = await listLeaderArchive(bucket, cluster, backup.rank, isPast);
-  return { backup: { ...backup, journal: objects }, upTo, hasMore };
-}
+import { RevisionMatcher } from "../cluster/revisionMatcher.ts";
+import { discardLaterDatabase, type LaterDatabase } from "./laterDatabase.ts";
+import type { LogWindow } from "./logWindow.ts";
 
 /** The revisions that the log archive adds to a backup. */
 export interface RevisionHistory {
@@ -82,6 +41,8 @@ export interface RevisionHistory {
   readonly end: LogPosition;
   /** Whether the bucket is known to have later entries, or objects that were not listed. */
   readonly isPartial: boolean;
+  /** The later database, if the log has accounted for its revisions. */
+  readonly database?: LaterDatabase;
 }
 
 /** Selects which revisions and values are kept in memory while the history is read. */
@@ -90,27 +51,74 @@ export interface HistoryFilter {
   readonly values?: (key: string) => boolean;
   /** Filters the revisions kept so far together with the next batch's. By default all are kept. */
   readonly revisions?: (all: readonly AttributedRevision[]) => readonly AttributedRevision[];
+  /** Called when the revisions that were passed so far are void, and the reading starts again. */
+  readonly restart?: () => void;
   readonly portionEntries?: number;
 }
 
 /** Only one batch's requests and revisions are in memory at a time. */
 const historyBatchLimits = { portionBytes: 32 * 2 ** 20, portionEntries: 100_000 } as const;
 
-/**
- * Reads the key changes in a window of the log archive. A sandboxed etcd applies the log, because
- * an entry does not record its outcome. Revisions are read after each batch, and compactions are
- * capped at the last revision read, so that none is compacted unread.
- */
+/** A batch that is matched with a later database is small, so that its objects die young. */
+const matchBatchLimits = { bytes: 2 ** 20, entries: 1000 } as const;
+
+/** After so many batches without an unambiguous revision, only a replay fits into memory. */
+const maxAmbiguousBatches = 32;
+
+const progressIntervalMs = 2000;
+
+/** Reads the key changes in a window of the log archive, or up to a later database's last entry. */
 export async function readHistory(
   bucket: Bucket,
-  { backup, upTo, hasMore }: LogWindow,
+  window: LogWindow,
+  workDir: ReplayWorkDir,
+  filter: HistoryFilter = {},
+  later?: LaterDatabase,
+): Promise<RevisionHistory> {
+  if (later === undefined) return replayHistory(bucket, window, workDir, filter);
+  const { backup } = window;
+  try {
+    const replayed =
+      later.compactRevision > backup.revision
+        ? await replayHistory(bucket, window, workDir, filter, later.compactRevision)
+        : {
+            backup,
+            revisions: [],
+            lastRevision: backup.revision,
+            end: backup.rank,
+            isPartial: true,
+          };
+    if (replayed.lastRevision < later.compactRevision) {
+      await rm(later.file);
+      return replayed;
+    }
+    return await BboltReader.with(later.file, async (bolt) =>
+      continueFromDatabase(bucket, replayed, workDir, filter, { later, bolt }),
+    );
+  } catch (error) {
+    await discardLaterDatabase(later.file, workDir, error);
+    filter.restart?.();
+    return replayHistory(bucket, window, workDir, filter);
+  }
+}
+
+/**
+ * Has a sandboxed etcd apply the log, until a batch reaches `enoughRevision`. Revisions are read
+ * after each batch, and compactions are capped at the last revision read, so that none is compacted
+ * unread.
+ */
+async function replayHistory(
+  bucket: Bucket,
+  window: LogWindow,
   workDir: ReplayWorkDir,
   {
     values,
     revisions: keep = (all) => all,
     portionEntries = historyBatchLimits.portionEntries,
-  }: HistoryFilter = {},
+  }: HistoryFilter,
+  enoughRevision = Infinity,
 ): Promise<RevisionHistory> {
+  const { backup, upTo } = window;
   const requests: LoggedRequest[] = [];
   let revisions: readonly AttributedRevision[] = [];
   let lastRevision = backup.revision;
@@ -120,34 +128,120 @@ export async function readHistory(
     revisions = keep(revisions.concat(matchRevisionsToRequests(changed, applied)));
     lastRevision = changed.at(-1)?.revision ?? lastRevision;
   };
-  const times = listCommitTimes(backup.rank, backup.journal);
-  let place = 0;
-  const listed = findGaplessLog(backup.rank, backup.journal);
-  const { end, recovered } = await recoverFromArchive(bucket, backup, backup.rank, workDir, {
+  const parseRequest = createRequestParser(backup);
+  const pruning = { ...workDir, prunes: true };
+  const { end, recovered } = await recoverFromArchive(bucket, backup, backup.rank, pruning, {
     ...historyBatchLimits,
     portionEntries,
     afterPortion,
-    upTo: Math.min(upTo, listed.end.index),
+    upTo: Math.min(upTo, findGaplessLog(backup.rank, backup.journal).end.index),
     acceptsShortLog: true,
-    each: (entry, { committedAt }) => {
-      while ((times[place]?.index ?? Infinity) < entry.index) place += 1;
-      const at = times[place]?.at ?? committedAt;
-      const { compacts, ...request } = parseEntryRequest(entry);
-      if (request.effects.length > 0) {
-        requests.push({ index: Number(entry.index), at, ...request });
-      }
-      if (compacts === undefined) return entry;
-      return compacts <= lastRevision ? entry : toCompactionEntry(entry, BigInt(lastRevision));
+    isDone: () => lastRevision >= enoughRevision,
+    each: (entry) => {
+      const request = parseRequest(entry);
+      if (request.effects.length > 0) requests.push(request);
+      const isCapped = request.compacts !== undefined && request.compacts > lastRevision;
+      return isCapped ? toCompactionEntry(entry, BigInt(lastRevision)) : entry;
     },
   });
   if (recovered === undefined) throw new Error(`${backup.key} was not read`);
-  try {
-    await afterPortion(recovered.file, Infinity);
-  } finally {
-    await rm(recovered.file);
+  await rm(recovered.file);
+  return { backup, revisions, lastRevision, end, isPartial: hasLogAfter(window, end) };
+}
+
+/**
+ * Adds a later database's revisions to a history. Throws unless they have no gap, and the log has a
+ * request for each: then the database is damaged, or not the result of this log.
+ */
+async function continueFromDatabase(
+  bucket: Bucket,
+  before: RevisionHistory,
+  { folder, log, progress }: ReplayWorkDir,
+  {
+    values,
+    revisions: keep = (all) => all,
+    portionEntries = matchBatchLimits.entries,
+  }: HistoryFilter,
+  { later, bolt }: { readonly later: LaterDatabase; readonly bolt: BboltReader },
+): Promise<RevisionHistory> {
+  const { backup, upTo } = later.window;
+  let { revisions, lastRevision } = before;
+  const stored = streamRevisionsAfter(bolt, lastRevision, values);
+  let next = (await stored.next()).value;
+  const [matcher, parseRequest] = [new RevisionMatcher(), createRequestParser(backup)];
+  let [entries, bytes, batches, reportedAt] = [0, 0, 1, 0];
+  const sink = {
+    index: BigInt(before.end.index),
+    async add(entry: RawRaftEntry): Promise<void> {
+      sink.index = entry.index;
+      const request = parseRequest(entry);
+      if (request.effects.length === 0) return;
+      if (matcher.addRequest(request, next)) {
+        lastRevision += 1;
+        if (next?.revision !== lastRevision) throw new Error(`it lacks revision ${lastRevision}`);
+        next = (await stored.next()).value;
+      }
+      entries += 1;
+      bytes += entry.data.length;
+      if (entries < batches * portionEntries && bytes < batches * matchBatchLimits.bytes) return;
+      const batch = matcher.takeBatch(false);
+      if (batch.length > 0) [entries, bytes, batches] = [0, 0, 1];
+      else batches *= 2;
+      if (batches > maxAmbiguousBatches) throw new Error("too many requests are alike");
+      revisions = keep(revisions.concat(batch));
+      if (Date.now() - reportedAt < progressIntervalMs) return;
+      reportedAt = Date.now();
+      const start = backup.rank.index;
+      progress?.(`${request.index - start} of ${upTo - start} entries of the log are read`);
+    },
+  };
+  const known = { start: { ...backup.rank, index: before.end.index }, objects: backup.journal };
+  const { end, problems } = await addArchivedEntries(bucket, known, sink, join(folder, "piece"), {
+    upTo,
+  });
+  if (end.index < upTo || lastRevision !== later.revision) {
+    throw new Error(`the log accounts for its revisions only up to ${lastRevision}`);
   }
-  const isPartial = hasMore || listed.gap !== undefined || listed.end.index > end.index;
-  return { backup, revisions, lastRevision, end, isPartial };
+  revisions = keep(revisions.concat(matcher.takeBatch(true)));
+  for (const problem of problems) log(problem);
+  // Whatever follows a live snapshot was written after the command began.
+  const isPartial = !later.isLive && hasLogAfter(later.window, end);
+  return { backup, revisions, lastRevision, end, isPartial, database: later };
+}
+
+/** Returns a parser that adds each request's commit time. It has to get the entries in order. */
+function createRequestParser({
+  rank,
+  journal,
+}: LogWindow["backup"]): (
+  entry: RawRaftEntry,
+) => LoggedRequest & Pick<RaftEntryRequest, "compacts"> {
+  const times = listCommitTimes(rank, journal);
+  let place = 0;
+  return (entry) => {
+    const index = Number(entry.index);
+    while ((times[place]?.index ?? Infinity) < index) place += 1;
+    const at = times[place]?.at;
+    if (at === undefined) throw new Error(`entry ${index} is beyond the listed log`);
+    // The fields are named one by one, because a spread takes longer than parsing the request.
+    const { user, authRevision, isTransaction, effects, compacts } = parseEntryRequest(entry);
+    return { index, at, user, authRevision, isTransaction, effects, compacts };
+  };
+}
+
+function hasLogAfter({ backup, hasMore }: LogWindow, { index }: LogPosition): boolean {
+  const { gap, end } = findGaplessLog(backup.rank, backup.journal);
+  return hasMore || gap !== undefined || end.index > index;
+}
+
+/** The revision after an entry, from the revisions around it; undefined if that is ambiguous. */
+export function findRevisionAtEntry(
+  { backup, revisions }: RevisionHistory,
+  index: number,
+): number | undefined {
+  if (revisions.some(({ first, last }) => first.index <= index && index < last.index))
+    return undefined;
+  return revisions.findLast(({ last }) => last.index <= index)?.revision ?? backup.revision;
 }
 
 /** Runs `read` with the newest undamaged backup; undefined if all backups are damaged. */

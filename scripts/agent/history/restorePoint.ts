@@ -16,15 +16,19 @@ import type { LogArchiveObject } from "../cluster/archiveKey.ts";
 import type { AttributedRevision } from "../cluster/keyHistory.ts";
 import { compareLogPositions, type LogPosition } from "../cluster/logPosition.ts";
 import { recoverFromArchive, type ReplayWorkDir } from "../archive/replay.ts";
+import { fetchLaterDatabase, type HistorySources, type HistoryWorkDir } from "./laterDatabase.ts";
 import {
-  withNewestUsableBackup,
   listLeaderObjects,
   listLeaderArchive,
-  readHistory,
   type ClusterRoster,
+  type LogWindow,
+} from "./logWindow.ts";
+import {
+  findRevisionAtEntry,
+  withNewestUsableBackup,
+  readHistory,
   type RevisionHistory,
   type HistoryFilter,
-  type LogWindow,
 } from "./readHistory.ts";
 import { findBoundaryChanges } from "./keyChanges.ts";
 
@@ -72,12 +76,7 @@ const lookAheadLimits = { objects: 600, bytes: 8 * 2 ** 20 } as const;
 const maxCountedRevisions = 50_000;
 
 /** The inputs of a search for a restore point. */
-interface RestorePointSearch {
-  readonly bucket: Bucket;
-  readonly cluster: ClusterRoster;
-  /** All backups, newest first. */
-  readonly backups: readonly BackupInfo[];
-  readonly workshop: ReplayWorkDir;
+interface RestorePointSearch extends HistorySources {
   /** The last change under this prefix before the restore point is kept in the history. */
   readonly prefix?: string | undefined;
 }
@@ -98,7 +97,8 @@ export async function findRestorePoint(
   request: RestorePointRequest,
   workDir: ReplayWorkDir,
 ): Promise<RestorePoint> {
-  const search = await createSearch(bucket, cluster, workDir);
+  // Always replay, which proves that the backup can be restored.
+  const search = await createSearch(bucket, cluster, { ...workDir, minLogBytes: Infinity });
   const { backups } = search;
   const found = await withPrecedingBackup(search, request, (backup) =>
     findInLog(search, backup, request),
@@ -106,10 +106,8 @@ export async function findRestorePoint(
   const { history, upTo } = found;
   const { backup, revisions, lastRevision, end } = history;
   const { generation } = backup.rank;
-  const isClear = revisions.every(({ first, last }) => first.index > upTo || last.index <= upTo);
-  const revision = isClear
-    ? (revisions.findLast(({ last }) => last.index <= upTo)?.revision ?? backup.revision)
-    : await getRevisionAtEntry(search, backup, upTo);
+  const revision =
+    findRevisionAtEntry(history, upTo) ?? (await getRevisionAtEntry(search, backup, upTo));
   const lost = revisions.filter((each) => each.revision > revision);
   const since = lost[0]?.latestAt ?? lost[0]?.at;
   const newest = backups.find(({ rank }) => rank.generation === generation) ?? backup;
@@ -137,28 +135,31 @@ export async function findRestorePoint(
 /**
  * Finds a restore point, and calls `use` with its backup, log and last entry.
  *
- * @param prefix requests the revisions around the restore point; without a prefix, a time is
- * resolved without replaying the log
+ * @param prefix requests the history around the restore point; without a prefix, the history of a
+ * time is read only if a later database may have the keys
  */
 export async function withRestorePoint<T>(
   bucket: Bucket,
   cluster: ClusterRoster,
   { moment, prefix }: { readonly moment: RestorePointRequest; readonly prefix: string | undefined },
-  workDir: ReplayWorkDir,
-  use: (
-    backup: RevisionHistory["backup"],
-    upTo: number,
-    revisions: RevisionHistory["revisions"],
-  ) => Promise<T>,
+  workDir: HistoryWorkDir,
+  use: (backup: RevisionHistory["backup"], upTo: number, history?: RevisionHistory) => Promise<T>,
 ): Promise<T> {
   const search = { ...(await createSearch(bucket, cluster, workDir)), prefix };
   return withPrecedingBackup(search, moment, async (named) => {
     if ("at" in moment && prefix === undefined) {
-      const { backup, upTo } = await listLogWindowAtTime(search, named, moment.at);
-      return use(backup, upTo, []);
+      const window = await listLogWindowAtTime(search, named, moment.at);
+      const { backup, upTo } = window;
+      const later = await fetchLaterDatabase(search, window);
+      const filter = keepNearbyRevisions(search, ({ last }) => last.index <= upTo);
+      return use(
+        backup,
+        upTo,
+        later && (await readHistory(bucket, window, workDir, filter, later)),
+      );
     }
     const { history, upTo } = await findInLog(search, named, moment);
-    return use(history.backup, upTo, history.revisions);
+    return use(history.backup, upTo, history);
   });
 }
 
@@ -175,18 +176,13 @@ async function findInLog(
 async function createSearch(
   bucket: Bucket,
   cluster: ClusterRoster,
-  workDir: ReplayWorkDir,
+  workDir: HistoryWorkDir,
 ): Promise<RestorePointSearch> {
-  return {
-    bucket,
-    cluster,
-    workshop: workDir,
-    backups: await listBackups(bucket, cluster.generation),
-  };
+  return { bucket, cluster, workDir, backups: await listBackups(bucket, cluster.generation) };
 }
 
 async function withPrecedingBackup<T>(
-  { backups, workshop: workDir }: RestorePointSearch,
+  { backups, workDir }: RestorePointSearch,
   request: RestorePointRequest,
   read: (backup: BackupInfo) => Promise<T>,
 ): Promise<T> {
@@ -227,15 +223,10 @@ async function findEntryByTime(
 ): Promise<RestorePointMatch> {
   const window = await listLogWindowAtTime(search, named, at);
   const { upTo } = window;
-  const keeping = keepNearbyRevisions(search, ({ last }) => last.index <= upTo);
-  const history = await readHistory(
-    search.bucket,
-    extendLogWindow(window),
-    search.workshop,
-    keeping,
-  );
+  const history = await readNearbyHistory(search, window, ({ last }) => last.index <= upTo);
   if (history.end.index < upTo) throw createMissingLogError(history.end, at);
-  return { history, upTo };
+  // Keep the listing that gave `upTo`: a later one would hide that the upload was behind.
+  return { history: { ...history, backup: window.backup }, upTo };
 }
 
 /** Finds the last entry at a time from the log archive's object keys, without a download. */
@@ -269,7 +260,7 @@ async function findEntryByRevision(
   backup: BackupInfo,
   revision: number,
 ): Promise<RestorePointMatch> {
-  const { bucket, cluster, backups, workshop: workDir } = search;
+  const { bucket, cluster, backups } = search;
   const { generation, index } = backup.rank;
   const after = backups.findLast(
     (each) => each.rank.generation === generation && each.revision >= revision,
@@ -279,13 +270,8 @@ async function findEntryByRevision(
     const upTo = Math.min(index + entries, limit);
     const isPast = ({ first }: LogArchiveObject): boolean => first > upTo + lookAheadLimits.objects;
     const { objects, hasMore } = await listLeaderArchive(bucket, cluster, backup.rank, isPast);
-    const window = extendLogWindow({ backup: { ...backup, journal: objects }, upTo, hasMore });
-    const history = await readHistory(
-      bucket,
-      window,
-      workDir,
-      keepNearbyRevisions(search, (each) => each.revision < revision),
-    );
+    const window = { backup: { ...backup, journal: objects }, upTo, hasMore };
+    const history = await readNearbyHistory(search, window, (each) => each.revision < revision);
     const isFound = history.lastRevision >= revision;
     if (isFound || !history.isPartial || history.end.index < upTo || upTo === limit) {
       const revisionAt = (last: number): Promise<number> =>
@@ -299,9 +285,21 @@ async function findEntryByRevision(
   }
 }
 
-function extendLogWindow(window: LogWindow): LogWindow {
-  const { objects } = findGaplessLog(window.backup.rank, window.backup.journal);
-  return { ...window, upTo: findLastIndexWithinLimits(objects, window.upTo, lookAheadLimits) };
+/** Reads the history to a little past a window, and keeps the revisions around a restore point. */
+async function readNearbyHistory(
+  search: RestorePointSearch,
+  { backup, upTo, hasMore }: LogWindow,
+  isBefore: (each: AttributedRevision) => boolean,
+): Promise<RevisionHistory> {
+  const { objects } = findGaplessLog(backup.rank, backup.journal);
+  const window = {
+    backup,
+    hasMore,
+    upTo: findLastIndexWithinLimits(objects, upTo, lookAheadLimits),
+  };
+  const filter = keepNearbyRevisions(search, isBefore);
+  const later = await fetchLaterDatabase(search, { backup, upTo, hasMore });
+  return readHistory(search.bucket, window, search.workDir, filter, later);
 }
 
 /**
@@ -383,11 +381,12 @@ async function findEntryBeforeRevision(
 
 /** Replays the log up to an entry, and returns the resulting revision. */
 async function getRevisionAtEntry(
-  { bucket, workshop: workDir }: RestorePointSearch,
+  { bucket, workDir }: RestorePointSearch,
   backup: RevisionHistory["backup"],
   upTo: number,
 ): Promise<number> {
-  const { recovered } = await recoverFromArchive(bucket, backup, backup.rank, workDir, { upTo });
+  const pruning = { ...workDir, prunes: true };
+  const { recovered } = await recoverFromArchive(bucket, backup, backup.rank, pruning, { upTo });
   if (recovered === undefined) throw new Error(`${backup.key} was not read`);
   await rm(recovered.file);
   return Number(recovered.revision);

@@ -11,7 +11,7 @@ import type { ClusterRecord } from "../cluster/record.ts";
 import type { RestoreCutoff } from "../decisions/facts.ts";
 import { rankRestoreCandidates, type RestoreCandidate } from "../decisions/restoreSources.ts";
 import type { ActionContext } from "./context.ts";
-import { listLeaderObjects } from "../history/readHistory.ts";
+import { listLeaderObjects } from "../history/logWindow.ts";
 
 /** The copy of the data that an operator wants to restore. */
 export interface CopyChoice {

@@ -87,7 +87,7 @@ async function makeSourceFromArchive(
       context.machine.bucket,
       backup,
       upTo,
-      { folder, etcdFolder: paths.etcdFolder, log: logLine },
+      { folder, etcdFolder: paths.etcdFolder, log: logLine, prunes: true },
       cut === undefined ? {} : { upTo: cut.index },
     ),
   );

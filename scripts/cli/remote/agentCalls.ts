@@ -3,6 +3,7 @@
 import {
   buildAgentArgv,
   agentCommands,
+  lowPriorityNodeOption,
   progressLinePrefix,
   type AgentResponse,
   type AgentCommandOptions,
@@ -42,6 +43,7 @@ const lowPrioritySystemdFlags = [
   "CPUWeight=10",
   "OOMScoreAdjust=500",
   "MemoryHigh=50%",
+  `Environment=NODE_OPTIONS=${lowPriorityNodeOption}`,
   `IOWriteBandwidthMax=${dataVolumeMountPoint} 60M`,
   `RuntimeMaxSec=${logReplayTimeoutSeconds}`,
 ].flatMap((property) => ["--property", property]);

@@ -1,4 +1,8 @@
-/** Measures `history` and `get --at` over an hour of log, at `RATES=100,1000` writes a second. */
+/**
+ * Measures `history` and `get --at` over an hour of log, at `RATES=100,1000` writes a second: first
+ * as if that hour were compacted everywhere, and then with a backup that still has its revisions.
+ * `RUNS=3` repeats `history`, and `MINUTES=5` shortens the log.
+ */
 
 import assert from "node:assert/strict";
 import { fork } from "node:child_process";
@@ -10,18 +14,37 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
 import { buildSync } from "esbuild";
+import { lowPriorityNodeOption } from "../../../components/contract/agentApi.ts";
 import {
   defaultLabEtcdVersion,
   ensureEtcdBuilt,
   getEtcdBinFolder,
 } from "../../../lab/toolchain/artifacts.ts";
-import { replayV8Flags } from "../../../scripts/agent/adapters/os/heap.ts";
-import { agent, putBackup, puts, type Backup } from "../../support/agent/archiveSupport.ts";
+import {
+  agent,
+  putBackup,
+  putBackupFile,
+  puts,
+  type Backup,
+} from "../../support/agent/archiveSupport.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
 import type { Question, Reading } from "./harness/reader.ts";
 
-const hour = 3600;
+const hour = 60 * Number(process.env["MINUTES"] || 60);
+const runs = Number(process.env["RUNS"] || 1);
+
+function putLogObject(
+  s3: FakeS3,
+  rank: Backup["rank"],
+  first: number,
+  committedAt: number,
+  bytes: Buffer,
+) {
+  const sha256 = createHash("sha256").update(bytes).digest("hex");
+  const object = { member: "m1", first, rank, committedAt, sha256, isRecent: true };
+  s3.objects.set(agent.buildArchiveKey(object), bytes);
+}
 
 /** One object a second, with puts of 100 bytes to a thousand keys. */
 function putHour(s3: FakeS3, { rank, takenAt }: Backup, rate: number): void {
@@ -33,21 +56,37 @@ function putHour(s3: FakeS3, { rank, takenAt }: Backup, rate: number): void {
   for (let second = 0; second < hour; second += 1) {
     const first = rank.index + 1 + second * rate;
     const bytes = puts(term, first, rate, Buffer.alloc(100, String(second)));
-    const key = agent.buildArchiveKey({
-      member: "m1",
+    putLogObject(
+      s3,
+      { ...rank, index: first + rate - 1 },
       first,
-      rank: { generation, term, index: first + rate - 1 },
-      committedAt: takenAt + 1000 * (second + 2),
-      sha256: createHash("sha256").update(bytes).digest("hex"),
-      isRecent: true,
-    });
-    s3.objects.set(key, bytes);
+      takenAt + 1000 * (second + 2),
+      bytes,
+    );
+  }
+}
+
+/** Has etcd apply the hour, and stores its database as the next backup. */
+async function putNextBackup(s3: FakeS3, backup: Backup, folder: string, etcdFolder: string) {
+  const bucket = new agent.Bucket({ s3: () => Promise.resolve(s3.client) }, "bucket");
+  const workDir = { folder, etcdFolder, log: () => undefined };
+  const { recovered, end } = await agent.recoverFromArchive(bucket, backup, backup.rank, workDir);
+  const takenAt = backup.takenAt + 1000 * (hour + 2);
+  const { rank } = await putBackupFile(
+    recovered?.file ?? "",
+    { member: "m1", generation: 1, takenAt },
+    s3,
+  );
+  // The replaying etcd has added entries of its own, which the log needs too.
+  for (let index = end.index + 1; index <= rank.index; index += 1) {
+    const entry = agent.encodeVarintFields(0n, BigInt(rank.term), BigInt(index));
+    putLogObject(s3, { ...rank, index }, index, takenAt, agent.encodeWalFrame(2, entry, 0).bytes);
   }
 }
 
 async function ask(question: Question): Promise<Reading> {
   const reader = fork(join(import.meta.dirname, "harness", "reader.ts"), {
-    execArgv: [...replayV8Flags],
+    execArgv: [lowPriorityNodeOption],
   });
   try {
     reader.send(question);
@@ -87,7 +126,11 @@ for (const rate of (process.env["RATES"] ?? "100,1000").split(",").map(Number)) 
     const etcd3 = createRequire(import.meta.url).resolve("etcd3");
     const apart = { alias: { etcd3 }, external: [etcd3] };
     buildSync({ stdin, bundle: true, platform: "node", outfile: library, ...apart });
-    const measured = async (name: Question["name"], request: object): Promise<unknown> => {
+    const measured = async (
+      title: string,
+      name: Question["name"],
+      request: object,
+    ): Promise<unknown> => {
       const { answer, seconds, agentMiB, etcdMiB } = await ask({
         library,
         name,
@@ -96,20 +139,30 @@ for (const rate of (process.env["RATES"] ?? "100,1000").split(",").map(Number)) 
         folder,
         etcdFolder,
       });
-      t.diagnostic(
-        `${name}: ${seconds.toFixed(1)} s; agent ${agentMiB.toFixed(0)} MiB, etcd ${etcdMiB.toFixed(0)} MiB`,
+      console.log(
+        `${title}: ${seconds.toFixed(1)} s; agent ${agentMiB.toFixed(0)} MiB, etcd ${etcdMiB.toFixed(0)} MiB`,
       );
       assert.ok(agentMiB <= 300);
       return answer;
     };
     const since = backup.takenAt + 1000;
-    const history = await measured("listKeyChanges", { since, prefix: "", values: false });
-    assert.equal((history as { omitted: number }).omitted, hour * rate - 20_000);
-    const past = await measured("readPastKeys", {
-      prefix: "key-",
-      moment: { at: since + 1000 * hour },
-    });
-    const { revision, keys } = past as { revision: number; keys: object[] };
-    assert.deepEqual([revision, keys.length], [backup.revision + hour * rate, 1000]);
+    const answers: object[] = [];
+    for (const kind of ["compacted", "not compacted"]) {
+      if (kind === "not compacted") await putNextBackup(s3, backup, folder, etcdFolder);
+      for (let run = 0; run < runs; run += 1) {
+        const request = { since, prefix: "", values: false };
+        const history = await measured(`history, ${kind}`, "listKeyChanges", request);
+        const { changes, omitted, missing } = history as Record<string, object>;
+        assert.deepEqual([omitted, missing], [hour * rate - 20_000, []]);
+        answers.push({ changes });
+        assert.deepEqual({ changes }, answers[0]);
+      }
+      const past = await measured(`get, ${kind}`, "readPastKeys", {
+        prefix: "key-",
+        moment: { at: since + 1000 * hour },
+      });
+      const { revision, keys } = past as { revision: number; keys: object[] };
+      assert.deepEqual([revision, keys.length], [backup.revision + hour * rate, 1000]);
+    }
   });
 }

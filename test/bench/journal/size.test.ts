@@ -1,6 +1,7 @@
 /**
  * Measures how long a machine with 2 GiB of memory needs to recover from a small backup and a long
- * log, compared with copying the same bytes. `GIB=0.1,1,4` are the log's sizes.
+ * log, compared with copying the same bytes. `GIB=0.1,1,4` are the log's sizes. The log overwrites
+ * `KEYS=1000` keys; with `KEYS=Infinity` all are distinct.
  */
 
 import assert from "node:assert/strict";
@@ -32,12 +33,13 @@ import type { Done } from "./harness/machine.ts";
 process.env["ETCD_LAB_NAME"] = "jrnl";
 
 const sizes = (process.env["GIB"] ?? "0.1,1,4").split(",").map(Number);
+const keys = Number(process.env["KEYS"] ?? 1000);
 const memoryMiB = 2048;
 const valueBytes = 8000;
 
 /**
  * Objects of 4 MiB between two compactions. A cluster cannot write more than its quota without one.
- * `COMPACT_MIB=Infinity` leaves them out, and the database outgrows the memory.
+ * `COMPACT_MIB=Infinity` leaves them out.
  */
 const compactEvery = Number(process.env["COMPACT_MIB"] ?? 512) / 4;
 
@@ -90,7 +92,7 @@ for (const gibibytes of sizes) {
     const record = buildRollCallRecord({ initial: ["m1"], joined: ["m1"], roster });
     s3.objects.set("control/cluster.json", Buffer.from(JSON.stringify(record)));
     const puts = Math.ceil((gibibytes * 2 ** 30) / valueBytes);
-    for (const { key, bytes } of generateLongLog(backup, puts, valueBytes, compactEvery)) {
+    for (const { key, bytes } of generateLongLog(backup, puts, valueBytes, compactEvery, keys)) {
       const file = join(s3.folder, String(s3.files.size));
       writeFileSync(file, bytes);
       s3.files.set(key, file);
@@ -113,7 +115,7 @@ for (const gibibytes of sizes) {
     const { copy = 0, ...parts } = seconds;
     const toService = Object.values(parts).reduce((a, b) => a + b, 0);
     t.diagnostic(
-      `in service after ${toService.toFixed(1)} s (${JSON.stringify(parts)}); copying takes ${copy.toFixed(1)} s; ${Math.round(most)} MiB of memory`,
+      `in service after ${toService.toFixed(1)} s (${JSON.stringify(parts)}), ${(toService / copy).toFixed(2)} times the copy of ${copy.toFixed(1)} s; ${Math.round(most)} MiB of memory`,
     );
     const found = await etcd.call({ ...only, clientUrl }, "kv/range", {
       key: "AA==",
@@ -124,7 +126,7 @@ for (const gibibytes of sizes) {
       readonly header: { readonly revision: string };
       readonly count: string;
     };
-    assert.equal(Number(count), Math.min(1000, puts) + 1);
+    assert.equal(Number(count), Math.min(keys, puts) + 1);
     const { source } = s3.json("control/cluster.json") as { source: { bump: number } };
     assert.equal(Number(header.revision), source.bump + backup.revision + puts + 1);
   });

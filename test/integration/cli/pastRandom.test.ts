@@ -78,6 +78,15 @@ async function runWorkload(round: number): Promise<IEvent[]> {
   return events;
 }
 
+/** Runs a command with a replay and with a snapshot, and returns the answer that both give. */
+async function readBothWays<T>(...args: (string | number)[]): Promise<T> {
+  cluster.usesSnapshot = false;
+  const replayed = await runJson<T>(...args);
+  Object.assign(cluster, { usesSnapshot: true, backupReads: 0 });
+  assert.deepEqual(await runJson<T>(...args), replayed);
+  return replayed;
+}
+
 async function runJson<T>(...args: (string | number)[]): Promise<T> {
   const { stdout, stderr, exitCode } = await cluster.run([...args, "--json"]);
   assert.equal(exitCode, 0, stderr);
@@ -103,12 +112,13 @@ for (const [round, title] of ["in a new cluster", "after a restore"].entries()) 
     const since = new Date().toISOString();
     start = await cluster.revision();
     events = await runWorkload(round);
-    const { changes } = await runJson<{ changes: Entries }>(
+    const { changes } = await readBothWays<{ changes: Entries }>(
       "history",
       "--values",
       "--since",
       since,
     );
+    assert.equal(cluster.backupReads, 0);
     assert.deepEqual(
       changes.map((each) =>
         ["revision", "kind", "key", "keyBase64", "value", "valueBase64"].map((name) => each[name]),
@@ -132,7 +142,7 @@ for (const [round, title] of ["in a new cluster", "after a restore"].entries()) 
       [round > 0 ? "" : "/app/", pickRevision(1)],
     ] as const) {
       const args = ["--prefix", prefix, "--before-revision", revision + 1];
-      const { keys } = await runJson<{ keys: Entries }>("get", ...args);
+      const { keys } = await readBothWays<{ keys: Entries }>("get", ...args);
       const expected = contents(await cluster.read(prefix, revision));
       assert.notEqual(expected.length, 0);
       for (const suffix of ["", "Base64"]) {
@@ -147,6 +157,7 @@ for (const [round, title] of ["in a new cluster", "after a restore"].entries()) 
   });
 
   test(`${title}, revert brings back that read, and its report names every key`, async () => {
+    cluster.usesSnapshot = round > 0;
     const revision = pickRevision(2);
     const [past, before] = [await cluster.read("/app/", revision), await cluster.read("")];
     const args = ["--prefix", "/app/", "--before-revision", revision + 1, "--confirm", "dev"];

@@ -20,8 +20,8 @@ import {
 import { FakeS3 } from "./fakeS3.ts";
 
 /** Call it in a suite: S3 starts before the suite's tests, and everything stops after them. */
-export function setUpArchiveCluster(folder: string, programs: string) {
-  const etcd = new EtcdProcesses(folder, programs, "127.88.3.1");
+export function setUpArchiveCluster(folder: string, programs: string, address = "127.88.3.1") {
+  const etcd = new EtcdProcesses(folder, programs, address);
   const s3 = new FakeS3();
   const bucket = new agent.Bucket({ s3: () => Promise.resolve(s3.client) }, "bucket");
   const output: string[] = [];

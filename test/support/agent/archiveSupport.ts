@@ -165,13 +165,22 @@ export async function putBackup(
 ): Promise<Backup> {
   const file = join(etcd.folder, "backup.db");
   await etcd.etcdctl(member, "snapshot", "save", file);
+  return putBackupFile(file, { member: member.name, generation, takenAt: Date.now() }, s3);
+}
+
+/** Puts a snapshot file into the bucket, as a member's backup. */
+export async function putBackupFile(
+  file: string,
+  { member, generation, takenAt }: { member: string; generation: number; takenAt: number },
+  s3: FakeS3,
+): Promise<Backup> {
   const bytes = readFileSync(file);
   const { term, consistentIndex, revision = 1n } = await agent.readDatabase(file);
   const key = agent.buildBackupKey({
-    member: member.name,
+    member,
     rank: { generation, term: Number(term), index: Number(consistentIndex) },
     revision: Number(revision),
-    takenAt: Date.now(),
+    takenAt,
     sha256: createHash("sha256").update(bytes).digest("hex"),
   });
   s3.objects.set(key, bytes);
@@ -187,9 +196,9 @@ const field = (number: number, value: Buffer): Buffer =>
     value,
   ]);
 
-/** An entry that puts one of a thousand keys. */
-function encodePutEntry(term: number, index: number, value: Buffer): Buffer {
-  const put = Buffer.concat([field(1, Buffer.from(`key-${index % 1000}`)), field(2, value)]);
+/** An entry that puts one of so many keys. */
+function encodePutEntry(term: number, index: number, value: Buffer, keys = 1000): Buffer {
+  const put = Buffer.concat([field(1, Buffer.from(`key-${index % keys}`)), field(2, value)]);
   const request = Buffer.concat([agent.encodeVarintFields(BigInt(index)), field(4, put)]);
   return Buffer.concat([
     agent.encodeVarintFields(0n, BigInt(term), BigInt(index)),
@@ -233,6 +242,7 @@ export function* generateLongLog(
   puts: number,
   valueBytes: number,
   compactEvery = Infinity,
+  keys = 1000,
 ): Generator<ArchiveObject & { readonly bytes: Buffer }> {
   const value = Buffer.alloc(valueBytes, "value");
   const perPiece = Math.ceil((4 * 2 ** 20) / valueBytes);
@@ -241,7 +251,7 @@ export function* generateLongLog(
     const first = last + 1;
     const count = Math.min(perPiece, puts - done);
     const entries = Array.from({ length: count }, (_, place) =>
-      encodePutEntry(term, first + place, value),
+      encodePutEntry(term, first + place, value, keys),
     );
     if ((done / perPiece + 1) % compactEvery === 0) {
       entries.push(encodeCompactionEntry(term, first + count, revision + done));

@@ -9,6 +9,7 @@ interface WorkDir {
   readonly folder: string;
   readonly etcdFolder: string;
   readonly log: (line: string) => void;
+  readonly prunes?: boolean;
 }
 
 interface Cluster {
@@ -47,11 +48,13 @@ interface Library extends Pick<typeof agent, "Bucket"> {
     workDir: WorkDir,
   ): Promise<RestorePoint>;
   listLogWindow(bucket: Bucket, cluster: Cluster, backup: Backup, upTo: number): Promise<object>;
+  fetchLaterDatabase(sources: object, window: object): Promise<object | undefined>;
   readHistory(
     bucket: Bucket,
     window: object,
     workDir: WorkDir,
     keeping?: object,
+    later?: object,
   ): Promise<{ readonly revisions: readonly Revision[] }>;
   readPastKeys(
     ...args: [Bucket, Cluster, object, WorkDir]
@@ -62,7 +65,7 @@ interface Library extends Pick<typeof agent, "Bucket"> {
     request: { readonly since: number; readonly prefix: string; readonly values: boolean },
     workDir: WorkDir,
   ): Promise<{
-    readonly changes: readonly { readonly revision: number }[];
+    readonly changes: readonly { readonly revision: number; readonly value?: string }[];
     readonly missing: readonly object[];
   }>;
   readRevisionsAfter(
@@ -75,7 +78,7 @@ interface Library extends Pick<typeof agent, "Bucket"> {
     backup: Backup,
     upTo: Backup["rank"],
     workDir: WorkDir,
-    part: { readonly upTo: number },
+    part: { readonly upTo: number; readonly portionEntries?: number },
   ): Promise<{ readonly recovered?: { readonly file: string; readonly revision: bigint } }>;
   readonly BboltReader: {
     with<T>(
@@ -93,6 +96,8 @@ export const library = bundleAndLoad([
   "scripts/agent/adapters/datadir/bbolt",
   "scripts/agent/adapters/datadir/revisions",
   "scripts/agent/archive/replay",
+  "scripts/agent/history/laterDatabase",
+  "scripts/agent/history/logWindow",
   "scripts/agent/history/readHistory",
   "scripts/agent/history/keyChanges",
   "scripts/agent/history/restorePoint",

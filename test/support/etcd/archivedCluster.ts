@@ -156,7 +156,18 @@ export async function startArchivedCluster(address: string) {
     if (cluster.hasEarlierAgent && args.some((word) => newerOptions.includes(word))) return [2, ""];
     const options = commands.parseCommandOptions(name, args);
     const work = mkdtempSync(join(folder, "work-"));
-    const workDir = { folder: work, etcdFolder: programs, log: () => undefined };
+    const live = {
+      index: 0,
+      uploadSeconds: 60,
+      saveSnapshot: async (to: string) => etcd.etcdctl(member, "snapshot", "save", to),
+    };
+    const workDir = {
+      folder: work,
+      etcdFolder: programs,
+      log: () => undefined,
+      checkRoom: () => Promise.resolve((cluster.backupReads += 1)),
+      ...(cluster.usesSnapshot ? { live, minLogBytes: 0 } : {}),
+    };
     const [read, request] =
       name === "history"
         ? [commands.listKeyChanges, commands.parseHistoryRequest(options)]
@@ -206,6 +217,10 @@ sys.exit(code)
     etcd,
     member,
     hasEarlierAgent: false,
+    /** Whether the agent takes revisions from a snapshot, however short the log is. */
+    usesSnapshot: false,
+    /** How often the agent has fetched a backup, as it does for every replay. */
+    backupReads: 0,
     /** The operator's client. */
     get client(): Etcd3 {
       return client;

@@ -80,6 +80,21 @@ export async function readLastKeyRevision(file: string): Promise<bigint> {
   return key === undefined ? 0n : parseRevisionKey(key);
 }
 
+/** The revisions of the last compaction that has finished, and of the last that has begun. */
+export async function readCompaction(
+  bolt: BboltReader,
+): Promise<{ readonly finished: number; readonly compactRevision: number }> {
+  const readRevision = async (name: string): Promise<number> => {
+    const stored = await (await bolt.bucket("meta"))?.get(name);
+    return stored === undefined ? 0 : Number(parseRevisionKey(stored));
+  };
+  const finished = await readRevision("finishedCompactRev");
+  return {
+    finished,
+    compactRevision: Math.max(finished, await readRevision("scheduledCompactRev")),
+  };
+}
+
 async function readUint64Value(bucket: BboltBucket, key: string): Promise<bigint | undefined> {
   const value = await bucket.get(key);
   if (value !== undefined && value.length !== 8) {

@@ -6,7 +6,7 @@ import {
   type UsageCounts,
 } from "../../../../components/contract/usage.ts";
 import { BboltReader } from "./bbolt.ts";
-import { parseRevisionKey, readDatabase } from "./database.ts";
+import { parseRevisionKey, readCompaction, readDatabase } from "./database.ts";
 import { parseKeyValue, tombstoneKeyBytes } from "./revisions.ts";
 
 /** Limits the memory that the counters take, for keys such as `/jobs/<id>/state`. */
@@ -66,8 +66,7 @@ async function countRevisions(
   prefix: string,
   depth: number,
 ): Promise<RevisionCounts | undefined> {
-  const finished = await readCompaction(bolt, "finishedCompactRev");
-  const compactRevision = Math.max(finished, await readCompaction(bolt, "scheduledCompactRev"));
+  const { finished, compactRevision } = await readCompaction(bolt);
   const groups = new Map<string, PrefixCounts>();
   const largest: KeyspaceUsage["largestKeys"] = [];
   // The keys whose older revisions may still follow. A key that was only created, or has not
@@ -101,11 +100,6 @@ async function countRevisions(
     }
   }
   return { groups: [...groups.values()], largest, compactRevision };
-}
-
-async function readCompaction(bolt: BboltReader, name: string): Promise<number> {
-  const stored = await (await bolt.bucket("meta"))?.get(name);
-  return stored === undefined ? 0 : Number(parseRevisionKey(stored));
 }
 
 /**

@@ -1,10 +1,11 @@
 /** Takes a snapshot of the running etcd, and restores one into a data directory. */
 
-import { mkdir } from "node:fs/promises";
+import { mkdir, readdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
 import { BadObjectError } from "../aws/objectStore.ts";
 import { downgradeDatabaseVersions } from "../datadir/versions.ts";
+import { paths } from "../os/paths.ts";
 import { isInputFailure, runOrThrow, runAtLowPriority, ProgramFailed } from "../os/process.ts";
 import { buildEtcdctlCommand } from "./etcdctl.ts";
 
@@ -25,6 +26,39 @@ export async function saveSnapshot(
     snapshotSaveTimeoutSeconds,
     signal,
   );
+}
+
+const defragPollMs = 250;
+
+/**
+ * Saves a snapshot, but gives up when a defragmentation starts, because that waits for every open
+ * snapshot, and the member serves nothing meanwhile. etcd gives each attempt's temporary database
+ * a new name.
+ */
+export async function saveSnapshotUnlessDefragmenting(
+  address: string,
+  file: string,
+): Promise<void> {
+  const listFiles = (): Promise<string[]> => readdir(dirname(paths.database)).catch(() => []);
+  const before = await listFiles();
+  const defragmentation = new AbortController();
+  const poll = setInterval(() => {
+    void listFiles().then((names) => {
+      if (names.some((name) => name.startsWith("db.tmp") && !before.includes(name))) {
+        defragmentation.abort();
+      }
+    });
+  }, defragPollMs);
+  try {
+    await saveSnapshot(address, file, defragmentation.signal);
+  } catch (error) {
+    if (!defragmentation.signal.aborted) throw error;
+    throw new Error("a defragmentation has started on this member: run the command again", {
+      cause: error,
+    });
+  } finally {
+    clearInterval(poll);
+  }
 }
 
 /** Long enough for etcdutl to restore the largest database. */

@@ -1,7 +1,7 @@
-/** V8's settings for the commands that replay a log beside etcd. */
+/** V8's settings for the commands that read a log or a database beside etcd. */
 
 /**
  * Keeps the heap small: by default V8 lets it grow to four times the live data before collecting
- * garbage.
+ * garbage. `--optimize-for-size` would do that too, but doubles the time.
  */
-export const replayV8Flags: readonly string[] = ["--optimize-for-size"];
+export const replayV8Flags: readonly string[] = ["--heap-growing-percent=30"];

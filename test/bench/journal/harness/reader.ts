@@ -5,6 +5,8 @@
 
 import { readdirSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import { setFlagsFromString } from "node:v8";
+import { replayV8Flags } from "../../../../scripts/agent/adapters/os/heap.ts";
 import { createS3Client } from "../../../support/agent/fakeS3.ts";
 
 /** What it is asked. */
@@ -53,6 +55,7 @@ async function read({
   folder,
   etcdFolder,
 }: Question): Promise<Reading> {
+  for (const flag of replayV8Flags) setFlagsFromString(flag);
   const agent = createRequire(import.meta.url)(library) as Library;
   const client = createS3Client(endpoint);
   const bucket = new agent.Bucket({ s3: () => Promise.resolve(client) }, "bucket");

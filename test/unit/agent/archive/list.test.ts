@@ -5,7 +5,7 @@ import { listArchiveAfter } from "../../../../scripts/agent/archive/list.ts";
 import { findGaplessLog } from "../../../../scripts/agent/cluster/logArchive.ts";
 import { buildArchiveKey } from "../../../../scripts/agent/cluster/archiveKey.ts";
 import { buildLeaderReportKey } from "../../../../scripts/agent/cluster/leaderReports.ts";
-import { listLeaderArchive } from "../../../../scripts/agent/history/readHistory.ts";
+import { listLeaderArchive } from "../../../../scripts/agent/history/logWindow.ts";
 import { listedBucket } from "../listedBucket.ts";
 
 const at = (index: number) => ({ generation: 1, term: 2, index });

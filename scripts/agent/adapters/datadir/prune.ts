@@ -1,0 +1,113 @@
+/**
+ * Rewrites a database without its overwritten and deleted revisions. Unlike a compaction, this does
+ * not change what later log entries do: a transaction that reads an old revision still succeeds.
+ */
+
+import { rename, stat } from "node:fs/promises";
+
+import { BboltReader, type BboltBucket } from "./bbolt.ts";
+import { writeBboltDatabase, type BboltKeyValue, type SortedKeyValues } from "./bboltWriter.ts";
+import { readDatabase } from "./database.ts";
+import { encodeRevisionKey, parseKeyValue, tombstoneKeyBytes } from "./revisions.ts";
+
+/** Limits the memory for keys whose old revisions are dropped. Further keys keep theirs. */
+const maxSupersededBytes = 32 * 2 ** 20;
+const setEntryBytes = 64;
+
+/** What the earlier batches of one replay have done. */
+export interface PruneState {
+  /** The database's size after it was last examined. */
+  readonly bytes: number;
+  readonly wasPruned: boolean;
+}
+
+/**
+ * Prunes a database that is not in use, if that halves it. Between batches it is examined only when
+ * it has doubled, so that all passes together read it about twice.
+ *
+ * @param isFinal no more entries follow. A pruned database is then marked as compacted, so that
+ * etcd refuses to read the revisions that it lacks
+ */
+export async function pruneDatabase(
+  file: string,
+  last: PruneState,
+  isFinal: boolean,
+): Promise<PruneState> {
+  const { size } = await stat(file);
+  if (!isFinal && size < 2 * last.bytes) return last;
+  const { revision } = await readDatabase(file);
+  return BboltReader.with(file, async (bolt) => {
+    const keys = await bolt.bucket("key");
+    if (keys === undefined || revision === undefined) return last;
+    const kept = await selectLiveRevisions(keys);
+    if (2 * kept.bytes > size && !(isFinal && last.wasPruned)) return { ...last, bytes: size };
+    const buckets = new Map<string, SortedKeyValues>();
+    for (const name of await bolt.names()) {
+      buckets.set(name, (await bolt.bucket(name))?.from(Buffer.of()) ?? []);
+    }
+    buckets.set("key", readSelectedRevisions(keys, kept));
+    if (isFinal) {
+      const mark = { key: Buffer.from("scheduledCompactRev"), value: encodeRevisionKey(revision) };
+      const meta = (await (await bolt.bucket("meta"))?.items()) ?? [];
+      const marked = [mark, ...meta.filter(({ key }) => !key.equals(mark.key))];
+      buckets.set(
+        "meta",
+        marked.sort((a, b) => a.key.compare(b.key)),
+      );
+    }
+    await writeBboltDatabase(`${file}.pruned`, buckets);
+    await rename(`${file}.pruned`, file);
+    return { bytes: (await stat(file)).size, wasPruned: true };
+  });
+}
+
+interface RevisionSelection {
+  /** Positions of the selected items, counted from the bucket's last item, which is 1. */
+  readonly places: number[];
+  readonly bytes: number;
+  /** Number of all items in the bucket. */
+  readonly count: number;
+}
+
+/**
+ * Selects each live key's newest revision. Whatever else stays of a key is the unbroken end of its
+ * history, because etcd counts a key's version up from the oldest revision that it finds.
+ */
+async function selectLiveRevisions(keys: BboltBucket): Promise<RevisionSelection> {
+  const superseded = new Set<string>();
+  const places: number[] = [];
+  let [count, bytes, supersededBytes] = [0, 0, 0];
+  for await (const page of keys.backwards()) {
+    for (const item of page) {
+      count += 1;
+      const { key, version } = parseKeyValue(item.value);
+      if (superseded.has(key)) continue;
+      const isTombstone = item.key.length === tombstoneKeyBytes;
+      // The last item stays even if it is a tombstone: etcd takes the current revision from it.
+      if ((isTombstone ? count > 1 : version > 1n) && supersededBytes < maxSupersededBytes) {
+        superseded.add(key);
+        supersededBytes += key.length + setEntryBytes;
+        if (isTombstone) continue;
+      }
+      places.push(count);
+      bytes += item.key.length + item.value.length;
+    }
+  }
+  return { places, bytes, count };
+}
+
+async function* readSelectedRevisions(
+  keys: BboltBucket,
+  { places, count }: RevisionSelection,
+): AsyncGenerator<BboltKeyValue> {
+  let [place, next] = [count, places.length - 1];
+  for await (const page of keys.pagesFrom(Buffer.of())) {
+    for (const item of page) {
+      if (places[next] === place) {
+        next -= 1;
+        yield item;
+      }
+      place -= 1;
+    }
+  }
+}

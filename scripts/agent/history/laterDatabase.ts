@@ -1,0 +1,119 @@
+/**
+ * Finds a database that already holds the revisions of a part of the log archive, so that they need
+ * no replay: a later backup, or a snapshot of this machine's etcd.
+ */
+
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+
+import { verboseLinePrefix } from "../../../components/contract/events.ts";
+import type { Bucket } from "../adapters/aws/s3.ts";
+import { BboltReader } from "../adapters/datadir/bbolt.ts";
+import { readCompaction, readDatabase } from "../adapters/datadir/database.ts";
+import { describeError } from "../adapters/os/log.ts";
+import { retryUntilTimeout } from "../adapters/os/retry.ts";
+import type { ReplayWorkDir } from "../archive/replay.ts";
+import type { BackupInfo } from "../cluster/backupKey.ts";
+import { findGaplessLog, sumArchivedLogBytes } from "../cluster/logArchive.ts";
+import { listLogWindow, type ClusterRoster, type LogWindow } from "./logWindow.ts";
+
+/** The running etcd of a follower. */
+export interface LiveDatabase {
+  /** Its last applied entry when the command began. */
+  readonly index: number;
+  /** How long the log archive may need to catch up with a snapshot. */
+  readonly uploadSeconds: number;
+  /** Saves a snapshot with every entry that was committed before the call. */
+  readonly saveSnapshot: (file: string) => Promise<void>;
+}
+
+export interface HistoryWorkDir extends ReplayWorkDir {
+  readonly live?: LiveDatabase | undefined;
+  /** A shorter log is replayed, which is as fast as getting another database. */
+  readonly minLogBytes?: number;
+}
+
+/** Where the past is read from. */
+export interface HistorySources {
+  readonly bucket: Bucket;
+  readonly cluster: ClusterRoster;
+  /** All backups, newest first. */
+  readonly backups: readonly BackupInfo[];
+  readonly workDir: HistoryWorkDir;
+}
+
+export interface LaterDatabase {
+  /** The file in the work folder. The next search replaces it. */
+  readonly file: string;
+  readonly revision: number;
+  /** The file has every change after this revision, and the keys as of this one. */
+  readonly compactRevision: number;
+  /** The log from the earlier backup to the database's last entry. */
+  readonly window: LogWindow;
+  readonly isLive: boolean;
+}
+
+const defaultMinLogBytes = 2 * 2 ** 20;
+
+/** Replaying an entry takes about as long as matching this many with a database's revisions. */
+const replayCostInEntries = 3;
+
+/** Fetches the oldest database that covers a window; undefined if a replay is the better way. */
+export async function fetchLaterDatabase(
+  { bucket, cluster, backups, workDir }: HistorySources,
+  { backup, upTo }: LogWindow,
+): Promise<LaterDatabase | undefined> {
+  const { folder, minLogBytes = defaultMinLogBytes } = workDir;
+  const { generation, index: start } = backup.rank;
+  const file = join(folder, "later.db");
+  await rm(file, { force: true });
+  const end = Math.min(upTo, findGaplessLog(backup.rank, backup.journal).end.index);
+  const next = backups.findLast(({ rank }) => rank.generation === generation && rank.index >= end);
+  const live = next === undefined && generation === cluster.generation ? workDir.live : undefined;
+  const entries = (next?.rank.index ?? live?.index ?? Infinity) - start;
+  const isShort = sumArchivedLogBytes(backup.rank, backup.journal, end) < minLogBytes;
+  if (isShort || entries > replayCostInEntries * (end - start)) return undefined;
+  try {
+    workDir.progress?.(next === undefined ? "taking a snapshot" : "fetching the next backup");
+    if (next === undefined) await live?.saveSnapshot(file);
+    else {
+      await workDir.checkRoom?.(next, 0);
+      await bucket.download(next.key, next.sha256, file);
+    }
+    const { consistentIndex, revision = 1n } = await readDatabase(file);
+    if (
+      next &&
+      (next.rank.index !== Number(consistentIndex) || next.revision !== Number(revision))
+    ) {
+      throw new Error(`${next.key} does not match its name`);
+    }
+    const { compactRevision } = await BboltReader.with(file, readCompaction);
+    // An entry makes at most one revision.
+    if (compactRevision >= backup.revision + end - start) throw new Error("it is compacted");
+    // etcd may not have saved the index of its last entries, if they changed nothing.
+    const last = Math.max(end, Number(consistentIndex));
+    const listWholeLog = async (): Promise<LogWindow> => {
+      const listed = await listLogWindow(bucket, cluster, backup, last);
+      if (findGaplessLog(backup.rank, listed.backup.journal).end.index >= last) return listed;
+      throw new Error(`the log archive does not reach its entry ${last}`);
+    };
+    const window = await retryUntilTimeout(live?.uploadSeconds ?? 0, listWholeLog, {
+      pauseMs: 500,
+    });
+    const isLive = live !== undefined;
+    return { file, revision: Number(revision), compactRevision, window, isLive };
+  } catch (error) {
+    await discardLaterDatabase(file, workDir, error);
+    return undefined;
+  }
+}
+
+/** Frees a later database's disk space for the replay that takes its place. */
+export async function discardLaterDatabase(
+  file: string,
+  { log }: ReplayWorkDir,
+  reason: unknown,
+): Promise<void> {
+  log(`${verboseLinePrefix}replaying instead of using a later database: ${describeError(reason)}`);
+  for (const each of [file, `${file}.part`, `${file}.new`]) await rm(each, { force: true });
+}

@@ -1,0 +1,61 @@
+/** Lists the part of the log archive that follows a backup. */
+
+import type { Bucket } from "../adapters/aws/s3.ts";
+import { readReportedLeaders, listArchive, type ArchiveListing } from "../archive/list.ts";
+import type { LogArchiveObject } from "../cluster/archiveKey.ts";
+import type { BackupInfo } from "../cluster/backupKey.ts";
+import { selectLeaderUploads } from "../cluster/logArchive.ts";
+import type { LogPosition } from "../cluster/logPosition.ts";
+import type { ClusterRecord } from "../cluster/record.ts";
+
+/** The fields of the cluster record that decide whose log archive is trusted. */
+export type ClusterRoster = Pick<ClusterRecord, "generation" | "roster">;
+
+/**
+ * Lists the one-second objects of the log archive that leaders wrote after a position.
+ *
+ * @param isPast whether an object lies beyond the needed range; a few such objects may still be
+ * listed
+ */
+export async function listLeaderArchive(
+  bucket: Pick<Bucket, "keys" | "list">,
+  { roster }: Pick<ClusterRoster, "roster">,
+  after: LogPosition,
+  isPast: (object: LogArchiveObject) => boolean = () => false,
+): Promise<ArchiveListing> {
+  const names = roster.map(({ name }) => name);
+  const leaders = await readReportedLeaders(bucket, after.generation, names);
+  const members = [...new Set(leaders.values())];
+  const listing = await listArchive(bucket, after, { members, copy: "recent", isPast });
+  return { ...listing, objects: selectLeaderUploads(listing.objects, leaders) };
+}
+
+/** Lists the objects that leaders wrote after a position, at least up to entry `upTo`. */
+export async function listLeaderObjects(
+  bucket: Pick<Bucket, "keys" | "list">,
+  cluster: Pick<ClusterRoster, "roster">,
+  after: LogPosition,
+  upTo = Infinity,
+): Promise<readonly LogArchiveObject[]> {
+  return (await listLeaderArchive(bucket, cluster, after, ({ first }) => first > upTo)).objects;
+}
+
+/** A backup, and the part of the log after it that is to be read. */
+export interface LogWindow {
+  readonly backup: BackupInfo & { readonly journal: readonly LogArchiveObject[] };
+  /** The last entry to read, if the log reaches that far. */
+  readonly upTo: number;
+  /** Whether objects after `backup.journal` were left unlisted. */
+  readonly hasMore: boolean;
+}
+
+export async function listLogWindow(
+  bucket: Bucket,
+  cluster: ClusterRoster,
+  backup: BackupInfo,
+  upTo: number,
+): Promise<LogWindow> {
+  const isPast = ({ first }: LogArchiveObject): boolean => first > upTo;
+  const { objects, hasMore } = await listLeaderArchive(bucket, cluster, backup.rank, isPast);
+  return { backup: { ...backup, journal: objects }, upTo, hasMore };
+}

@@ -1,0 +1,158 @@
+/**
+ * Tests that the past comes out the same from a later database as from a replay, and that a
+ * database which does not fit the log is not believed.
+ */
+
+import assert from "node:assert/strict";
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { setUpArchiveCluster } from "../../../support/agent/archiveCluster.ts";
+import {
+  agent,
+  putBackupFile,
+  queryStatusWithRetry,
+  type Backup,
+} from "../../../support/agent/archiveSupport.ts";
+import { library } from "../../../support/agent/historyLibrary.ts";
+import { forEachMinor } from "../../../support/etcd/etcdPrograms.ts";
+
+const base = mkdtempSync(join(tmpdir(), "etcd-later-"));
+after(() => {
+  rmSync(base, { recursive: true, force: true });
+});
+
+await forEachMinor((version, etcdFolder) => {
+  const folder = join(base, version);
+  const { etcd, bucket, s3, ...cluster } = setUpArchiveCluster(folder, etcdFolder, "127.88.54.1");
+  const record = { generation: 1, roster: [{ name: "m1" }] };
+  /** Put number n makes revision n + 2. Together they fill more than one batch. */
+  const values = Array.from({ length: 60 }, (_, n) => `value-${n}-`.padEnd(100_000, "x"));
+  const compactRevision = 12;
+  /** The times at which each tenth put was in the bucket. */
+  const times: number[] = [];
+  let first: Backup;
+
+  before(async () => {
+    const [member = assert.fail()] = await etcd.form(["m1"], ["--unsafe-no-fsync"]);
+    first = await cluster.backUp(member, 1);
+    const report = { member: "m1", leader: "m1", generation: 1, term: first.rank.term };
+    s3.objects.set(agent.buildLeaderReportKey(report), Buffer.of());
+    cluster.keep(member, 1);
+    const upload = async () =>
+      cluster.inBucket(1, (await queryStatusWithRetry(etcd, member)).raftAppliedIndex);
+    await sleep(first.takenAt + 1001 - Date.now());
+    for (const [n, value] of values.entries()) {
+      await etcd.put(member, `key-${n % 2}`, value);
+      if (n % 10 < 9) continue;
+      await upload();
+      times.push(Date.now());
+    }
+    await etcd.etcdctl(member, "snapshot", "save", join(folder, "whole"));
+    await etcd.etcdctl(member, "compact", "--physical", String(compactRevision));
+    await etcd.etcdctl(member, "snapshot", "save", join(folder, "compacted"));
+    await upload();
+    const whole = readFileSync(join(folder, "whole"), "latin1");
+    writeFileSync(join(folder, "rotten"), whole.replaceAll("value-55-", "VALUE-55-"), "latin1");
+    s3.refuse = (key) => key.startsWith("journal/") && !s3.objects.has(key);
+    await etcd.put(member, "key-0", "not archived");
+    await etcd.etcdctl(member, "snapshot", "save", join(folder, "ahead"));
+    await etcd.end();
+  });
+
+  /** A work folder whose live etcd has the named snapshot. It counts the replays. */
+  const createWorkDir = (snapshot: string) => {
+    const saveSnapshot = (to: string) => {
+      copyFileSync(join(folder, snapshot), to);
+      return Promise.resolve();
+    };
+    const workDir = {
+      folder,
+      etcdFolder,
+      replays: 0,
+      minLogBytes: 0,
+      log: () => undefined,
+      live: { index: 0, uploadSeconds: 0, saveSnapshot },
+      checkRoom: ({ key }: Backup) =>
+        Promise.resolve((workDir.replays += Number(key === first.key))),
+    };
+    return workDir;
+  };
+  const countReplaysOfHistory = async (snapshot: string): Promise<number> => {
+    const workDir = createWorkDir(snapshot);
+    const request = { since: first.takenAt + 1000, prefix: "", values: true };
+    const { changes, missing } = await library.listKeyChanges(bucket, record, request, workDir);
+    const found = changes.map(({ revision, value = "" }) => [revision, values.indexOf(value)]);
+    assert.deepEqual([found, missing], [values.map((_, n) => [n + 2, n]), []]);
+    return workDir.replays;
+  };
+
+  for (const [snapshot, replays] of [
+    ["whole", 0],
+    ["rotten", 1],
+    ["ahead", 1],
+    ["missing", 1],
+  ] as const) {
+    it(`lists each change once if the snapshot is ${snapshot}`, async () => {
+      assert.equal(await countReplaysOfHistory(snapshot), replays);
+    });
+  }
+
+  it("takes the revisions from the next backup, unless that is damaged", async (t) => {
+    const about = { member: "m1", generation: 1, takenAt: Date.now() };
+    const { key } = await putBackupFile(join(folder, "whole"), about, s3);
+    t.after(() => s3.objects.delete(key));
+    assert.equal(await countReplaysOfHistory("compacted"), 0);
+    s3.objects.set(key, Buffer.from("damaged"));
+    assert.notEqual(await countReplaysOfHistory("compacted"), 0);
+  });
+
+  it("replays only until the revisions that the database still has", async () => {
+    const lines: string[] = [];
+    const workDir = { ...createWorkDir("compacted"), progress: (line: string) => lines.push(line) };
+    const window = await library.listLogWindow(bucket, record, first, Infinity);
+    const later = await library.fetchLaterDatabase(
+      { bucket, cluster: record, backups: [first], workDir },
+      window,
+    );
+    const { revisions } = await library.readHistory(
+      bucket,
+      window,
+      workDir,
+      { portionEntries: 15 },
+      later,
+    );
+    assert.deepEqual(
+      revisions.map(({ revision }) => revision),
+      values.map((_, n) => n + 2),
+    );
+    const steps = lines.map((line) => line.split(" ").at(-1));
+    assert.deepEqual(steps.slice(0, 3), ["snapshot", "replayed", "read"]);
+  });
+
+  for (const [snapshot, revision, replays] of [
+    ["whole", 31, 0],
+    ["compacted", compactRevision, 1],
+    ["compacted", compactRevision - 1, 2],
+  ] as const) {
+    it(`reads the keys of revision ${revision} with a ${snapshot} snapshot`, async () => {
+      const moments = [
+        { beforeRevision: revision + 1 },
+        ...(revision === 31 ? [{ at: times[2] }] : []),
+      ];
+      for (const moment of moments) {
+        const workDir = createWorkDir(snapshot);
+        const { keys } = await library.readPastKeys(
+          bucket,
+          record,
+          { prefix: "", moment },
+          workDir,
+        );
+        const found = new Set(keys.map(({ value }) => values.indexOf(atob(value)) + 2));
+        assert.deepEqual([found, workDir.replays], [new Set([revision - 1, revision]), replays]);
+      }
+    });
+  }
+});
