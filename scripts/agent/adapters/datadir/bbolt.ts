@@ -20,6 +20,8 @@ export const bucketLeafFlag = 1;
 const maxPageBytes = 256 * 2 ** 20;
 /** A page has at least two keys, so a tree of this depth has more pages than a disk. */
 const maxTreeDepth = 64;
+/** Reading this many pages in vain costs less than another call. */
+const maxPagesBetweenReads = 8n;
 
 interface BboltMeta {
   readonly pageSize: number;
@@ -184,33 +186,42 @@ export class BboltReader {
     };
   }
 
-  /** Reads pages without their overflow pages: in one call if they lie close together. */
-  async #heads(ids: readonly bigint[]): Promise<Buffer[]> {
+  /** Reads at least the start of each page. Pages that lie close together take one call. */
+  async #heads(ids: readonly bigint[]): Promise<Map<bigint, Buffer>> {
     const { pageSize, highWater } = this.#meta;
-    const offsets = ids.map((id) => {
-      if (id >= 2n && id < highWater) return Number(id) * pageSize;
-      throw new MalformedDatabase(`page ${id} is outside of the file`);
-    });
-    const [start, end] = [Math.min(...offsets), Math.max(...offsets) + pageSize];
-    if (end - start > 2 * ids.length * pageSize) {
-      return Promise.all(offsets.map(async (at) => readFileRange(this.#file, at, pageSize)));
+    const runs: { first: bigint; last: bigint; ids: bigint[] }[] = [];
+    for (const id of ids.toSorted((a, b) => Number(a - b))) {
+      if (id < 2n || id >= highWater) {
+        throw new MalformedDatabase(`page ${id} is outside of the file`);
+      }
+      const run = runs.at(-1);
+      if (run === undefined || id - run.last > maxPagesBetweenReads)
+        runs.push({ first: id, last: id, ids: [id] });
+      else run.ids.push((run.last = id));
     }
-    const all = await readFileRange(this.#file, start, end - start);
-    return offsets.map((at) => all.subarray(at - start, at - start + pageSize));
+    const toBytes = (pages: bigint): number => Number(pages) * pageSize;
+    const heads = runs.map(async ({ first, last, ids: own }) => {
+      const bytes = await readFileRange(this.#file, toBytes(first), toBytes(last + 1n - first));
+      return own.map((id) => [id, bytes.subarray(toBytes(id - first))] as const);
+    });
+    return new Map((await Promise.all(heads)).flat());
   }
 
-  async #page(id: bigint, knownHead?: Buffer): Promise<BboltPage> {
+  async #page(id: bigint, heads?: ReadonlyMap<bigint, Buffer>): Promise<BboltPage> {
     const { pageSize } = this.#meta;
     const offset = Number(id) * pageSize;
-    const head = knownHead ?? Buffer.concat(await this.#heads([id]));
-    if (head.length < pageHeaderBytes) {
+    const head = (heads ?? (await this.#heads([id]))).get(id);
+    if (head === undefined || head.length < pageHeaderBytes) {
       throw new MalformedDatabase(`page ${id} is outside of the file`);
     }
     const length = (head.readUInt32LE(12) + 1) * pageSize;
     if (length > maxPageBytes || offset + length > this.#size) {
       throw new MalformedDatabase(`page ${id} claims ${length} bytes`);
     }
-    const bytes = length === pageSize ? head : await readFileRange(this.#file, offset, length);
+    const bytes =
+      length <= head.length
+        ? head.subarray(0, length)
+        : await readFileRange(this.#file, offset, length);
     return this.#parse(bytes, id, offset);
   }
 
@@ -307,8 +318,8 @@ export class BboltReader {
     const ids = all.slice(Math.max(0, start)).map(({ id }) => id);
     if (isBackwards) ids.reverse();
     const heads = await this.#heads(ids);
-    for (const [place, id] of ids.entries()) {
-      yield* this.#leaves(await this.#page(id, heads[place]), first, isBackwards, depth + 1);
+    for (const id of ids) {
+      yield* this.#leaves(await this.#page(id, heads), first, isBackwards, depth + 1);
     }
   }
 

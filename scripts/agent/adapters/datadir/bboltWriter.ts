@@ -91,7 +91,8 @@ class BboltPageWriter {
         level.push(await this.#page(leaf, itemFlags));
         [leaf, size] = [[], pageHeaderBytes];
       }
-      leaf.push(pair);
+      // Copy the pair, because a view keeps many pages of another database in memory.
+      leaf.push({ key: Buffer.from(pair.key), value: Buffer.from(pair.value) });
       size += getElementBytes(pair);
     }
     let root = await this.#page(leaf, itemFlags);
@@ -134,8 +135,9 @@ class BboltPageWriter {
     this.#next += BigInt(pages);
     this.#unwritten.push(page);
     if (this.#unwritten.length * pages >= 256) await this.#flush();
-    // Copy the key, because it may be a view that keeps a whole page of another database in memory.
-    return { key: Buffer.from(items[0]?.key ?? []), id };
+    // This key stays until the tree is complete, so it must not hold on to Node's buffer pool.
+    const first = items[0]?.key ?? Buffer.of();
+    return { key: Buffer.alloc(first.length, first), id };
   }
 
   async #flush(): Promise<void> {

@@ -65,8 +65,8 @@ interface RevisionSelection {
   /** Positions of the selected items, counted from the bucket's last item, which is 1. */
   readonly places: number[];
   readonly bytes: number;
-  /** Number of all items in the bucket. */
-  readonly count: number;
+  /** The key of the oldest selected item. */
+  readonly oldest: Buffer;
 }
 
 /**
@@ -77,6 +77,7 @@ async function selectLiveRevisions(keys: BboltBucket): Promise<RevisionSelection
   const superseded = new Set<string>();
   const places: number[] = [];
   let [count, bytes, supersededBytes] = [0, 0, 0];
+  let oldest: Buffer = Buffer.of();
   for await (const page of keys.backwards()) {
     for (const item of page) {
       count += 1;
@@ -90,18 +91,19 @@ async function selectLiveRevisions(keys: BboltBucket): Promise<RevisionSelection
         if (isTombstone) continue;
       }
       places.push(count);
+      oldest = item.key;
       bytes += item.key.length + item.value.length;
     }
   }
-  return { places, bytes, count };
+  return { places, bytes, oldest };
 }
 
 async function* readSelectedRevisions(
   keys: BboltBucket,
-  { places, count }: RevisionSelection,
+  { places, oldest }: RevisionSelection,
 ): AsyncGenerator<BboltKeyValue> {
-  let [place, next] = [count, places.length - 1];
-  for await (const page of keys.pagesFrom(Buffer.of())) {
+  let [place, next] = [places.at(-1) ?? 0, places.length - 1];
+  for await (const page of keys.pagesFrom(oldest)) {
     for (const item of page) {
       if (places[next] === place) {
         next -= 1;
