@@ -46,11 +46,10 @@ export interface LaterDatabase {
   /** The file in the work folder. The next search replaces it. */
   readonly file: string;
   readonly revision: number;
-  /** The file has every change after this revision, and the keys as of this one. */
+  /** The file has every change after this revision. */
   readonly compactRevision: number;
   /** The log from the earlier backup to the database's last entry. */
   readonly window: LogWindow;
-  readonly isLive: boolean;
 }
 
 const defaultMinLogBytes = 2 * 2 ** 20;
@@ -66,7 +65,7 @@ export async function fetchLaterDatabase(
   const { folder, minLogBytes = defaultMinLogBytes } = workDir;
   const { generation, index: start } = backup.rank;
   const file = join(folder, "later.db");
-  await rm(file, { force: true });
+  await removeLaterDatabase(file);
   const end = Math.min(upTo, findGaplessLog(backup.rank, backup.journal).end.index);
   const next = backups.findLast(({ rank }) => rank.generation === generation && rank.index >= end);
   const live = next === undefined && generation === cluster.generation ? workDir.live : undefined;
@@ -100,8 +99,7 @@ export async function fetchLaterDatabase(
     const window = await retryUntilTimeout(live?.uploadSeconds ?? 0, listWholeLog, {
       pauseMs: 500,
     });
-    const isLive = live !== undefined;
-    return { file, revision: Number(revision), compactRevision, window, isLive };
+    return { file, revision: Number(revision), compactRevision, window };
   } catch (error) {
     await discardLaterDatabase(file, workDir, error);
     return undefined;
@@ -115,5 +113,14 @@ export async function discardLaterDatabase(
   reason: unknown,
 ): Promise<void> {
   log(`${verboseLinePrefix}replaying instead of using a later database: ${describeError(reason)}`);
-  for (const each of [file, `${file}.part`, `${file}.new`]) await rm(each, { force: true });
+  await removeLaterDatabase(file);
+}
+
+/** Where the result of replaying a later database's compacted part is kept. */
+export const getReplayedPartPath = (file: string): string => `${file}.replayed`;
+
+/** Also removes what an interrupted snapshot or download has left. */
+export async function removeLaterDatabase(file: string): Promise<void> {
+  for (const each of [file, getReplayedPartPath(file), `${file}.part`, `${file}.new`])
+    await rm(each, { force: true });
 }

@@ -4,14 +4,14 @@ import { rm } from "node:fs/promises";
 
 import type { AgentResponse } from "../../../components/contract/agentApi.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
-import { readKeysUnderPrefix } from "../adapters/datadir/revisions.ts";
+import { readKeysUnderPrefix, type RevisionRange } from "../adapters/datadir/revisions.ts";
 import { NonRetryableError } from "../adapters/os/retry.ts";
-import { listBackups } from "../backup/store.ts";
+import { fetchBackup, listBackups } from "../backup/store.ts";
 import { findGaplessLog } from "../cluster/logArchive.ts";
 import { recoverFromArchive, type ReplayWorkDir } from "../archive/replay.ts";
-import type { HistoryWorkDir, LaterDatabase } from "./laterDatabase.ts";
+import { getReplayedPartPath, removeLaterDatabase, type HistoryWorkDir } from "./laterDatabase.ts";
 import type { ClusterRoster, LogWindow } from "./logWindow.ts";
-import { findRevisionAtEntry } from "./readHistory.ts";
+import { findRevisionAtEntry, type RevisionHistory } from "./readHistory.ts";
 import { findBoundaryChanges } from "./keyChanges.ts";
 import { withRestorePoint, type RestorePointRequest } from "./restorePoint.ts";
 
@@ -36,10 +36,10 @@ export async function readPastKeys(
   return withRestorePoint(bucket, cluster, wanted, workDir, async (backup, upTo, history) => {
     const known =
       "at" in moment ? history && findRevisionAtEntry(history, upTo) : moment.beforeRevision - 1;
-    const { file, revision } = await findOrReplayRevision(
+    const { file, revision, overlay } = await findOrReplayRevision(
       bucket,
       { backup, upTo, revision: known },
-      history?.database,
+      history?.confirmed,
       workDir,
     );
     try {
@@ -50,7 +50,7 @@ export async function readPastKeys(
           `the log in the bucket ends with revision ${revision}, and the cluster is at ${live}, so writes from before that time may be missing: try again when the upload has caught up (see the alarm journal-old), or choose an earlier time`,
         );
       }
-      const keys = await readKeysUnderPrefix(file, prefix, revision);
+      const keys = await readKeysUnderPrefix(file, prefix, overlay);
       const past = { generation: backup.rank.generation, revision, keys };
       if (!isPlan) return past;
       const [newest] = await listBackups(bucket, cluster.generation);
@@ -66,7 +66,11 @@ export async function readPastKeys(
   });
 }
 
-/** Returns a database that has the keys as of a log entry, whose revision may be known. */
+/**
+ * Returns the databases with the keys as of a log entry, whose revision may be known. Of a later
+ * database, only the changes that the log has confirmed are used: an older value may have gone
+ * wrong on that one member, and a revert would write it to all.
+ */
 async function findOrReplayRevision(
   bucket: Bucket,
   {
@@ -74,14 +78,18 @@ async function findOrReplayRevision(
     upTo,
     revision,
   }: Omit<LogWindow, "hasMore"> & { readonly revision: number | undefined },
-  later: LaterDatabase | undefined,
+  confirmed: RevisionHistory["confirmed"],
   workDir: ReplayWorkDir,
-): Promise<{ readonly file: string; readonly revision: number }> {
-  if (later !== undefined) {
-    if (revision !== undefined && revision >= later.compactRevision)
-      return { file: later.file, revision };
-    await rm(later.file);
+): Promise<{ readonly file: string; readonly revision: number; readonly overlay?: RevisionRange }> {
+  if (confirmed !== undefined && revision !== undefined && revision >= confirmed.after) {
+    const file = getReplayedPartPath(confirmed.file);
+    if (confirmed.after === backup.revision) {
+      await workDir.checkRoom?.(backup, 0);
+      await fetchBackup(bucket, backup, file, workDir.etcdFolder);
+    }
+    return { file, revision, overlay: { ...confirmed, upTo: revision } };
   }
+  if (confirmed !== undefined) await removeLaterDatabase(confirmed.file);
   const pruning = { ...workDir, prunes: true };
   const { recovered } = await recoverFromArchive(bucket, backup, backup.rank, pruning, { upTo });
   if (recovered === undefined) {

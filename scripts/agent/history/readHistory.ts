@@ -3,7 +3,7 @@
  * That comes from a later database, or, for what is compacted there, from a replay.
  */
 
-import { rm } from "node:fs/promises";
+import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import type { Bucket } from "../adapters/aws/s3.ts";
@@ -27,7 +27,12 @@ import {
 import { listCommitTimes, findGaplessLog } from "../cluster/logArchive.ts";
 import type { LogPosition } from "../cluster/logPosition.ts";
 import { RevisionMatcher } from "../cluster/revisionMatcher.ts";
-import { discardLaterDatabase, type LaterDatabase } from "./laterDatabase.ts";
+import {
+  discardLaterDatabase,
+  getReplayedPartPath,
+  removeLaterDatabase,
+  type LaterDatabase,
+} from "./laterDatabase.ts";
 import type { LogWindow } from "./logWindow.ts";
 
 /** The revisions that the log archive adds to a backup. */
@@ -41,8 +46,8 @@ export interface RevisionHistory {
   readonly end: LogPosition;
   /** Whether the bucket is known to have later entries, or objects that were not listed. */
   readonly isPartial: boolean;
-  /** The later database, if the log has accounted for its revisions. */
-  readonly database?: LaterDatabase;
+  /** The later database's file, and the revision after which the log has confirmed its changes. */
+  readonly confirmed?: { readonly file: string; readonly after: number };
 }
 
 /** Selects which revisions and values are kept in memory while the history is read. */
@@ -67,7 +72,7 @@ const maxAmbiguousBatches = 32;
 
 const progressIntervalMs = 2000;
 
-/** Reads the key changes in a window of the log archive, or up to a later database's last entry. */
+/** Reads the key changes in a window of the log archive. */
 export async function readHistory(
   bucket: Bucket,
   window: LogWindow,
@@ -80,7 +85,7 @@ export async function readHistory(
   try {
     const replayed =
       later.compactRevision > backup.revision
-        ? await replayHistory(bucket, window, workDir, filter, later.compactRevision)
+        ? await replayHistory(bucket, window, workDir, filter, later)
         : {
             backup,
             revisions: [],
@@ -89,11 +94,11 @@ export async function readHistory(
             isPartial: true,
           };
     if (replayed.lastRevision < later.compactRevision) {
-      await rm(later.file);
+      await removeLaterDatabase(later.file);
       return replayed;
     }
     return await BboltReader.with(later.file, async (bolt) =>
-      continueFromDatabase(bucket, replayed, workDir, filter, { later, bolt }),
+      continueFromDatabase(bucket, replayed, workDir, filter, { window, later, bolt }),
     );
   } catch (error) {
     await discardLaterDatabase(later.file, workDir, error);
@@ -103,9 +108,9 @@ export async function readHistory(
 }
 
 /**
- * Has a sandboxed etcd apply the log, until a batch reaches `enoughRevision`. Revisions are read
- * after each batch, and compactions are capped at the last revision read, so that none is compacted
- * unread.
+ * Has a sandboxed etcd apply the log, or only the batches that a later database lacks. Revisions
+ * are read after each batch, and compactions are capped at the last revision read, so that none is
+ * compacted unread.
  */
 async function replayHistory(
   bucket: Bucket,
@@ -116,7 +121,7 @@ async function replayHistory(
     revisions: keep = (all) => all,
     portionEntries = historyBatchLimits.portionEntries,
   }: HistoryFilter,
-  enoughRevision = Infinity,
+  later?: LaterDatabase,
 ): Promise<RevisionHistory> {
   const { backup, upTo } = window;
   const requests: LoggedRequest[] = [];
@@ -136,7 +141,7 @@ async function replayHistory(
     afterPortion,
     upTo: Math.min(upTo, findGaplessLog(backup.rank, backup.journal).end.index),
     acceptsShortLog: true,
-    isDone: () => lastRevision >= enoughRevision,
+    isDone: () => lastRevision >= (later?.compactRevision ?? Infinity),
     each: (entry) => {
       const request = parseRequest(entry);
       if (request.effects.length > 0) requests.push(request);
@@ -145,13 +150,14 @@ async function replayHistory(
     },
   });
   if (recovered === undefined) throw new Error(`${backup.key} was not read`);
-  await rm(recovered.file);
+  await (later ? rename(recovered.file, getReplayedPartPath(later.file)) : rm(recovered.file));
   return { backup, revisions, lastRevision, end, isPartial: hasLogAfter(window, end) };
 }
 
 /**
- * Adds a later database's revisions to a history. Throws unless they have no gap, and the log has a
- * request for each: then the database is damaged, or not the result of this log.
+ * Completes a window's history with a later database's revisions. The log is matched up to that
+ * database's last entry, the only one whose revision is known. Throws unless the revisions have no
+ * gap, and the log has a request for each: the database is then damaged, or not from this log.
  */
 async function continueFromDatabase(
   bucket: Bucket,
@@ -162,10 +168,22 @@ async function continueFromDatabase(
     revisions: keep = (all) => all,
     portionEntries = matchBatchLimits.entries,
   }: HistoryFilter,
-  { later, bolt }: { readonly later: LaterDatabase; readonly bolt: BboltReader },
+  { window, later, bolt }: Readonly<{ window: LogWindow; later: LaterDatabase; bolt: BboltReader }>,
 ): Promise<RevisionHistory> {
   const { backup, upTo } = later.window;
+  const listed = findGaplessLog(backup.rank, window.backup.journal).end;
+  const end = { ...listed, index: Math.min(listed.index, window.upTo) };
   let { revisions, lastRevision } = before;
+  const addBatch = (batch: readonly AttributedRevision[]): void => {
+    const inWindow = batch.filter(({ first }) => first.index <= end.index);
+    const newest = inWindow.at(-1);
+    if (newest === undefined) return;
+    if (newest.last.index > end.index)
+      throw new Error(`revision ${newest.revision} may be from after the period`);
+    revisions = keep(revisions.concat(inWindow));
+    lastRevision = newest.revision;
+  };
+  let matched = lastRevision;
   const stored = streamRevisionsAfter(bolt, lastRevision, values);
   let next = (await stored.next()).value;
   const [matcher, parseRequest] = [new RevisionMatcher(), createRequestParser(backup)];
@@ -177,8 +195,8 @@ async function continueFromDatabase(
       const request = parseRequest(entry);
       if (request.effects.length === 0) return;
       if (matcher.addRequest(request, next)) {
-        lastRevision += 1;
-        if (next?.revision !== lastRevision) throw new Error(`it lacks revision ${lastRevision}`);
+        matched += 1;
+        if (next?.revision !== matched) throw new Error(`it lacks revision ${matched}`);
         next = (await stored.next()).value;
       }
       entries += 1;
@@ -188,7 +206,7 @@ async function continueFromDatabase(
       if (batch.length > 0) [entries, bytes, batches] = [0, 0, 1];
       else batches *= 2;
       if (batches > maxAmbiguousBatches) throw new Error("too many requests are alike");
-      revisions = keep(revisions.concat(batch));
+      addBatch(batch);
       if (Date.now() - reportedAt < progressIntervalMs) return;
       reportedAt = Date.now();
       const start = backup.rank.index;
@@ -196,17 +214,15 @@ async function continueFromDatabase(
     },
   };
   const known = { start: { ...backup.rank, index: before.end.index }, objects: backup.journal };
-  const { end, problems } = await addArchivedEntries(bucket, known, sink, join(folder, "piece"), {
-    upTo,
-  });
-  if (end.index < upTo || lastRevision !== later.revision) {
-    throw new Error(`the log accounts for its revisions only up to ${lastRevision}`);
+  const read = await addArchivedEntries(bucket, known, sink, join(folder, "piece"), { upTo });
+  if (read.end.index < upTo || matched !== later.revision) {
+    throw new Error(`the log accounts for its revisions only up to ${matched}`);
   }
-  revisions = keep(revisions.concat(matcher.takeBatch(true)));
-  for (const problem of problems) log(problem);
-  // Whatever follows a live snapshot was written after the command began.
-  const isPartial = !later.isLive && hasLogAfter(later.window, end);
-  return { backup, revisions, lastRevision, end, isPartial, database: later };
+  addBatch(matcher.takeBatch(true));
+  for (const problem of read.problems) log(problem);
+  const confirmed = { file: later.file, after: before.lastRevision };
+  const isPartial = hasLogAfter(window, end);
+  return { backup: window.backup, revisions, lastRevision, end, isPartial, confirmed };
 }
 
 /** Returns a parser that adds each request's commit time. It has to get the entries in order. */

@@ -225,8 +225,7 @@ async function findEntryByTime(
   const { upTo } = window;
   const history = await readNearbyHistory(search, window, ({ last }) => last.index <= upTo);
   if (history.end.index < upTo) throw createMissingLogError(history.end, at);
-  // Keep the listing that gave `upTo`: a later one would hide that the upload was behind.
-  return { history: { ...history, backup: window.backup }, upTo };
+  return { history, upTo };
 }
 
 /** Finds the last entry at a time from the log archive's object keys, without a download. */
@@ -298,7 +297,7 @@ async function readNearbyHistory(
     upTo: findLastIndexWithinLimits(objects, upTo, lookAheadLimits),
   };
   const filter = keepNearbyRevisions(search, isBefore);
-  const later = await fetchLaterDatabase(search, { backup, upTo, hasMore });
+  const later = await fetchLaterDatabase(search, window);
   return readHistory(search.bucket, window, search.workDir, filter, later);
 }
 

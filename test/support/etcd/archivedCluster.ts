@@ -219,7 +219,7 @@ sys.exit(code)
     hasEarlierAgent: false,
     /** Whether the agent takes revisions from a snapshot, however short the log is. */
     usesSnapshot: false,
-    /** How often the agent has fetched a backup, as it does for every replay. */
+    /** How often the agent has fetched a backup, as it does for every replay and every `get`. */
     backupReads: 0,
     /** The operator's client. */
     get client(): Etcd3 {

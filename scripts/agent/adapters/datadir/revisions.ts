@@ -1,7 +1,7 @@
 /** Reads changes of keys from a database file. */
 
 import type { StoredKeyChange, RevisionChanges } from "../../cluster/keyHistory.ts";
-import { BboltReader } from "./bbolt.ts";
+import { BboltReader, type BboltBucket } from "./bbolt.ts";
 import { parseRevisionKey } from "./database.ts";
 import { emptyBuffer, ProtobufReader } from "./wal/protobuf.ts";
 import { crc32c } from "./wal/crc32c.ts";
@@ -61,52 +61,71 @@ export function encodeRevisionKey(revision: bigint): Buffer {
   return key;
 }
 
+/** Consecutive revisions in a database file. */
+export interface RevisionRange {
+  readonly file: string;
+  readonly after: number;
+  readonly upTo: number;
+}
+
 /**
- * Reads the keys under a prefix (a Latin-1 byte string) at a revision that is not compacted, by
- * default the last. Refuses if they do not fit into one answer.
+ * Reads the keys under a prefix (a Latin-1 byte string) at the database's last revision, or after
+ * the revisions of an overlay that continues it. Refuses if they do not fit into one answer.
  */
 export async function readKeysUnderPrefix(
   file: string,
   prefix: string,
-  revision = Infinity,
+  overlay: RevisionRange = { file, after: 0, upTo: 0 },
 ): Promise<AgentResponse<"keys">["keys"]> {
-  return BboltReader.with(file, async (bolt) => {
-    const bucket = await bolt.bucket("key");
-    /**
-     * The position of each key's last change. Values are read afterwards, because most are
-     * overwritten.
-     */
-    const newest = new Map<string, { readonly place: string; readonly bytes: number }>();
-    let bytes = 0;
-    for await (const item of bucket?.from(Buffer.alloc(0)) ?? []) {
-      if (parseRevisionKey(item.key) > revision) break;
+  return BboltReader.with(file, async (base) =>
+    BboltReader.with(overlay.file, async (later) =>
+      collectNewestValues(prefix, [
+        { bucket: await base.bucket("key"), after: 0, upTo: Infinity },
+        { bucket: await later.bucket("key"), ...overlay },
+      ]),
+    ),
+  );
+}
+
+async function collectNewestValues(
+  prefix: string,
+  ranges: readonly (Omit<RevisionRange, "file"> & { readonly bucket: BboltBucket | undefined })[],
+): Promise<AgentResponse<"keys">["keys"]> {
+  /** Where each key's last change is. Values are read afterwards, because most are overwritten. */
+  const newest = new Map<string, Readonly<{ bucket: BboltBucket; place: string; bytes: number }>>();
+  let bytes = 0;
+  for (const { bucket, after, upTo } of ranges) {
+    if (bucket === undefined) continue;
+    for await (const item of bucket.from(encodeRevisionKey(BigInt(after) + 1n))) {
+      if (Number(parseRevisionKey(item.key)) > upTo) break;
       const { key, value } = parseKeyValue(item.value, false);
       // A restore marks its raised revision with an entry that has no key.
       if (key === "" || !key.startsWith(prefix)) continue;
       bytes -= newest.get(key)?.bytes ?? 0;
       newest.delete(key);
       if (item.key.length === tombstoneKeyBytes) continue;
-      newest.set(key, { place: item.key.toString("latin1"), bytes: key.length + value.length });
+      const place = item.key.toString("latin1");
+      newest.set(key, { bucket, place, bytes: key.length + value.length });
       bytes += key.length + value.length;
       if (newest.size > 5 * keysResponseLimits.keys)
         throw createTooManyKeysError(`more than ${newest.size - 1} keys`);
     }
-    if (newest.size > keysResponseLimits.keys || bytes > keysResponseLimits.bytes) {
-      throw createTooManyKeysError(`${newest.size} keys of ${Math.ceil(bytes / 2 ** 20)} MiB`);
-    }
-    const keys: AgentResponse<"keys">["keys"] = [];
-    for (const [key, { place }] of [...newest].sort(([a], [b]) => (a < b ? -1 : 1))) {
-      const stored = await bucket?.get(Buffer.from(place, "latin1"));
-      const { value, lease, created } = parseKeyValue(stored ?? Buffer.alloc(0));
-      keys.push({
-        key: Buffer.from(key, "latin1").toString("base64"),
-        value: value.toString("base64"),
-        lease: String(BigInt.asIntN(64, lease)),
-        ...(lease === 0n ? {} : { createRevision: Number(created) }),
-      });
-    }
-    return keys;
-  });
+  }
+  if (newest.size > keysResponseLimits.keys || bytes > keysResponseLimits.bytes) {
+    throw createTooManyKeysError(`${newest.size} keys of ${Math.ceil(bytes / 2 ** 20)} MiB`);
+  }
+  const keys: AgentResponse<"keys">["keys"] = [];
+  for (const [key, { bucket, place }] of [...newest].sort(([a], [b]) => (a < b ? -1 : 1))) {
+    const stored = await bucket.get(Buffer.from(place, "latin1"));
+    const { value, lease, created } = parseKeyValue(stored ?? Buffer.alloc(0));
+    keys.push({
+      key: Buffer.from(key, "latin1").toString("base64"),
+      value: value.toString("base64"),
+      lease: String(BigInt.asIntN(64, lease)),
+      ...(lease === 0n ? {} : { createRevision: Number(created) }),
+    });
+  }
+  return keys;
 }
 
 function createTooManyKeysError(what: string): NonRetryableError {

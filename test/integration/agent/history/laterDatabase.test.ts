@@ -28,7 +28,7 @@ await forEachMinor((version, etcdFolder) => {
   const folder = join(base, version);
   const { etcd, bucket, s3, ...cluster } = setUpArchiveCluster(folder, etcdFolder, "127.88.54.1");
   const record = { generation: 1, roster: [{ name: "m1" }] };
-  /** Put number n makes revision n + 2. Together they fill more than one batch. */
+  /** Put number n makes revision n + 3. Together they fill more than one batch. */
   const values = Array.from({ length: 60 }, (_, n) => `value-${n}-`.padEnd(100_000, "x"));
   const compactRevision = 12;
   /** The times at which each tenth put was in the bucket. */
@@ -37,6 +37,7 @@ await forEachMinor((version, etcdFolder) => {
 
   before(async () => {
     const [member = assert.fail()] = await etcd.form(["m1"], ["--unsafe-no-fsync"]);
+    await etcd.put(member, "ancient", "never changed");
     first = await cluster.backUp(member, 1);
     const report = { member: "m1", leader: "m1", generation: 1, term: first.rank.term };
     s3.objects.set(agent.buildLeaderReportKey(report), Buffer.of());
@@ -44,11 +45,21 @@ await forEachMinor((version, etcdFolder) => {
     const upload = async () =>
       cluster.inBucket(1, (await queryStatusWithRetry(etcd, member)).raftAppliedIndex);
     await sleep(first.takenAt + 1001 - Date.now());
+    const lockIfVersionIs = async (version: number) =>
+      etcd.call(member, "kv/txn", {
+        compare: [{ key: btoa("lock"), target: "VERSION", version }],
+        success: [{ request_put: { key: btoa("lock") } }],
+      });
     for (const [n, value] of values.entries()) {
       await etcd.put(member, `key-${n % 2}`, value);
       if (n % 10 < 9) continue;
+      await lockIfVersionIs(5);
       await upload();
       times.push(Date.now());
+    }
+    for (const version of [5, 0]) {
+      await lockIfVersionIs(version);
+      await upload();
     }
     await etcd.etcdctl(member, "snapshot", "save", join(folder, "whole"));
     await etcd.etcdctl(member, "compact", "--physical", String(compactRevision));
@@ -56,6 +67,11 @@ await forEachMinor((version, etcdFolder) => {
     await upload();
     const whole = readFileSync(join(folder, "whole"), "latin1");
     writeFileSync(join(folder, "rotten"), whole.replaceAll("value-55-", "VALUE-55-"), "latin1");
+    writeFileSync(
+      join(folder, "stale"),
+      whole.replaceAll("never changed", "gone to waste"),
+      "latin1",
+    );
     s3.refuse = (key) => key.startsWith("journal/") && !s3.objects.has(key);
     await etcd.put(member, "key-0", "not archived");
     await etcd.etcdctl(member, "snapshot", "save", join(folder, "ahead"));
@@ -75,17 +91,17 @@ await forEachMinor((version, etcdFolder) => {
       minLogBytes: 0,
       log: () => undefined,
       live: { index: 0, uploadSeconds: 0, saveSnapshot },
-      checkRoom: ({ key }: Backup) =>
-        Promise.resolve((workDir.replays += Number(key === first.key))),
+      checkRoom: (_: Backup, logBytes: number) =>
+        Promise.resolve((workDir.replays += Number(logBytes > 0))),
     };
     return workDir;
   };
   const countReplaysOfHistory = async (snapshot: string): Promise<number> => {
     const workDir = createWorkDir(snapshot);
-    const request = { since: first.takenAt + 1000, prefix: "", values: true };
+    const request = { since: first.takenAt + 1000, prefix: "key-", values: true };
     const { changes, missing } = await library.listKeyChanges(bucket, record, request, workDir);
     const found = changes.map(({ revision, value = "" }) => [revision, values.indexOf(value)]);
-    assert.deepEqual([found, missing], [values.map((_, n) => [n + 2, n]), []]);
+    assert.deepEqual([found, missing], [values.map((_, n) => [n + 3, n]), []]);
     return workDir.replays;
   };
 
@@ -126,33 +142,37 @@ await forEachMinor((version, etcdFolder) => {
     );
     assert.deepEqual(
       revisions.map(({ revision }) => revision),
-      values.map((_, n) => n + 2),
+      [...values, "lock"].map((_, n) => n + 3),
     );
     const steps = lines.map((line) => line.split(" ").at(-1));
     assert.deepEqual(steps.slice(0, 3), ["snapshot", "replayed", "read"]);
   });
 
-  for (const [snapshot, revision, replays] of [
-    ["whole", 31, 0],
-    ["compacted", compactRevision, 1],
-    ["compacted", compactRevision - 1, 2],
+  for (const [snapshot, revision, moment, replays] of [
+    ["stale", 32, () => ({ beforeRevision: 33 }), 0],
+    ["stale", 32, () => ({ at: times[2] }), 0],
+    ["compacted", 32, () => ({ at: times[2] }), 1],
+    ["compacted", compactRevision - 1, () => ({ beforeRevision: compactRevision }), 2],
   ] as const) {
-    it(`reads the keys of revision ${revision} with a ${snapshot} snapshot`, async () => {
-      const moments = [
-        { beforeRevision: revision + 1 },
-        ...(revision === 31 ? [{ at: times[2] }] : []),
-      ];
-      for (const moment of moments) {
-        const workDir = createWorkDir(snapshot);
-        const { keys } = await library.readPastKeys(
-          bucket,
-          record,
-          { prefix: "", moment },
-          workDir,
-        );
-        const found = new Set(keys.map(({ value }) => values.indexOf(atob(value)) + 2));
-        assert.deepEqual([found, workDir.replays], [new Set([revision - 1, revision]), replays]);
-      }
+    it(`reads the keys by ${Object.keys(moment()).join()} with a ${snapshot} snapshot`, async () => {
+      const workDir = createWorkDir(snapshot);
+      const request = { prefix: "", moment: moment() };
+      const { keys } = await library.readPastKeys(bucket, record, request, workDir);
+      const [old, ...rest] = keys.map(({ value }) => atob(value));
+      assert.equal(old, "never changed");
+      const found = new Set(rest.map((value) => values.indexOf(value) + 3));
+      assert.deepEqual([found, workDir.replays], [new Set([revision - 1, revision]), replays]);
     });
   }
+
+  it("does not date a change to a failed attempt before the period's end", async () => {
+    const request = { since: first.takenAt + 1000, until: times[5], prefix: "lock", values: false };
+    const { changes } = await library.listKeyChanges(
+      bucket,
+      record,
+      request,
+      createWorkDir("whole"),
+    );
+    assert.deepEqual(changes, []);
+  });
 });
