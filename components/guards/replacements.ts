@@ -3,7 +3,7 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import type { SettingProblem } from "../contract/problems.ts";
-import { readResourceId } from "../engine/lastRun.ts";
+import { readResourceId, resolveUrn } from "../engine/lastRun.ts";
 import { abortOnProblems, abortProgram } from "../engine/refusal.ts";
 
 /**
@@ -50,6 +50,7 @@ interface StatefulResource {
  */
 export class ReplacementGuard {
   private readonly seen: pulumi.Resource[] = [];
+  private readonly parents = new Set<pulumi.Resource | undefined>();
   private readonly statefulResources: StatefulResource[] = [];
   private readonly parts: ReplacementGuard[] = [];
 
@@ -70,7 +71,9 @@ export class ReplacementGuard {
    * A transformation that records every resource registered under the component and changes
    * nothing.
    */
-  private readonly recordResource: pulumi.ResourceTransformation = ({ resource, type, name }) => {
+  private readonly recordResource: pulumi.ResourceTransformation = (args) => {
+    const { resource, type, name } = args;
+    this.parents.add(args.opts.parent);
     if (!name.endsWith(deletionProtectionSuffix)) {
       this.seen.push(resource);
     }
@@ -87,15 +90,22 @@ export class ReplacementGuard {
   };
 
   /**
-   * Lists all custom resources under the component, after the subnets of removed zones, which are
-   * constructed late, exist. Returns a promise, not an output: the SDK searches an output's whole
-   * value for unknowns, and resources refer to each other.
+   * Lists the custom resources and childless components, after the subnets of removed zones, which
+   * are constructed late, exist. Returns a promise, not an output: the SDK searches an output's
+   * whole value for unknowns, and resources refer to each other.
    */
   async listResourcesAfter(zones: pulumi.Output<unknown>): Promise<pulumi.Resource[]> {
     await pulumi.runtime.serializeProperties("everything", { zones });
-    return [this, ...this.parts]
-      .flatMap(({ seen }) => seen)
-      .filter((resource) => pulumi.CustomResource.isInstance(resource));
+    const resources = [this, ...this.parts].flatMap(({ seen, parents }) =>
+      seen.filter((each) => pulumi.CustomResource.isInstance(each) || !parents.has(each)),
+    );
+    // The SDK replaces a dependency on a component with its children. A refused `pulumi destroy`
+    // would then delete those that have none, such as the ledger of revoked certificates.
+    const toDependency = async (each: pulumi.Resource): Promise<pulumi.Resource> =>
+      pulumi.CustomResource.isInstance(each)
+        ? each
+        : new pulumi.DependencyResource(await resolveUrn(each));
+    return Promise.all(resources.map(toDependency));
   }
 
   /**

@@ -555,7 +555,12 @@ describe("deletion protection", () => {
       "etcd-transition-begun-places-deletion-protection",
     );
     expect(cluster.resources.filter(({ protect }) => protect)).toEqual([guard]);
-    const others = cluster.resources.filter((each) => each.custom && each !== guard);
+    // Any other component outlasts its children.
+    const parents = new Set(cluster.resources.map(({ parent }) => parent));
+    const others = cluster.resources.filter(
+      (each) => (each.custom || !parents.has(each.name)) && each !== guard,
+    );
+    expect(others.map(({ type }) => type)).toContain("etcd-cluster:index:Issued");
     expect(new Set(guard.typedDependencies)).toEqual(
       new Set(others.map(({ type, name }) => `${type} ${name}`)),
     );
