@@ -51,7 +51,7 @@ import { MachineRole } from "./components/resources/machineRole";
 
 const Statement = [{ Effect: "Allow", Action: "ec2:DescribeVolumes", Resource: "*" }];
 const policy = output({ Version: "2012-10-17", Statement });
-new MachineRole("m2", { roleName: "m2", policy, options: { iamPath: "/" }, tags: {} });
+new MachineRole("m2", { roleName: "m2", policy, options: { iamPath: "/", machines: { policyArns: [] } }, tags: {} });
 `;
 
 type Run = (command: "up" | "refresh" | "destroy", env?: Record<string, string>) => Promise<string>;

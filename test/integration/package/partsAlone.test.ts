@@ -73,7 +73,7 @@ test("a balancer and an authority preview alone", async () => {
   const authority = await stackOf("authority", `new etcd.TlsAuthority("alone", args);`);
   assert.match(
     await authority("preview", { clientCertificates: ["app"] }),
-    /^ok[^]*\+ 17 to create/,
+    /^ok[^]*\+ 18 to create/,
   );
 });
 
