@@ -54,7 +54,7 @@ describe("a database that is ahead of its log", { timeout: 600_000 }, () => {
 
   before(async () => {
     const programs = getEtcdBinFolder(await ensureEtcdBuilt("3.6.17", () => undefined), "3.6.17");
-    etcd = new EtcdProcesses(join(base, "cluster"), programs, "127.78.9.1");
+    etcd = new EtcdProcesses(join(base, "cluster"), programs, "127.78.109.1");
     const members = await etcd.form(["a", "b", "c"]);
     const first = await etcd.leading(members);
     const [second, third] = members.filter((each) => each !== first);

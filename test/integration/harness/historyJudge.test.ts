@@ -50,7 +50,7 @@ describe("etcd's own validators", { timeout: 600_000, concurrency: true }, () =>
   // beyond it.
   for (const [network, raises, expected] of [
     ["127.91.0", true, "ok"],
-    ["127.92.0", false, "violation"],
+    ["127.91.1", false, "violation"],
   ] as const) {
     const how = raises ? "with" : "without";
     it(`the leader alone, recovered twelve times ${how} raising its commit index: ${expected}`, async (context) => {

@@ -3,38 +3,19 @@
 import assert from "node:assert/strict";
 import { spawn, type ChildProcess } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { after, before, test } from "node:test";
+import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { poll } from "../../support/poll.ts";
+import { reservePort } from "../../support/ports.ts";
 
 const repository = join(dirname(fileURLToPath(import.meta.url)), "../../..");
 const state = mkdtempSync(join(tmpdir(), "etcd-cluster-daemon-"));
-let port = 0;
+/** The daemon takes the next port too, for moto. */
+const port = await reservePort();
 const endpoint = () => `http://127.0.0.1:${port}`;
 
-async function isFree(candidate: number): Promise<boolean> {
-  const server = createServer();
-  return new Promise((resolve) => {
-    server.once("error", () => {
-      resolve(false);
-    });
-    server.listen(candidate, "127.0.0.1", () => {
-      server.close(() => {
-        resolve(true);
-      });
-    });
-  });
-}
-
-before(async () => {
-  // The daemon takes the next port too, for moto. Both are below those that the kernel gives to
-  // other tests' connections.
-  port = 20_000 + 2 * (process.pid % 5000);
-  while (!(await isFree(port)) || !(await isFree(port + 1))) port += 2;
-});
 const children: ChildProcess[] = [];
 after(() => {
   // A failed assertion must not leave a daemon behind, which would keep this process alive.

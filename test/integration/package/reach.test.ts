@@ -9,7 +9,8 @@ import { after, before, test } from "node:test";
 import { commandProvider } from "../../../lab/providers/command/provider.ts";
 import { formatProviderError } from "../../../lab/providers/shared/errors.ts";
 import { ProviderClient } from "../../support/lab/providerClient.ts";
-import { freePort, openUnresponsivePort } from "../../support/lab/providerSshd.ts";
+import { openUnresponsivePort } from "../../support/lab/providerSshd.ts";
+import { reservePort } from "../../support/ports.ts";
 
 const script = readFileSync(
   join(import.meta.dirname, "../../../scripts/machine/reach.mjs"),
@@ -49,7 +50,7 @@ async function reach(port: number): Promise<string> {
 }
 
 void test("a bastion that refuses while it boots is waited for", async () => {
-  const port = await freePort();
+  const port = await reservePort();
   const server = createServer((socket) => socket.end("SSH-2.0-OpenSSH_10.0\r\n"));
   setTimeout(() => server.listen(port, "127.0.0.1"), 2000);
   try {
@@ -62,7 +63,7 @@ void test("a bastion that refuses while it boots is waited for", async () => {
 
 void test("a bastion that stays closed has no host key: the message says where to read why", async () => {
   assert.match(
-    await reach(await freePort()),
+    await reach(await reservePort()),
     /exit status 1: running "-":\nThe bastion \(127.0.0.1\) refuses SSH.*get-console-output .*--instance-id i-0123 --region eu-central-1`$/,
   );
 });

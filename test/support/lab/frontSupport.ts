@@ -1,7 +1,6 @@
 /** Starts the lab's AWS API without machines. */
 
 import { mkdtempSync, rmSync } from "node:fs";
-import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { AutoScaling } from "@aws-sdk/client-auto-scaling";
@@ -19,6 +18,7 @@ import { FakeMachineBackend, type MachineBackend } from "../../../lab/daemon/mac
 import { labAdminCredentials } from "../../../lab/paths.ts";
 import { ensureMotoInstalled } from "../../../lab/toolchain/moto.ts";
 import { eventually } from "../poll.ts";
+import { reservePort } from "../ports.ts";
 
 /** The region of every test. */
 export const region = "eu-central-1";
@@ -38,16 +38,6 @@ export interface TestLab {
   readonly stop: () => Promise<void>;
 }
 
-async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => {
-    server.listen(0, "127.0.0.1", resolve);
-  });
-  const { port } = server.address() as AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  return port;
-}
-
 /** Starts a lab; `reality` replaces the machines, which exist only on paper by default. */
 export async function startTestLab(
   reality: MachineBackend = new FakeMachineBackend(),
@@ -58,8 +48,8 @@ export async function startTestLab(
   const interpreter = process.env["ETCD_LAB_MOTO_PYTHON"];
   const lab = await LabDaemon.start({
     region,
-    frontPort: await freePort(),
-    motoPort: await freePort(),
+    frontPort: await reservePort(),
+    motoPort: await reservePort(),
     runFolder: folder,
     sockets,
     python:

@@ -11,9 +11,10 @@ import {
   writeFileSync,
 } from "node:fs";
 import { once } from "node:events";
-import { connect, createServer, type AddressInfo } from "node:net";
+import { connect } from "node:net";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
+import { reservePort } from "../ports.ts";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { empty, type engine, engineGrpc, grpc } from "../../../lab/providers/shared/proto.ts";
@@ -46,7 +47,7 @@ export async function startSshd(
     execFileSync("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-C", "", "-f", file(key)]);
   }
   appendFileSync(file("user.pub"), options.publicKey ?? "");
-  const port = await freePort();
+  const port = await reservePort();
   writeFileSync(
     file("config"),
     [
@@ -80,17 +81,6 @@ export async function startSshd(
       rmSync(folder, { recursive: true, force: true });
     },
   };
-}
-
-/** A loopback port on which nothing listens. */
-export async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => {
-    server.listen(0, "127.0.0.1", resolve);
-  });
-  const { port } = server.address() as AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  return port;
 }
 
 /**

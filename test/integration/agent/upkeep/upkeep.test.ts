@@ -10,7 +10,7 @@ import { after, before, describe, it } from "node:test";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { eventually } from "../../../support/poll.ts";
 
-const cluster = new UpkeepCluster("127.78.0", 3, 2 ** 28, { keepLast: 3 });
+const cluster = new UpkeepCluster("127.79.1", 3, 2 ** 28, { keepLast: 3 });
 const { cloud } = cluster;
 
 const sha256 = (bytes: Buffer): string => createHash("sha256").update(bytes).digest("hex");

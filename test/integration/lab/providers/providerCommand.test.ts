@@ -21,13 +21,13 @@ import {
 } from "../../../../lab/providers/shared/value.ts";
 import { ProviderClient } from "../../../support/lab/providerClient.ts";
 import {
-  freePort,
   openUnresponsivePort,
   startEngine,
   startSshd,
   type Logged,
   type Sshd,
 } from "../../../support/lab/providerSshd.ts";
+import { reservePort } from "../../../support/ports.ts";
 
 const type = "command:remote:Command";
 
@@ -225,7 +225,7 @@ void describe("remote.Command: running", () => {
 
   void test("without a delete command nothing runs, even if the host is dead", async () => {
     const kept = await provider.create(type, { connection: to(sshd), create: "true" });
-    const dead = { ...to(sshd), port: await freePort() };
+    const dead = { ...to(sshd), port: await reservePort() };
     await provider.delete(type, { ...kept, state: { ...kept.state, connection: dead } });
   });
 
@@ -290,7 +290,7 @@ void describe("remote.Command: environment", () => {
 
 void describe("remote.Command: dialling", { concurrency: true }, () => {
   void test("a refused port: a line for every retry, then the number of attempts", async () => {
-    const port = await freePort();
+    const port = await reservePort();
     const connection = to(sshd, { port, dialErrorLimit: 3 });
     engine.logged.length = 0;
     const started = Date.now();
@@ -312,7 +312,7 @@ void describe("remote.Command: dialling", { concurrency: true }, () => {
       create: "true",
       delete: "true",
     });
-    const gone = { ...to(sshd), port: await freePort() };
+    const gone = { ...to(sshd), port: await reservePort() };
     const started = Date.now();
     const state = { ...kept.state, connection: gone };
     await assert.rejects(provider.delete(type, { ...kept, state }), /after 10 failed attempts/);
@@ -374,7 +374,7 @@ void describe("remote.Command: through a jump host", () => {
   });
 
   void test("an unreachable jump host", async () => {
-    const proxy = to(sshd, { port: await freePort(), dialErrorLimit: 1 });
+    const proxy = to(sshd, { port: await reservePort(), dialErrorLimit: 1 });
     const connection = to(lenient, { proxy });
     engine.logged.length = 0;
     const text = await failure(provider.create(type, { connection, create: "true" }));
@@ -383,7 +383,7 @@ void describe("remote.Command: through a jump host", () => {
   });
 
   void test("a target that refuses", async () => {
-    const connection = to(lenient, { port: await freePort(), dialErrorLimit: 1, proxy: to(sshd) });
+    const connection = to(lenient, { port: await reservePort(), dialErrorLimit: 1, proxy: to(sshd) });
     const text = await failure(provider.create(type, { connection, create: "true" }));
     assert.match(
       text,
