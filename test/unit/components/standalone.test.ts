@@ -57,7 +57,8 @@ test("the five parts make the resources of an EtcdCluster", async () => {
   expect(types(parts)).toEqual([...types(whole), "pulumi:index:Stash"].sort());
   const protection = parts.all("pulumi:index:Stash").find(({ protect }) => protect);
   const custom = parts.resources.filter((each) => each.custom && each !== protection);
-  expect(protection?.typedDependencies).toHaveLength(custom.length);
+  const stores = parts.resources.filter(({ type }) => /:(Built|Issued)$/.test(type));
+  expect(protection?.typedDependencies).toHaveLength(custom.length + stores.length);
 });
 
 test("a client's certificate is the same by argument and by method, and the members learn its expiry", async () => {
