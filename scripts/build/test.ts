@@ -117,9 +117,15 @@ function listTestFiles(folder: string): string[] {
     .map((name) => join(folder, name));
 }
 
+const typeCacheFlags = ["--incremental", "--tsBuildInfoFile", "node_modules/.cache/types.json"];
+
 /** The steps of `npm test`, which need no root. */
 const unitTestSteps: TestStep[] = [
-  { name: "types", command: ["npm", "run", "--silent", "typecheck"], takes: "processors" },
+  {
+    name: "types",
+    command: ["npm", "run", "--silent", "typecheck", "--", ...typeCacheFlags],
+    takes: "processors",
+  },
   {
     name: "unit tests",
     command: ["jest", "--ci", "--json", `--outputFile=${getReportPath("unit tests")}`],
@@ -132,7 +138,7 @@ const unitTestSteps: TestStep[] = [
 /** Lint, unit and integration tests: everything that needs no lab machines. */
 async function buildQuickTestSteps(): Promise<TestStep[]> {
   const checks: Record<string, TestStep["command"]> = {
-    eslint: ["eslint", "."],
+    eslint: ["node", "scripts/build/testLint.ts"],
     structure: ["npm", "run", "--silent", "structure"],
     knip: ["knip", "--no-config-hints"],
     prettier: ["prettier", "--check", "--cache", "--log-level=warn", "."],
