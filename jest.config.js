@@ -15,9 +15,7 @@ const stepwise = {
 
 const simulated = "<rootDir>/test/model/simulated";
 
-/** In Jest's sandbox, every lookup of a global is a call into Node. These become parameters of each module instead. */
-const sandboxInjectedGlobals = ["Array", "BigInt", "JSON", "Math", "Number", "Object", "String"];
-
+const testEnvironment = "<rootDir>/test/support/jestEnvironment.cjs";
 const setupFilesAfterEnv = ["<rootDir>/test/support/jestCost.ts"];
 
 /** The pure functions, whose coverage is reported, and by folder. */
@@ -34,15 +32,16 @@ export default {
       roots: ["<rootDir>/test/unit"],
       // The commands use ES-only packages, so their tests run under `node --test`.
       testPathIgnorePatterns: ["/node_modules/", "<rootDir>/test/unit/cli/"],
-      testEnvironment: "node",
-      sandboxInjectedGlobals,
+      testEnvironment,
       setupFilesAfterEnv,
       transform: { "^.+\\.ts$": ["@swc/jest", strip] },
+      moduleNameMapper: {
+        "/closure/(serializeClosure|codePaths)$": "<rootDir>/test/support/noClosures.cjs",
+      },
     },
     {
       roots: ["<rootDir>/test/model"],
-      testEnvironment: "node",
-      sandboxInjectedGlobals,
+      testEnvironment,
       setupFilesAfterEnv,
       // The agent says once a minute that it works, by a timer that the model does not wait for.
       fakeTimers: { enableGlobally: true, doNotFake: ["performance"] },

@@ -4,23 +4,17 @@
  * an answer that AWS might not give.
  */
 
-import { runInThisContext } from "node:vm";
-
 import * as pulumi from "@pulumi/pulumi";
 import { MockMonitor, type MockResourceArgs } from "@pulumi/pulumi/runtime/mocks.js";
-
-const jests = runInThisContext("Error") as ErrorConstructor;
 
 // The SDK takes a stack trace of every promise, to name those that are left when the process ends.
 // That is half of a cluster's time here.
 Object.assign(jest.requireActual<object>("@pulumi/pulumi/runtime/debuggable.js"), {
-  debuggablePromise: (promise: unknown) => promise,
+  debuggablePromise: Object.assign((promise: unknown) => promise, { isTraceless: true }),
 });
 
-// It also takes one of every resource, from an empty error, and Jest would source-map all of its
-// frames.
-Error.prepareStackTrace = (error, places): unknown =>
-  error.message === "" ? "" : jests.prepareStackTrace(error, places);
+// It also takes one of every resource, for the engine, and Jest would source-map all of its frames.
+Object.assign(pulumi.Resource, { stackTrace: () => [] });
 
 /** One registration. */
 export interface RecordedResource {
