@@ -28,7 +28,10 @@ const quiet = ["-s", "-o", "node_modules/.package-lock.json"];
 const plain = {
   cwd: repositoryRoot,
   extendEnv: false,
-  env: { PATH: `${scratch}:${process.env["PATH"] ?? ""}` },
+  env: {
+    PATH: `${scratch}:${process.env["PATH"] ?? ""}`,
+    NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"] ?? "",
+  },
   stdin: "ignore",
   reject: false,
 } as const;

@@ -1,14 +1,13 @@
 /**
- * Parts of the agent, bundled like the real agent, for tests that run them with real etcds. Every
- * bundle is an agent of its own, with its own root folder; the functions that the tests use are
- * declared here.
+ * Parts of the agent, bundled for tests that run them with real etcds. Every bundle is an agent of
+ * its own, with its own root folder; the functions that the tests use are declared here.
  */
 
 import { createRequire } from "node:module";
-import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { compileFunction } from "node:vm";
 import { buildSync } from "esbuild";
 
 /** What a log says. */
@@ -60,7 +59,6 @@ export interface AgentLibrary {
 }
 
 const repository = join(dirname(fileURLToPath(import.meta.url)), "../../..");
-const etcdClient = join(repository, "node_modules", "etcd3", "lib", "index.js");
 
 /** Bundles and loads them. */
 export function loadAgentLibrary(): AgentLibrary {
@@ -94,30 +92,41 @@ export async function commitAllWalEntries(
  * that folder instead of /.
  */
 export function bundleAndLoad(files: readonly string[], root = ""): unknown {
-  const folder = mkdtempSync(join(tmpdir(), "etcd-agent-library-"));
-  const before = process.env["ETCD_AGENT_ROOT"];
-  process.env["ETCD_AGENT_ROOT"] = root;
-  try {
-    const { outputFiles } = buildSync({
-      stdin: {
-        contents: files.map((name) => `export * from "./${name}";`).join("\n"),
-        resolveDir: repository,
-      },
-      bundle: true,
-      // It reads files beside itself.
-      alias: { etcd3: etcdClient },
-      external: [etcdClient],
-      write: false,
-      platform: "node",
-      target: "node24",
-      format: "cjs",
-    });
-    const file = join(folder, "library.cjs");
-    writeFileSync(file, outputFiles[0]?.contents ?? "");
-    return createRequire(import.meta.url)(file);
-  } finally {
-    if (before === undefined) delete process.env["ETCD_AGENT_ROOT"];
-    else process.env["ETCD_AGENT_ROOT"] = before;
-    rmSync(folder, { recursive: true });
-  }
+  return compileLibrary(files.map((name) => `export * from "./${name}";`).join("\n"))(root);
+}
+
+/**
+ * Bundles a module, and returns a function that loads a new instance of it for a root folder. The
+ * instances share the large packages, which Node loads once and from its compile cache.
+ */
+export function compileLibrary(
+  contents: string,
+  alias: Record<string, string> = {},
+): (root: string) => unknown {
+  const { outputFiles } = buildSync({
+    stdin: { contents, resolveDir: repository },
+    bundle: true,
+    alias,
+    external: ["@aws-sdk/*", "@smithy/*", "@grpc/*", "etcd3", "zod"],
+    supported: { "dynamic-import": false },
+    write: false,
+    platform: "node",
+    target: "node24",
+    format: "cjs",
+  });
+  const evaluate = compileFunction(outputFiles[0]?.text ?? "", ["module", "require"], {
+    filename: "library.cjs",
+  }) as (module: object, require: NodeJS.Require) => void;
+  return (root) => {
+    const before = process.env["ETCD_AGENT_ROOT"];
+    process.env["ETCD_AGENT_ROOT"] = root;
+    try {
+      const module = { exports: {} };
+      evaluate(module, createRequire(import.meta.url));
+      return module.exports;
+    } finally {
+      if (before === undefined) delete process.env["ETCD_AGENT_ROOT"];
+      else process.env["ETCD_AGENT_ROOT"] = before;
+    }
+  };
 }

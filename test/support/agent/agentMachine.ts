@@ -5,13 +5,11 @@
  */
 
 import { execFileSync } from "node:child_process";
-import { createRequire } from "node:module";
-import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, mkdtempSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { S3 } from "@aws-sdk/client-s3";
-import { buildSync } from "esbuild";
+import { compileLibrary } from "./agentLibrary.ts";
 
 const repository = join(dirname(fileURLToPath(import.meta.url)), "../../..");
 
@@ -117,38 +115,18 @@ const moduleByExport = {
   Bucket: "adapters/aws/s3",
 } as const satisfies Record<keyof Library, string>;
 
-let bundle: Buffer | undefined;
+let loadLibrary: ((root: string) => unknown) | undefined;
 
 /** Builds once; every machine loads its own, because paths are fixed when it is loaded. */
 function loadAgentAtRoot(root: string): Library {
-  bundle ??= Buffer.from(
-    buildSync({
-      stdin: {
-        contents: Object.entries(moduleByExport)
-          .map(([name, file]) => `export { ${name} } from "./scripts/agent/${file}";`)
-          .join("\n"),
-        resolveDir: repository,
-      },
-      bundle: true,
-      write: false,
-      platform: "node",
-      target: "node24",
-      format: "cjs",
-      // Reads files beside itself when it is loaded; nothing here asks etcd.
-      alias: { etcd3: join(repository, "test/support/agent/noEtcd3.cjs") },
-    }).outputFiles[0]?.contents ?? [],
+  loadLibrary ??= compileLibrary(
+    Object.entries(moduleByExport)
+      .map(([name, file]) => `export { ${name} } from "./scripts/agent/${file}";`)
+      .join("\n"),
+    // etcd3 is slow to load, and nothing here asks etcd.
+    { etcd3: join(repository, "test/support/agent/noEtcd3.cjs") },
   );
-  const folder = mkdtempSync(join(tmpdir(), "etcd-agent-code-"));
-  const before = process.env["ETCD_AGENT_ROOT"];
-  process.env["ETCD_AGENT_ROOT"] = root;
-  try {
-    writeFileSync(join(folder, "agent.cjs"), bundle);
-    return createRequire(import.meta.url)(join(folder, "agent.cjs")) as Library;
-  } finally {
-    if (before === undefined) delete process.env["ETCD_AGENT_ROOT"];
-    else process.env["ETCD_AGENT_ROOT"] = before;
-    rmSync(folder, { recursive: true });
-  }
+  return loadLibrary(root) as Library;
 }
 
 /** Commands that would change this host, recorded instead. */

@@ -24,6 +24,7 @@ import {
   ensureEtcdBuilt,
   getEtcdBinFolder,
 } from "../../../lab/toolchain/artifacts.ts";
+import { computeCacheKey, ensureCacheEntry } from "../../../lab/toolchain/cacheEntry.ts";
 import { hasStaleAgent } from "../../../scripts/program/agentSources.ts";
 import { eventually } from "../poll.ts";
 import { createTestCa, type TestCa } from "./testCertificates.ts";
@@ -93,9 +94,14 @@ export class UpkeepCluster {
   async start(): Promise<void> {
     if (hasStaleAgent(repository))
       await execa(process.execPath, [join(repository, "scripts", "build", "agent.mjs")]);
-    mkdirSync(join(this.#base, "agent"));
     const archive = join(repository, "components", "dist", "agent.tar.gz");
-    await execa("tar", ["-xzf", archive, "-C", join(this.#base, "agent")]);
+    // Node's compile cache goes by a file's real path, so all tests run the same copy.
+    const unpack = async (folder: string): Promise<void> => {
+      await execa("tar", ["-xzf", archive, "-C", folder]);
+    };
+    const key = computeCacheKey([{ file: archive }]);
+    const unpacked = await ensureCacheEntry("agent", key, () => undefined, unpack);
+    symlinkSync(unpacked, join(this.#base, "agent"));
     const entry = await ensureEtcdBuilt(version, (line) => {
       process.stderr.write(`${line}\n`);
     });
