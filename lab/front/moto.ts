@@ -62,6 +62,7 @@ export class MotoServer {
           MOTO_ENABLE_AMI_VALIDATION: "true",
           MOTO_EC2_ENABLE_INSTANCE_TYPE_VALIDATION: "true",
           MOTO_ENABLE_KEYPAIR_VALIDATION: "true",
+          PYTHONDONTWRITEBYTECODE: "1",
           PYTHONUNBUFFERED: "1",
           ...(options.site === undefined ? {} : { PYTHONPATH: options.site }),
         },
@@ -111,10 +112,9 @@ export class MotoServer {
         resolve();
       });
     });
-    child.kill("SIGTERM");
-    const timer = setTimeout(() => child.kill("SIGKILL"), 3000);
+    // moto has nothing to save, and Python takes long to free its objects one by one.
+    child.kill("SIGKILL");
     await ended;
-    clearTimeout(timer);
   }
 
   /** Forwards a call to moto. Parameters are re-encoded only if a rule has changed them. */
