@@ -32,15 +32,20 @@ type Run = (command: string, args?: object, env?: Record<string, string>) => Pro
 
 /**
  * A stack of a program, in which `etcd` is the package and `args` what a run is given. A run
- * answers its output, after `ok` or `failed`.
+ * answers its output, after `ok` or `failed`. Without `typescript`, Node strips the types itself,
+ * in half the time of ts-node.
  */
-async function stackOf(name: string, program: string, config = ""): Promise<Run> {
+async function stackOf(
+  name: string,
+  program: string,
+  { config = "", typescript = false } = {},
+): Promise<Run> {
   const place = join(engine.folder, name);
   mkdirSync(place);
   for (const shared of ["node_modules", "tsconfig.json"])
     symlinkSync(join(repositoryRoot, shared), join(place, shared));
   const files = {
-    "Pulumi.yaml": JSON.stringify({ name, runtime: "nodejs" }),
+    "Pulumi.yaml": JSON.stringify({ name, runtime: { name: "nodejs", options: { typescript } } }),
     "package.json": JSON.stringify({ name, type: "module", main: "index.ts" }),
     "index.ts": `import * as etcd from ${JSON.stringify(join(repositoryRoot, "components/index.ts"))};
       const args = JSON.parse(process.env.ARGS);
@@ -121,7 +126,7 @@ test("a bucket alone keeps its name, even in a run without a preview", async () 
 });
 
 test("wrong credentials and an API that cannot be reached are one sentence", async () => {
-  const run = await stackOf("keys", `new etcd.EtcdCluster("keys", args);`);
+  const run = await stackOf("keys", `new etcd.EtcdCluster("keys", args);`, { typescript: true });
   const file = { path: import.meta.filename };
   const args = { region, adminCidrs: ["192.0.2.7"], artifacts: { node: file, etcd: file } };
   const cases = [
@@ -153,7 +158,9 @@ test("the checkout's program reads its stack's file as it was typed", async () =
 `;
   const program = `const { readStackConfig } = await import(${JSON.stringify(join(repositoryRoot, "config.ts"))});
     console.log("args", JSON.stringify(readStackConfig().args));`;
-  const said = await (await stackOf("etcd-cluster", program, config))("preview");
+  const said = await (
+    await stackOf("etcd-cluster", program, { config, typescript: true })
+  )("preview");
   assert.deepEqual([...new Set(said.match(/\w+ is the number \d+/g))], ["Code is the number 8"]);
   assert.deepEqual(JSON.parse(/args (\{.*)/.exec(said)?.[1] ?? assert.fail(said)), {
     clusterName: "etcd",

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, test } from "node:test";
+import { after, afterEach, before, beforeEach, describe, test } from "node:test";
 
 import type { VolumeType } from "@aws-sdk/client-ec2";
 import { parse, stringify } from "yaml";
@@ -28,13 +28,18 @@ import {
 
 let lab: TestLab;
 let engine: RealEngine;
-beforeEach(async () => {
+before(async () => {
   lab = await startTestLab();
+  // A preview launches no machine, and the loop must not read moto during a reset.
+  await lab.lab.loop.stop();
+});
+after(() => lab.stop());
+beforeEach(async () => {
   engine = await RealEngine.create(lab.lab.endpoint);
 });
 afterEach(async () => {
-  await lab.stop();
   engine.remove();
+  await lab.resetMoto();
 });
 
 /** One step of a preview. */

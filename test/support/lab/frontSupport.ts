@@ -35,6 +35,8 @@ export interface TestLab {
   readonly lab: LabDaemon;
   readonly folder: string;
   readonly sockets: { readonly front: string; readonly imds: string };
+  /** Deletes all that moto stores. Auto Scaling groups and credentials are not in moto. */
+  readonly resetMoto: () => Promise<void>;
   readonly stop: () => Promise<void>;
 }
 
@@ -46,10 +48,11 @@ export async function startTestLab(
   const folder = mkdtempSync(join(tmpdir(), "etcd-cluster-front-"));
   const sockets = { front: join(folder, "front.sock"), imds: join(folder, "imds.sock") };
   const interpreter = process.env["ETCD_LAB_MOTO_PYTHON"];
+  const motoPort = await reservePort();
   const lab = await LabDaemon.start({
     region,
     frontPort: await reservePort(),
-    motoPort: await reservePort(),
+    motoPort,
     runFolder: folder,
     sockets,
     python:
@@ -66,6 +69,10 @@ export async function startTestLab(
     lab,
     folder,
     sockets,
+    resetMoto: async () => {
+      const answer = await fetch(`http://127.0.0.1:${motoPort}/moto-api/reset`, { method: "POST" });
+      if (!answer.ok) throw new Error(`moto was not reset: ${await answer.text()}`);
+    },
     stop: async () => {
       await lab.stop();
       rmSync(folder, { recursive: true, force: true });

@@ -383,7 +383,11 @@ void describe("remote.Command: through a jump host", () => {
   });
 
   void test("a target that refuses", async () => {
-    const connection = to(lenient, { port: await reservePort(), dialErrorLimit: 1, proxy: to(sshd) });
+    const connection = to(lenient, {
+      port: await reservePort(),
+      dialErrorLimit: 1,
+      proxy: to(sshd),
+    });
     const text = await failure(provider.create(type, { connection, create: "true" }));
     assert.match(
       text,
