@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 
-import { OperatorRole, type OperatorOptions } from "./operatorOptions.ts";
+import type { OperatorOptions } from "./operatorOptions.ts";
 
 /** With the prefix, a name fits the 32 characters of a Unix login. */
 export const operatorNamePattern = /^[a-z][a-z0-9._-]{0,28}$/;
