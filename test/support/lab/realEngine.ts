@@ -1,6 +1,14 @@
 /** Runs Pulumi in tests that need no machines. */
 
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
@@ -54,7 +62,7 @@ export class RealEngine {
   async pulumi(cwd: string, args: readonly string[], extra: Readonly<Record<string, string>> = {}) {
     const result = await execa("pulumi", [...args, "--non-interactive"], {
       cwd,
-      env: { ...this.env, ...extra },
+      env: { ...this.env, ...buildRuntimeVariables(cwd), ...extra },
       extendEnv: false,
       all: true,
       reject: false,
@@ -65,6 +73,13 @@ export class RealEngine {
   remove(): void {
     rmSync(this.folder, { recursive: true });
   }
+}
+
+function buildRuntimeVariables(project: string): Record<string, string> {
+  const file = join(project, "Pulumi.yaml");
+  return existsSync(file) && /typescript"?: ?false/.test(readFileSync(file, "utf8"))
+    ? { NODE_OPTIONS: `--require "${join(import.meta.dirname, "noTsNode.cjs")}"` }
+    : {};
 }
 
 async function installPlugins(plugins: string): Promise<void> {
