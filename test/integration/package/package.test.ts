@@ -3,6 +3,8 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import {
+  existsSync,
+  globSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -15,6 +17,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { computeCacheKey, getCacheEntryPath } from "../../../lab/toolchain/cacheEntry.ts";
 import { pack, unpack } from "../../e2e/projects/harness/packed.ts";
 import { shown, template } from "../../e2e/projects/harness/project.ts";
 
@@ -99,6 +102,26 @@ function nodeIn(cwd: string, ...args: readonly string[]): { status: number | nul
   return { status: outcome.status, said: outcome.stdout + outcome.stderr };
 }
 
+/** Type-checks a project, unless it has passed with the same files, declarations and packages. */
+function assertCompiles(project: string, typescript: string): void {
+  const listFiles = (cwd: string, pattern: string) =>
+    globSync(pattern, { cwd })
+      .sort()
+      .flatMap((name) => [name, { file: join(cwd, name) }]);
+  const key = computeCacheKey([
+    { file: import.meta.filename },
+    { file: join(repository, "package-lock.json") },
+    { file: join(typescript, "package.json") },
+    ...listFiles(project, "*.{ts,json}"),
+    ...listFiles(own, "**/*.{ts,cts,mts,json}"),
+  ]);
+  const passed = getCacheEntryPath("compiles", key);
+  if (existsSync(passed)) return;
+  const outcome = nodeIn(project, join(typescript, "lib/tsc.js"), "--noEmit");
+  assert.deepEqual(outcome, { status: 0, said: "" });
+  mkdirSync(passed, { recursive: true });
+}
+
 describe("the packed component", () => {
   let tarball: string;
   before(async () => {
@@ -181,10 +204,7 @@ describe("the packed component", () => {
   test("a strict TypeScript project compiles with it", () => {
     writeFileSync(join(scratch, "consumer.ts"), consumer);
     writeFileSync(join(scratch, "tsconfig.json"), JSON.stringify({ compilerOptions: settings }));
-    assert.deepEqual(node(join(modules, "typescript/lib/tsc.js"), "-p", scratch), {
-      status: 0,
-      said: "",
-    });
+    assertCompiles(scratch, join(modules, "typescript"));
   });
 
   for (const [name, compilerOptions] of Object.entries(projects)) {
@@ -197,10 +217,7 @@ describe("the packed component", () => {
       }
       const settings = { compilerOptions, files: Object.keys(files) };
       writeFileSync(join(project, "tsconfig.json"), JSON.stringify(settings));
-      assert.deepEqual(nodeIn(project, join(typescript5, "lib/tsc.js"), "--noEmit"), {
-        status: 0,
-        said: "",
-      });
+      assertCompiles(project, typescript5);
       assert.deepEqual(nodeIn(project, "--no-warnings", shortTraces, "-e", start), {
         status: 0,
         said: "https://10.42.0.11:2379 https://10.42.0.12:2379 https://10.42.0.13:2379\n",
