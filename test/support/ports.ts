@@ -14,7 +14,7 @@ async function tryListening(port: number): Promise<Server | undefined> {
   );
 }
 
-async function isPortFree(port: number): Promise<boolean> {
+export async function isPortFree(port: number): Promise<boolean> {
   const server = await tryListening(port);
   if (server !== undefined) await once(server.close(), "close");
   return server !== undefined;

@@ -8,7 +8,7 @@ import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { poll } from "../../support/poll.ts";
-import { reservePort } from "../../support/ports.ts";
+import { isPortFree, reservePort } from "../../support/ports.ts";
 
 const repository = join(dirname(fileURLToPath(import.meta.url)), "../../..");
 const state = mkdtempSync(join(tmpdir(), "etcd-cluster-daemon-"));
@@ -70,8 +70,8 @@ test("the daemon says when it is ready, answers the lab's own calls, and ends wh
   assert.equal((await post("/_lab/shutdown")).status, 200);
   assert.equal(await ended, 0);
   assert.equal(existsSync(labFile), false);
-  assert.equal(await isFree(port), true);
-  assert.equal(await isFree(port + 1), true, "moto is gone too");
+  assert.equal(await isPortFree(port), true);
+  assert.equal(await isPortFree(port + 1), true, "moto is gone too");
 });
 
 test("SIGTERM ends it as well; two on the same port are refused", async () => {
@@ -91,12 +91,12 @@ test("SIGTERM ends it as well; two on the same port are refused", async () => {
   assert.equal(existsSync(labFile), true);
   child.kill("SIGTERM");
   assert.equal(await ended, 0);
-  assert.equal(await isFree(port + 1), true);
+  assert.equal(await isPortFree(port + 1), true);
 });
 
 test("moto does not outlive a daemon that is killed", async () => {
   const { child, ended } = await start();
   child.kill("SIGKILL");
   await ended;
-  await poll(async () => ((await isFree(port + 1)) ? true : undefined));
+  await poll(async () => ((await isPortFree(port + 1)) ? true : undefined));
 });
