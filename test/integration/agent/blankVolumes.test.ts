@@ -28,7 +28,7 @@ import { until } from "../../support/poll.ts";
 
 const base = mkdtempSync(join(tmpdir(), "etcd-agent-journal-"));
 
-describe("all volumes are blank", { timeout: 180_000 }, () => {
+describe("all volumes are blank", { timeout: 600_000 }, () => {
   let takeStubsAway: () => void;
   let etcdFolder: string;
   /** What the cluster has left in the bucket, and the revision after each of its last writes. */

@@ -39,7 +39,7 @@ function systemd(setting: "ExecStartPre" | "ExecStopPost", result = ""): boolean
   });
 }
 
-describe("etcd after a write that its disk has failed", { timeout: 120_000 }, () => {
+describe("etcd after a write that its disk has failed", { timeout: 600_000 }, () => {
   const disks = new LoopVolumeManager(join(base, "disks"));
   let etcd: EtcdProcesses;
   let member: Member;

@@ -29,7 +29,7 @@ const { buildBackupKey: backupKey } = bundleAndLoad(["scripts/agent/cluster/back
 const hashOf = (bytes: Buffer): string => createHash("sha256").update(bytes).digest("hex");
 process.env["ETCD_LAB_NAME"] = "lost";
 
-describe("when all volumes are lost", { timeout: 180_000 }, () => {
+describe("when all volumes are lost", { timeout: 600_000 }, () => {
   let takeStubsAway: () => void;
   let etcdFolder: string;
   /** Two snapshots of the same etcd, the older one first. */

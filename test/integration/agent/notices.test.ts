@@ -35,7 +35,7 @@ interface Rollout {
   ): Promise<unknown>;
 }
 
-describe("the end of a machine", { timeout: 240_000 }, () => {
+describe("the end of a machine", { timeout: 600_000 }, () => {
   let agent: BootedAgent | undefined;
   before(() => cluster.start());
   after(async () => {

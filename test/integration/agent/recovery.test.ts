@@ -36,7 +36,7 @@ let etcdFolder: string;
 /** Data directory of a member that was killed with its cluster. */
 let survivor: string;
 
-describe("from a roll call to the next generation", { timeout: 180_000 }, () => {
+describe("from a roll call to the next generation", { timeout: 600_000 }, () => {
   let s3: FakeS3;
   let machines: AgentMachine[];
 

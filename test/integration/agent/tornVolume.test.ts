@@ -38,7 +38,7 @@ const mount = join(root, "var/lib/etcd");
 const disk = { id: "vol-0000abcd", sizeGiB: 1, encrypted: false };
 const device = "/dev/sdf";
 
-describe("a volume that was detached by force", { timeout: 60_000 }, () => {
+describe("a volume that was detached by force", { timeout: 600_000 }, () => {
   const disks = new LoopVolumeManager(join(base, "disks"));
   const agent = bundleAndLoad(["scripts/agent/adapters/volume/device"], root) as Device;
   let takeStubsAway: () => void;

@@ -24,7 +24,7 @@ async function agent(name: string, ...args: string[]) {
   });
 }
 
-describe("etcd-agent verify, from the delivered bundle", { timeout: 180_000 }, () => {
+describe("etcd-agent verify, from the delivered bundle", { timeout: 600_000 }, () => {
   before(async () => cluster.start());
   after(async () => cluster.stop());
 

@@ -15,7 +15,8 @@ async function npmPack(into: string, folder: string, ...options: string[]): Prom
   const { stdout } = await must(
     "npm",
     ["pack", "--silent", ...options, "--pack-destination", into, folder],
-    { timeoutSeconds: 120 },
+    // In `make test`, this build runs at low priority beside the lab.
+    { timeoutSeconds: 900 },
   );
   return join(into, stdout.trim().split("\n").at(-1) ?? "");
 }

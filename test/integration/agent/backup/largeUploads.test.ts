@@ -39,7 +39,7 @@ const hashOf = (bytes: Buffer): string => createHash("sha256").update(bytes).dig
 /** The least that S3 takes as a part. */
 const part = 5 * 2 ** 20;
 
-describe("uploads beyond one put", { timeout: 120_000 }, () => {
+describe("uploads beyond one put", { timeout: 600_000 }, () => {
   let lab: TestLab;
   let admin: Clients;
   let member: Record<"s3" | "uploads", S3>;

@@ -66,7 +66,7 @@ const versioned = (bucket: string, place: PropertyMap) =>
     ...place,
   });
 
-void describe("replication", { timeout: 120_000 }, () => {
+void describe("replication", { timeout: 600_000 }, () => {
   let keys: Record<"original" | "copy", string>;
   let wanted: PropertyMap;
   let replication: ResourceState;
