@@ -50,6 +50,9 @@ function createCluster(context: TestContext, network: string) {
           await assert.rejects(async () => {
             for (;;) await cluster.write(name, "history", "v".repeat(700_000));
           }, /database space exceeded/);
+          // The members' files differ a little, so another member may have raised the alarm.
+          const status = await cluster.etcdctl(name, "endpoint", "status", "-w", "json");
+          assert.ok(Number(/"dbSize":(\d+)/.exec(status)?.[1]) > 0.95 * 2 ** 24, status);
         });
       }
     },
