@@ -192,14 +192,17 @@ export async function ensureLabEnvironment(
       `STACK=${stack}: a stack's name has only lower-case letters, digits and hyphens, for example dev`,
     );
   }
-  const engine = await ensurePulumiCli(log);
-  // Build the etcd and Node archives now, or the first `pulumi` command would appear to hang.
-  await ensureLabArtifacts(
-    selectLabEtcdVersion(readTrackedConfig(stack), checkoutProjectName),
-    log,
-  );
+  const home = join(labStateFolder, "pulumi-home");
+  // A lab that exists may use the official aws provider, without PROVIDER being set again.
+  const needsBridge = !existsSync(home) && ["", "lab"].includes(process.env["PROVIDER"] ?? "");
+  const [engine] = await Promise.all([
+    ensurePulumiCli(log),
+    // Build the etcd and Node archives now, or the first `pulumi` command would appear to hang.
+    ensureLabArtifacts(selectLabEtcdVersion(readTrackedConfig(stack), checkoutProjectName), log),
+    needsBridge ? prepareProviderArguments("aws", log) : undefined,
+  ]);
   const environment = buildLabEnvironment(stack, engine);
-  await installProviders(join(labStateFolder, "pulumi-home"), engine, log);
+  await installProviders(home, engine, log);
   installCliWrappers(labBinFolder, engine);
   await ensureStack(stack, environment, engine);
   return environment;

@@ -162,7 +162,7 @@ main() {
   packages=$(missing_packages)
   [ -z "$packages" ] || what+=("Debian packages (0.3 GB): $packages")
   npm_is_current || what+=("npm packages of package-lock.json (0.7 GB)")
-  compgen -G "$cache/engine-*" >/dev/null || what+=("Pulumi and its Node host, unless PATH has a new enough Pulumi: the official release (0.4 GB), or built from tools/ where that cannot be fetched (0.3 GB, and 2 GB in Go's own caches; 3 to 20 minutes)")
+  compgen -G "$cache/engine-*" >/dev/null || what+=("Pulumi and its Node host, unless PATH has a new enough Pulumi: the official release (0.4 GB), or built from tools/ where that cannot be fetched (0.3 GB, and 2 GB in Go's own caches; 2 to 10 minutes)")
   compgen -G "$cache/etcd-*" >/dev/null || what+=("etcd, etcdctl, etcdutl: built from tools/ (0.1 GB; a minute)")
   compgen -G "$cache/terraform-provider-aws-*" >/dev/null || what+=("terraform-provider-aws and -tls from conda-forge, with py-rattler from PyPI (0.4 GB to download, 1.5 GB on disk; a minute)")
   compgen -G "$cache/moto-*" >/dev/null || what+=("moto from PyPI (0.2 GB; half a minute)")
@@ -189,6 +189,16 @@ main() {
   fi
 }
 
+# apt and npm leave cores idle, so etcd's packages are compiled into Go's cache until this script
+# ends. lab/toolchain/engine.ts continues with the same settings, and reports any error.
+precompile_etcd() {
+  go_scratch=$(mktemp -d)
+  GOTMPDIR=$go_scratch GOFLAGS=-mod=readonly GOWORK=off CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=1GiB \
+    setsid go -C tools/etcd-3.6 build -trimpath tool >/dev/null 2>&1 9>&- &
+  go_group=$!
+  trap '{ kill -- "-$go_group" && wait "$go_group" || true; rm -rf "$go_scratch" || true; } 2>/dev/null' EXIT
+}
+
 # Installs what is missing under a lock, because concurrent runs would write to the same folders.
 # The second run waits and finds nothing left to do. The lock is released when this process exits.
 set_up() {
@@ -203,6 +213,7 @@ set_up() {
     flock 9
   fi
   printf '%s\n' "$$" >"$cache/.setup.lock"
+  compgen -G "$cache/etcd-*" >/dev/null || precompile_etcd
   local packages
   packages=$(missing_packages)
   if [ -n "$packages" ]; then

@@ -1,7 +1,15 @@
 /** Finds, downloads or builds the Pulumi CLI. */
 
-import { copyFileSync, existsSync, readFileSync, realpathSync, symlinkSync } from "node:fs";
-import { dirname, join } from "node:path";
+import {
+  appendFileSync,
+  copyFileSync,
+  existsSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+} from "node:fs";
+import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
 import { ensureCacheEntry, computeCacheKey } from "./cacheEntry.ts";
@@ -11,6 +19,7 @@ import {
   downloadPulumiCli,
   pinnedPulumiRelease,
 } from "./officialReleases.ts";
+import { copySourcesWithStubs, listStubInputs, pulumiGoModule } from "./pulumiSources.ts";
 import { isVersionAtLeast } from "./versions.ts";
 import type { LineLogger } from "./progress.ts";
 
@@ -22,6 +31,27 @@ const pinnedPulumiVersion = "3.259.0";
 const toolsFolder = join(repositoryRoot, "tools");
 const pulumiVersionLdflag = `-X github.com/pulumi/pulumi/sdk/v3/go/common/version.Version=v${pinnedPulumiVersion}`;
 
+/** Runs `go` in a module under tools/, and returns its output. Its messages go to `logFile`. */
+async function runGo(module: string, args: readonly string[], logFile: string): Promise<string> {
+  const { stdout } = await execa("go", args, {
+    cwd: join(toolsFolder, module),
+    env: {
+      // Build only from the committed go.sum, ignoring the host's Go workspace and flags.
+      GOFLAGS: "-mod=readonly",
+      GOWORK: "off",
+      CGO_ENABLED: "0",
+      // The compiler spends less time on collecting garbage, and its results are the same.
+      GOGC: "400",
+      GOMEMLIMIT: "1GiB",
+    },
+    stderr: { file: logFile, append: true },
+  });
+  return stdout;
+}
+
+/** Go builds take turns: each uses all cores, and two would both compile what they share. */
+let lastGoBuild: Promise<unknown> = Promise.resolve();
+
 /** Builds a Go command from a module under tools/. The compiler's output goes to `logFile`. */
 export async function runGoBuild(
   module: string,
@@ -30,13 +60,12 @@ export async function runGoBuild(
   logFile: string,
   flags: readonly string[] = [],
 ): Promise<void> {
-  await execa("go", ["build", "-trimpath", ...flags, "-o", output, packagePath], {
-    cwd: join(toolsFolder, module),
-    // Build only from the committed go.sum, ignoring the host's Go workspace and flags.
-    env: { GOFLAGS: "-mod=readonly", GOWORK: "off", CGO_ENABLED: "0" },
-    stdout: { file: logFile, append: true },
-    stderr: { file: logFile, append: true },
-  });
+  // Listing the package downloads its modules, while another build has the cores.
+  await runGo(module, ["list", ...flags, packagePath], logFile);
+  const args = ["build", "-trimpath", ...flags, "-o", output, packagePath];
+  const build = lastGoBuild.then(() => runGo(module, args, logFile));
+  lastGoBuild = build.catch(() => undefined);
+  await build;
 }
 
 /** Returns the go.mod and go.sum of a module under tools/, as inputs for a cache key. */
@@ -76,6 +105,7 @@ export async function ensurePulumiCli(
       ? [
           ...listGoModuleFiles("pulumi"),
           ...listGoModuleFiles("language-nodejs"),
+          ...listStubInputs(),
           pulumiVersionLdflag,
           release.sha256,
         ]
@@ -117,7 +147,11 @@ export function readProviderVersions(): Readonly<Record<"aws" | "command" | "tls
 }
 
 async function compilePulumi(folder: string, log: LineLogger, logFile: string): Promise<void> {
-  log("   compiling Pulumi instead: 3 to 20 minutes the first time");
+  log("   compiling Pulumi instead: 2 to 10 minutes the first time");
+  await Promise.all([compileLanguageHost(folder, logFile), compileCli(folder, logFile)]);
+}
+
+async function compileLanguageHost(folder: string, logFile: string): Promise<void> {
   await runGoBuild(
     "language-nodejs",
     "github.com/pulumi/pulumi/sdk/v3/nodejs/cmd/pulumi-language-nodejs",
@@ -125,11 +159,21 @@ async function compilePulumi(folder: string, log: LineLogger, logFile: string): 
     logFile,
     ["-ldflags", "-s -w -X github.com/pulumi/pulumi/sdk/v3/go/common/version.Version=v3.65.0"],
   );
-  await runGoBuild(
-    "pulumi",
-    "github.com/pulumi/pulumi/pkg/v3/cmd/pulumi",
-    join(folder, "pulumi"),
-    logFile,
-    ["-tags", "osusergo,grpcnotrace", "-ldflags", `-s -w ${pulumiVersionLdflag}`],
-  );
+}
+
+async function compileCli(folder: string, logFile: string): Promise<void> {
+  await runGo("pulumi", ["mod", "download", pulumiGoModule], logFile);
+  const original = await runGo("pulumi", ["list", "-m", "-f", "{{.Dir}}", pulumiGoModule], logFile);
+  const sources = join(folder, "sources");
+  const [copy, modFile] = [join(sources, "pkg"), join(sources, "go.mod")];
+  copySourcesWithStubs(original, copy);
+  for (const { file } of listGoModuleFiles("pulumi"))
+    copyFileSync(file, join(sources, basename(file)));
+  appendFileSync(modFile, `\nreplace ${pulumiGoModule} => ${JSON.stringify(copy)}\n`);
+  await runGoBuild("pulumi", `${pulumiGoModule}/cmd/pulumi`, join(folder, "pulumi"), logFile, [
+    `-modfile=${modFile}`,
+    "-tags=osusergo,grpcnotrace",
+    `-ldflags=-s -w ${pulumiVersionLdflag}`,
+  ]);
+  rmSync(sources, { recursive: true });
 }

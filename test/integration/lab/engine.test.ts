@@ -55,7 +55,8 @@ before(async () => {
   script(join(release, "pulumi-language-nodejs"), "echo host");
   script(
     join(bin, "go"),
-    'while [ "$1" != -o ]; do shift; done; echo compiled >"$2"; chmod +x "$2"',
+    `[ "$1" = build ] || exec echo '${release}'
+    while [ "$1" != -o ]; do shift; done; echo compiled >"$2"; chmod +x "$2"`,
   );
   const packed = await execa("tar", ["-cz", "-C", scratch, "pulumi"], { encoding: "buffer" });
   archive = Buffer.from(packed.stdout);
