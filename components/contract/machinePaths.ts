@@ -31,6 +31,9 @@ export const nodeBinaryPath = "/opt/etcd-cluster/node/bin/node";
 
 export const agentBinaryPath = "/usr/local/bin/etcd-agent";
 
+/** Where the running agent answers `status`, to root only. logins.py has the same path. */
+export const statusSocketPath = "/run/etcd-cluster/status.sock";
+
 /** The directory with the binaries of an etcd version. The version `current` is the one in use. */
 export const getEtcdInstallDir = (version: string): string => `/opt/etcd-cluster/etcd/${version}`;
 

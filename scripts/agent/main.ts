@@ -10,6 +10,7 @@
 import { setFlagsFromString } from "node:v8";
 
 import { describeError, logLine } from "./adapters/os/log.ts";
+import { paths } from "./adapters/os/paths.ts";
 import { ChildExitCode, commandHandlers } from "./commands/handlers.ts";
 import { UsageError } from "./commands/options.ts";
 import { replayV8Flags } from "./adapters/os/heap.ts";
@@ -86,6 +87,11 @@ async function runAgentCommand(
     // With pretenuring, V8 may treat the log archive's records as long-lived, and then runs a full
     // garbage collection every second.
     setFlagsFromString("--no-allocation-site-pretenuring");
+    const { serveStatus } = await import("./commands/statusServer.ts");
+    const { collectMachineStatus } = await import("./commands/status.ts");
+    await serveStatus(paths.statusSocket, collectMachineStatus).catch((error: unknown) => {
+      logLine(`cannot listen on ${paths.statusSocket}: ${describeError(error)}`);
+    });
     return (await import("./member/loop.ts")).runMainLoop();
   }
   const handler = new Map(Object.entries(commandHandlers)).get(name ?? "");

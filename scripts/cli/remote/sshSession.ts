@@ -15,7 +15,7 @@ import {
   type AgentCommandName,
   type AgentCommandOptions,
 } from "../../../components/contract/agentApi.ts";
-import { agentBinaryPath } from "../../../components/contract/machinePaths.ts";
+import { agentBinaryPath, statusSocketPath } from "../../../components/contract/machinePaths.ts";
 import {
   sanitizeToOneLine,
   parseSanitizedJson,
@@ -75,6 +75,13 @@ export function encodeRemoteCommand(
   return `${options.root === true ? "sudo -n " : ""}python3 -c '${program}' ${packed}`;
 }
 
+/**
+ * Shell code that prints the running agent's status and exits, or else prints nothing and goes on.
+ * Its time limit is below the agent's deadlines for etcd, so that a busy agent's missed deadline is
+ * never shown as etcd's fault. logins.py has the same code in a viewer's forced command.
+ */
+export const runningAgentStatusScript = `answer=$(sudo -n /usr/bin/curl -qsfm1.5 --unix-socket ${statusSocketPath} localhost) && printf '%s\\n' "$answer" && exit`;
+
 /** Length limit for one line of an agent's output; valid lines are far shorter. */
 const maxAgentLineLength = 64 * 1024;
 
@@ -125,9 +132,12 @@ export class SshSession {
     options: AgentCommandOptions<Name, string | number>,
     timeoutSeconds: number,
   ): Promise<RemoteCommandResult> {
-    const command = encodeRemoteCommand([agentBinaryPath, ...buildAgentArgv(name, options)], {
+    const start = encodeRemoteCommand([agentBinaryPath, ...buildAgentArgv(name, options)], {
       root: true,
     });
+    // A viewer sends only the plain command, which is all that an older agent allows.
+    const asksRunningAgent = name === "status" && this.stack.operator?.role !== "viewer";
+    const command = asksRunningAgent ? `${runningAgentStatusScript}; ${start}` : start;
     const activity = `${member}: ${agentProgressLabels[name] ?? name}`;
     return progressReporter.during(activity, () => this.run(member, command, timeoutSeconds));
   }

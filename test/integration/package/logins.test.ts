@@ -9,6 +9,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { agentBinaryPath } from "../../../components/contract/machinePaths.ts";
+import {
+  encodeRemoteCommand,
+  runningAgentStatusScript,
+} from "../../../scripts/cli/remote/sshSession.ts";
 
 /** sudo only prints its arguments, and systemctl only reloads sshd. */
 const setup = String.raw`
@@ -100,6 +105,26 @@ try 'accounts left' grep -c ^op- /etc/passwd
     "old key, connection ends: 0",
     "old key: 255",
     "accounts left: 1 0",
+  ]);
+});
+
+void test("a viewer's status goes to the running agent, with nothing that the viewer has sent", () => {
+  const status = encodeRemoteCommand([agentBinaryPath, "status"], { root: true });
+  const curl = /sudo -n (.*?)\)/.exec(runningAgentStatusScript)?.[1] ?? "";
+  const lines = runOnMachine(String.raw`
+python3 $LOGINS "{\"operators\": {$(operator bob viewer)}}"
+await as op-bob bob true
+as op-bob bob "${status}"
+as op-bob bob "id; ${status}"
+sed -i '1a [ $2 != /usr/bin/curl ] || { echo half an answer; exit 28; }' /usr/local/bin/sudo
+as op-bob bob "${status}"
+grep viewer /etc/sudoers.d/etcd-cluster-operators
+`);
+  assert.deepEqual(lines, [
+    `sudo -n ${curl}`,
+    `sudo -n ${curl}`,
+    `sudo -n ${agentBinaryPath} view ${status}`,
+    `%etcd-viewer ALL=(root) NOPASSWD: ${agentBinaryPath} view *, ${curl}`,
   ]);
 });
 

@@ -7,6 +7,7 @@ import {
   dataVolumeMountPoint,
   backupLockPath,
   getEtcdInstallDir,
+  statusSocketPath,
 } from "../../../../components/contract/machinePaths.ts";
 
 /** Tests set another root than /, to run the real bundle in a folder. */
@@ -78,6 +79,7 @@ export const paths = {
   abandoning: `${agentRootFolder}/etc/etcd-cluster/abandoning`,
   /** What the agent is doing or waiting for, for `status`. */
   state: `${agentRootFolder}/run/etcd-cluster/state.json`,
+  statusSocket: `${agentRootFolder}${statusSocketPath}`,
   /**
    * Events that are not in the bucket yet. Not under /run, so that those before a reboot are not
    * lost.
