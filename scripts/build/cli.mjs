@@ -2,7 +2,13 @@
 // this script with the host's Node, so it is plain JavaScript.
 import { readdirSync, rmSync, statSync } from "node:fs";
 import { join, sep } from "node:path";
-import { bundleProgram, readFolderFiles, repositoryRoot, writeFileIfChanged } from "./bundle.mjs";
+import {
+  bundleProgram,
+  readFolderFiles,
+  readTextWithLf,
+  repositoryRoot,
+  writeFileIfChanged,
+} from "./bundle.mjs";
 
 const cliBundleDir = join(repositoryRoot, "components", "dist", "cli");
 
@@ -17,6 +23,17 @@ function readManualPages() {
   return Object.assign({}, ...each);
 }
 
+/** esbuild drops the unused parts of zod, such as translations, only from a namespace import. */
+const smallerZodPlugin = {
+  name: "smaller-zod",
+  setup(build) {
+    build.onLoad({ filter: /\.ts$/ }, ({ path }) => ({
+      contents: readTextWithLf(path).replace('import { z } from "zod"', 'import * as z from "zod"'),
+      loader: "ts",
+    }));
+  },
+};
+
 try {
   const { "lib/main.js": entry, ...rest } = await bundleProgram({
     entryPoints: ["scripts/cli/main/main.ts"],
@@ -25,6 +42,7 @@ try {
     // Identifiers are not minified, because AWS's errors and stack traces show them.
     minifyWhitespace: true,
     minifySyntax: true,
+    plugins: [smallerZodPlugin],
   });
   // Write the entry point last, so that a command started meanwhile finds all of its imports.
   const files = { ...rest, ...readManualPages(), "lib/main.js": entry };
