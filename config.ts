@@ -4,10 +4,10 @@ import { existsSync, readFileSync } from "node:fs";
 
 import * as pulumi from "@pulumi/pulumi";
 
+import { hashFile as hashFileCached } from "./components/artifacts/fileHash.ts";
 import { errorMessage } from "./components/contract/errorMessage.ts";
 import type { SettingProblem } from "./components/contract/problems.ts";
 import type { EtcdClusterArgs } from "./components/index.ts";
-import { computeSha256Hex } from "./components/plan/machine/artifacts.ts";
 import { pickSettings } from "./components/plan/settings/entry.ts";
 import { resolveClusterOptions, type ClusterOptions } from "./components/plan/settings/options.ts";
 import { parseSettings, dropFollowOnProblems } from "./components/plan/settings/parse.ts";
@@ -51,14 +51,10 @@ const componentName = "etcd";
 export function readStackConfig(): StackConfig {
   const raw = pulumi.runtime.allConfig();
   const file = ["yaml", "yml"].map((end) => `Pulumi.${pulumi.getStack()}.${end}`).find(existsSync);
-  const { config, problems } = parseStackConfig(
-    raw,
-    (path) => computeSha256Hex(readFileSync(path)),
-    {
-      stackFile: file === undefined ? "" : readFileSync(file),
-      project: pulumi.getProject(),
-    },
-  );
+  const { config, problems } = parseStackConfig(raw, hashFileCached, {
+    stackFile: file === undefined ? "" : readFileSync(file),
+    project: pulumi.getProject(),
+  });
   // This variable is the only way for a program to learn which config keys are secrets.
   const encrypted = JSON.parse(process.env["PULUMI_CONFIG_SECRET_KEYS"] ?? "[]") as string[];
   if (problems.length > 0) {

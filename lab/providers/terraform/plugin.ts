@@ -122,6 +122,8 @@ const basePluginEnvironment = {
   TF_PLUGIN_MAGIC_COOKIE: "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2",
   PLUGIN_PROTOCOL_VERSIONS: "5",
   CHECKPOINT_DISABLE: "1",
+  // Collect garbage less often while the provider builds its schemas.
+  GOGC: "400",
   // Turn logging off, or the provider formats every request and response for a log that is
   // discarded.
   TF_LOG_SDK: "OFF",
