@@ -57,6 +57,11 @@ def end_sessions(uid):
                 os.kill(int(status.parent.name), signal.SIGKILL)
 
 
+def locate_user_manager(login):
+    """The unit of an account's own systemd. It is masked, because starting it slows every login."""
+    return Path(f"/etc/systemd/system/user@{pwd.getpwnam(login).pw_uid}.service")
+
+
 def install_pulumi_key(key):
     """If Pulumi's key is new, it replaces all keys of its account, and their connections end."""
     account = pwd.getpwnam("admin")
@@ -88,6 +93,7 @@ def remove_outdated_accounts():
         (keys / account.pw_name).unlink(missing_ok=True)
         end_sessions(account.pw_uid)
     for account in outdated:
+        locate_user_manager(account.pw_name).unlink(missing_ok=True)
         run("userdel", "--force", account.pw_name)
         # A login may have been under way the first time.
         end_sessions(account.pw_uid)
@@ -140,6 +146,8 @@ def add_accounts():
             home = ["--create-home", "--shell=/bin/bash"] if is_admin else ["-M", "--home-dir=/", "--shell=/bin/sh"]
             run("groupadd", "--force", "--system", group)
             run("useradd", f"--gid={group}", f"--comment={format_comment(operator)}", "--password=*", *home, login)
+        with contextlib.suppress(FileExistsError):
+            locate_user_manager(login).symlink_to("/dev/null")
         write_if_changed(keys / login, f"{operator['sshPublicKey']}\n")
 
 

@@ -21,7 +21,7 @@ set -eu
 ip link set lo up
 cp -a /etc etc && mount --bind etc /etc
 for folder in /home /run /usr/local/bin /var/log /etc/ssh/sshd_config.d; do mount -t tmpfs -o mode=755 none $folder; done
-mkdir -p /run/sshd /etc/sudoers.d
+mkdir -p /run/sshd /etc/sudoers.d /etc/systemd/system
 printf '#!/bin/sh\necho "sudo $*"\n' > /usr/local/bin/sudo
 printf '#!/bin/sh\n[ $1 != reload ] || kill -HUP $(cat /run/sshd.pid)\n' > /usr/local/bin/systemctl
 chmod 755 /usr/local/bin/*
@@ -76,10 +76,13 @@ try 'viewer, shell' as op-bob bob -T
 try 'viewer, tunnel' as op-bob bob -W 127.0.0.1:2379
 try 'viewer, as another' as op-alice bob true
 try 'admin, as Pulumi' as admin alice true
+manager=/etc/systemd/system/user@$(id -u op-bob).service
+try 'user manager' readlink $manager
 try 'named in the log' grep -q 'Accepted publickey for op-alice' sshd.log
 hold op-alice alice
 apply old "$(operator alice admin)"
 try 'removed' as op-bob bob true
+try 'mask left' test -L $manager
 try 'others stay connected' test ! -e ended
 apply old "$(operator alice viewer)"
 try 'demoted, connection ends' await test -e ended
@@ -97,8 +100,10 @@ try 'accounts left' grep -c ^op- /etc/passwd
     "viewer, tunnel: 255",
     "viewer, as another: 255",
     "admin, as Pulumi: 255",
+    "user manager: 0 /dev/null",
     "named in the log: 0",
     "removed: 255",
+    "mask left: 1",
     "others stay connected: 0",
     "demoted, connection ends: 0",
     "demoted: 0 sudo -n /usr/local/bin/etcd-agent view id",
