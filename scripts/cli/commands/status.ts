@@ -17,9 +17,10 @@ import { colourByHealth, exitCodes, printResult, printJson } from "../terminal/o
 export async function runStatusCommand(json: boolean, verbose: boolean): Promise<number> {
   const stack = await readStackOutputs();
   const cluster = getClusterName(stack);
+  const session = hasSshAccess(stack) && new SshSession(stack, "viewer");
   const [members, alarms, bucket] = await Promise.all([
-    hasSshAccess(stack)
-      ? gatherMemberStatuses(new SshSession(stack, "viewer"), stack.members)
+    session
+      ? session.withSharedBastion(async () => gatherMemberStatuses(session, stack.members))
       : import("../status/metrics.ts").then(async ({ gatherStatusesFromMetrics }) =>
           gatherStatusesFromMetrics(cluster, stack.members),
         ),

@@ -49,6 +49,8 @@ export function buildSshConfig(stack: ClusterStackOutputs, folder: string): stri
           `  HostName ${bastionHost}`,
           `  HostKeyAlias ${bastionHostAlias}`,
           ...ownLogin,
+          // Without a master on this socket, ssh connects as usual. Socket paths have to be short.
+          ...(folder.length <= 80 ? [`  ControlPath ${folder}/s`] : []),
         ];
   const members = stack.members.flatMap(({ name, address }) => [
     `Host ${name}`,

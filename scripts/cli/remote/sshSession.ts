@@ -3,6 +3,7 @@
  * key is pinned, and all temporary files are removed at the end.
  */
 
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -123,6 +124,29 @@ export class SshSession {
     const name =
       host === bastionHostAlias ? bastionHostAlias : requireMember(this.stack, host).name;
     return ["-F", this.config, ...options, "--", name];
+  }
+
+  /**
+   * Lets the connections that `work` opens share one login to the bastion. If that login fails or
+   * takes over a second, they log in by themselves and report their own errors.
+   */
+  async withSharedBastion<T>(work: () => Promise<T>): Promise<T> {
+    if (this.stack.bastionHost === "") return work();
+    const options = ["-MN", "-oPermitLocalCommand=yes", "-oLocalCommand=echo"];
+    // The shell ends its own process group when its input closes, even if this process is killed.
+    const script = 'ssh "$@" & exec >&-; read -r _; kill 0';
+    const master = spawn(
+      "/bin/sh",
+      ["-c", script, "sh", ...this.buildSshArguments(bastionHostAlias, ...options)],
+      {
+        detached: true,
+        stdio: ["pipe", "pipe", "ignore"],
+        env: { ...process.env, SHELL: "/bin/sh" },
+      },
+    );
+    const signal = AbortSignal.timeout(1000);
+    await once(master.stdout, "readable", { signal }).catch(() => undefined);
+    return work().finally(() => master.stdin.destroy());
   }
 
   /** Runs the agent on a member's machine. */

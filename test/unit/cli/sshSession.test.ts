@@ -11,7 +11,7 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
-import { createServer, type AddressInfo } from "node:net";
+import { createServer, type AddressInfo, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { after, describe, test, type TestContext } from "node:test";
@@ -229,3 +229,30 @@ echo '${message}' >&2; exit 255`,
     assert.doesNotMatch(buildSshConfig(stack, "/tmp/x"), /PRIVATE KEY/);
   });
 });
+
+for (const [how, ready] of [
+  ["succeeds", "console.log()"],
+  ["hangs", ""],
+] as const) {
+  test(
+    `a shared login to the bastion that ${how} ends with the work`,
+    { timeout: 60_000 },
+    async (t) => {
+      // The stand-in for ssh holds a connection to this server for as long as it lives.
+      const server = createServer().listen(0, "127.0.0.1");
+      t.after(() => server.close());
+      await once(server, "listening");
+      const { port } = server.address() as AddressInfo;
+      const bin = mkdtempSync(join(scratch, "bin-"));
+      const program = `net.connect(${port}, "127.0.0.1"); ${ready}`;
+      writeFileSync(join(bin, "ssh"), `#!/bin/sh\nexec "${process.execPath}" -e '${program}'\n`, {
+        mode: 0o755,
+      });
+      setVariable(t, "PATH", bin);
+      const connected = once(server, "connection") as Promise<[Socket]>;
+      const [socket] = await new SshSession(stack).withSharedBastion(() => connected);
+      assert.equal(socket.closed, false);
+      await once(socket.resume(), "close");
+    },
+  );
+}
