@@ -7,3 +7,4 @@ runtime:
     packagemanager: npm
     typescript: true
     tsconfig: tsconfig.json
+    nodeargs: -r ./scripts/program/skipTsNode.cjs

@@ -77,6 +77,7 @@ export function installCliWrappers(bin: string, engine: string): void {
     join(bin, "etcd-cluster"),
     `#!/bin/sh\nexec ${quoteForShell(join(engine, "node"))} ${quoteForShell(command)} "$@"\n`,
   );
+  const preload = join(repositoryRoot, "scripts", "program", "skipTsNode.cjs");
   const merge = join(repositoryRoot, "lab", "cli", "stackConfig.ts");
   writeExecutable(
     join(bin, "pulumi"),
@@ -93,6 +94,8 @@ fi
 case "$(pwd -P)/" in
 ${quoteForShell(repositoryRoot)}/*) export NODE_OPTIONS="--conditions=etcd-cluster-source\${NODE_OPTIONS:+ $NODE_OPTIONS}" ;;
 esac
+# The compiled language host ignores the nodeargs in the checkout's Pulumi.yaml.
+[ "$(pwd -P)" != ${quoteForShell(repositoryRoot)} ] || NODE_OPTIONS="$NODE_OPTIONS -r "${quoteForShell(JSON.stringify(preload))}
 # An example is CommonJS, so its ts-node has to leave the component's sources, which are ES modules, to Node.
 case "$(pwd -P)/" in
 ${quoteForShell(repositoryRoot)}/examples/*) export TS_NODE_IGNORE='(?:^|/)node_modules/,(?:^|/)components/' ;;

@@ -57,8 +57,28 @@ test("programs in the checkout get the component's sources, those elsewhere what
     }).trim();
   const condition = "--conditions=etcd-cluster-source";
   assert.equal(seen(join(repository, "examples/minimal"), ""), `${condition}|preview --diff`);
-  assert.equal(seen(repository, "--no-warnings"), `${condition} --no-warnings|preview --diff`);
+  const preload = `-r "${join(repository, "scripts/program/skipTsNode.cjs")}"`;
+  assert.equal(
+    seen(repository, "--no-warnings"),
+    `${condition} --no-warnings ${preload}|preview --diff`,
+  );
   assert.equal(seen(elsewhere, "--no-warnings"), "--no-warnings|preview --diff");
+});
+
+test("the checkout's nodeargs skip ts-node only for its program, and only if Node strips types", () => {
+  const { runtime } = parse(readFileSync(join(repository, "Pulumi.yaml"), "utf8")) as {
+    runtime: { options: { nodeargs: string } };
+  };
+  const [flag = "", file = ""] = runtime.options.nodeargs.split(" ");
+  const readSetting = (cwd: string, ...args: string[]): string =>
+    execFileSync(process.execPath, [...args, "-p", "process.env.PULUMI_NODEJS_TYPESCRIPT"], {
+      cwd,
+      encoding: "utf8",
+      env: { PULUMI_NODEJS_TYPESCRIPT: "true" },
+    }).trim();
+  assert.equal(readSetting(repository, flag, file), "undefined");
+  assert.equal(readSetting(repository, flag, file, "--no-experimental-strip-types"), "true");
+  assert.equal(readSetting(scratch, flag, join(repository, file)), "true");
 });
 
 describe("the config that pulumi sees", () => {
