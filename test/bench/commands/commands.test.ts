@@ -15,6 +15,7 @@ import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
 
 assert.ok(process.env["BASELINE"], "set BASELINE to the folder of the other checkout");
 const baseline = resolve(process.env["BASELINE"]);
+const runCount = Number(process.env["RUNS"] || 3);
 const wasLabUp = existsSync(daemonReadyFile);
 const keys = mkdtempSync(join(tmpdir(), "etcd-bench-"));
 
@@ -36,15 +37,17 @@ async function timeCommand(cwd: string, ...argv: string[]) {
   return { stdout, seconds, processorSeconds: user + system };
 }
 
-/** Compares each median of three with the first. A round before those fills the caches. */
+/** Compares each median with the first. An extra round first fills the caches. */
 async function compareInTurns(
   t: TestContext,
   maxRatio: number,
   measures: Record<string, () => Promise<number>>,
 ): Promise<void> {
   const rows = Object.entries(measures).map(([name, run]) => ({ name, run, all: [] as number[] }));
-  for (let round = 0; round < 4; round += 1) for (const row of rows) row.all.push(await row.run());
-  const findMedian = (all: number[] = []) => all.slice(1).sort((a, b) => a - b)[1] ?? NaN;
+  for (let round = 0; round <= runCount; round += 1)
+    for (const row of rows) row.all.push(await row.run());
+  const findMedian = (all: number[] = []) =>
+    all.slice(1).sort((a, b) => a - b)[Math.floor(runCount / 2)] ?? NaN;
   const ratios = rows.map(({ name, all }) => {
     const ratio = findMedian(all) / findMedian(rows[0]?.all);
     const runs = all.slice(1).map((each) => each.toFixed(2));
