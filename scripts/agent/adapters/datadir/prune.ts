@@ -39,8 +39,8 @@ export async function pruneDatabase(
   return BboltReader.with(file, async (bolt) => {
     const keys = await bolt.bucket("key");
     if (keys === undefined || revision === undefined) return last;
-    const kept = await selectLiveRevisions(keys);
-    if (2 * kept.bytes > size && !(isFinal && last.wasPruned)) return { ...last, bytes: size };
+    const kept = await selectLiveRevisions(keys, isFinal && last.wasPruned ? Infinity : size / 2);
+    if (kept === undefined) return { ...last, bytes: size };
     const buckets = new Map<string, SortedKeyValues>();
     for (const name of await bolt.names()) {
       buckets.set(name, (await bolt.bucket(name))?.from(Buffer.of()) ?? []);
@@ -64,7 +64,6 @@ export async function pruneDatabase(
 interface RevisionSelection {
   /** Positions of the selected items, counted from the bucket's last item, which is 1. */
   readonly places: number[];
-  readonly bytes: number;
   /** The key of the oldest selected item. */
   readonly oldest: Buffer;
 }
@@ -72,8 +71,13 @@ interface RevisionSelection {
 /**
  * Selects each live key's newest revision. Whatever else stays of a key is the unbroken end of its
  * history, because etcd counts a key's version up from the oldest revision that it finds.
+ *
+ * @returns undefined as soon as the selection exceeds `maxBytes`
  */
-async function selectLiveRevisions(keys: BboltBucket): Promise<RevisionSelection> {
+async function selectLiveRevisions(
+  keys: BboltBucket,
+  maxBytes: number,
+): Promise<RevisionSelection | undefined> {
   const superseded = new Set<string>();
   const places: number[] = [];
   let [count, bytes, supersededBytes] = [0, 0, 0];
@@ -94,8 +98,9 @@ async function selectLiveRevisions(keys: BboltBucket): Promise<RevisionSelection
       oldest = item.key;
       bytes += item.key.length + item.value.length;
     }
+    if (bytes > maxBytes) return undefined;
   }
-  return { places, bytes, oldest };
+  return { places, oldest };
 }
 
 async function* readSelectedRevisions(
