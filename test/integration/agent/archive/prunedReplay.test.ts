@@ -65,7 +65,10 @@ await forEachMinor((version, etcdFolder) => {
       ask("auth/user/get", { name: `user-${n}` }),
       ask("auth/role/get", { role: `role-${n}` }),
     ]);
-    const { kvs, leases, users } = (await cluster.everything(member, 0n)) as Record<string, unknown[]>;
+    const { kvs, leases, users } = (await cluster.everything(member, 0n)) as Record<
+      string,
+      unknown[]
+    >;
     assert.ok(kvs?.length && leases?.length && users?.length, "the seed leaves too little");
     const revision = await cluster.revisionOf(member);
     return { kvs, leases, users, revision, access: await Promise.all(access) };
