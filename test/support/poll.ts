@@ -1,16 +1,21 @@
-/** Waits in tests: one polling loop with a deadline, and its three common uses. */
+/**
+ * Waits in tests: one polling loop, and its three common uses. Callers give `seconds` for an idle
+ * host, and the loop scales them.
+ */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { errorMessage } from "../../lab/host/errorMessage.ts";
+import { scaleDeadline } from "./deadline.ts";
 
 /** Calls `probe` until it returns a value other than undefined. An error ends the wait at once. */
 export async function poll<T>(
   probe: () => Promise<T | undefined> | T | undefined,
   seconds = 10,
   intervalMs = 50,
-  timeoutError = (): unknown => new Error(`waited ${seconds} s for ${probe.toString()}`),
+  timeoutError = (): unknown =>
+    new Error(`waited ${scaleDeadline(seconds)} s for ${probe.toString()}`),
 ): Promise<T> {
-  const deadline = performance.now() + seconds * 1000;
+  const deadline = performance.now() + scaleDeadline(seconds * 1000);
   for (;;) {
     const value = await probe();
     if (value !== undefined) return value;
@@ -26,7 +31,7 @@ export async function until(
   seconds = 120,
   intervalMs = 20,
 ): Promise<void> {
-  const timeoutError = () => new Error(`waited ${seconds} s until ${what}`);
+  const timeoutError = () => new Error(`waited ${scaleDeadline(seconds)} s until ${what}`);
   await poll(async () => (await holds()) || undefined, seconds, intervalMs, timeoutError);
 }
 
@@ -62,6 +67,6 @@ export async function waitFor<T>(
     return { value, seconds: (performance.now() - started) / 1000 };
   };
   return eventually(attempt, seconds, intervalMs).catch((error: unknown) => {
-    throw new Error(`waited ${seconds} s for ${what}; last: ${errorMessage(error)}`);
+    throw new Error(`waited ${scaleDeadline(seconds)} s for ${what}; last: ${errorMessage(error)}`);
   });
 }
