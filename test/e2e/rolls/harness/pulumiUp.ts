@@ -4,7 +4,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import { poll } from "../../../support/poll.ts";
 
 /** What the engine says that it is about to do, or has done. */
 export interface EngineStep {
@@ -105,14 +105,12 @@ export class PulumiUp {
     deadlineSeconds: number,
     condition: (steps: readonly EngineStep[]) => boolean | Promise<boolean>,
   ): Promise<void> {
-    const end = performance.now() + deadlineSeconds * 1000;
-    while (!(await condition(this.steps()))) {
+    const probe = async () => {
+      if (await condition(this.steps())) return true;
       if (!this.#running) throw new Error(`pulumi up ended before ${what}:\n${this.#output}`);
-      if (performance.now() > end) {
-        throw new Error(`no ${what} within ${deadlineSeconds} s:\n${this.#output}`);
-      }
-      await sleep(20);
-    }
+      return undefined;
+    };
+    await poll(probe, deadlineSeconds, 20, () => new Error(`no ${what} in time:\n${this.#output}`));
   }
 
   /** kill -9; resolves when it is gone. */

@@ -17,6 +17,13 @@ export function membersChange(members: number): Meant[] {
   ];
 }
 
+/** A failed run may have let in a person whom the state lacks, so all logins are set again. */
+export const afterFailedRun: Meant = {
+  op: "replace",
+  resource: /^command:remote:Command etcd-(bastion|m\d)-logins$/,
+  count: 4,
+};
+
 /** Another quota: a setting that restarts every etcd. */
 export const flagChange: Pick<Roll, "change" | "preview"> = {
   change: ({ stack }) => ({

@@ -1,8 +1,8 @@
 /** Rolling changes that have to be refused. */
 
 import assert from "node:assert/strict";
-import { freezeEtcd } from "../../../../lab/cli/fault/actions.ts";
 import { memberNow } from "../../faults/harness/machine.ts";
+import { withFrozenMember } from "../harness/freeze.ts";
 import { roll, untilAllWell, type Stage } from "../harness/roll.ts";
 import { flagChange } from "./flags.ts";
 import { traces } from "./trace.ts";
@@ -29,13 +29,10 @@ async function refusedAtFirst(stage: Stage): Promise<void> {
   const { followers } = await stack.cluster.roles();
   const sick = followers.find(({ name }) => name !== "m1");
   assert.ok(sick);
-  const goOn = freezeEtcd([sick]);
-  try {
+  await withFrozenMember(sick, async () => {
     const { steps } = await stack.refusedUp(refusal("m1", sick.name));
     assert.deepEqual(turnsOf(steps), ["m1"]);
-  } finally {
-    goOn();
-  }
+  });
   assert.deepEqual(await traces(stack), before);
   await untilAllWell(stage);
 }
@@ -47,19 +44,17 @@ async function refusedAtFirst(stage: Stage): Promise<void> {
 async function refusedOnTheWay(stage: Stage): Promise<void> {
   const { stack } = stage;
   const before = await traces(stack);
+  const first = await memberNow(stack.cluster, "m1");
   const up = stack.start();
   await up.until("the end of m1's turn", 300, (steps) =>
     steps.some(({ name, when }) => name === "etcd-m1-bootstrap" && when === "ends"),
   );
-  const goOn = freezeEtcd([await memberNow(stack.cluster, "m1")]);
-  try {
+  await withFrozenMember(first, async () => {
     const { code, output, steps } = await up.end();
     assert.notEqual(code, 0, output);
     assert.match(output, refusal("m2", "m1"));
     assert.deepEqual(turnsOf(steps), ["m1", "m2"]);
-  } finally {
-    goOn();
-  }
+  });
   const { m1: had, ...others } = await traces(stack);
   const { m1: old, ...untouched } = before;
   assert.deepEqual(others, untouched);

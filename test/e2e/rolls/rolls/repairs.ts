@@ -19,6 +19,7 @@ import { must } from "../../lab/support.ts";
 import { assertMeant } from "../harness/preview.ts";
 import { roll, type Stage } from "../harness/roll.ts";
 import type { Settings } from "../harness/stack.ts";
+import { afterFailedRun } from "./flags.ts";
 import { installed, traces } from "./trace.ts";
 import { versionChange, versionSettings } from "./versions.ts";
 
@@ -131,7 +132,7 @@ const change = versionChange(wanted);
 /** Rolls back to the previous settings: all commands run, and nothing of the attempt remains. */
 async function takenBack({ stack }: Stage): Promise<void> {
   stack.set({ [artifactsKey]: undefined, ...versionSettings(old) });
-  assertMeant(await stack.preview(), change.preview);
+  assertMeant(await stack.preview(), [...change.preview, afterFailedRun]);
   await stack.apply();
 }
 

@@ -1,12 +1,13 @@
 /** Growing and shrinking under load. */
 
 import assert from "node:assert/strict";
-import { killMachines, freezeEtcd } from "../../../../lab/cli/fault/actions.ts";
+import { killMachines } from "../../../../lab/cli/fault/actions.ts";
 import { waitFor } from "../../../support/poll.ts";
 import type { SeenRecord } from "../../faults/harness/bucket.ts";
 import { launchSeconds, memberNow } from "../../faults/harness/machine.ts";
 import { now } from "../../faults/writer/clock.ts";
 import type { Voters } from "../../faults/writer/lines.ts";
+import { withFrozenMember } from "../harness/freeze.ts";
 import type { Meant } from "../harness/preview.ts";
 import { roll, type Roll, type Stage } from "../harness/roll.ts";
 
@@ -21,6 +22,9 @@ function aroundMembers(staying: number): Meant[] {
     { op: "replace", resource: /^command:local:Command etcd-reach$/, count: 1 },
     { op: "update", resource: /^command:remote:Command etcd-resize$/, count: 1 },
     { op: "replace", resource: /^command:remote:Command etcd-m\d-verify$/, count: staying },
+    // Commands find the members in the description, and the bastion forwards operators only to them.
+    { op: "update", resource: /^aws:s3\/\S+ etcd-backup-description$/, count: 1 },
+    { op: "update", resource: /^command:remote:Command etcd-bastion-logins$/, count: 1 },
     { op: "update", resource: /^aws:route53\/\S+ etcd-names-(client|server)-ssl$/, count: 2 },
     { op: "update", resource: /^aws:cloudwatch\/metricAlarm:MetricAlarm etcd-monitoring-/ },
     { op: "update", resource: /^aws:cloudwatch\/dashboard:Dashboard etcd-monitoring$/, count: 1 },
@@ -43,6 +47,13 @@ const ofSeveral =
 
 const fourAndFive = / \S*\bm[45]\b/;
 const twoAndThree = / \S*\bm[23]\b/;
+
+/** The previews of resizing three members. `make test` checks them too. */
+export const growToFive = growing(3, fourAndFive);
+export const shrinkToOne: Meant[] = [
+  ...shrinking(1, twoAndThree),
+  { op: "delete", resource: ofSeveral, count: 2 },
+];
 
 function looks({ load }: Stage): Voters[] {
   return load.journal.read().filter((line) => line.kind === "voters");
@@ -112,12 +123,7 @@ async function refusedWhileSick(stage: Stage): Promise<void> {
   const { followers } = await stack.cluster.roles();
   const sick = followers.find(({ name }) => name === "m2" || name === "m3");
   assert.ok(sick);
-  const goOn = freezeEtcd([sick]);
-  try {
-    await stack.refusedUp(new RegExp(`unhealthy: ${sick.name}`));
-  } finally {
-    goOn();
-  }
+  await withFrozenMember(sick, () => stack.refusedUp(new RegExp(`unhealthy: ${sick.name}`)));
   assert.deepEqual({ machines: await machines(stage), record: await record(stage) }, before);
 }
 
@@ -156,7 +162,7 @@ const rolls: readonly Roll[] = [
     what: "three members become five",
     given: { [sizeKey]: 3 },
     change: { [sizeKey]: 5 },
-    preview: growing(3, fourAndFive),
+    preview: growToFive,
     members: 5,
     check: oneAtATime,
   },
@@ -168,7 +174,7 @@ const rolls: readonly Roll[] = [
       await stack.leadBy("m5");
       for (const [size, message] of [
         [1, /a cluster of 5 can shrink only to 3 in one step/],
-        [4, /size/],
+        [4, /an even size tolerates no more failures/],
       ] as const) {
         stack.set({ [sizeKey]: size });
         assert.match(await stack.refusedPreview(), message);
@@ -194,7 +200,7 @@ const rolls: readonly Roll[] = [
     what: "three members become five, and `pulumi up` dies when the first of them has come",
     given: { [sizeKey]: 3 },
     change: { [sizeKey]: 5 },
-    preview: growing(3, fourAndFive),
+    preview: growToFive,
     act: (stage) => killedWhen(stage, "a fourth voter", ({ voters }) => voters.length === 4),
     members: 5,
     check: oneAtATime,
@@ -214,7 +220,7 @@ const rolls: readonly Roll[] = [
     what: "three members become one",
     given: { [sizeKey]: 3 },
     change: { [sizeKey]: 1 },
-    preview: [...shrinking(1, twoAndThree), { op: "delete", resource: ofSeveral, count: 2 }],
+    preview: shrinkToOne,
     members: 1,
     check: oneAtATime,
   },
