@@ -36,11 +36,11 @@ export interface CallScope {
   readonly keyId: string;
 }
 
-/** Reads the front's record: one JSON object a line. */
+/** Reads the front's record: one JSON object a line. A half-written last line is left out. */
 export function readCalls(file: string): RecordedCall[] {
   return readFileSync(file, "utf8")
     .split("\n")
-    .filter((line) => line !== "")
+    .slice(0, -1)
     .map((line) => JSON.parse(line) as RecordedCall);
 }
 

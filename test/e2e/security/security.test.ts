@@ -18,6 +18,7 @@ import { resourceControls } from "./controls/resources.ts";
 import { callAws, connect } from "./lab/attempts.ts";
 import { readStack, type DeployedStack } from "./lab/deployed.ts";
 import { evaluate, policiesInForce } from "./lab/inForce.ts";
+import { occasionalCalls } from "./occasionalCalls.ts";
 import { kindsOf, readCalls, recordedKinds } from "./recording.ts";
 
 /**
@@ -259,7 +260,7 @@ test("every recorded call is one that its role allows, and of a known kind; the 
   assert.equal(result.refused.length, tried, result.refused.join("\n"));
   const known = recordedKinds.read(join(golden, "calls.json"));
   const unknown = result.kinds.filter(
-    (kind) => !known.some((each) => isDeepStrictEqual(each, kind)),
+    (kind) => ![...known, ...occasionalCalls].some((each) => isDeepStrictEqual(each, kind)),
   );
   if (update) recordedKinds.write(join(golden, "calls.json"), [...known, ...unknown]);
   else assert.deepEqual(unknown, [], "kinds that golden/calls.json does not have");

@@ -1,0 +1,33 @@
+/** The AWS calls that a lab's machines make only in some runs, so that a recording may lack them. */
+
+import { RoleKind, type CallKind } from "./recording.ts";
+
+export const occasionalCalls: readonly CallKind[] = [
+  // A restore drill has passed, and its backup covers a part of the member's log archive.
+  {
+    role: RoleKind.member,
+    action: "s3:PutObjectTagging",
+    resource: "arn:aws:s3:::{bucket}/journal/{self}/{name}",
+    context: {
+      "s3:requestobjecttag/etcd-cluster:expire": ["thinned"],
+      "s3:requestobjecttagkeys": ["etcd-cluster:expire"],
+    },
+  },
+  {
+    role: RoleKind.member,
+    action: "s3:PutObject",
+    resource: "arn:aws:s3:::{bucket}/journal/{self}/marked/{name}",
+    context: {
+      "s3:if-none-match": ["*"],
+      "s3:objectcreationoperation": ["true"],
+      "s3:x-amz-server-side-encryption": ["aws:kms"],
+    },
+  },
+  // The leader is about to defragment another member.
+  {
+    role: RoleKind.member,
+    action: "s3:GetObject",
+    resource: "arn:aws:s3:::{bucket}/control/reports/{other}.space",
+    context: {},
+  },
+];
