@@ -16,6 +16,7 @@ import {
   type LabMachine,
 } from "../../../lab/cli/fault/members.ts";
 import type { DesiredLabState } from "../../../lab/world.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { waitFor } from "../../support/poll.ts";
 import { inside, must, run } from "../lab/support.ts";
 import { example } from "./harness/example.ts";
@@ -36,7 +37,7 @@ const outputsSchema = z.object({
 type Outputs = z.output<typeof outputsSchema>;
 
 /** What a busy host adds to every bound, seconds. */
-const slackSeconds = 3;
+const slackSeconds = scaleDeadline(3);
 
 /** Everything that was ever acknowledged. */
 const notes: string[] = [];

@@ -8,6 +8,7 @@ import { parse } from "yaml";
 import { z } from "zod";
 import { setPacketDrops } from "../../../lab/cli/fault/actions.ts";
 import { listLabMachines } from "../../../lab/cli/fault/members.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { waitFor } from "../../support/poll.ts";
 import { control, inside } from "../lab/support.ts";
 import { example, type Body } from "./harness/example.ts";
@@ -40,7 +41,7 @@ type Row = z.infer<typeof rowSchema>;
  * After its key has ended in etcd, the standbys compare what they have, and one of them is
  * promoted.
  */
-const raceSeconds = 5;
+const raceSeconds = scaleDeadline(5);
 
 const patronictl = ["patronictl", "-c", "/etc/patroni/config.yml"];
 
