@@ -5,6 +5,7 @@ set -o errexit -o nounset -o pipefail
 
 cd "$(dirname "$0")/../.."
 run=(node_modules/.bin/node --disable-warning=ExperimentalWarning scripts/build/test.ts "$@")
+[ "${1:-}" != release ] || run=("${run[@]:0:2}" scripts/build/testRelease.ts)
 
 # Only root can install Debian packages and run the lab. Other users get every suite whose needs do not begin with "root".
 needs=$(awk -F '\t' -v suite="${1:-}" '$1 == suite {print $3}' test/suites.tsv)
