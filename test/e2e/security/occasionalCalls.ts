@@ -2,7 +2,7 @@
 
 import { RoleKind, type CallKind } from "./recording.ts";
 
-export const occasionalCalls: readonly CallKind[] = [
+const occasionalCalls: readonly CallKind[] = [
   // A restore drill has passed, and its backup covers a part of the member's log archive.
   {
     role: RoleKind.member,
@@ -31,3 +31,16 @@ export const occasionalCalls: readonly CallKind[] = [
     context: {},
   },
 ];
+
+/** Any read may get a 404, which the agent confirms by listing that key. */
+function toConfirmingListing({ role, resource }: CallKind): CallKind {
+  const bucket = "arn:aws:s3:::{bucket}";
+  const key = resource.slice(bucket.length + 1);
+  return { role, action: "s3:ListBucket", resource: bucket, context: { "s3:prefix": [key] } };
+}
+
+export function addOccasionalCalls(recorded: readonly CallKind[]): CallKind[] {
+  const calls = [...recorded, ...occasionalCalls];
+  const reads = calls.filter(({ action }) => action === "s3:GetObject");
+  return [...calls, ...reads.map(toConfirmingListing)];
+}

@@ -5,7 +5,7 @@ import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import { destroyMachinesAndVolumes } from "../../../lab/cli/fault/actions.ts";
+import { destroyMachinesAndVolumes, setApiFaultSeed } from "../../../lab/cli/fault/actions.ts";
 import { listLabMachines, requireMachine, type LabMember } from "../../../lab/cli/fault/members.ts";
 import { labAccountId, labRunFolder } from "../../../lab/paths.ts";
 import { waitFor } from "../../support/poll.ts";
@@ -18,7 +18,7 @@ import { resourceControls } from "./controls/resources.ts";
 import { callAws, connect } from "./lab/attempts.ts";
 import { readStack, type DeployedStack } from "./lab/deployed.ts";
 import { evaluate, policiesInForce } from "./lab/inForce.ts";
-import { occasionalCalls } from "./occasionalCalls.ts";
+import { addOccasionalCalls } from "./occasionalCalls.ts";
 import { kindsOf, readCalls, recordedKinds } from "./recording.ts";
 
 /**
@@ -129,7 +129,10 @@ test("connections: from a member to another, 2379 and 2380; from a client of the
   assert.deepEqual(await from(pidOf(m1), bastion.address), dropped);
 });
 
-test("calls that a member's role refuses, made on a member with its own credentials", async () => {
+test("calls that a member's role refuses, made on a member with its own credentials", async (t) => {
+  // A random failure of the lab's AWS would take the place of the policy's answer.
+  await setApiFaultSeed(undefined);
+  t.after(() => lab.heal());
   const [m1, m2] = await lab.members();
   assert.ok(m1 && m2);
   const { region, bucket } = deployed.scope;
@@ -260,7 +263,7 @@ test("every recorded call is one that its role allows, and of a known kind; the 
   assert.equal(result.refused.length, tried, result.refused.join("\n"));
   const known = recordedKinds.read(join(golden, "calls.json"));
   const unknown = result.kinds.filter(
-    (kind) => ![...known, ...occasionalCalls].some((each) => isDeepStrictEqual(each, kind)),
+    (kind) => !addOccasionalCalls(known).some((each) => isDeepStrictEqual(each, kind)),
   );
   if (update) recordedKinds.write(join(golden, "calls.json"), [...known, ...unknown]);
   else assert.deepEqual(unknown, [], "kinds that golden/calls.json does not have");

@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 
-import { occasionalCalls } from "../../e2e/security/occasionalCalls.ts";
+import { addOccasionalCalls } from "../../e2e/security/occasionalCalls.ts";
 import { Asker } from "../../e2e/security/questions/question.ts";
 import {
   distinct,
@@ -33,8 +33,7 @@ const golden = recordedKinds.read(
 );
 const file = process.env["CALLS"];
 const kinds = distinct([
-  ...golden,
-  ...occasionalCalls,
+  ...addOccasionalCalls(golden),
   ...listLogArchiveCalls(),
   // Only a member with a nearly full volume makes this call, as in
   // test/integration/agent/upkeep/slowDefragmentation.test.ts.

@@ -43,7 +43,7 @@ export async function callAws(
   region: string,
   curl: readonly string[],
 ): Promise<string> {
-  const script = `set -eu\n(${credentials}) | curl -s -m 20 --retry 5 --retry-delay 1 -K - --aws-sigv4 "aws:amz:$1:$2" -w '\\n%{http_code}' "\${@:3}"`;
+  const script = `set -eu\n(${credentials}) | curl -s -m 20 -K - --aws-sigv4 "aws:amz:$1:$2" -w '\\n%{http_code}' "\${@:3}"`;
   const { stdout, stderr } = await inside(
     pid,
     ["bash", "-c", script, "bash", region, service, ...curl],
