@@ -10,7 +10,7 @@ groups:
           severity: critical
           cluster: "etcd"
         annotations:
-          summary: "The cluster has no leader: etcd accepts no writes and answers only serializable (possibly stale) reads."
+          summary: "The cluster has no leader, or no member sends metrics. Without a leader, etcd accepts no writes and answers only serializable (possibly stale) reads."
           description: "`etcd-cluster status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, recovery starts once every member has reported: at once if a majority has lost its data, otherwise after `recovery.quorumLossSeconds`."
           runbook: "docs/operations.md#no-leader"
       - alert: EtcdQuorumAtRisk
@@ -20,7 +20,7 @@ groups:
           severity: critical
           cluster: "etcd"
         annotations:
-          summary: "At most 2 of 3 members answer. If one more fails, etcd accepts no writes."
+          summary: "At most 2 of 3 members answer, or none sends metrics. If one more fails, etcd accepts no writes."
           description: "Find out why the others do not answer (`member-down`). Until they do, stop no other member: no `pulumi up`, no reboot."
           runbook: "docs/operations.md#quorum-at-risk"
       - alert: EtcdLeaderChanges
@@ -34,7 +34,7 @@ groups:
           description: "Check `fsync-slow` and the CPU load of the machines first, then the network between the zones. A rolling update of all members causes two changes at most."
           runbook: "docs/operations.md#leader-changes"
       - alert: EtcdMembersUnexpected
-        expr: "abs(etcdcluster_member_count_maximum{cluster=\"etcd\",member=\"\"} - 3) > 0 or (absent(etcdcluster_member_count_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_member_count_maximum{cluster=\"etcd\",member=\"\"}[1d]))"
+        expr: "abs(etcdcluster_member_count_maximum{cluster=\"etcd\",member=\"\"} - 3) > 0"
         for: 30m
         labels:
           severity: warning
@@ -44,7 +44,7 @@ groups:
           description: "If a change of `size` was interrupted, run `pulumi up` again; it continues where it stopped. If the list has a member that does not belong to the cluster, remove it with `etcd-cluster etcdctl -- member remove <id>`."
           runbook: "docs/operations.md#members-unexpected"
       - alert: EtcdClusterIdMismatch
-        expr: "max(etcdcluster_cluster_id_mismatch_maximum{cluster=\"etcd\",member=\"\"}) > 0 or (absent(etcdcluster_cluster_id_mismatch_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_cluster_id_mismatch_maximum{cluster=\"etcd\",member=\"\"}[1d]))"
+        expr: "max(etcdcluster_cluster_id_mismatch_maximum{cluster=\"etcd\",member=\"\"}) > 0"
         for: 2m
         labels:
           severity: critical
@@ -74,7 +74,7 @@ groups:
           description: "Run `etcd-cluster logs` for any other member to find the suspicious object. If it was put there by hand, delete it. Otherwise evict the member (docs/runbooks/members.md#evict-a-compromised-member). If all members have this alarm, an old cluster record was put back."
           runbook: "docs/operations.md#member-distrusted"
       - alert: EtcdVolumeHangs
-        expr: "max(etcdcluster_volume_hangs_maximum{cluster=\"etcd\",member=\"\"}) > 0 or (absent(etcdcluster_volume_hangs_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_volume_hangs_maximum{cluster=\"etcd\",member=\"\"}[1d]))"
+        expr: "max(etcdcluster_volume_hangs_maximum{cluster=\"etcd\",member=\"\"}) > 0"
         for: 1m
         labels:
           severity: critical
@@ -84,7 +84,7 @@ groups:
           description: "`etcd-cluster status` names the member. While the others have a quorum it heals by itself: after two minutes it gets another machine, and if the volume hangs there too, another volume (docs/runbooks/members.md#after-a-volume-was-lost). Nothing is replaced if the others have no quorum, or if the member has abandoned a volume in the last six hours: look at `aws ec2 describe-volume-status`, and either wait or run `etcd-cluster replace-volume`."
           runbook: "docs/operations.md#volume-hangs"
       - alert: EtcdWaiting
-        expr: "max(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"}) > 0 or (absent(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"}[1d]))"
+        expr: "max(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"}) > 0"
         for: 15m
         labels:
           severity: warning
@@ -101,10 +101,10 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "A healthy member cannot measure everything that the other alarms need."
-          description: "The dashboard shows which member; `etcd-cluster logs <name>` shows why: it cannot reach the bucket, or etcd's metrics listener on port 2381 does not answer."
+          description: "The dashboard shows which member; `etcd-cluster logs <name>` shows why: it cannot reach the bucket, or etcd's metrics listener on port 2381 does not answer. In Prometheus, this alert also fires when the agents' metrics stop arriving: check the agents and the CloudWatch exporter."
           runbook: "docs/operations.md#facts-missing"
       - alert: EtcdCorrupt
-        expr: "max(etcdcluster_corrupt_maximum{cluster=\"etcd\",member=\"\"}) > 0 or (absent(etcdcluster_corrupt_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_corrupt_maximum{cluster=\"etcd\",member=\"\"}[1d]))"
+        expr: "max(etcdcluster_corrupt_maximum{cluster=\"etcd\",member=\"\"}) > 0"
         for: 1m
         labels:
           severity: critical
@@ -134,7 +134,7 @@ groups:
           description: "The leader's agent defragments members to give back free space. If the space in use grows, `etcd-cluster usage` shows which prefixes take it: delete keys if they are `LIVE`, and slow their writer or shorten `compaction` if they are `OLD` revisions. Or raise `backendQuotaGiB` (8 at most) and `volumeSizeGiB` with it."
           runbook: "docs/operations.md#db-near-quota"
       - alert: EtcdNoSpace
-        expr: "max(etcdcluster_no_space_maximum{cluster=\"etcd\",member=\"\"}) > 0 or (absent(etcdcluster_no_space_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_no_space_maximum{cluster=\"etcd\",member=\"\"}[1d])) or max(etcd_mvcc_db_total_size_in_bytes{job=\"etcd\"} / etcd_server_quota_backend_bytes{job=\"etcd\"}) >= 1 or (max(etcd_mvcc_db_total_size_in_bytes{job=\"etcd\"} / etcd_server_quota_backend_bytes{job=\"etcd\"}) > 0.9 and sum(rate(grpc_server_handled_total{job=\"etcd\",grpc_code=\"ResourceExhausted\"}[5m])) > 0)"
+        expr: "max(etcdcluster_no_space_maximum{cluster=\"etcd\",member=\"\"}) > 0 or max(etcd_mvcc_db_total_size_in_bytes{job=\"etcd\"} / etcd_server_quota_backend_bytes{job=\"etcd\"}) >= 1 or (max(etcd_mvcc_db_total_size_in_bytes{job=\"etcd\"} / etcd_server_quota_backend_bytes{job=\"etcd\"}) > 0.9 and sum(rate(grpc_server_handled_total{job=\"etcd\",grpc_code=\"ResourceExhausted\"}[5m])) > 0)"
         for: 10m
         labels:
           severity: critical
@@ -164,7 +164,7 @@ groups:
           description: "As for `fsync-slow`. Large values and large transactions also cause this."
           runbook: "docs/operations.md#commit-slow"
       - alert: EtcdJournalOld
-        expr: "max(etcdcluster_journal_age_maximum{cluster=\"etcd\",member=\"\"}) > 61 or (absent(etcdcluster_journal_age_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_journal_age_maximum{cluster=\"etcd\",member=\"\"}[1d]))"
+        expr: "max(etcdcluster_journal_age_maximum{cluster=\"etcd\",member=\"\"}) > 61"
         for: 5m
         labels:
           severity: critical
@@ -174,7 +174,7 @@ groups:
           description: "`etcd-cluster status` names the leader, and `etcd-cluster logs <leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. After a gap in the log the leader takes a backup, and the alarm stays raised until that backup exists. If the leader cannot keep up, check its network, and find the client that writes most with `etcd-cluster usage`."
           runbook: "docs/operations.md#journal-old"
       - alert: EtcdBackupOld
-        expr: "max(etcdcluster_backup_age_maximum{cluster=\"etcd\",member=\"\"}) > 15300 or (absent(etcdcluster_backup_age_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_backup_age_maximum{cluster=\"etcd\",member=\"\"}[1d]))"
+        expr: "max(etcdcluster_backup_age_maximum{cluster=\"etcd\",member=\"\"}) > 15300"
         for: 5m
         labels:
           severity: critical
@@ -184,7 +184,7 @@ groups:
           description: "`etcd-cluster status` names the leader, and `etcd-cluster logs <leader>` shows what failed: usually access to the bucket, the role or the key. Until it is fixed, save a snapshot yourself: `etcd-cluster etcdctl -- snapshot save <file>`."
           runbook: "docs/operations.md#backup-old"
       - alert: EtcdCopyBehind
-        expr: "max(etcdcluster_copy_lag_maximum{cluster=\"etcd\",member=\"\"}) > 1800 or (absent(etcdcluster_copy_lag_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_copy_lag_maximum{cluster=\"etcd\",member=\"\"}[1d]))"
+        expr: "max(etcdcluster_copy_lag_maximum{cluster=\"etcd\",member=\"\"}) > 1800"
         for: 5m
         labels:
           severity: warning
@@ -194,7 +194,7 @@ groups:
           description: "`etcd-cluster status` shows the age of the copy's newest backup. Check that the bucket still has its replication rules, and that the role `<cluster>-backup-copy-<region>` may use both buckets and both keys; `pulumi up --refresh` restores what was changed by hand. S3 does not retry a failed object, and does not copy older ones after `backup.secondRegion` was set, so finish with `etcd-cluster backup create`."
           runbook: "docs/operations.md#copy-behind"
       - alert: EtcdDrillFailed
-        expr: "min(etcdcluster_drill_ok_minimum{cluster=\"etcd\",member=\"\"}) < 1 or (absent(etcdcluster_drill_ok_minimum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_drill_ok_minimum{cluster=\"etcd\",member=\"\"}[1d]))"
+        expr: "min(etcdcluster_drill_ok_minimum{cluster=\"etcd\",member=\"\"}) < 1"
         for: 2m
         labels:
           severity: critical
@@ -204,7 +204,7 @@ groups:
           description: "`etcd-cluster status` shows the backup that failed, and the newest good one. Run `etcd-cluster backup create`: the drill is repeated after an hour if there is a newer backup. If that fails too, save a snapshot by hand and compare the members (`etcd-cluster verify`)."
           runbook: "docs/operations.md#drill-failed"
       - alert: EtcdDrillOld
-        expr: "max(etcdcluster_drill_age_maximum{cluster=\"etcd\",member=\"\"}) > 176400 or (absent(etcdcluster_drill_age_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_drill_age_maximum{cluster=\"etcd\",member=\"\"}[1d]))"
+        expr: "max(etcdcluster_drill_age_maximum{cluster=\"etcd\",member=\"\"}) > 176400"
         for: 15m
         labels:
           severity: warning
@@ -214,7 +214,7 @@ groups:
           description: "`etcd-cluster logs <follower>`: every follower runs drills, and logs why one did not run (no room on the volume, no access to the bucket, no backup)."
           runbook: "docs/operations.md#drill-old"
       - alert: EtcdCertificateEnding
-        expr: "min(etcdcluster_certificate_days_left_minimum{cluster=\"etcd\",member=\"\"}) < 30 or (absent(etcdcluster_certificate_days_left_minimum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_certificate_days_left_minimum{cluster=\"etcd\",member=\"\"}[1d]))"
+        expr: "min(etcdcluster_certificate_days_left_minimum{cluster=\"etcd\",member=\"\"}) < 30"
         for: 15m
         labels:
           severity: warning

@@ -27,8 +27,8 @@ export interface ClusterMonitoringArgs {
   /** An e-mail address to subscribe, if the cluster creates the topic. */
   email: string | undefined;
   /**
-   * The members' `verify` commands. Alarms wait for them, because an alarm created before its
-   * metrics exist would fire.
+   * The members' `verify` commands. Alarms wait for them, because the members may take longer to
+   * boot than a new alarm takes to warm up.
    */
   verified: readonly pulumi.Resource[];
   /** The dimensions of the load balancer's metrics; undefined without a load balancer. */

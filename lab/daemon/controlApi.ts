@@ -45,6 +45,7 @@ const accountSettingsSchema = z
   .strictObject({
     standardVcpus: z.int().min(0),
     elasticAddresses: z.int().min(0),
+    metricDelaySeconds: z.int().min(0),
     notOffered: z.record(z.string(), z.array(z.string())),
     denials: z.array(
       z.looseObject({

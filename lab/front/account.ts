@@ -11,9 +11,17 @@ export interface EmulatedAccountSettings {
   notOffered: Readonly<Record<string, readonly string[]>>;
   /** The Deny statements of the service control policy, in addition to `FullAWSAccess`. */
   denials: readonly object[];
+  /** How long a published data point stays hidden from alarms. AWS allows itself two minutes. */
+  metricDelaySeconds: number;
 }
 
 /** The quotas of an established account. A new one often has only 5 vCPUs. */
 export function createDefaultAccount(): EmulatedAccountSettings {
-  return { standardVcpus: 256, elasticAddresses: 5, notOffered: {}, denials: [] };
+  return {
+    standardVcpus: 256,
+    elasticAddresses: 5,
+    notOffered: {},
+    denials: [],
+    metricDelaySeconds: 0,
+  };
 }

@@ -22,6 +22,7 @@ export interface AlarmEvaluationConfig {
   readonly evaluationPeriods: number;
   readonly datapointsToAlarm: number;
   readonly treatMissingData: string;
+  readonly warmUpConfiguration?: { readonly warmUpPeriodDurationInMinutes: number } | undefined;
   readonly metricName?: string;
   readonly dimensions?: Readonly<Record<string, string>>;
   readonly statistic?: string;
@@ -44,8 +45,7 @@ export interface PublishedMetricDatum {
   readonly Value?: number | undefined;
 }
 
-/** An alarm that treats missing data as breaching is never in INSUFFICIENT_DATA. */
-export type EvaluatedAlarmState = "OK" | "ALARM";
+export type EvaluatedAlarmState = "OK" | "ALARM" | "INSUFFICIENT_DATA";
 
 /** How many periods the evaluation range adds. AWS does not say; all its examples show two. */
 const extraEvaluationPeriods = 2;
@@ -53,6 +53,7 @@ const extraEvaluationPeriods = 2;
 interface TimeSeriesPoint {
   /** The data point's time, in Unix seconds. */
   readonly at: number;
+  readonly readableAt: number;
   readonly value: number;
 }
 
@@ -71,7 +72,8 @@ export class MetricDataStore {
     this.keepSeconds = keepSeconds;
   }
 
-  add(data: readonly PublishedMetricDatum[]): void {
+  /** @param delaySeconds how long after its timestamp a data point becomes readable */
+  add(data: readonly PublishedMetricDatum[], delaySeconds = 0): void {
     for (const { MetricName, Dimensions, Timestamp, Value } of data) {
       const dimensions = Object.fromEntries(
         (Dimensions ?? []).map((each) => [each.Name ?? "", each.Value ?? ""]),
@@ -79,7 +81,7 @@ export class MetricDataStore {
       const key = buildSeriesKey(MetricName ?? "", dimensions);
       const points = this.series.get(key) ?? [];
       const at = (Timestamp?.getTime() ?? 0) / 1000;
-      points.push({ at, value: Value ?? NaN });
+      points.push({ at, readableAt: at + delaySeconds, value: Value ?? NaN });
       while ((points[0]?.at ?? at) < at - this.keepSeconds) points.shift();
       this.series.set(key, points);
     }
@@ -96,7 +98,9 @@ export class MetricDataStore {
     return Array.from({ length: count }, (_, at) => {
       const end = now - at * metric.period;
       const values = points
-        .filter((point) => point.at >= end - metric.period && point.at < end)
+        .filter(
+          (point) => point.at >= end - metric.period && point.at < end && point.readableAt <= now,
+        )
         .map(({ value }) => value);
       return values.length === 0 ? undefined : computeStatistic(metric.stat, values);
     });
@@ -173,30 +177,46 @@ const thresholdComparators: Readonly<
   GreaterThanOrEqualToThreshold: (value, threshold) => value >= threshold,
 };
 
-/** Applies CloudWatch's "M out of N" rule to `values`, newest first; missing data breaches. */
+/**
+ * Applies CloudWatch's "M out of N" rule to `values`, newest first. Returns undefined if the alarm
+ * keeps its state.
+ */
 export function evaluateMOutOfN(
   values: readonly ("breaching" | "fine" | undefined)[],
   periods: number,
   datapoints: number,
-): EvaluatedAlarmState {
+  treatMissingData: string,
+): EvaluatedAlarmState | undefined {
   const real = values.filter((value) => value !== undefined).slice(0, periods);
-  const filled = periods - real.length;
+  const filled = treatMissingData === "breaching" ? periods - real.length : 0;
   const breaching = real.filter((value) => value === "breaching").length;
-  return breaching + filled >= datapoints ? "ALARM" : "OK";
+  if (breaching + filled >= datapoints) return "ALARM";
+  return treatMissingData === "ignore" && !real.includes("fine") ? undefined : "OK";
 }
 
-/** Returns an alarm's state at the time `now`, in Unix seconds. */
+/**
+ * Evaluates an alarm at the time `now`. Returns undefined if it keeps its state, which for a new
+ * alarm is INSUFFICIENT_DATA. Times are in Unix seconds.
+ */
 export function evaluateAlarmAt(
   alarm: AlarmEvaluationConfig,
   recorded: MetricDataStore,
   now: number,
-): EvaluatedAlarmState {
+  createdAt: number,
+): EvaluatedAlarmState | undefined {
+  const { treatMissingData, warmUpConfiguration: warmUp } = alarm;
   const breaches = thresholdComparators[alarm.comparisonOperator];
-  if (breaches === undefined || alarm.treatMissingData !== "breaching") {
-    throw new Error(`${alarm.name}: ${alarm.comparisonOperator}, ${alarm.treatMissingData}`);
+  if (breaches === undefined || treatMissingData === "missing") {
+    throw new Error(`${alarm.name}: ${alarm.comparisonOperator}, ${treatMissingData}`);
   }
+  if (warmUp && now < createdAt + warmUp.warmUpPeriodDurationInMinutes * 60) return undefined;
   const values = computeAlarmValues(alarm, recorded, now).map((value) =>
     value === undefined ? undefined : breaches(value, alarm.threshold) ? "breaching" : "fine",
   );
-  return evaluateMOutOfN(values, alarm.evaluationPeriods, alarm.datapointsToAlarm);
+  return evaluateMOutOfN(
+    values,
+    alarm.evaluationPeriods,
+    alarm.datapointsToAlarm,
+    treatMissingData,
+  );
 }

@@ -21,6 +21,11 @@ export const acceptanceSteps = {
     proves: "one cluster, one leader, linearizable reads and writes, equal data",
     minutes: 1,
   },
+  alarms: {
+    does: "watch the alarms until CloudWatch has evaluated all of them",
+    proves: "a new cluster raises none, and its metrics arrive",
+    minutes: 5,
+  },
   again: {
     does: "`pulumi up` again",
     proves: "nothing changes without a changed setting",

@@ -48,6 +48,11 @@ export interface AlarmDefinition {
   readonly periodSeconds: number;
   /** How many consecutive periods must breach the threshold to raise the alarm. */
   readonly periods: number;
+  /**
+   * What CloudWatch makes of a missing metric. By default the alarm keeps its state, because silence
+   * shows neither that the fault has begun nor that it is over.
+   */
+  readonly missingData?: "breaching" | "notBreaching";
   /** The condition in PromQL, if etcd's own metrics can express it. Otherwise it is derived. */
   readonly prometheus?: string;
   /** PromQL on etcd's own metrics that catches most cases. It is added to the derived condition. */
@@ -55,3 +60,9 @@ export interface AlarmDefinition {
 }
 
 export const secondsPerMinute = 60;
+
+/**
+ * How long CloudWatch waits before it evaluates a new alarm that missing data raises. An agent sends
+ * once a minute, a new metric may take two to become readable, and its period has to end.
+ */
+export const alarmWarmUpMinutes = 5;

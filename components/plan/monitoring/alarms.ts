@@ -2,7 +2,7 @@
  * The table of alarms, from which CloudWatch alarms, Prometheus rules, runbooks and the dashboard's
  * thresholds are generated. "Mixin" below is etcd's own monitoring mixin.
  * Cluster-wide alarms use metrics that every member sends, so one dead machine does not raise them.
- * Missing data raises every alarm on the agents' metrics.
+ * Missing data raises only the alarms that say that members are down.
  */
 
 import { computeQuorumSize } from "../network/layout.ts";
@@ -30,10 +30,11 @@ function defineQuorumAlarms({ size }: AlarmSettings): AlarmDefinition[] {
       key: "no-leader",
       severity: AlarmSeverity.critical,
       meaning:
-        "The cluster has no leader: etcd accepts no writes and answers only serializable (possibly stale) reads.",
+        "The cluster has no leader, or no member sends metrics. Without a leader, etcd accepts no writes and answers only serializable (possibly stale) reads.",
       action:
         "`etcd-cluster status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, recovery starts once every member has reported: at once if a majority has lost its data, otherwise after `recovery.quorumLossSeconds`.",
       metric: "hasLeader",
+      missingData: "breaching",
       scope: "cluster",
       statistic: "Maximum",
       comparison: "<",
@@ -51,10 +52,11 @@ function defineQuorumAlarms({ size }: AlarmSettings): AlarmDefinition[] {
           {
             key: "quorum-at-risk",
             severity: AlarmSeverity.critical,
-            meaning: `At most ${computeQuorumSize(size)} of ${size} members answer. If one more fails, etcd accepts no writes.`,
+            meaning: `At most ${computeQuorumSize(size)} of ${size} members answer, or none sends metrics. If one more fails, etcd accepts no writes.`,
             action:
               "Find out why the others do not answer (`member-down`). Until they do, stop no other member: no `pulumi up`, no reboot.",
             metric: "rosterSeen",
+            missingData: "breaching",
             scope: "cluster",
             statistic: "Maximum",
             comparison: "<",
@@ -129,6 +131,7 @@ function defineMemberAlarms({ size }: AlarmSettings): AlarmDefinition[] {
       action:
         "`etcd-cluster status` and `etcd-cluster logs <name>`. A dead machine is replaced by its auto scaling group; if the new one does not start, `etcd-cluster status` says why (docs/runbooks/diagnose.md#no-machine-starts).",
       metric: "healthy",
+      missingData: "breaching",
       scope: "eachMember",
       statistic: "Maximum",
       comparison: "<",
@@ -198,7 +201,7 @@ function defineMemberAlarms({ size }: AlarmSettings): AlarmDefinition[] {
       severity: AlarmSeverity.warning,
       meaning: "A healthy member cannot measure everything that the other alarms need.",
       action:
-        "The dashboard shows which member; `etcd-cluster logs <name>` shows why: it cannot reach the bucket, or etcd's metrics listener on port 2381 does not answer.",
+        "The dashboard shows which member; `etcd-cluster logs <name>` shows why: it cannot reach the bucket, or etcd's metrics listener on port 2381 does not answer. In Prometheus, this alert also fires when the agents' metrics stop arriving: check the agents and the CloudWatch exporter.",
       metric: "unknown",
       scope: "cluster",
       statistic: "Maximum",
@@ -236,6 +239,8 @@ function defineBalancerAlarm({ clusterName }: AlarmSettings): AlarmDefinition {
     action:
       "If `etcd-cluster status` shows no healthy member, start there. Otherwise the load balancer cannot reach port 2381 of the members: `aws elbv2 describe-target-health` gives the reason, usually a security group or a network ACL. `pulumi up --refresh` restores the cluster's own rules. Meanwhile, clients can use `clientEndpoints`.",
     metric: "HealthyHostCount",
+    // A new load balancer sends no metrics for minutes, which must not page anyone.
+    missingData: "notBreaching",
     scope: "balancer",
     statistic: "Maximum",
     comparison: "<",

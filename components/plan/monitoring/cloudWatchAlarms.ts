@@ -3,7 +3,7 @@
 import { metricNamespace } from "../../contract/tags.ts";
 import { listMemberNames } from "../network/layout.ts";
 import { buildPhysicalNames } from "../../contract/names.ts";
-import type { AlarmDefinition, AlarmSettings } from "./alarm.ts";
+import { alarmWarmUpMinutes, type AlarmDefinition, type AlarmSettings } from "./alarm.ts";
 
 export interface CloudWatchAlarmMetric {
   readonly namespace: string;
@@ -30,7 +30,11 @@ export interface CloudWatchAlarmArgs {
   readonly threshold: number;
   readonly evaluationPeriods: number;
   readonly datapointsToAlarm: number;
-  readonly treatMissingData: "breaching" | "notBreaching";
+  readonly treatMissingData: "breaching" | "notBreaching" | "ignore";
+  readonly warmUpConfiguration?: {
+    readonly warmUpPeriodDurationInMinutes: number;
+    readonly onlyStartEvaluatingAfterWarmUpPeriodEnds: boolean;
+  };
   readonly namespace?: string;
   readonly metricName?: string;
   readonly dimensions?: Readonly<Record<string, string>>;
@@ -77,8 +81,14 @@ function buildCloudWatchAlarm(
     threshold: alarm.threshold,
     evaluationPeriods: alarm.periods,
     datapointsToAlarm: alarm.periods,
-    // A new load balancer sends no metrics for minutes, which must not page anyone.
-    treatMissingData: alarm.scope === "balancer" ? "notBreaching" : "breaching",
+    treatMissingData: alarm.missingData ?? "ignore",
+    ...(alarm.missingData === "breaching" && {
+      warmUpConfiguration: {
+        warmUpPeriodDurationInMinutes: alarmWarmUpMinutes,
+        // The first samples may be from before the members had elected a leader.
+        onlyStartEvaluatingAfterWarmUpPeriodEnds: true,
+      },
+    }),
     ...buildAlarmMetricArgs(alarm, settings, member),
   };
 }

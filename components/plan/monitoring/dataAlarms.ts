@@ -58,6 +58,8 @@ export function defineDiskAlarms({ backendQuotaGiB }: AlarmSettings): AlarmDefin
       action:
         "Compare the members on the dashboard. If one is slow, replace its volume (docs/runbooks/members.md#replace-a-members-volume). If all are, raise `volumeIops`, or use an instance type that is not burstable.",
       metric: "fsyncP99",
+      // Only ten slow samples raise the alarm, not a single one between gaps.
+      missingData: "notBreaching",
       scope: "cluster",
       statistic: "Maximum",
       comparison: ">",
@@ -75,6 +77,7 @@ export function defineDiskAlarms({ backendQuotaGiB }: AlarmSettings): AlarmDefin
       meaning: "The slowest member's disk takes too long to commit the database.",
       action: "As for `fsync-slow`. Large values and large transactions also cause this.",
       metric: "commitP99",
+      missingData: "notBreaching",
       scope: "cluster",
       statistic: "Maximum",
       comparison: ">",

@@ -58,6 +58,8 @@ function formatAgentCondition(alarm: AlarmDefinition, clusterName: string): stri
   if (scope === "eachMember") return `${series} ${comparison} ${threshold}`;
   const aggregate = statistic === "Minimum" ? "min" : "max";
   const value = expected === undefined ? `${aggregate}(${series})` : `abs(${series} - ${expected})`;
+  // One alert reports that the agents' metrics have stopped; the others would name a wrong cause.
+  if (alarm.key !== "facts-missing") return `${value} ${comparison} ${threshold}`;
   // Only a metric that has stopped is a fault: without the exporter, it has never been there.
   const stopped = `absent(${series}) and on() present_over_time(${series}[1d])`;
   return `${value} ${comparison} ${threshold} or (${stopped})`;

@@ -9,12 +9,20 @@ import {
 import type { HttpResponse } from "../call.ts";
 import { AwsApiError } from "../errors.ts";
 import { validationRule, type ApiRulesByOperation } from "../rule.ts";
+import { checkPutMetricAlarm } from "./monitoring.ts";
 
 /** Data points are kept for a day, the longest that a CloudWatch alarm looks back. */
 const metricRetentionSeconds = 86_400;
 
-/** How far back the lab searches for an alarm's last state change. */
+/** How far back the lab searches for the start of an alarm's state. */
 const alarmHistoryMinutes = 60;
+
+/** What moto does not keep of an alarm. */
+interface AlarmOrigin {
+  /** In Unix seconds. */
+  readonly createdAt: number;
+  readonly warmUpMinutes?: number | undefined;
+}
 
 interface CloudWatchMetric {
   readonly MetricName: string;
@@ -78,37 +86,41 @@ function toAlarmEvaluationConfig(alarm: DescribeAlarmsEntry): AlarmEvaluationCon
   };
 }
 
-/** Returns an alarm's state and when it began, at most an hour ago. Evaluated once a minute. */
+/** Returns an alarm's state and when it began. Evaluated once a minute, since its creation. */
 function getCurrentAlarmState(
   alarm: AlarmEvaluationConfig,
   recorded: MetricDataStore,
   now: number,
+  createdAt: number,
 ): { state: EvaluatedAlarmState; since: number } {
-  const evaluatedAt = Math.floor(now / 60) * 60;
-  const state = evaluateAlarmAt(alarm, recorded, evaluatedAt);
-  let since = evaluatedAt;
-  while (
-    since - 60 >= evaluatedAt - alarmHistoryMinutes * 60 &&
-    evaluateAlarmAt(alarm, recorded, since - 60) === state
-  ) {
-    since -= 60;
+  let current: { state: EvaluatedAlarmState; since: number } | undefined;
+  for (let at = Math.floor(now / 60) * 60; at > createdAt - 60; at -= 60) {
+    if (current && at < now - alarmHistoryMinutes * 60) break;
+    const state = evaluateAlarmAt(alarm, recorded, at, createdAt);
+    if (state === undefined) continue;
+    if (current && current.state !== state) break;
+    current = { state, since: Math.max(at, createdAt) };
   }
-  return { state, since };
+  return current ?? { state: "INSUFFICIENT_DATA", since: createdAt };
 }
 
-/** Adds alarm states to moto's response, for the alarms that treat missing data as breaching. */
+/** Adds alarm states to moto's response, for the alarms that say what missing data means. */
 function addAlarmStates(
   response: HttpResponse,
   recorded: MetricDataStore,
   now: number,
+  getOrigin: (alarmName: string) => AlarmOrigin,
 ): HttpResponse {
   const body = JSON.parse(response.body.toString("utf8")) as {
     MetricAlarms?: DescribeAlarmsEntry[];
   };
   const alarms = (body.MetricAlarms ?? []).map((alarm) => {
-    const watched = toAlarmEvaluationConfig(alarm);
-    if (watched.treatMissingData !== "breaching") return alarm;
-    const { state, since } = getCurrentAlarmState(watched, recorded, now);
+    const { createdAt, warmUpMinutes } = getOrigin(alarm.AlarmName);
+    const warmUpConfiguration =
+      warmUpMinutes === undefined ? undefined : { warmUpPeriodDurationInMinutes: warmUpMinutes };
+    const watched = { ...toAlarmEvaluationConfig(alarm), warmUpConfiguration };
+    if (watched.treatMissingData === "missing") return alarm;
+    const { state, since } = getCurrentAlarmState(watched, recorded, now, createdAt);
     return { ...alarm, StateValue: state, StateUpdatedTimestamp: since };
   });
   const text = Buffer.from(JSON.stringify({ ...body, MetricAlarms: alarms }));
@@ -119,7 +131,7 @@ function addAlarmStates(
   };
 }
 
-/** Builds the rules for PutMetricData and DescribeAlarms, which share each region's data points. */
+/** Builds the rules for metrics and alarms, which share each region's data points. */
 export function createAlarmStateRules(
   now: () => number = () => Date.now() / 1000,
 ): ApiRulesByOperation {
@@ -129,7 +141,28 @@ export function createAlarmStateRules(
     published.set(region, known);
     return known;
   };
+  const origins = new Map<string, AlarmOrigin>();
+  // An alarm from before a restart of the lab counts as created at the restart.
+  const restored: AlarmOrigin = { createdAt: now() };
   return {
+    "monitoring:PutMetricAlarm": {
+      ...validationRule(checkPutMetricAlarm),
+      after: (response, { params, region }) => {
+        const key = `${region} ${params.text("AlarmName") ?? ""}`;
+        const minutes = params.text("WarmUpConfiguration.WarmUpPeriodDurationInMinutes");
+        origins.set(key, {
+          createdAt: origins.get(key)?.createdAt ?? now(),
+          warmUpMinutes: minutes === undefined ? undefined : Number(minutes),
+        });
+        return response;
+      },
+    },
+    "monitoring:DeleteAlarms": {
+      after: (response, { params, region }) => {
+        for (const name of params.list("AlarmNames")) origins.delete(`${region} ${name}`);
+        return response;
+      },
+    },
     "monitoring:PutMetricData": {
       ...validationRule(({ params }) => {
         for (const [index, datum] of params.items("MetricData").entries()) {
@@ -142,7 +175,7 @@ export function createAlarmStateRules(
           }
         }
       }),
-      after: (response, { params, region }) => {
+      after: (response, { params, region }, { account }) => {
         if (response.status === 200) {
           getRegionStore(region).add(
             params.items("MetricData").map((datum) => ({
@@ -154,6 +187,7 @@ export function createAlarmStateRules(
               Timestamp: new Date(Number(datum.text("Timestamp") ?? now()) * 1000),
               Value: Number(datum.text("Value")),
             })),
+            account.metricDelaySeconds,
           );
         }
         return response;
@@ -169,7 +203,12 @@ export function createAlarmStateRules(
       }),
       after: (response, { region }) =>
         response.status === 200
-          ? addAlarmStates(response, getRegionStore(region), now())
+          ? addAlarmStates(
+              response,
+              getRegionStore(region),
+              now(),
+              (name) => origins.get(`${region} ${name}`) ?? restored,
+            )
           : response,
     },
   };

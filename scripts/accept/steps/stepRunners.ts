@@ -2,6 +2,7 @@
 
 import { configChangesByStep, acceptanceEtcdVersions } from "../settings.ts";
 import type { AcceptanceStepName } from "../stepList.ts";
+import { runQuietAlarmsStep } from "./alarms.ts";
 import { runBalancerStep } from "./balancer.ts";
 import {
   listMemberStatuses,
@@ -72,6 +73,7 @@ export const acceptanceStepRunners: Readonly<
     return formatRetryCaveat(applied);
   },
   verify: withoutCaveat(({ stack }) => waitForHealthyMembers(stack)),
+  alarms: runQuietAlarmsStep,
   again: expectNoOpUp,
   refresh: async (context) => {
     const refreshed = await context.stack.refresh();

@@ -16,7 +16,7 @@ import { hasDrillPassed, type DrillResult } from "../decisions/drill.ts";
 import type { BackupCopyState } from "./backupCopy.ts";
 import type { UpkeepObservation } from "./observe.ts";
 
-/** The values to send to CloudWatch. Unknown values are omitted; alarms treat that as breaching. */
+/** The values to send to CloudWatch. Unknown values are omitted, and counted in `unknown`. */
 export interface MemberMetricValues {
   readonly cluster: string;
   readonly member: string;

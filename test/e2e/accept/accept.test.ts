@@ -23,7 +23,7 @@ const kills = Number(process.env["ACCEPT_KILLS"] || 5);
 /**
  * Seconds in which a run in the lab has come past the steps that take longest to clean up after.
  */
-const killsWithin = 300;
+const killsWithin = 600;
 
 let environment: Record<string, string>;
 /** What the account has before any run: moto gives it a VPC. */

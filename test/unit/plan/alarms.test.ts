@@ -91,7 +91,13 @@ const before = 60;
 /**
  * What the members publish, once a minute, each at its own second. The cause begins at minute 0.
  */
-function published(change: Change, minutes: number, size = 3, from = -before): MetricDataStore {
+function published(
+  change: Change,
+  minutes: number,
+  size = 3,
+  from = -before,
+  delaySeconds = 0,
+): MetricDataStore {
   const recorded = new MetricDataStore();
   for (let minute = from; minute < minutes; minute += 1) {
     listMemberNames(size).forEach((member, at) => {
@@ -106,7 +112,10 @@ function published(change: Change, minutes: number, size = 3, from = -before): M
           ...buildMetricData(facts),
           ...(changes === "hangs" ? [buildVolumeHangDatum("etcd", 1)] : []),
         ];
-        recorded.add(data.map((datum) => ({ ...datum, Timestamp })));
+        recorded.add(
+          data.map((datum) => ({ ...datum, Timestamp })),
+          delaySeconds,
+        );
       }
     });
   }
@@ -117,12 +126,13 @@ function published(change: Change, minutes: number, size = 3, from = -before): M
  * Which alarms were ever raised, and after how many minutes first; and those still raised at the
  * end.
  */
-function raised(recorded: MetricDataStore, minutes: number, of = basis) {
+function raised(recorded: MetricDataStore, minutes: number, of = basis, createdAt = -before * 60) {
   const first: Record<string, number> = {};
   const last: string[] = [];
   for (const alarm of made(of)) {
-    for (let minute = 0; minute < minutes; minute += 1) {
-      const state = evaluateAlarmAt(alarm, recorded, (minute + 1) * 60);
+    let state;
+    for (let minute = -1; minute < minutes; minute += 1) {
+      state = evaluateAlarmAt(alarm, recorded, (minute + 1) * 60, createdAt) ?? state;
       if (state === "ALARM") {
         first[alarm.name] ??= minute + 1;
         if (minute === minutes - 1) {
@@ -169,18 +179,22 @@ describe("CloudWatch's rules, as its user guide tabulates them", () => {
       .reverse()
       .map((each) => (each === "X" ? "breaching" : each === "0" ? "fine" : undefined));
   test.each([
-    ["0-X-X", 3, "OK"],
-    ["0----", 3, "OK"],
-    ["-----", 3, "ALARM"],
-    ["0XX-X", 3, "ALARM"],
-    ["--X--", 3, "ALARM"],
-    ["0-X-X", 2, "ALARM"],
-    ["00X0X", 2, "ALARM"],
-    ["0-X--", 2, "ALARM"],
-    ["----0", 2, "ALARM"],
-    ["---X-", 2, "ALARM"],
-  ] as const)("%s, %i of 3: %s", (text, datapoints, state) => {
-    expect(evaluateMOutOfN(points(text), 3, datapoints)).toBe(state);
+    ["0-X-X", 3, "OK", "OK", "OK"],
+    ["0----", 3, "OK", "OK", "OK"],
+    ["-----", 3, "ALARM", "OK", undefined],
+    ["0XX-X", 3, "ALARM", "ALARM", "ALARM"],
+    ["--X--", 3, "ALARM", "OK", undefined],
+    ["0-X-X", 2, "ALARM", "ALARM", "ALARM"],
+    ["00X0X", 2, "ALARM", "ALARM", "ALARM"],
+    ["0-X--", 2, "ALARM", "OK", "OK"],
+    ["----0", 2, "ALARM", "OK", "OK"],
+    ["---X-", 2, "ALARM", "OK", undefined],
+  ] as const)("%s, %i of 3: %s, %s, %s", (text, datapoints, ...states) => {
+    expect(
+      ["breaching", "notBreaching", "ignore"].map((missing) =>
+        evaluateMOutOfN(points(text), 3, datapoints, missing),
+      ),
+    ).toEqual(states);
   });
 });
 
@@ -191,14 +205,22 @@ describe("quiet in health", () => {
     expect(first).toEqual({});
   });
 
-  test("right after creation, with a minute of metrics", () => {
-    const young: Change = (at) => ({
-      backupAgeSeconds: at * 60,
-      drillAgeSeconds: at * 60,
-      leaderChanges: at === 0 ? 1 : 0,
+  describe.each([0, 120])("a new cluster whose metrics are readable after %i s", (delay) => {
+    const firstSamples: [string, ReturnType<Change>][] = [
+      ["is healthy", { leaderChanges: 1 }],
+      ["comes a minute late", "silent"],
+      ["is slow", { fsyncP99: 400, commitP99: 400 }],
+      ["is from before the election", { ...dead, rosterSeen: 0, wait: "quorum" }],
+    ];
+    test.each(firstSamples)("and whose first sample %s", (_, sample) => {
+      const young: Change = (at) =>
+        at === 0 ? sample : { backupAgeSeconds: at * 60, drillAgeSeconds: at * 60 };
+      for (const size of [1, 3]) {
+        expect(raised(published(young, 30, size, 0, delay), 30, basisOf(size), 0).first).toEqual(
+          {},
+        );
+      }
     });
-    const { first } = raised(published(young, 30, 3, 0), 30);
-    expect(first).toEqual({});
   });
 
   const harmless: [string, Change][] = [
@@ -340,12 +362,32 @@ describe("raised for its cause only", () => {
     expect(raised(published(ended, minutes), minutes).last).toEqual([]);
   });
 
-  test("missing data raises all of them", () => {
-    const { last } = raised(
-      published(() => "silent", 60),
-      60,
-    );
-    expect(last).toEqual(made(basis).map(({ name }) => name));
+  const membersDown = (noLeader: number, atRisk: number, down: number) => ({
+    "etcd-no-leader": noLeader,
+    "etcd-quorum-at-risk": atRisk,
+    "etcd-m1-member-down": down,
+    "etcd-m2-member-down": down,
+    "etcd-m3-member-down": down,
+  });
+
+  test("a cluster that falls silent: members are down, and nothing else", () => {
+    const recorded = published(() => "silent", 60);
+    expect(raised(recorded, 60).first).toEqual(membersDown(4, 7, 12));
+  });
+
+  test("a cluster that never sends a metric: the same, after the warm-up", () => {
+    expect(raised(new MetricDataStore(), 60, basis, 0).first).toEqual(membersDown(5, 5, 5));
+  });
+
+  test("one slow sample before silence does not blame the disk", () => {
+    const slowThenSilent: Change = (at) =>
+      at === 0 ? { fsyncP99: 400, commitP99: 400 } : "silent";
+    expect(raised(published(slowThenSilent, 60), 60).first).toEqual(membersDown(5, 8, 13));
+  });
+
+  test("silence does not clear an alarm about the data", () => {
+    const corruptThenSilent: Change = (at) => (at === 0 ? { corrupt: true } : "silent");
+    expect(raised(published(corruptThenSilent, 60), 60).last).toContain("etcd-corrupt");
   });
 });
 
@@ -504,6 +546,15 @@ describe("Prometheus's rules", () => {
       ({ prometheus }) => !prometheus?.includes('job="etcd"'),
     );
     expect(exported.sort()).toEqual(needed.map(({ metric }) => metric).sort());
+  });
+
+  test("no alert about the data, a disk or an attacker fires for a missing metric", () => {
+    const rules = (parse(text) as Rules).groups[0]?.rules ?? [];
+    expect(rules.filter(({ expr }) => expr.includes("absent(")).map(({ alert }) => alert)).toEqual([
+      "EtcdNoLeader",
+      "EtcdQuorumAtRisk",
+      "EtcdFactsMissing",
+    ]);
   });
 
   test("as YAML, one for every row of the table", () => {

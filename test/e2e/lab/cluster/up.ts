@@ -45,11 +45,7 @@ export function upTests(): void {
       others.join("\n"),
       /^etcd-cluster verify$[^]*^pulumi preview --expect-no-changes$/m,
     );
-    // `status` exits with 3 under an alarm, and a busy host raises `fsync-slow`. `verify` follows.
-    const blocks = others.map((block) =>
-      block.replace(/^etcd-cluster status/m, "$& || [ $? = 3 ]"),
-    );
-    await paste(blocks, 300);
+    await paste(others, 300);
   });
 
   test("a second up runs nothing again", async () => {
