@@ -308,7 +308,7 @@ async function previewOver(past: PastCluster, changed: object = {}): Promise<Ste
   const dev = parse(readFileSync(join(repositoryRoot, "Pulumi.dev.yaml"), "utf8")) as {
     config: object;
   };
-  const tracked = stringify({ ...dev, config: { ...dev.config, ...changed } });
+  const tracked = stringify({ ...dev, config: { ...dev.config, ...past.settings, ...changed } });
   const config = join(folder, "config.yaml");
   writeFileSync(config, mergeStackConfig(tracked, "etcd-cluster", salt.encryptionsalt, artifacts));
   const answer = await run(repositoryRoot, ["preview", "--json", "--config-file", config], {
