@@ -1,4 +1,4 @@
-# The tests that need root: the lab, and the newest Pulumi SDK. Not run yet: checked only with actionlint.
+# The tests that need root: the lab, the newest Pulumi SDK and one long suite. Not run yet: checked only with actionlint.
 name: Nightly
 
 on:
@@ -13,7 +13,7 @@ jobs:
   test:
     name: ${{ matrix.target }}, ${{ matrix.sdk }} Pulumi SDK
     runs-on: ubuntu-24.04
-    timeout-minutes: 150
+    timeout-minutes: 350
     strategy:
       fail-fast: false
       matrix:
@@ -21,6 +21,7 @@ jobs:
           - { target: test, sdk: locked }
           # components/engine depends on the SDK's internals, which any release may change.
           - { target: test-quick, sdk: newest }
+          - { target: rotation, sdk: locked }
     # The lab needs Debian, namespaces, loop devices and control groups.
     container:
       image: debian:13
@@ -50,3 +51,13 @@ jobs:
           npm install --no-save @pulumi/pulumi@latest
           node --print 'require("@pulumi/pulumi/package.json").version'
       - run: make ${{ matrix.target }}
+        if: matrix.target != 'rotation'
+      - name: Run tonight's long suite
+        if: matrix.target == 'rotation'
+        shell: bash
+        # `commands` needs a second checkout, and `journal` more disk than a runner has.
+        run: |
+          mapfile -t suites < <(cut -f1 test/suites.tsv | grep -vxE '#.*|unit|quick|failed|commands|journal')
+          suite=${suites[$(($(date +%s) / 86400 % ${#suites[@]}))]}
+          echo "make test-$suite" | tee --append "$GITHUB_STEP_SUMMARY"
+          make "test-$suite"
