@@ -4,13 +4,37 @@ import tseslint from "typescript-eslint";
 
 /** typescript-eslint's strictest type-checked rules over everything. */
 export default tseslint.config(
-  { ignores: ["**/dist/**", "**/node_modules/**", "**/*.js", "**/*.cjs", "**/*.mjs"] },
+  { ignores: ["**/dist/**", "**/node_modules/**", "coverage/**"] },
   ...tseslint.configs.strictTypeChecked,
+  {
+    files: ["**/*.{js,cjs,mjs}"],
+    extends: [tseslint.configs.disableTypeChecked],
+    languageOptions: {
+      globals: Object.fromEntries(
+        Object.getOwnPropertyNames(globalThis).map((name) => [name, "readonly"]),
+      ),
+    },
+    // In TypeScript, the compiler finds these.
+    rules: {
+      "no-undef": "error",
+      "no-unreachable": "error",
+      "no-const-assign": "error",
+      "no-dupe-keys": "error",
+    },
+  },
+  {
+    files: ["**/*.cjs"],
+    languageOptions: { sourceType: "commonjs", globals: { __dirname: "readonly" } },
+    rules: {
+      "@typescript-eslint/no-require-imports": "off",
+      "@typescript-eslint/no-extraneous-class": "off",
+    },
+  },
   {
     files: ["**/*.ts"],
     languageOptions: {
       parserOptions: {
-        project: "./tsconfig.json",
+        project: "./test/tsconfig.json",
         tsconfigRootDir: import.meta.dirname,
       },
     },

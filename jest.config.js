@@ -1,6 +1,7 @@
 /** Jest's settings for the unit tests and the simulation. */
 
 import { availableParallelism } from "node:os";
+import { scaleDeadline } from "./test/support/deadline.ts";
 
 /** Types are checked once by tsc; here SWC only strips them, which keeps a run small and quick. */
 const parser = { syntax: "typescript" };
@@ -25,8 +26,8 @@ export default {
   // Jest's default leaves one core idle, which is half of two.
   maxWorkers: Math.min(availableParallelism(), 8),
   collectCoverageFrom: pure.map((folder) => `${folder}/**/*.ts`),
-  // Against tests that never end: beside the lab, one may get no processor for seconds.
-  testTimeout: 120_000,
+  // Against tests that never end.
+  testTimeout: scaleDeadline(60_000),
   projects: [
     {
       roots: ["<rootDir>/test/unit"],

@@ -1,6 +1,7 @@
 /** Runs several labs on one host, for tests that spend most of their time waiting. */
 
 import { buildSideLabEnvironment } from "../../lab/cli/sideLabs.ts";
+import { ownNetworkPrefix } from "./ownNetwork.ts";
 
 /** One of several labs that run in parallel. */
 export interface ParallelLab {
@@ -23,7 +24,7 @@ export function planParallelLabs(variables: NodeJS.ProcessEnv, claims: string): 
   if (!LABS || LABS === "1") return [];
   if (!/^[2-9]$/.test(LABS)) throw new Error(`LABS=${LABS}: expected a number from 1 to 9`);
   return Array.from({ length: Number(LABS) }, (_, index) => ({
-    wrapper: ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "lab"],
+    wrapper: ownNetworkPrefix,
     env: {
       ...buildSideLabEnvironment(index + 1),
       ETCD_LAB_CLAIMS: claims,

@@ -1,6 +1,6 @@
 /**
  * Records the processor time of test files, on Linux. Loaded with `--import`, it records the file
- * that `node --test` runs in this process.
+ * that `node --test` runs in this process, and whether it has passed.
  */
 
 import { relative } from "node:path";
@@ -41,7 +41,9 @@ export function formatCostliestFiles(costFile: string, hostSeconds: number): str
 
 const [, mainFile = ""] = process.argv;
 if (mainFile.endsWith(".test.ts") && process.env["NODE_TEST_CONTEXT"] !== undefined) {
-  process.once("exit", () => {
+  process.once("exit", (code) => {
+    const passedList = process.env["TEST_PASSED_FILE"];
+    if (passedList && code === 0) appendFileSync(passedList, `${mainFile}\n`);
     recordFileCost(mainFile, readOwnSeconds());
   });
 }

@@ -33,8 +33,8 @@ function computeLintKeys(files: readonly string[]): Map<string, string> {
   for (const file of pending) {
     // The lockfile stands for the packages' contents. Any of them may declare globals.
     const text = file.includes("node_modules/") ? "" : readFileSync(file, "utf8");
-    if (!/^(import|export) /m.test(text) || /^(declare (global|module)|\/\/\/ <)/m.test(text))
-      globals.push(file);
+    const isScript = !file.endsWith(".cjs") && !/^(import|export) /m.test(text);
+    if (isScript || /^(declare (global|module)|\/\/\/ <)/m.test(text)) globals.push(file);
     const imports = [...text.matchAll(importPattern)].flatMap(([, name = ""]) => {
       const found = ts.resolveModuleName(name, resolve(file), options, ts.sys, cache);
       return found.resolvedModule ? [relative(".", found.resolvedModule.resolvedFileName)] : [];
@@ -51,7 +51,7 @@ function computeLintKeys(files: readonly string[]): Map<string, string> {
   return new Map(files.map((file) => [file, shared + hashWithImports([file])]));
 }
 
-const files = listFiles(["*.ts", "*.[cm]ts", "*.tsx"]);
+const files = listFiles(["*.ts", "*.[cm]ts", "*.tsx", "*.js", "*.[cm]js"]);
 const keys = computeLintKeys(files);
 const stale = [...keys].filter(([, key]) => !existsSync(join(passedFolder, key)));
 if (stale.length > 0) {

@@ -179,14 +179,14 @@ test("a lab whose cases were all taken by others has not failed", () => {
 });
 
 describe(".ci/run", () => {
-  /** Runs a copy of it. `npm` and `make` are stand-ins, and `make` starts the real test runner. */
+  const runner = `exec '${process.execPath}' '${repositoryRoot}/scripts/build/test.ts' unit`;
+  /** Runs a copy of it. `npm` and test.sh are stand-ins, which start the real test runner. */
   async function runCi(npm: string) {
     const folder = mkdtempSync(join(tmpdir(), "etcd-ci-"));
     const scripts = {
       ".ci/run": readFileSync(join(repositoryRoot, ".ci/run"), "utf8"),
-      "scripts/build/test.sh": 'echo "test.sh $*"',
+      "scripts/build/test.sh": `echo test.sh "$@"; [ $# = 1 ] || ${runner}`,
       "bin/npm": `#!/bin/sh\necho "npm $*"\n${npm}`,
-      "bin/make": `#!/bin/sh\nexec '${process.execPath}' '${repositoryRoot}/scripts/build/test.ts' unit`,
     };
     try {
       for (const [name, text] of Object.entries(scripts)) {
@@ -204,16 +204,32 @@ describe(".ci/run", () => {
     for step in types 'unit tests' 'command tests'; do
       echo '{"passed":2,"failed":${failed},"failures":[],"skipped":[]}' > "$TEST_RESULTS_DIR/$step.report"
     done
-    exit ${failed}`;
+    ${runner}`;
   const start = ["test.sh --debian", "npm ci"];
 
   test("counts the steps of npm test without repeating them", async () => {
-    assert.deepEqual(await runCi(record(0)), [0, ...start, "npm test", "6 passed, 0 failed"]);
+    assert.deepEqual(await runCi(record(0)), [
+      0,
+      ...start,
+      "npm test",
+      "6 passed, 0 failed",
+      "test.sh",
+      "6 passed, 0 failed",
+    ]);
   });
 
-  test("fails with the totals if npm test fails", async () => {
-    const result = await runCi(record(1));
-    assert.deepEqual([result[0], result.at(-1)], [1, "6 passed, 3 failed"]);
+  test("ends with the totals after the first step of npm test that fails", async () => {
+    assert.deepEqual(await runCi(record(1)), [
+      1,
+      ...start,
+      "npm test",
+      "Not started:",
+      "unit tests",
+      "command tests",
+      "Failed (`make test-failed` repeats these):",
+      "types: (see above)",
+      "2 passed, 1 failed",
+    ]);
   });
 
   test("fails with a count if npm ci fails", async () => {

@@ -1,0 +1,98 @@
+/** Runs one step of a test run, and counts its results. */
+
+import { existsSync, readFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { execa } from "execa";
+import { nodeCompileCacheFolder } from "../../lab/paths.ts";
+import {
+  countStepResults,
+  listFailedJestFiles,
+  parseJestReport,
+  parseTapReport,
+  type TestStepResults,
+} from "./testResults.ts";
+
+export const repositoryRoot = join(import.meta.dirname, "../..");
+
+/** One program that a test run starts. */
+export interface TestStep {
+  readonly name: string;
+  readonly command: readonly [string, ...string[]];
+  /** The test runner that the command starts. Any other program counts as one test. */
+  readonly runner?: "jest" | "node";
+  /** The runner's test files. Without any, Jest finds them itself. */
+  readonly files?: readonly string[];
+  readonly env?: Readonly<Record<string, string>>;
+  /** Why the step cannot run on this host; it is then listed as skipped. */
+  readonly skip?: string | false;
+  /** Prints the output when the step has ended, so that steps that run at once do not mix theirs. */
+  readonly buffersOutput?: boolean;
+}
+
+export interface TestStepOutcome extends TestStepResults {
+  /** Empty if the step has passed, or has failed as a whole. */
+  readonly failedFiles: readonly string[];
+}
+
+export function getStepFile(folder: string, { name }: TestStep): string {
+  return join(folder, `${name.replaceAll("/", "_")}.report`);
+}
+
+function listReportFlags({ runner }: TestStep, report: string): string[] {
+  if (runner === undefined) return [];
+  if (runner === "jest") return ["--ci", "--json", `--outputFile=${report}`];
+  return [
+    "--import=./scripts/build/testCost.ts",
+    "--test-reporter=spec",
+    "--test-reporter-destination=stdout",
+    "--test-reporter=tap",
+    `--test-reporter-destination=${report}`,
+  ];
+}
+
+const readIfWritten = (file: string): string =>
+  existsSync(file) ? readFileSync(file, "utf8") : "";
+
+/** @param folder takes the runner's report */
+export async function runTestStep(
+  step: TestStep,
+  folder: string,
+  costFile: string,
+): Promise<TestStepOutcome> {
+  const { name, runner, files = [] } = step;
+  const [program, ...args] = step.command;
+  const report = getStepFile(folder, step);
+  const passedList = `${report}.passed`;
+  const started = performance.now();
+  console.log(`\n== ${name}`);
+  const result = await execa(program, [...args, ...listReportFlags(step, report), ...files], {
+    cwd: repositoryRoot,
+    preferLocal: true,
+    stdin: "ignore",
+    reject: false,
+    env: {
+      NODE_NO_WARNINGS: "1",
+      // The compile cache saves time, because the tests start the same programs hundreds of times.
+      NODE_COMPILE_CACHE: nodeCompileCacheFolder,
+      TEST_RESULTS_DIR: undefined,
+      TEST_COST_FILE: costFile,
+      TEST_PASSED_FILE: passedList,
+      ...step.env,
+    },
+    all: true,
+    ...(step.buffersOutput ? {} : ({ stdout: "inherit", stderr: "inherit" } as const)),
+  });
+  if (result.all) console.log(result.all);
+  const written = readIfWritten(report);
+  const parse = runner && { jest: parseJestReport, node: parseTapReport }[runner];
+  const count = countStepResults(result.exitCode === 0, parse, written);
+  const seconds = ((performance.now() - started) / 1000).toFixed(1);
+  console.log(`== ${name}: ${count.passed} passed, ${count.failed} failed (${seconds} s)`);
+  // A TAP report names the file that defines a test, which may be a harness and not the test file.
+  const passedFiles = readIfWritten(passedList).split("\n");
+  const failedFiles =
+    runner === "jest"
+      ? listFailedJestFiles(written)
+      : files.filter((file) => !passedFiles.includes(resolve(repositoryRoot, file)));
+  return { ...count, failedFiles };
+}

@@ -1,0 +1,237 @@
+/** Lists the steps of `make test` and of the other test targets. */
+
+import { existsSync, mkdtempSync, readdirSync } from "node:fs";
+import { availableParallelism } from "node:os";
+import { basename, join } from "node:path";
+import { execaSync } from "execa";
+import { chosen } from "../../test/e2e/lab/chosen.ts";
+import { prepareParallelLabs, planParallelLabs } from "./parallelLabs.ts";
+import { readTestSuites } from "./suites.ts";
+import { selectFailedSteps, type TestStage } from "./testStages.ts";
+import { repositoryRoot, type TestStep } from "./testStep.ts";
+
+export const failedFilesFolder = join(repositoryRoot, "coverage", "failed");
+
+/**
+ * Tests that depend on etcd's behaviour: `make test` runs them with the default version,
+ * `make test-etcd` with all minors.
+ */
+const etcdVersionSensitiveTests = [
+  "agent/survivor",
+  "agent/archive/logArchive",
+  "agent/archive/prunedReplay",
+  "agent/history/laterDatabase",
+  "agent/history/restorePoint",
+  "cli/migrate",
+  "cli/migratePreflight",
+  "cli/migrateFile",
+  "cli/migrateRandom",
+  "etcd/balancerCheck",
+  "etcd/certificates",
+  "etcd/modelAgainstEtcd",
+].map((name) => `test/integration/${name}.test.ts`);
+
+/** Integration tests that only build and compare, so they need neither root nor the toolchain. */
+const packageBuildTests = ["checkout", "package", "reference", "schema"].map(
+  (name) => `test/integration/package/${name}.test.ts`,
+);
+
+function listProjectFiles(...patterns: string[]): string[] {
+  const args = ["ls-files", "-zco", "--exclude-standard", ...patterns];
+  return execaSync("git", args, { cwd: repositoryRoot })
+    .stdout.split("\0")
+    .filter((path) => path !== "" && existsSync(join(repositoryRoot, path)));
+}
+
+function buildNodeTestStep(
+  name: string,
+  files: readonly string[],
+  options: readonly string[] = [],
+): TestStep {
+  const command = ["node", "--disable-warning=ExperimentalWarning", "--test", ...options] as const;
+  return { name, command, runner: "node", files };
+}
+
+function listTestFiles(folder: string): string[] {
+  if (folder.endsWith(".test.ts")) return [folder];
+  return readdirSync(join(repositoryRoot, folder), { recursive: true, encoding: "utf8" })
+    .filter((name) => name.endsWith(".test.ts"))
+    .sort()
+    .map((name) => join(folder, name));
+}
+
+const typeCacheFlags = ["--incremental", "--tsBuildInfoFile", "node_modules/.cache/types.json"];
+
+/** The steps of `npm test`, which need no root. */
+const unitTestSteps: TestStep[] = [
+  { name: "types", command: ["npm", "run", "--silent", "typecheck", "--", ...typeCacheFlags] },
+  { name: "unit tests", command: ["jest"], runner: "jest" },
+  buildNodeTestStep("command tests", listTestFiles("test/unit/cli"), ["--test-concurrency=4"]),
+];
+
+/** A linter from Debian's packages, which only root can install. */
+function buildHostLintStep(program: string, ...patterns: string[]): TestStep {
+  return {
+    name: program,
+    command: [program, ...listProjectFiles(...patterns)],
+    skip: execaSync(program, ["--version"], { reject: false }).failed && `needs ${program}`,
+  };
+}
+
+/** Everything that needs no lab machines, the cheapest first. */
+function buildQuickTestStages(): TestStage[] {
+  const isRoot = process.getuid?.() === 0;
+  const ownNetwork = isRoot ? ["--import=./scripts/build/testNetwork.ts"] : [];
+  const longSuiteFiles = listProjectFiles("test/e2e/*.ts", "test/bench/*.ts");
+  const checks: TestStep[] = [
+    {
+      name: "imports of the long suites",
+      command: [
+        "node",
+        "--conditions=etcd-cluster-source",
+        "scripts/build/testImports.ts",
+        ...longSuiteFiles,
+      ],
+    },
+    // Golden scripts have no shebang, so the unit tests run shellcheck on those.
+    buildHostLintStep("shellcheck", "*.sh", ".ci/run", ":!test/unit"),
+    buildHostLintStep("flake8", "*.py"),
+    { name: "structure", command: ["npm", "run", "--silent", "structure"] },
+    { name: "knip", command: ["knip", "--no-config-hints"] },
+    { name: "prettier", command: ["prettier", "--check", "--cache", "--log-level=warn", "."] },
+    { name: "eslint", command: ["node", "scripts/build/testLint.ts"] },
+    buildNodeTestStep("package", packageBuildTests, ownNetwork),
+  ];
+  const files = ["test/integration", "test/e2e/clients"]
+    .flatMap(listTestFiles)
+    .filter((file) => !packageBuildTests.includes(file));
+  const cores = Math.min(availableParallelism(), 6);
+  const skip = !isRoot && "need root, for mounts, namespaces and Debian packages";
+  const integration: TestStep = {
+    // Integration tests wait for etcd and for timeouts half of the time.
+    ...buildNodeTestStep("integration tests", files, [
+      ...ownNetwork,
+      `--test-concurrency=${2 * cores}`,
+    ]),
+    // curl is the only client under test that needs no installation.
+    env: { CLIENT: "curl" },
+    skip,
+  };
+  return [
+    { steps: unitTestSteps },
+    { steps: checks.map((step) => ({ ...step, buffersOutput: true })), atOnce: cores },
+    {
+      steps: [
+        { name: "toolchain", command: ["node", "scripts/build/testToolchain.ts"], skip },
+        integration,
+      ],
+    },
+  ];
+}
+
+function buildMakeTestStages(): TestStage[] {
+  return [...buildQuickTestStages(), { steps: buildLabTestSteps("test/e2e/lab") }];
+}
+
+/** Tests that share the host's lab run one file after another, each in its own process. */
+function buildLabTestSteps(folder: string): TestStep[] {
+  return listTestFiles(folder).map((file) => buildNodeTestStep(file, [file]));
+}
+
+/** Runs one test file in as many parallel labs as `LABS` says. */
+async function buildParallelLabSteps(file: string, scratchFolder: string): Promise<TestStep[]> {
+  const labs = planParallelLabs(process.env, mkdtempSync(join(scratchFolder, "claims-")));
+  if (labs.length === 0) return [buildNodeTestStep(file, [file])];
+  await prepareParallelLabs();
+  return labs.map(({ wrapper, env }, index) => {
+    const step = buildNodeTestStep(`${file}, lab ${index + 1}`, [file]);
+    return { ...step, command: [...wrapper, ...step.command], env };
+  });
+}
+
+/**
+ * The log archive's benchmarks, each in its own process; `JOURNAL` selects some. `moments` is the
+ * restore-point test of `make test`, with more restore points and with upgrades.
+ */
+function buildLogArchiveBenchSteps(): TestStep[] {
+  const files = new Map([
+    ...listTestFiles("test/bench/journal").map(
+      (file) => [basename(file, ".test.ts"), file] as const,
+    ),
+    ["moments", "test/integration/agent/history/restorePoint.test.ts"],
+  ]);
+  return chosen([...files.keys()], process.env["JOURNAL"] ?? "").map((name) => ({
+    ...buildNodeTestStep(name, [files.get(name) ?? ""]),
+    env: { MOMENTS: process.env["MOMENTS"] ?? "50", ETCD_ALL_MINORS: "1" },
+  }));
+}
+
+/**
+ * Each example runs in its own process, but all share one lab and one installation. `EXAMPLE`
+ * selects some.
+ */
+function buildExampleTestSteps(scratchFolder: string): TestStep[] {
+  const files = new Map(
+    listTestFiles("test/e2e/examples").map((file) => [basename(file, ".test.ts"), file]),
+  );
+  const names = chosen([...files.keys()], process.env["EXAMPLE"] ?? "");
+  return names.map((name, index) => ({
+    ...buildNodeTestStep(`example ${name}`, [files.get(name) ?? ""]),
+    env: {
+      EXAMPLES_FOLDER: join(scratchFolder, "examples"),
+      EXAMPLE_KEEP: index < names.length - 1 ? "1" : "",
+    },
+  }));
+}
+
+/** Runs the simulation with many seeds that the unit tests do not use. */
+const longSimulationStep: TestStep = {
+  name: "model",
+  command: ["jest"],
+  runner: "jest",
+  files: ["test/model/model.test.ts"],
+  env: {
+    MODEL_RUNS: process.env["MODEL_RUNS"] ?? "5000",
+    MODEL_SEED: process.env["MODEL_SEED"] ?? "1000",
+  },
+};
+
+/** The suites whose runner in test/suites.tsv is `special`: they need more than a list of files. */
+const specialSuiteBuilders: Readonly<Record<string, (scratchFolder: string) => TestStep[]>> = {
+  unit: () => unitTestSteps,
+  failed: () => selectFailedSteps(failedFilesFolder, buildMakeTestStages()),
+  journal: buildLogArchiveBenchSteps,
+  examples: buildExampleTestSteps,
+  model: () => [longSimulationStep],
+  etcd: () => [
+    {
+      // This suite needs no root, so its files take turns on the host's loopback addresses.
+      ...buildNodeTestStep("every minor of etcd", etcdVersionSensitiveTests, [
+        "--test-concurrency=1",
+      ]),
+      env: { SEQUENCES: process.env["SEQUENCES"] ?? "200", ETCD_ALL_MINORS: "1" },
+    },
+  ],
+};
+
+/** @param selection a suite's name; undefined for `make test` */
+export async function buildSuiteStages(
+  selection: string | undefined,
+  scratchFolder: string,
+): Promise<TestStage[]> {
+  if (selection === undefined) return buildMakeTestStages();
+  if (selection === "quick") return buildQuickTestStages();
+  const suites = readTestSuites(repositoryRoot);
+  const { runner, path = "" } = suites.find(({ name }) => name === selection) ?? {};
+  if (runner === "files") return [{ steps: buildLabTestSteps(path) }];
+  if (runner === "labs") {
+    const steps = await buildParallelLabSteps(path, scratchFolder);
+    return [{ steps, atOnce: steps.length }];
+  }
+  const buildSteps = runner === "special" ? specialSuiteBuilders[selection] : undefined;
+  if (buildSteps === undefined) {
+    const names = suites.map(({ name }) => name).join(", ");
+    throw new Error(`there are no "${selection}" tests; there are ${names}`);
+  }
+  return [{ steps: buildSteps(scratchFolder) }];
+}

@@ -1,0 +1,23 @@
+/** Builds what the integration tests run, because their network namespaces allow no downloads. */
+
+import { prepareProviderArguments } from "../../lab/providers/launch.ts";
+import {
+  ensureEtcdBuilt,
+  ensureHistoryChecker,
+  etcdGoModules,
+  type EtcdVersion,
+} from "../../lab/toolchain/artifacts.ts";
+import { ensurePulumiCli } from "../../lab/toolchain/engine.ts";
+import { ensureMotoInstalled } from "../../lab/toolchain/moto.ts";
+import { logToStderr } from "../../lab/toolchain/progress.ts";
+
+await Promise.all([
+  ensurePulumiCli(logToStderr),
+  ...(Object.keys(etcdGoModules) as EtcdVersion[]).map((version) =>
+    ensureEtcdBuilt(version, logToStderr),
+  ),
+  ensureHistoryChecker(logToStderr),
+  ensureMotoInstalled(logToStderr),
+  prepareProviderArguments("aws", logToStderr),
+  prepareProviderArguments("tls", logToStderr),
+]);

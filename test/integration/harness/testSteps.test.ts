@@ -1,0 +1,129 @@
+/** Tests the runner's steps with real test files: namespaces, failed files and stale imports. */
+
+import assert from "node:assert/strict";
+import {
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { execa } from "execa";
+import {
+  recordFailedFiles,
+  runTestStages,
+  selectFailedSteps,
+} from "../../../scripts/build/testStages.ts";
+import { repositoryRoot, runTestStep, type TestStep } from "../../../scripts/build/testStep.ts";
+import { parseDeadlineFactor } from "../../support/deadline.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "etcd-steps-"));
+after(() => {
+  rmSync(folder, { recursive: true });
+});
+// The runners that these tests start must not take themselves for a part of the outer one.
+delete process.env["NODE_TEST_CONTEXT"];
+delete process.env["TEST_HAS_OWN_NETWORK"];
+
+function writeModule(name: string, text: string) {
+  writeFileSync(join(folder, name), text);
+  return join(folder, name);
+}
+const writeTest = (name: string, body: string) =>
+  writeModule(
+    `${name}.test.ts`,
+    `import fs from "node:fs"; import { test } from "node:test"; test("it", () => { ${body} });`,
+  );
+const buildStep = (files: string[], ...flags: string[]): TestStep => ({
+  name: "some",
+  command: ["node", "--test", ...flags],
+  runner: "node",
+  files,
+  buffersOutput: true,
+});
+const runStep = (step: TestStep) => runTestStep(step, mkdtempSync(join(folder, "run-")), "");
+
+test("each file has a network namespace of its own", async (t) => {
+  t.mock.method(console, "log", () => undefined);
+  // Each file waits for the other, because the kernel reuses the number of a namespace that is gone.
+  const files = [
+    ["a", "b"],
+    ["b", "a"],
+  ].map(([own = "", other = ""]) =>
+    writeTest(
+      own,
+      `fs.writeFileSync("${folder}/${own}", fs.readlinkSync("/proc/self/ns/net"));
+      const timer = setInterval(() => fs.existsSync("${folder}/${other}") && clearInterval(timer), 20);`,
+    ),
+  );
+  const step = buildStep(files, "--import=./scripts/build/testNetwork.ts", "--test-concurrency=2");
+  assert.equal((await runStep(step)).passed, 2);
+  const namespaces = ["a", "b"].map((name) => readFileSync(join(folder, name), "utf8"));
+  assert.equal(new Set([...namespaces, readlinkSync("/proc/self/ns/net")]).size, 3);
+});
+
+test("only the files that failed are repeated, until they pass", async (t) => {
+  t.mock.method(console, "log", () => undefined);
+  const bad = {
+    throws: "throw 1",
+    killed: "process.kill(process.pid, 9)",
+    unparsed: "(",
+  };
+  const files = Object.entries(bad).map(([name, body]) => writeTest(name, body));
+  const step = buildStep([writeTest("good", ""), ...files]);
+  const stages = [{ steps: [step, { ...step, name: "other" }] }];
+  recordFailedFiles(folder, step, await runStep(step));
+  assert.deepEqual(selectFailedSteps(folder, stages), [{ ...step, files }]);
+  for (const name of Object.keys(bad)) writeTest(name, "");
+  recordFailedFiles(folder, step, await runStep({ ...step, files }));
+  assert.deepEqual(selectFailedSteps(folder, stages), []);
+});
+
+test("no step starts after a failure, except in a long suite", async (t) => {
+  t.mock.method(console, "log", () => undefined);
+  const stages = [["true", "false", "echo"], ["pwd"]].map((names) => ({
+    steps: names.map((name): TestStep => ({ name, command: [name], buffersOutput: true })),
+  }));
+  const listStarted = async (stops: boolean) =>
+    [...(await runTestStages(stages, stops, runStep)).keys()].map(({ name }) => name);
+  assert.deepEqual(await listStarted(true), ["true", "false"]);
+  assert.deepEqual(await listStarted(false), ["true", "false", "echo", "pwd"]);
+});
+
+test("loading a suite finds a stale file or name, and runs nothing", async () => {
+  const ran = join(folder, "ran");
+  writeModule(
+    "harness.ts",
+    `import fs from "node:fs"; export const start = fs.writeFileSync("${ran}", "");`,
+  );
+  const load = async (text: string) => {
+    const args = ["--no-warnings", "scripts/build/testImports.ts", writeModule("suite.ts", text)];
+    const { exitCode, stderr } = await execa(process.execPath, args, {
+      cwd: repositoryRoot,
+      reject: false,
+    });
+    return `${String(exitCode)} ${stderr}`;
+  };
+  assert.equal(await load('import { start } from "./harness.ts";'), "0 ");
+  assert.match(
+    await load('import { strat } from "./harness.ts";'),
+    /^1 \S+suite.ts: .* export named 'strat'$/,
+  );
+  assert.match(
+    await load('import "./harnes.ts";'),
+    /^1 \S+suite.ts: Cannot find module '\S+harnes.ts'/,
+  );
+  assert.equal(existsSync(ran), false);
+});
+
+test("the deadlines' factor is a number from 1 to 20", () => {
+  assert.deepEqual([undefined, "", " 2.5 "].map(parseDeadlineFactor), [4, 4, 2.5]);
+  for (const text of ["0", "2,5", "2x", "21"])
+    assert.throws(() => parseDeadlineFactor(text), {
+      message: RegExp(`^TEST_DEADLINE_FACTOR=${text}: expected`),
+    });
+});
