@@ -150,7 +150,8 @@ function listsOfOthers(world: World, machine: Machine): List[] {
   return reachable(world, machine).flatMap((other) => {
     const list = readMembers(world, other);
     const { clusterId } = other.wal;
-    if (other.name === world.hostile?.member && world.random.chance(0.3)) {
+    // The compromised member is evicted when the faults end, and its replacement is honest.
+    if (other.name === world.hostile?.member && world.chaos && world.random.chance(0.3)) {
       return [{ ...(list ?? other.configuration), ...withoutMember(other, machine), clusterId }];
     }
     return list === undefined ? [] : [{ ...list, clusterId }];
