@@ -3,8 +3,11 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { listLabMachines } from "../../../lab/cli/fault/members.ts";
+import { getMachineNamespace } from "../../../lab/machines/machines.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import type { ClientTls } from "../faults/writer/endpoint.ts";
 import { WriterProcess } from "../faults/writer/process.ts";
+import { must } from "../lab/support.ts";
 import { example } from "./harness/example.ts";
 import { programFolder } from "./harness/project.ts";
 import type { ExampleStack } from "./harness/stack.ts";
@@ -23,16 +26,33 @@ const tlsOf = ({ caCertificate: ca, certificate, key }: Connection): ClientTls =
   key,
 });
 
+async function findMachineId(bastion: string): Promise<string> {
+  const machine = (await listLabMachines()).find(({ publicAddress }) => publicAddress === bastion);
+  assert.ok(machine, `no machine has the address ${bastion}`);
+  return machine.id;
+}
+
+/** Connects to a cluster from a bastion's network, and returns how far it got or the error's code. */
+async function tryHandshake(connection: Connection, bastion: string): Promise<string> {
+  const { caCertificate: ca, certificate: cert, key } = connection;
+  const options = { host: addressOf(connection), port: 2379, ca, cert, key };
+  const input = `const socket = require("node:tls").connect(${JSON.stringify(options)});
+    const end = (result) => { console.log(result); process.exit(); };
+    socket.on("error", ({ code }) => end(code));
+    setTimeout(() => end(socket.connecting ? "dropped" : "connected"), ${scaleDeadline(2000)});`;
+  const namespace = `--net=/run/netns/${getMachineNamespace(await findMachineId(bastion))}`;
+  return (await must("nsenter", [namespace, process.execPath, "-"], { input })).stdout;
+}
+
 /**
  * A client in the network of a cluster's bastion, which bears the security group of its clients.
  */
 async function client(connection: Connection, bastion: string): Promise<WriterProcess> {
-  const machine = (await listLabMachines()).find(({ publicAddress }) => publicAddress === bastion);
-  assert.ok(machine, `no machine has the address ${bastion}`);
+  const machineId = await findMachineId(bastion);
   const address = addressOf(connection);
   const members = [{ name: "m1", address }];
   const tls = tlsOf(connection);
-  return WriterProcess.start({ machineId: machine.id, members, tls, prefix: "x/", streams: 0 });
+  return WriterProcess.start({ machineId, members, tls, prefix: "x/", streams: 0 });
 }
 
 function addressOf({ endpoints }: Connection): string {
@@ -71,14 +91,22 @@ example(
     const mine = await client(one, first);
     const theirs = await client(two, second);
     try {
-      await mine.put(addressOf(one), "whose", "one", 10);
-      await theirs.put(addressOf(two), "whose", "two", 10);
-      // Neither the certificate nor the group of one opens the other.
-      await assert.rejects(mine.put(addressOf(two), "whose", "one", 5));
-      await assert.rejects(theirs.put(addressOf(one), "whose", "two", 5));
+      await mine.put(addressOf(one), "whose", "one", scaleDeadline(10));
+      await theirs.put(addressOf(two), "whose", "two", scaleDeadline(10));
     } finally {
       await mine.end();
       await theirs.end();
+    }
+    // With the right certificate, only the security group can refuse.
+    assert.equal(await tryHandshake(one, second), "dropped");
+    assert.equal(await tryHandshake(two, first), "dropped");
+    // From the right security group, only etcd's check of the certificate can refuse.
+    for (const [cluster, bastion, { certificate, key }] of [
+      [one, first, two],
+      [two, second, one],
+    ] as const) {
+      const result = await tryHandshake({ ...cluster, certificate, key }, bastion);
+      assert.equal(result, "ERR_SSL_TLSV1_ALERT_UNKNOWN_CA");
     }
   },
   { project: join(programFolder, "two-clusters"), prepare: refusals },

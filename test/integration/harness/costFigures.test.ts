@@ -20,9 +20,12 @@ test("the benchmark's rate is read, and does not count when writes failed", () =
   const report =
     "\nSummary:\n  Total:\t4.1 secs.\n  Requests/sec:\t2434.8276\n\nResponse time histogram:\n";
   assert.equal(requestsPerSecond(report), 2434.8276);
-  assert.throws(() => requestsPerSecond(`${report}\nError distribution:\n  [3]\ttimeout\n`));
-  assert.throws(() => requestsPerSecond("  Requests/sec:\tNaN\n"));
-  assert.throws(() => requestsPerSecond(""));
+  assert.throws(
+    () => requestsPerSecond(`${report}\nError distribution:\n  [3]\ttimeout\n`),
+    /no rate that counts/,
+  );
+  assert.throws(() => requestsPerSecond("  Requests/sec:\tNaN\n"), /no rate that counts/);
+  assert.throws(() => requestsPerSecond(""), /no rate that counts/);
 });
 
 test("the latency of 99 in a hundred is read", () => {

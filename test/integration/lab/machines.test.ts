@@ -37,7 +37,7 @@ test("each device name becomes a controller of its own", () => {
     letters.length,
   );
   for (const wrong of ["/dev/sda", "sdf", "/dev/nvme1n1"])
-    assert.throws(() => toNvmeDevicePath(wrong));
+    assert.throws(() => toNvmeDevicePath(wrong), /is not a name EC2 allows for a volume/);
 });
 
 test("a new encrypted volume may look partitioned", () => {
@@ -64,7 +64,7 @@ test("marks of two labs on one host are never a part of each other", () => {
   assert.notEqual(one.routeProtocol, other.routeProtocol);
   // A link's name has fifteen characters at most: the prefix, "up" and a number.
   assert.ok(`${getLabMarkers("abcd").prefix}up999`.length <= 15);
-  assert.throws(() => getLabMarkers("too-long"));
+  assert.throws(() => getLabMarkers("too-long"), /at most four lower-case letters and digits/);
 });
 
 test("apt's own archive is used, and the security archive is not mistaken for it", () => {

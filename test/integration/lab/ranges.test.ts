@@ -14,9 +14,8 @@ test("ranges: arithmetic on addresses", () => {
   });
   assert.equal(rangesOverlap("10.0.0.0/8", "10.42.0.0/16"), true);
   assert.equal(rangesOverlap("10.0.0.0/24", "10.0.1.0/24"), false);
-  for (const wrong of ["10.0.0", "10.0.0.256", "a.b.c.d", "10.0.0.01"])
-    assert.throws(() => parseIpRange(wrong));
-  assert.throws(() => parseIpRange("10.0.0.0/33"));
+  for (const wrong of ["10.0.0", "10.0.0.256", "a.b.c.d", "10.0.0.01", "10.0.0.0/33"])
+    assert.throws(() => parseIpRange(wrong), { message: `"${wrong}" is not an IPv4 range` });
   fc.assert(
     fc.property(fc.integer({ min: 0, max: 2 ** 32 - 1 }), (value) => {
       assert.equal(parseIpv4Address(formatIpv4Address(value)), value);

@@ -100,7 +100,7 @@ describe("reading requests", () => {
         assert.equal(cidrsOverlap(x, x), true);
       }),
     );
-    assert.throws(() => parseCidrParam("10.0.0.1/24"));
-    assert.throws(() => parseCidrParam("10.0.0.0/33"));
+    assert.throws(() => parseCidrParam("10.0.0.1/24"), /has bits set beyond its prefix/);
+    assert.throws(() => parseCidrParam("10.0.0.0/33"), /is not a valid CIDR block/);
   });
 });

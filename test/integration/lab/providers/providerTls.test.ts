@@ -237,7 +237,10 @@ void describe("certificates", () => {
     const trusted = file("by-itself.pem", byItself);
     assert.equal(verify("-CAfile", file("root.pem", root.certificate), ...chain), `${own}: OK`);
     assert.equal(verify("-CAfile", trusted, ...chain), `${own}: OK`);
-    assert.throws(() => verify("-CAfile", join(folder, "root.pem")));
+    assert.throws(
+      () => verify("-CAfile", join(folder, "root.pem")),
+      /unable to get local issuer certificate/,
+    );
     const [one, other] = [byRoot, byItself].map(
       (each) => new X509Certificate(plain(each.state["certPem"])),
     );

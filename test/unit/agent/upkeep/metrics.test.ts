@@ -76,7 +76,7 @@ describe("etcd's own counts", () => {
   test("what is no number is refused", () => {
     expect(() =>
       parseEtcdCounters(text(1, [1, 1, 1], 1).replace(/0\.008"} 1/, '0.008"} x')),
-    ).toThrow();
+    ).toThrow(/"count"[^]*expected number, received NaN/);
   });
 
   test("a percentile covers the time since the last look, interpolated within a bucket", () => {
