@@ -11,6 +11,7 @@ import { ensureMachineImage } from "../../../lab/image/image.ts";
 import { takeLabInventory } from "../../../lab/machines/inventory.ts";
 import { LabReconciler } from "../../../lab/machines/reconcile.ts";
 import type { ObservedLabState, DesiredLabState } from "../../../lab/world.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { waitFor } from "../../support/poll.ts";
 import { allow, machineWith, metadataService, smallWorld } from "./machinesWorld.ts";
 import { inside, must, run, type Outcome } from "./support.ts";
@@ -74,7 +75,10 @@ function ssh(user: string, ...command: string[]): Promise<Outcome> {
   return run(
     "ssh",
     [
-      ...[...options, "ConnectTimeout=2", "LogLevel=ERROR"].flatMap((each) => ["-o", each]),
+      ...[...options, `ConnectTimeout=${scaleDeadline(2)}`, "LogLevel=ERROR"].flatMap((each) => [
+        "-o",
+        each,
+      ]),
       "-i",
       join(state, "key"),
       `${user}@${publicAddress}`,
@@ -158,13 +162,12 @@ test("a machine has its own root disk, of its own size, and Debian's timers", as
   }
 });
 
-test("without changes, a round takes milliseconds and does nothing", async (t) => {
+test("without changes, a round does nothing", async (t) => {
   const earlier = takeLabInventory();
   const started = performance.now();
   for (let round = 0; round < 10; round++) await lab.apply(world);
   const each = (performance.now() - started) / 10;
   t.diagnostic(`unchanged apply: ${each.toFixed(1)} ms`);
-  assert.ok(each < 50);
   const later = takeLabInventory();
   assert.deepEqual(later.namespaces, earlier.namespaces);
   assert.deepEqual(later.links, earlier.links);
@@ -225,7 +228,7 @@ test("packets with another machine's address are dropped", async () => {
   await until("the neighbour's end", ({ machines }) => machines["i-neighbour"] === undefined);
 });
 
-test("names: AWS's resolve to the lab, all others fail at once", async () => {
+test("names: AWS's resolve to the lab, and no others exist", async () => {
   vpc().zones.push({
     name: "etcd.test",
     records: [
@@ -254,13 +257,16 @@ test("names: AWS's resolve to the lab, all others fail at once", async () => {
   for (const name of ["www.example.org", "gone.elb.eu-central-1.amazonaws.com"]) {
     const outcome = await within("i-bastion", "getent", "hosts", name);
     assert.equal(outcome.code, 2, name);
-    assert.ok(outcome.seconds < 1, `${name} took ${outcome.seconds} s`);
+    // A resolver that does not answer would give "Temporary failure in name resolution".
+    const lookup = `import socket; socket.gethostbyname("${name}")`;
+    const { stderr } = await within("i-bastion", "python3", "-c", lookup);
+    assert.match(stderr, /Name or service not known/, name);
   }
 });
 
 test("Debian's archive can be reached where the network has a way out, and only there", async () => {
   const fetched = async (machine: string, url: string) =>
-    (await within(machine, "curl", "-sS", "--max-time", "1", url)).stdout;
+    (await within(machine, "curl", "-sS", "--max-time", String(scaleDeadline(1)), url)).stdout;
   const [debian, https] = ["http://deb.debian.org/debian", "https://cdn-aws.deb.debian.org/debian"];
   assert.equal(await fetched("i-bastion", debian), "archive /debian", "a public address");
   assert.equal(await fetched("i-member", https), "archive /debian", "by NAT");

@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { execa, type Options } from "execa";
 import { labApiEndpoint } from "../../../lab/paths.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 
 /** The checkout under test. */
 export const repository = join(dirname(fileURLToPath(import.meta.url)), "../../..");
@@ -25,6 +26,7 @@ export async function run(
     env?: Record<string, string>;
     cwd?: string;
     input?: string;
+    /** For an idle host; scaled here. */
     timeoutSeconds?: number;
   } = {},
 ): Promise<Outcome> {
@@ -33,7 +35,7 @@ export async function run(
     cwd: options.cwd ?? repository,
     reject: false,
     input: options.input ?? "",
-    timeout: (options.timeoutSeconds ?? 60) * 1000,
+    timeout: scaleDeadline((options.timeoutSeconds ?? 60) * 1000),
     killSignal: "SIGKILL",
     maxBuffer: 256 * 1024 * 1024,
     ...(options.env === undefined ? {} : { env: options.env, extendEnv: true }),

@@ -5,6 +5,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, test } from "node:test";
+import { until } from "../../support/poll.ts";
 
 // Before the modules read them.
 const scratch = mkdtempSync(join(tmpdir(), "etcd-toolchain-"));
@@ -48,8 +49,10 @@ describe("a cache entry", () => {
   });
 
   test("built by two at once is one", async () => {
+    let builds = 0;
     const build = async (folder: string): Promise<void> => {
-      await new Promise((resolve) => setTimeout(resolve, 20));
+      builds += 1;
+      await until("both builds have begun", () => builds === 2, 5);
       writeFileSync(join(folder, "content"), "same");
     };
     const [one, other] = await Promise.all([

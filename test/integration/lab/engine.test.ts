@@ -91,11 +91,11 @@ const refusals: readonly [string, string, string, RegExp][] = [
   ["does not come", "/silent", "2".repeat(64), /no answer within 8 s/],
 ];
 for (const [what, path, sha256, reason] of refusals) {
-  void test(`compiled within 10 s where the release ${what}`, async () => {
+  void test(`compiled after one attempt where the release ${what}`, async (t) => {
     const output: string[] = [];
-    const started = performance.now();
+    const fetches = t.mock.method(globalThis, "fetch");
     const engine = await ensurePulumiCli((line) => output.push(line), { url: at(path), sha256 });
-    assert.ok(performance.now() - started < 10_000);
+    assert.equal(fetches.mock.callCount(), 1);
     assert.equal(readFileSync(join(engine, "pulumi"), "utf8"), "compiled\n");
     assert.match(output.join("\n"), reason);
   });

@@ -19,6 +19,7 @@ import {
   toNvmeDevicePath,
   getVolumeLinkPath,
 } from "../../../lab/machines/disks.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { waitFor } from "../../support/poll.ts";
 
 process.env["ETCD_LAB_NAME"] = "fdsk";
@@ -43,7 +44,7 @@ const written = (content: string): void => {
   writeFileSync(file, content, { flush: true });
 };
 
-describe("a data volume", { timeout: 60_000 }, () => {
+describe("a data volume", { timeout: scaleDeadline(60_000) }, () => {
   const disks = new LoopVolumeManager(join(base, "disks"));
   const members: readonly LabMember[] = [
     {

@@ -5,6 +5,7 @@ import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { test } from "node:test";
 import { delayRouterPackets } from "../../../lab/cli/fault/packetDelay.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 
 const router = `fault-router-${process.pid}`;
 const ends = { a: "10.99.1.2", b: "10.99.2.2" } as const;
@@ -65,8 +66,22 @@ const client = `const began = performance.now(); let took = 0, bytes = 0;
     .on("close", () => console.log(JSON.stringify({ took, bytes })));`;
 
 function fetched(): { took: number; bytes: number } {
-  const output = execFileSync("nsenter", nodeAt(0, client), { encoding: "utf8", timeout: 60_000 });
+  const output = execFileSync("nsenter", nodeAt(0, client), {
+    encoding: "utf8",
+    timeout: scaleDeadline(60_000),
+  });
   return JSON.parse(output) as { took: number; bytes: number };
+}
+
+/** The router's rules and routes. The fault delays packets by routing them through its process. */
+function readRouting(): string {
+  const input = "rule show\nroute show table all\n";
+  const shown = execFileSync("ip", ["-4", "-n", router, "-batch", "-"], {
+    input,
+    encoding: "utf8",
+  });
+  // The kernel may notice a new link's carrier a moment late.
+  return shown.replaceAll(" linkdown", "");
 }
 
 test("packets are delayed and some are lost, until the fault ends", async () => {
@@ -78,7 +93,9 @@ test("packets are delayed and some are lost, until the fault ends", async () => 
     assert.ok(await Promise.race([begun, ended.then(() => false)]), "nothing listens");
     const between = (milliseconds: number, lost: number) =>
       delayRouterPackets(router, [ends.a], [ends.b], { milliseconds, lost });
+    const usualRouting = readRouting();
     const inTime = await between(500, 0);
+    assert.notEqual(readRouting(), usualRouting);
     const late = fetched();
     await inTime();
     assert.ok(late.took >= 1000, `connected after ${late.took} ms: not there and back`);
@@ -86,9 +103,8 @@ test("packets are delayed and some are lost, until the fault ends", async () => 
     const whole = await between(10, 5);
     assert.equal(fetched().bytes, size, "what is lost is sent again");
     await whole();
-    const after = fetched();
-    assert.ok(after.took < 1000, `still late: ${after.took} ms`);
-    assert.equal(after.bytes, size);
+    assert.equal(readRouting(), usualRouting);
+    assert.equal(fetched().bytes, size);
   } finally {
     serving.kill("SIGKILL");
     await ended;

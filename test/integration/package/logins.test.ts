@@ -14,6 +14,7 @@ import {
   encodeRemoteCommand,
   runningAgentStatusScript,
 } from "../../../scripts/cli/remote/sshSession.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 
 /** sudo only prints its arguments, and systemctl only reloads sshd. */
 const setup = String.raw`
@@ -32,7 +33,7 @@ id admin > /dev/null 2>&1 || useradd --no-user-group --password='*' admin
 install -D -o admin old.pub ~admin/.ssh/authorized_keys
 printf 'Include /etc/ssh/sshd_config.d/*.conf\nHostKey %s/host\nPort 22\nPort 2379\n' $PWD > sshd.conf
 /usr/sbin/sshd -f $PWD/sshd.conf -E $PWD/sshd.log
-await() { for _ in $(seq 300); do "$@" > /dev/null 2>&1 && return; sleep 0.1; done; return 1; }
+await() { for _ in $(seq ${scaleDeadline(300)}); do "$@" > /dev/null 2>&1 && return; sleep 0.1; done; return 1; }
 as() {
   login=$1 key=$2; shift 2
   ssh -F none -i $key -l $login -o IdentitiesOnly=yes -o IdentityAgent=none -o BatchMode=yes \
@@ -55,7 +56,7 @@ function runOnMachine(scenario: string): string[] {
       cwd,
       env: { ...process.env, LOGINS: script },
       encoding: "utf8",
-      timeout: 180_000,
+      timeout: scaleDeadline(180_000),
       killSignal: "SIGKILL",
     });
     assert.equal(ran.status, 0, ran.stdout + ran.stderr);

@@ -8,6 +8,7 @@ import { after, before, test } from "node:test";
 
 import { commandProvider } from "../../../lab/providers/command/provider.ts";
 import { formatProviderError } from "../../../lab/providers/shared/errors.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { ProviderClient } from "../../support/lab/providerClient.ts";
 import { openUnresponsivePort } from "../../support/lab/providerSshd.ts";
 import { reservePort } from "../../support/ports.ts";
@@ -26,7 +27,7 @@ after(() => {
 });
 
 /** What the run says, or nothing when the bastion was reached. */
-async function reach(port: number): Promise<string> {
+async function reach(port: number, closedSeconds = 4): Promise<string> {
   try {
     await provider.create("command:local:Command", {
       interpreter: [process.execPath, "--input-type=module"],
@@ -40,7 +41,7 @@ async function reach(port: number): Promise<string> {
         ETCD_BASTION_REGION: "eu-central-1",
         ETCD_ADMIN_CIDRS: "203.0.113.7/32",
         ETCD_BASTION_SILENT_SECONDS: "1",
-        ETCD_BASTION_CLOSED_SECONDS: "4",
+        ETCD_BASTION_CLOSED_SECONDS: String(closedSeconds),
       },
     });
     return "";
@@ -54,7 +55,7 @@ void test("a bastion that refuses while it boots is waited for", async () => {
   const server = createServer((socket) => socket.end("SSH-2.0-OpenSSH_10.0\r\n"));
   setTimeout(() => server.listen(port, "127.0.0.1"), 2000);
   try {
-    assert.equal(await reach(port), "");
+    assert.equal(await reach(port, scaleDeadline(10)), "");
     assert.equal((server.address() as AddressInfo).port, port);
   } finally {
     server.close();

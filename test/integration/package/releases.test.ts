@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-releases-"));
 const table = join(folder, "releases.ts");
@@ -40,7 +41,7 @@ const put = async (...args: readonly string[]) => {
       "--table",
       table,
     ],
-    { reject: false, timeout: 120_000 },
+    { reject: false, timeout: scaleDeadline(120_000) },
   );
 };
 

@@ -14,6 +14,7 @@ import type { _InstanceType } from "@aws-sdk/client-ec2";
 import { execa } from "execa";
 
 import { labAdminCredentials } from "../../../lab/paths.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import {
   makeInterface,
   makeSite,
@@ -134,7 +135,7 @@ async function wait(group: string, seconds: number, surroundings: Surroundings =
   return execa("python3", ["-", ...argv], {
     input: script,
     reject: false,
-    timeout: 60_000,
+    timeout: scaleDeadline(60_000),
     env: {
       PATH: `${programs}:${process.env["PATH"]}`,
       ETCD_WAIT_METADATA: `http://127.0.0.1:${port}`,
@@ -148,7 +149,7 @@ async function wait(group: string, seconds: number, surroundings: Surroundings =
 
 describe("the wait for a member's machine", { concurrency: true }, () => {
   test("ends when its sshd shows the pinned key", async () => {
-    const { exitCode, stdout } = await wait("any", 5, { scan: showing(hostKey) });
+    const { exitCode, stdout } = await wait("any", scaleDeadline(5), { scan: showing(hostKey) });
     assert.deepEqual([exitCode, stdout], [0, '{"member": "m1", "sshd": "ready"}']);
   });
 
@@ -156,7 +157,7 @@ describe("the wait for a member's machine", { concurrency: true }, () => {
     const sshd = await startSshd();
     context.after(sshd.stop);
     const scan = `exec /usr/bin/ssh-keyscan -p ${sshd.port} "$@"`;
-    const { stdout, stderr } = await wait("any", 20, { scan, key: sshd.hostKey });
+    const { stdout, stderr } = await wait("any", scaleDeadline(20), { scan, key: sshd.hostKey });
     assert.deepEqual([stderr, stdout], ["", '{"member": "m1", "sshd": "ready"}']);
   });
 

@@ -14,8 +14,9 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
+import { scaleDeadline } from "../deadline.ts";
+import { eventually } from "../poll.ts";
 import { reservePort } from "../ports.ts";
-import { setTimeout as sleep } from "node:timers/promises";
 
 import { empty, type engine, engineGrpc, grpc } from "../../../lab/providers/shared/proto.ts";
 
@@ -70,7 +71,15 @@ export async function startSshd(
     mkdirSync("/run/sshd", { recursive: true, mode: 0o755 });
   }
   const daemon = spawn(binary, ["-D", "-e", "-f", file("config")], { stdio: "ignore" });
-  await waitForPort(port);
+  await eventually(
+    async () => {
+      const socket = connect(port, "127.0.0.1");
+      await once(socket, "connect");
+      socket.destroy();
+    },
+    5,
+    50,
+  );
   return {
     port,
     user: userInfo().username,
@@ -96,30 +105,11 @@ export async function openUnresponsivePort(): Promise<{ port: number; stop: () =
     "[one.setblocking(False) for one in waiting]",
     "[one.connect_ex(listener.getsockname()) for one in waiting]",
     "print(listener.getsockname()[1], flush=True)",
-    "time.sleep(60)",
+    `time.sleep(${scaleDeadline(60)})`,
   ].join("\n");
   const holder = spawn("python3", ["-c", program], { stdio: ["ignore", "pipe", "ignore"] });
   const [line] = (await once(holder.stdout, "data")) as [Buffer];
   return { port: Number(line.toString()), stop: () => holder.kill() };
-}
-
-async function waitForPort(port: number): Promise<void> {
-  for (let attempt = 0; attempt < 100; attempt += 1) {
-    const open = await new Promise<boolean>((resolve) => {
-      const socket = connect({ host: "127.0.0.1", port }, () => {
-        socket.destroy();
-        resolve(true);
-      });
-      socket.once("error", () => {
-        resolve(false);
-      });
-    });
-    if (open) {
-      return;
-    }
-    await sleep(50);
-  }
-  throw new Error(`nothing listens on port ${port}`);
 }
 
 /** What a provider told the engine. */

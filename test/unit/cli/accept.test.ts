@@ -29,6 +29,8 @@ import {
 import { AcceptanceStack } from "../../../scripts/accept/steps/stack.ts";
 import { repositoryRoot as project } from "../../../lab/toolchain/engine.ts";
 import { buildInitialStackConfig } from "../../../scripts/accept/settings.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
+import { until } from "../../support/poll.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-accept-"));
 after(() => {
@@ -36,7 +38,13 @@ after(() => {
 });
 
 function manner(signal = new AbortController().signal): DetachedSpawnOptions {
-  return { folder, environment: {}, signal, timeoutSeconds: 20, log: join(folder, "log") };
+  return {
+    folder,
+    environment: {},
+    signal,
+    timeoutSeconds: scaleDeadline(20),
+    log: join(folder, "log"),
+  };
 }
 
 test("a program's output is returned, and kept", async () => {
@@ -54,7 +62,7 @@ test("an interrupted program ends as after Ctrl-C, and no other one starts", asy
   const marks = ["begun", "ended"].map((name) => join(folder, name));
   const script = 'trap "sleep 0.3; touch $1; exit" INT; touch "$0"; while :; do sleep 0.05; done';
   const running = runDetachedProcess(["sh", "-c", script, ...marks], manner(stop.signal));
-  while (!existsSync(marks[0] ?? "")) await new Promise((resolve) => setTimeout(resolve, 20));
+  await until("the program has begun", () => existsSync(marks[0] ?? ""), 20);
   stop.abort(new Error("interrupted"));
   await assert.rejects(running, /interrupted/);
   assert.ok(existsSync(marks[1] ?? ""));
@@ -66,7 +74,7 @@ test("an interrupted program ends as after Ctrl-C, and no other one starts", asy
 });
 
 test("a process is recognised later, and another one with the same pid is not mistaken for it", async () => {
-  const child = spawn("sleep", ["20"]);
+  const child = spawn("sleep", [String(scaleDeadline(20))]);
   await once(child, "spawn");
   const started = getProcessStartTime(child.pid ?? 0);
   assert.ok(started);

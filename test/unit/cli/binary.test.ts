@@ -26,6 +26,7 @@ import { createCliProgram } from "../../../scripts/cli/main/program.ts";
 import { renderCliReference, cliReferencePath } from "../../../scripts/build/cliReference.ts";
 import { loadManualSections } from "../../../scripts/cli/commands/runbook.ts";
 import { listProcessesWithPs } from "../../../scripts/cli/stateRepair/processes.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { clusterResources } from "../../support/operatorStack.ts";
 import { waitFor } from "../../support/poll.ts";
 import { needs } from "../../support/programs.ts";
@@ -49,7 +50,7 @@ before(async () => {
     pulumi: `echo "$PULUMI_STACK in $PWD" > '${file("asked")}'; cat '${file("state")}'`,
     ssh: `for last; do :; done
       echo "\${last##* }" | base64 -d 2>/dev/null | grep -q '"restart"' && touch '${file("restarted")}'
-      echo "$2" > '${file("config")}'; [ ! -e '${file("slow")}' ] || sleep 3; echo refused >&2; exit 1`,
+      echo "$2" > '${file("config")}'; while [ -e '${file("slow")}' ]; do sleep 0.1; done; echo refused >&2; exit 1`,
   };
   for (const [name, text] of Object.entries(programs))
     writeFileSync(file(name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
@@ -176,7 +177,10 @@ test(
     };
     const onTerminal = async (keys: string) => {
       const command = `${process.execPath} ${binary} restart m1`;
-      const child = execa("script", ["-qec", command, "/dev/null"], { ...place, timeout: 60_000 });
+      const child = execa("script", ["-qec", command, "/dev/null"], {
+        ...place,
+        timeout: scaleDeadline(60_000),
+      });
       let shown = "";
       const answer = (chunk: Buffer) => {
         shown += chunk.toString();
@@ -211,6 +215,7 @@ test("the keys are removed even after SIGKILL", async () => {
   );
   assert.equal(existsSync(config), true);
   child.kill("SIGKILL");
+  rmSync(file("slow"));
   await waitFor("the folder to go", 30, () => Promise.resolve(!existsSync(config) || undefined));
 });
 

@@ -18,6 +18,7 @@ import { execa } from "execa";
 import type { AcceptanceStepContext } from "../../../scripts/accept/steps/context.ts";
 import { runMachineLossStep } from "../../../scripts/accept/steps/machines.ts";
 import type { PulumiCheckpoint } from "../../../scripts/cli/stack/deployment.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { clusterResources } from "../../support/operatorStack.ts";
 import { needs } from "../../support/programs.ts";
 
@@ -268,7 +269,7 @@ test("accept: a machine that a member names is terminated only if it is the clus
   const context = {
     ec2,
     stack,
-    signal: AbortSignal.timeout(5000),
+    signal: AbortSignal.timeout(scaleDeadline(5000)),
   } as unknown as AcceptanceStepContext;
   await assert.rejects(
     runMachineLossStep(context),

@@ -22,6 +22,7 @@ import { encodeRemoteCommand, SshSession } from "../../../scripts/cli/remote/ssh
 import { stackOutputsSchema } from "../../../scripts/cli/stack/outputs.ts";
 import { queryMemberStatus } from "../../../scripts/cli/status/members.ts";
 import { progressReporter } from "../../../scripts/cli/terminal/progress.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { outputs } from "../../support/operatorStack.ts";
 import { member as firstMember, stack } from "./outcomes.ts";
 import { needs } from "../../support/programs.ts";
@@ -167,7 +168,7 @@ echo '${message}' >&2; exit 255`,
         import { SshSession } from ${JSON.stringify(lib)};
         console.log(new SshSession(${JSON.stringify(stack)}).folder);
         if (${JSON.stringify(ending)} === "throw") throw new Error("on purpose");
-        if (${JSON.stringify(ending)} === "SIGTERM") { process.kill(process.pid, "SIGTERM"); setTimeout(() => {}, 5000); }`;
+        if (${JSON.stringify(ending)} === "SIGTERM") { process.kill(process.pid, "SIGTERM"); setTimeout(() => {}, ${scaleDeadline(5000)}); }`;
       const result = await execa(process.execPath, ["--input-type=module", "-e", script], {
         reject: false,
       });
@@ -236,7 +237,7 @@ for (const [how, ready] of [
 ] as const) {
   test(
     `a shared login to the bastion that ${how} ends with the work`,
-    { timeout: 60_000 },
+    { timeout: scaleDeadline(60_000) },
     async (t) => {
       // The stand-in for ssh holds a connection to this server for as long as it lives.
       const server = createServer().listen(0, "127.0.0.1");

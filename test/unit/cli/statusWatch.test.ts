@@ -16,6 +16,7 @@ import {
   type WatchedMember,
   type WatchedCluster,
 } from "../../../scripts/cli/status/screen.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { buildStateWithOutputs, outputs } from "../../support/operatorStack.ts";
 import { needs } from "../../support/programs.ts";
 
@@ -321,7 +322,7 @@ describe("watch.ts", () => {
         env: { ...env, NO_COLOR: "1" },
         reject: false,
         stdin: "pipe",
-        timeout: 60_000,
+        timeout: scaleDeadline(60_000),
       });
       let all = "";
       for await (const chunk of child.iterable({ binary: true, preserveNewlines: true })) {

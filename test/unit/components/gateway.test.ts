@@ -8,6 +8,7 @@ import { RunStateStore } from "../../../components/engine/lastRun.ts";
 import { EtcdCluster, type EtcdClusterArgs } from "../../../components/index.ts";
 import { answers, outputs } from "../../support/awsMocks.ts";
 import { minimalArgs } from "../../support/cluster.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { record, resolve } from "../../support/recordingMocks.ts";
 
 jest.mock("../../../components/artifacts/machineFiles.ts", () => ({
@@ -62,39 +63,47 @@ test("the formula for logins is fixed, and ignores a final newline", () => {
   });
 });
 
-test("a rotation replaces the logins, and both work in between", async () => {
-  const [first, trusting, signing, last] = [
-    await run({}),
-    await run({ rootAuthorities: "1+2" }),
-    await run({ rootAuthorities: "2+1" }),
-    await run({ rootAuthorities: "2" }),
-  ];
-  for (const { accepted, patroni, reports } of [first, last]) {
-    expect(accepted).toEqual([patroni.login, reports.login]);
-  }
-  expect(last.patroni.login.password).not.toBe(first.patroni.login.password);
-  expect(trusting.accepted).toEqual([...first.accepted, ...last.accepted]);
-  expect(signing.accepted).toEqual([...last.accepted, ...first.accepted]);
-  expect([trusting.patroni, signing.patroni]).toEqual([first.patroni, last.patroni]);
-}, 120_000);
+test(
+  "a rotation replaces the logins, and both work in between",
+  async () => {
+    const [first, trusting, signing, last] = [
+      await run({}),
+      await run({ rootAuthorities: "1+2" }),
+      await run({ rootAuthorities: "2+1" }),
+      await run({ rootAuthorities: "2" }),
+    ];
+    for (const { accepted, patroni, reports } of [first, last]) {
+      expect(accepted).toEqual([patroni.login, reports.login]);
+    }
+    expect(last.patroni.login.password).not.toBe(first.patroni.login.password);
+    expect(trusting.accepted).toEqual([...first.accepted, ...last.accepted]);
+    expect(signing.accepted).toEqual([...last.accepted, ...first.accepted]);
+    expect([trusting.patroni, signing.patroni]).toEqual([first.patroni, last.patroni]);
+  },
+  scaleDeadline(120_000),
+);
 
-test("revoking a user takes its login, and its certificates with and without a name", async () => {
-  const save = jest.spyOn(RunStateStore.prototype, "saveForNextRun");
-  const before = await run({});
-  const request = before.found.find(
-    "tls:index/certRequest:CertRequest",
-    "etcd-tls-gateway-patroni",
-  );
-  expect(request.inputs["subject"]).toEqual({ commonName: "", organization: "etcd" });
-  const saved = await resolve(pulumi.output([...save.mock.calls].map(([state]) => state)));
-  const ledger = saved.value.find((state) => "certificates" in state);
-  const after = await run({ revokedClientKeys: { patroni: 1 } }, ledger);
-  const sign = outputs["tls:index/locallySignedCert:LocallySignedCert"];
-  expect([...after.revoked].sort()).toEqual(
-    ["consumer", "gateway"].map((kind) => sign?.(`etcd-tls-${kind}-patroni`, {})["certPem"]),
-  );
-  expect(after.patroni.key).not.toBe(before.patroni.key);
-  expect(after.patroni.login.password).not.toBe(before.patroni.login.password);
-  expect(after.accepted).toEqual([after.patroni.login, before.reports.login]);
-  expect(after.reports).toEqual(before.reports);
-}, 120_000);
+test(
+  "revoking a user takes its login, and its certificates with and without a name",
+  async () => {
+    const save = jest.spyOn(RunStateStore.prototype, "saveForNextRun");
+    const before = await run({});
+    const request = before.found.find(
+      "tls:index/certRequest:CertRequest",
+      "etcd-tls-gateway-patroni",
+    );
+    expect(request.inputs["subject"]).toEqual({ commonName: "", organization: "etcd" });
+    const saved = await resolve(pulumi.output([...save.mock.calls].map(([state]) => state)));
+    const ledger = saved.value.find((state) => "certificates" in state);
+    const after = await run({ revokedClientKeys: { patroni: 1 } }, ledger);
+    const sign = outputs["tls:index/locallySignedCert:LocallySignedCert"];
+    expect([...after.revoked].sort()).toEqual(
+      ["consumer", "gateway"].map((kind) => sign?.(`etcd-tls-${kind}-patroni`, {})["certPem"]),
+    );
+    expect(after.patroni.key).not.toBe(before.patroni.key);
+    expect(after.patroni.login.password).not.toBe(before.patroni.login.password);
+    expect(after.accepted).toEqual([after.patroni.login, before.reports.login]);
+    expect(after.reports).toEqual(before.reports);
+  },
+  scaleDeadline(120_000),
+);

@@ -17,6 +17,7 @@ import {
 import { validateCertificateSettings } from "../../../components/plan/settings/validateCertificates.ts";
 import { answers, outputs } from "../../support/awsMocks.ts";
 import { minimalArgs } from "../../support/cluster.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { record } from "../../support/recordingMocks.ts";
 
 jest.mock("../../../components/artifacts/machineFiles.ts", () => ({
@@ -94,37 +95,41 @@ describe("revocation", () => {
 });
 
 describe("the rotation of the roots", () => {
-  test("restarts etcd twice, and leaves no key of the first roots", async () => {
-    const keysOf = (found: Awaited<ReturnType<typeof run>>) =>
-      found
-        .all("tls:index/privateKey:PrivateKey")
-        .map(({ name }) => name)
-        .filter((name) => name.startsWith("etcd-tls-"));
-    const [first, trusting, signing, last] = [
-      await run({}),
-      await run({ rootAuthorities: "1+2" }),
-      await run({ rootAuthorities: "2+1" }),
-      await run({ rootAuthorities: "2" }),
-    ];
-    expect(first.desired.certificates).not.toHaveProperty("roots");
-    for (const ca of ["clientCa", "peerCa"] as const) {
-      const both = first.desired.certificates[ca] + last.desired.certificates[ca];
-      expect([trusting, signing].map((step) => step.desired.certificates[ca])).toEqual([
-        both,
-        both,
-      ]);
-    }
-    for (const [before, after] of [
-      [first, trusting],
-      [signing, last],
-    ] as const) {
-      expect(after.desired.certificates.peer).toBe(before.desired.certificates.peer);
-      expect(after.desired.parameters).toEqual(before.desired.parameters);
-    }
-    expect(last.desired.parameters.peerKey).toBe("/etcd/m1/peer-key-root-2");
-    expect(keysOf(last).filter((name) => keysOf(first).includes(name))).toEqual([]);
-    expect(keysOf(signing).sort()).toEqual([...keysOf(first), ...keysOf(last)].sort());
-  }, 120_000);
+  test(
+    "restarts etcd twice, and leaves no key of the first roots",
+    async () => {
+      const keysOf = (found: Awaited<ReturnType<typeof run>>) =>
+        found
+          .all("tls:index/privateKey:PrivateKey")
+          .map(({ name }) => name)
+          .filter((name) => name.startsWith("etcd-tls-"));
+      const [first, trusting, signing, last] = [
+        await run({}),
+        await run({ rootAuthorities: "1+2" }),
+        await run({ rootAuthorities: "2+1" }),
+        await run({ rootAuthorities: "2" }),
+      ];
+      expect(first.desired.certificates).not.toHaveProperty("roots");
+      for (const ca of ["clientCa", "peerCa"] as const) {
+        const both = first.desired.certificates[ca] + last.desired.certificates[ca];
+        expect([trusting, signing].map((step) => step.desired.certificates[ca])).toEqual([
+          both,
+          both,
+        ]);
+      }
+      for (const [before, after] of [
+        [first, trusting],
+        [signing, last],
+      ] as const) {
+        expect(after.desired.certificates.peer).toBe(before.desired.certificates.peer);
+        expect(after.desired.parameters).toEqual(before.desired.parameters);
+      }
+      expect(last.desired.parameters.peerKey).toBe("/etcd/m1/peer-key-root-2");
+      expect(keysOf(last).filter((name) => keysOf(first).includes(name))).toEqual([]);
+      expect(keysOf(signing).sort()).toEqual([...keysOf(first), ...keysOf(last)].sort());
+    },
+    scaleDeadline(120_000),
+  );
 
   test("a skipped step is refused, also in a cluster of an earlier release", () => {
     const before = { size: 3, certificateAuthorities: "1" };

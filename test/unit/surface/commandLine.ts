@@ -5,6 +5,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
+import { scaleDeadline } from "../../support/deadline.ts";
 import { buildStateWithOutputs } from "../../support/operatorStack.ts";
 import { filesMatching, root } from "../docs/files.ts";
 
@@ -20,7 +21,12 @@ function run(file: string, args: readonly string[], path: string): SpawnSyncRetu
     AWS_SHARED_CREDENTIALS_FILE: "/dev/null",
     AWS_CONFIG_FILE: "/dev/null",
   };
-  return spawnSync(file, args, { cwd: root, env, encoding: "utf8", timeout: 120_000 });
+  return spawnSync(file, args, {
+    cwd: root,
+    env,
+    encoding: "utf8",
+    timeout: scaleDeadline(120_000),
+  });
 }
 
 const make = (...args: string[]): SpawnSyncReturns<string> =>

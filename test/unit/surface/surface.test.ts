@@ -14,6 +14,7 @@ import { acceptanceStepNames } from "../../../scripts/accept/stepList.ts";
 import type { AgentState } from "../../../scripts/agent/adapters/machine/agentState.ts";
 import type { UpkeepState } from "../../../scripts/agent/upkeep/upkeepState.ts";
 import { recordCluster } from "../../support/cluster.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { testWith } from "../../support/programs.ts";
 import { filesMatching, root } from "../docs/files.ts";
 import { jsonFields, makeTargets, makeVariables, printedJson, scriptFlags } from "./commandLine.ts";
@@ -21,7 +22,7 @@ import { exportsOf } from "./exportedTypes.ts";
 import { assertOnlyGrows, linesOf } from "./goldenList.ts";
 
 // One test starts some forty processes, beside the lab.
-jest.setTimeout(600_000);
+jest.setTimeout(scaleDeadline(600_000));
 
 const golden = (name: string): string => join(import.meta.dirname, "golden", `${name}.txt`);
 

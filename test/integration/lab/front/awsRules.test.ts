@@ -417,22 +417,25 @@ async function drainsBeforeItIsForgotten(
     (await elb.describeTargetHealth(of)).TargetHealthDescriptions?.map(
       ({ Target, TargetHealth }) => [Target?.Id, TargetHealth?.State, TargetHealth?.Reason],
     );
-  await elb.modifyTargetGroupAttributes({
-    TargetGroupArn,
-    Attributes: [{ Key: "deregistration_delay.timeout_seconds", Value: "3" }],
-  });
+  const deregisterWithDelay = async (seconds: number) => {
+    await elb.modifyTargetGroupAttributes({
+      TargetGroupArn,
+      Attributes: [{ Key: "deregistration_delay.timeout_seconds", Value: String(seconds) }],
+    });
+    await elb.deregisterTargets(target);
+  };
   const began = performance.now();
-  await elb.deregisterTargets(target);
-  const draining = [[address, "draining", "Target.DeregistrationInProgress"]];
-  assert.deepEqual(await health({ TargetGroupArn }), draining);
-  assert.deepEqual(await health(target), draining);
+  await deregisterWithDelay(3);
   await poll(async () => ((await health({ TargetGroupArn }))?.length === 0 ? true : undefined));
   assert.ok(performance.now() - began >= 3000, "forgotten before the delay");
   assert.deepEqual(await health(target), [[address, "unused", "Target.NotRegistered"]]);
   await assert.rejects(elb.deregisterTargets(target), named("InvalidTargetException"));
-  // Back while it drains: it drains no more.
   await elb.registerTargets(target);
-  await elb.deregisterTargets(target);
+  await deregisterWithDelay(600);
+  const draining = [[address, "draining", "Target.DeregistrationInProgress"]];
+  assert.deepEqual(await health({ TargetGroupArn }), draining);
+  assert.deepEqual(await health(target), draining);
+  // Back while it drains: it drains no more.
   await elb.registerTargets(target);
   assert.deepEqual(await health({ TargetGroupArn }), [
     [address, "initial", "Elb.InitialHealthChecking"],

@@ -374,9 +374,14 @@ void test("aws: a group waits for its new instance profile; an interface in use 
     launchTemplate: { id: template.id, version: "1" },
   });
   assert.equal(group.state["metricsGranularity"], "1Minute");
-  const began = performance.now();
   await assert.rejects(provider.delete(type.eni, card), /is currently in use/);
-  assert.ok(performance.now() - began < 5000, "it was tried again");
+  const attempts = lab.lab.assembly.calls
+    .all()
+    .filter(
+      ({ operation, resources }) =>
+        operation === "DeleteNetworkInterface" && resources.includes(card.id),
+    );
+  assert.equal(attempts.length, 1, "it was tried again");
   await provider.delete(type.profile, kept);
   await made.deleteAll();
 });

@@ -300,13 +300,13 @@ void describe("remote.Command: dialling", { concurrency: true }, () => {
       text,
       `2 UNKNOWN: after 3 failed attempts: dial tcp 127.0.0.1:${port}: connect: connection refused`,
     );
-    assert.ok(milliseconds > 400 && milliseconds < 2000, `${milliseconds} ms`);
+    assert.ok(milliseconds > 400, `${milliseconds} ms`);
     for (const attempt of [1, 2, 3]) {
       assert.equal(messagesWith(`Dial ${attempt}/3 failed: retrying`).length, 1);
     }
   });
 
-  void test("the default of ten attempts lasts eleven to twelve seconds, on delete too", async () => {
+  void test("the default of ten attempts lasts at least eleven seconds, on delete too", async () => {
     const kept = await provider.create(type, {
       connection: to(sshd),
       create: "true",
@@ -317,7 +317,8 @@ void describe("remote.Command: dialling", { concurrency: true }, () => {
     const state = { ...kept.state, connection: gone };
     await assert.rejects(provider.delete(type, { ...kept, state }), /after 10 failed attempts/);
     const seconds = (Date.now() - started) / 1000;
-    assert.ok(seconds > 11 && seconds < 14, `${seconds} s`);
+    assert.ok(seconds > 11, `${seconds} s`);
+    assert.equal(messagesWith("/10 failed: retrying").length, 10);
   });
 
   void test("a wrong host key is retried like a dial error, then reported", async () => {

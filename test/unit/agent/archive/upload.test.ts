@@ -1,6 +1,7 @@
 /** Tests that the log archive's upload stops with etcd, and with its term. */
 
 import { join } from "node:path";
+import timers from "node:timers/promises";
 
 import { readWal } from "../../../../scripts/agent/adapters/datadir/wal/log.ts";
 import { uploadLogArchive } from "../../../../scripts/agent/archive/upload.ts";
@@ -20,7 +21,7 @@ it("the upload ends soon after etcd, however rarely it looks: the attestation wa
   const leading = { id: "a", leader: "a", raftTerm: term, raftAppliedIndex: 0n };
   const leader = { member: "m1", generation: 1, term: Number(term), leader: "m1" };
   let isStopped = false;
-  const began = performance.now();
+  const sleep = jest.spyOn(timers, "setTimeout");
   await uploadLogArchive({
     member: "m1",
     generation: 1,
@@ -35,7 +36,10 @@ it("the upload ends soon after etcd, however rarely it looks: the attestation wa
       return Promise.resolve();
     },
   });
-  expect(performance.now() - began).toBeLessThan(4000);
+  const sleptMs = sleep.mock.calls.reduce((sum, [ms = 0]) => sum + ms, 0);
+  sleep.mockRestore();
+  expect(sleptMs).toBeGreaterThan(0);
+  expect(sleptMs).toBeLessThan(4000);
 });
 
 describe("entries up to an applied index", () => {

@@ -1,11 +1,13 @@
 /** Tests growing the file system. */
 
 import { growToDesiredSize } from "../../../../../scripts/agent/adapters/volume/grow.ts";
+import { until } from "../../../../support/poll.ts";
 import { config } from "../../config.ts";
 
 /** What the device and the mount are like; commands that are not expected are errors. */
 const world = { used: undefined as string | undefined, mounted: true, bytes: 0, refused: "" };
 const resized: string[] = [];
+let sizeReads = 0;
 
 jest.mock("../../../../../scripts/agent/adapters/volume/device.ts", () => ({
   getDevicePath: (id: string) => `/dev/disk/by-id/${id}`,
@@ -18,6 +20,7 @@ jest.mock("../../../../../scripts/agent/adapters/os/process.ts", () => ({
     const device = args.at(-1) ?? "";
     switch ([program, ...args.slice(0, -1)].join(" ")) {
       case "blockdev --getsize64":
+        sizeReads += 1;
         return Promise.resolve(`${world.bytes}\n`);
       case "resize2fs":
         if (world.refused !== "") return Promise.reject(new Error(world.refused));
@@ -35,6 +38,7 @@ const wanted = { ...config(), volume: { ...volume, sizeGiB: 20 } };
 
 beforeEach(() => {
   resized.length = 0;
+  sizeReads = 0;
   Object.assign(world, { used: undefined, mounted: true, bytes: 20 * gib, refused: "" });
 });
 
@@ -46,7 +50,7 @@ test("the file system grows in use, when the device is as large as it is to be",
 test("EC2 takes its time: the device is looked at until it has the size, and not resized before", async () => {
   world.bytes = 10 * gib;
   const growing = growToDesiredSize(wanted);
-  await new Promise((resolve) => setTimeout(resolve, 50));
+  await until("the size is read again", () => sizeReads > 1, 10);
   expect(resized).toEqual([]);
   world.bytes = 20 * gib;
   await growing;
