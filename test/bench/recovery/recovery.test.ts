@@ -1,6 +1,6 @@
 /**
  * `make bench`: how long recovery takes with default timers, and no weather. It fails for lost
- * writes, never for a time.
+ * writes and for a replacement that boots slowly; a missed goal only shows in the table.
  */
 
 import assert from "node:assert/strict";

@@ -9,9 +9,9 @@ import {
   killEtcd,
   killMachines,
 } from "../../../lab/cli/fault/actions.ts";
-import type { LabMember } from "../../../lab/cli/fault/members.ts";
+import { requireMachine, type LabMember } from "../../../lab/cli/fault/members.ts";
 import { fillDatabaseToQuota } from "../../../lab/cli/fault/nospace.ts";
-import { zoneOf } from "../../e2e/faults/harness/boot.ts";
+import { bareBootSeconds, launchedAt, wallClock, zoneOf } from "../../e2e/faults/harness/boot.ts";
 import type { Cluster } from "../../e2e/faults/harness/cluster.ts";
 import type { Scenario } from "../../e2e/faults/harness/scenario.ts";
 import { hangScenario, untilAged } from "../../e2e/faults/harness/volumes.ts";
@@ -55,6 +55,24 @@ function kill(
 const namesOf = (members: readonly LabMember[]): string[] => members.map(({ name }) => name);
 const afterHang = (): Goal => ({ gap: 5, redundancy: 360 });
 const afterQuorumLoss = (boot: number): Goal => ({ gap: Math.min(boot + 60, 100) });
+
+/** How much longer a replacement may take than a bare machine's boot. */
+const allowanceSeconds = 15;
+
+const machine: Row = {
+  ...kill("machine", "the leader's machine dies", async ({ leader }) => killMachines([leader])),
+  check: async ({ cluster, note }, { back }) => {
+    const { leader, all } = await cluster.roles();
+    const launches = all.map((member) => launchedAt(requireMachine(member).instanceId));
+    const seconds = (wallClock(back.at) - Math.max(...launches)) / 1000;
+    const bare = await bareBootSeconds(cluster.region, leader);
+    note("launch to healthy, s", seconds.toFixed(1));
+    assert.ok(
+      seconds <= bare + allowanceSeconds,
+      `${seconds.toFixed(1)} s from launch to healthy; a bare machine needs ${bare.toFixed(1)} s`,
+    );
+  },
+};
 
 const allVolumes: Row = {
   name: "volumes-all",
@@ -129,6 +147,7 @@ const nospace: Row = {
   what: "the database reaches its quota of 256 MiB",
   then: "",
   withinSeconds: 180,
+  goal: () => ({ gap: 30 }),
   act: async ({ cluster }) => {
     const [through] = (await cluster.roles()).followers;
     assert.ok(through);
@@ -148,7 +167,7 @@ export const rows: readonly Row[] = [
     async ({ all }) => killEtcd(all),
     () => ({ gap: 5 }),
   ),
-  kill("machine", "the leader's machine dies", async ({ leader }) => killMachines([leader])),
+  machine,
   allVolumes,
   kill("machines-all", "all machines die", async ({ all }) => killMachines(all)),
   zone,

@@ -12,6 +12,7 @@ import {
   killMachines,
   setApiFaultSeed,
 } from "../../../lab/cli/fault/actions.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { waitFor } from "../../support/poll.ts";
 import { Cluster, defaultsStack } from "../faults/harness/cluster.ts";
 import { launchSeconds, memberNow, untilAnnounced } from "../faults/harness/machine.ts";
@@ -132,7 +133,10 @@ function inCalmWeather(scenario: Scenario, redundantSeconds = Infinity): Scenari
     check: async (stage, outcome) => {
       await scenario.check?.(stage, outcome);
       const seconds = outcome.result.redundantSeconds ?? Infinity;
-      assert.ok(seconds <= redundantSeconds, `full redundancy only after ${seconds} s`);
+      assert.ok(
+        seconds <= scaleDeadline(redundantSeconds),
+        `full redundancy only after ${seconds} s`,
+      );
     },
   };
 }

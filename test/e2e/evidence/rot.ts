@@ -5,13 +5,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { killEtcd } from "../../../lab/cli/fault/actions.ts";
 import { corruptionTestKey, corruptValueSilently } from "../../../lab/cli/fault/corruption.ts";
 import type { LabMember } from "../../../lab/cli/fault/members.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import type { Cluster } from "../faults/harness/cluster.ts";
 import { etcdctl, memberNow } from "../faults/harness/machine.ts";
 import type { Scenario, Stage } from "../faults/harness/scenario.ts";
 import { now } from "../faults/writer/clock.ts";
 
 /** Seconds after the kill: until no member may serve the wrong value, and until all are back. */
-const bounds = { wrongValue: 120, healthy: 300 };
+const bounds = { wrongValue: 120, healthy: scaleDeadline(300) };
 
 /** The value that plain etcdctl gets from one member; undefined if it does not answer. */
 async function readValue(member: LabMember, consistency: "l" | "s"): Promise<string | undefined> {

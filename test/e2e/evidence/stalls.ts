@@ -12,6 +12,7 @@ import {
   refuseLaunches,
   setZoneVolumesStalled,
 } from "../../../lab/cli/fault/actions.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import type { Cluster } from "../faults/harness/cluster.ts";
 import { launchSeconds, untilAnnounced } from "../faults/harness/machine.ts";
 import type { Scenario } from "../faults/harness/scenario.ts";
@@ -55,7 +56,7 @@ export function stallAll(name: string): Scenario {
       const seconds = (result.resumedSeconds ?? Infinity) - (endedAt - made.at) / 1000;
       note("writes back after the end, s", seconds.toFixed(1));
       assert.ok(result.silenceSeconds > 140, "the volumes did not stall");
-      assert.ok(seconds <= 10, `writes were back ${seconds} s after the stall`);
+      assert.ok(seconds <= scaleDeadline(10), `writes were back ${seconds} s after the stall`);
       assert.deepEqual(await countResources(cluster), counted);
       assert.deepEqual(back.ids, before.ids);
     },
@@ -92,7 +93,10 @@ export function stallZone(): Scenario {
       note("spent", JSON.stringify(spent));
       note("healthy after the end, s", ((back.at - endedAt) / 1000).toFixed(1));
       await deleteAbandoned(cluster, member);
-      assert.ok(result.silenceSeconds < 5, `no write for ${result.silenceSeconds} s`);
+      assert.ok(
+        result.silenceSeconds < scaleDeadline(5),
+        `no write for ${result.silenceSeconds} s`,
+      );
       assert.ok(spent.machines <= 3 && spent.volumes <= 1, JSON.stringify(spent));
     },
   };

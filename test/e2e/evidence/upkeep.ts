@@ -8,6 +8,7 @@ import { runOnMember } from "../../../lab/cli/fault/processes.ts";
 import { requireMachine, type LabMember } from "../../../lab/cli/fault/members.ts";
 import { fillDatabaseToQuota } from "../../../lab/cli/fault/nospace.ts";
 import { getMachineNamespace } from "../../../lab/machines/machines.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import type { Cluster } from "../faults/harness/cluster.ts";
 import { etcdctl } from "../faults/harness/machine.ts";
 import type { Scenario } from "../faults/harness/scenario.ts";
@@ -61,7 +62,7 @@ async function keepLeaseAlive(cluster: Cluster, member: LabMember, lease: string
     `--key=${pki}/agent.key`,
   ];
   await execa("nsenter", [...nsenter, "etcdctl", ...flags, "lease", "keep-alive", lease], {
-    timeout: 25 * 60_000,
+    timeout: scaleDeadline(25 * 60_000),
     extendEnv: false,
     env: { PATH: "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin" },
   });

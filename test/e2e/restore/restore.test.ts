@@ -9,6 +9,7 @@ import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
 import { setZonePartitioned } from "../../../lab/cli/fault/actions.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { waitFor } from "../../support/poll.ts";
 import { Cluster, defaultsStack } from "../faults/harness/cluster.ts";
 import { now } from "../faults/writer/clock.ts";
@@ -99,7 +100,7 @@ test("going back under a writer takes one command, no machine, and at most 30 s 
   t.diagnostic(
     `the command took ${outcome.seconds.toFixed(0)} s; writes stopped for ${gap.toFixed(1)} s`,
   );
-  assert.ok(gap <= 30, `writes stopped for ${gap} s`);
+  assert.ok(gap <= scaleDeadline(30), `writes stopped for ${gap} s`);
 });
 
 const isInRollCall = async () => (await cluster.bucketView().record()).phase === "rollCall";

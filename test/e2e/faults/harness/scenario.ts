@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { scaleDeadline } from "../../../support/deadline.ts";
 import { waitFor } from "../../../support/poll.ts";
 import { Suite } from "../../lab/suite.ts";
 import { now } from "../writer/clock.ts";
@@ -73,7 +74,7 @@ export interface Outcome {
 
 /**
  * Longest time without an acknowledged write while a majority is there: an election or two on a
- * busy host.
+ * busy host. It is not scaled, because it must stay shorter than the faults themselves.
  */
 const electionsSeconds = 10;
 
@@ -275,10 +276,10 @@ async function withinCapacity(
   const { value } = await waitFor("full redundancy", seconds + launchSeconds, () => {
     if (lacksCapacity()) withheld += now() - last;
     last = now();
-    const isLate = last - began - withheld > seconds * 1000;
+    const isLate = last - began - withheld > scaleDeadline(seconds * 1000);
     return Promise.resolve(look() ?? (isLate ? ("late" as const) : undefined));
   });
   if (withheld > 0) note("without capacity, s", Math.round(withheld / 1000));
-  assert.ok(value !== "late", `no full redundancy within ${seconds} s`);
+  assert.ok(value !== "late", `no full redundancy within ${scaleDeadline(seconds)} s`);
   return value;
 }

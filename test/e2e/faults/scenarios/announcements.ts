@@ -61,7 +61,10 @@ export function announcementScenarios(): void {
       await sendInstanceNotice([leader], InstanceNoticeKind.Spot, spotSeconds);
       await led(cluster, leader.name, spotSeconds / 2);
       note("leadership moved after, s", ((now() - at) / 1000).toFixed(1));
-      await left(cluster, instanceId, spotSeconds - (now() - at) / 1000);
+      // The notice runs in real time, and at its end the leader goes without the agent's help.
+      assert.ok(now() - at < (spotSeconds / 2) * 1000, "leadership did not move at the notice");
+      await left(cluster, instanceId, spotSeconds);
+      assert.ok(now() - at < spotSeconds * 1000, "the machine stayed until AWS took it");
       note("left after, s", ((now() - at) / 1000).toFixed(1));
       return { at, broken: true };
     },

@@ -9,9 +9,6 @@ import type { Cluster } from "../harness/cluster.ts";
 import { scenario } from "../harness/scenario.ts";
 import { now } from "../writer/clock.ts";
 
-/** How much longer a replacement may take than an idle machine's boot. */
-const allowanceSeconds = 15;
-
 async function memberOf(cluster: Cluster, name: string): Promise<LabMember> {
   const member = (await cluster.members()).find((each) => each.name === name);
   assert.ok(member);
@@ -92,7 +89,6 @@ function replacementScenario(name: string): void {
       const { instanceId } = requireMachine(replaced);
       assert.deepEqual(back.ids, before.ids, "the member keeps its id with its volume");
       const seconds = (wallClock(back.at) - launchedAt(instanceId)) / 1000;
-      const bare = Number(result.notes["bare boot, s"]);
       note("launch to healthy, s", seconds.toFixed(1));
       const steps = await bootSteps(replaced);
       note(
@@ -100,12 +96,6 @@ function replacementScenario(name: string): void {
         steps.map((each) => `${each.step} ${each.seconds.toFixed(1)}`).join("; "),
       );
       context.diagnostic(JSON.stringify(result.notes));
-      // Beside other labs, the two boots get different shares of the processors.
-      if (process.env["ETCD_LAB_CLAIMS"] !== undefined) return;
-      assert.ok(
-        seconds <= bare + allowanceSeconds,
-        `${seconds.toFixed(1)} s from launch to healthy; a bare machine needs ${bare.toFixed(1)} s`,
-      );
     },
   });
 }
