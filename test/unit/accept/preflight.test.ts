@@ -22,7 +22,7 @@ const good: AccountPreflightFacts = {
   networks: { most: 5, used: 4 },
   hasImage: true,
   denied: [],
-  credentialMinutes: 125,
+  credentialMinutes: 130,
   clockAhead: -5,
 };
 
@@ -44,8 +44,8 @@ test.each<[string, Partial<AccountPreflightFacts>, RegExp]>([
   ["no image", { hasImage: false }, /^image: /],
   [
     "credentials that end too early",
-    { credentialMinutes: 124.9 },
-    /expire in 124 minutes, but 125 /,
+    { credentialMinutes: 129.9 },
+    /expire in 129 minutes, but 130 /,
   ],
   ["a clock that is fast", { clockAhead: 61 }, /^clock: .* by 61 s/],
   ["a reader's credentials", { denied: ["iam:CreateRole"] }, /may not do iam:CreateRole\. /],
@@ -61,7 +61,7 @@ test("a fact that AWS does not reveal is no obstacle, and is listed", () => {
   expect(listUnknownPreflightFacts(silent)).toEqual([
     "the quota of vCPUs",
     "whether Debian has an image",
-    expect.stringMatching(/^how long these credentials last, .* 125 minutes are needed; /),
+    expect.stringMatching(/^how long these credentials last, .* 130 minutes are needed; /),
   ]);
 });
 
