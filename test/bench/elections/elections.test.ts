@@ -10,12 +10,8 @@ import { join } from "node:path";
 import { it, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
-import {
-  defaultLabEtcdVersion,
-  ensureEtcdBuilt,
-  getEtcdBinFolder,
-} from "../../../lab/toolchain/artifacts.ts";
 import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
+import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 
 const kills = Number(process.env["KILLS"] || 50);
 
@@ -25,13 +21,10 @@ const timeoutMs = 1000;
 const pressureSeconds = 120;
 
 /** Three members with an election timeout, and the default heartbeat if it allows that. */
-async function cluster(t: TestContext, milliseconds: number, address: string) {
+async function cluster(t: TestContext, milliseconds: number) {
   const folder = mkdtempSync(join(tmpdir(), "etcd-elections-"));
-  const programs = getEtcdBinFolder(
-    await ensureEtcdBuilt(defaultLabEtcdVersion, () => undefined),
-    defaultLabEtcdVersion,
-  );
-  const etcd = new EtcdProcesses(folder, programs, address);
+  const programs = await ensureDefaultEtcd();
+  const etcd = new EtcdProcesses(folder, programs);
   t.after(async () => {
     await etcd.end();
     rmSync(folder, { recursive: true, force: true });
@@ -61,8 +54,8 @@ async function firstWrite(etcd: EtcdProcesses, member: Member): Promise<void> {
 }
 
 /** The write gaps after kills of the leader, in seconds. */
-async function gapsWith(t: TestContext, milliseconds: number, address: string): Promise<number[]> {
-  const { etcd, flags, members } = await cluster(t, milliseconds, address);
+async function gapsWith(t: TestContext, milliseconds: number): Promise<number[]> {
+  const { etcd, flags, members } = await cluster(t, milliseconds);
   const gaps: number[] = [];
   while (gaps.length < kills) {
     const leader = await etcd.leading(members);
@@ -82,8 +75,8 @@ async function gapsWith(t: TestContext, milliseconds: number, address: string): 
 
 it(`the write gap after kill -9 of the leader, ${kills} times, by timeout`, async (t) => {
   const means: number[] = [];
-  for (const [at, milliseconds] of [timeoutMs, 500].entries()) {
-    const gaps = await gapsWith(t, milliseconds, `127.93.5.${at + 1}`);
+  for (const milliseconds of [timeoutMs, 500]) {
+    const gaps = await gapsWith(t, milliseconds);
     const mean = gaps.reduce((sum, gap) => sum + gap) / kills;
     means.push(mean);
     t.diagnostic(
@@ -98,9 +91,7 @@ it(`the write gap after kill -9 of the leader, ${kills} times, by timeout`, asyn
 
 it("needless elections under disk and processor pressure, by timeout", async (t) => {
   const timeouts = [100, 250, 500, timeoutMs];
-  const clusters = await Promise.all(
-    timeouts.map((each, at) => cluster(t, each, `127.93.4.${at + 2}`)),
-  );
+  const clusters = await Promise.all(timeouts.map((each) => cluster(t, each)));
   const terms = () =>
     Promise.all(
       clusters.map(async ({ etcd, members }) => {

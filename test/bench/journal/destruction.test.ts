@@ -10,17 +10,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import {
-  defaultLabEtcdVersion,
-  ensureEtcdBuilt,
-  getEtcdBinFolder,
-} from "../../../lab/toolchain/artifacts.ts";
 import { bundleAndLoad } from "../../support/agent/agentLibrary.ts";
 import { BootedAgent } from "../../support/agent/bootedAgent.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
 import { agent, type Backup, type Base, type Rank } from "../../support/agent/archiveSupport.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
+import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 import { requestsLeft } from "./harness/left.ts";
 import { Writer } from "./harness/writer.ts";
 
@@ -56,7 +52,7 @@ const library = bundleAndLoad([
 const base = mkdtempSync(join(tmpdir(), "etcd-destruction-"));
 
 describe("everything is destroyed under writers", { timeout: 7_200_000 }, () => {
-  const cluster = new UpkeepCluster("127.93.0", 3, 2 ** 30, { journalSeconds: 1 });
+  const cluster = new UpkeepCluster(3, 2 ** 30, { journalSeconds: 1 });
   const names = cluster.members.map(({ name }) => name);
   const agents: BootedAgent[] = [];
   /** Ages of the writes that each run has lost, milliseconds. */
@@ -65,10 +61,7 @@ describe("everything is destroyed under writers", { timeout: 7_200_000 }, () => 
   let etcdFolder: string;
 
   before(async () => {
-    etcdFolder = getEtcdBinFolder(
-      await ensureEtcdBuilt(defaultLabEtcdVersion, () => undefined),
-      defaultLabEtcdVersion,
-    );
+    etcdFolder = await ensureDefaultEtcd();
     cluster.cloud.pageOfKeys = 1000;
     await cluster.start();
     cluster.cloud.storeTakes = storeTakes;
@@ -130,15 +123,15 @@ describe("everything is destroyed under writers", { timeout: 7_200_000 }, () => 
       const at = performance.now();
       for (const name of names) process.kill(cluster.pidOf(name), "SIGKILL");
       const s3 = new FakeS3();
-      for (const [key, { body }] of cluster.cloud.objects) s3.objects.set(key, body);
+      for (const [key, body] of cluster.cloud.objects) s3.objects.set(key, body);
       const acknowledged = writer.acknowledged.map((times) => [...times]);
 
       await s3.start();
       const folder = mkdtempSync(join(base, "run-"));
-      const etcd = new EtcdProcesses(folder, etcdFolder, "127.93.1.1");
+      const etcd = new EtcdProcesses(folder, etcdFolder);
       try {
         const file = await recovered(s3, folder);
-        const member = await etcd.member("next");
+        const member = etcd.member("next");
         await etcd.restore(file, member);
         etcd.start(member, [member], "new");
         await etcd.serving(member);

@@ -16,11 +16,6 @@ import { it } from "node:test";
 import { buildSync } from "esbuild";
 import { lowPriorityNodeOption } from "../../../components/contract/agentApi.ts";
 import {
-  defaultLabEtcdVersion,
-  ensureEtcdBuilt,
-  getEtcdBinFolder,
-} from "../../../lab/toolchain/artifacts.ts";
-import {
   agent,
   putBackup,
   putBackupFile,
@@ -29,6 +24,7 @@ import {
 } from "../../support/agent/archiveSupport.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
+import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 import type { Question, Reading } from "./harness/reader.ts";
 
 const hour = 60 * Number(process.env["MINUTES"] || 60);
@@ -102,11 +98,8 @@ async function ask(question: Question): Promise<Reading> {
 for (const rate of (process.env["RATES"] ?? "100,1000").split(",").map(Number)) {
   it(`an hour at ${rate} writes a second`, { timeout: 3_600_000 }, async (t) => {
     const folder = mkdtempSync(join(tmpdir(), "etcd-history-"));
-    const etcdFolder = getEtcdBinFolder(
-      await ensureEtcdBuilt(defaultLabEtcdVersion, () => undefined),
-      defaultLabEtcdVersion,
-    );
-    const etcd = new EtcdProcesses(join(folder, "before"), etcdFolder, "127.93.3.1");
+    const etcdFolder = await ensureDefaultEtcd();
+    const etcd = new EtcdProcesses(join(folder, "before"), etcdFolder);
     const s3 = new FakeS3();
     await s3.start();
     t.after(async () => {

@@ -19,15 +19,11 @@ import {
   limitCgroupMemory,
   removeCgroup,
 } from "../../../lab/host/cgroups.ts";
-import {
-  defaultLabEtcdVersion,
-  ensureEtcdBuilt,
-  getEtcdBinFolder,
-} from "../../../lab/toolchain/artifacts.ts";
 import { buildRollCallRecord } from "../../support/agent/agentMachine.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
 import { agent, generateLongLog, putBackup } from "../../support/agent/archiveSupport.ts";
+import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 import type { Done } from "./harness/machine.ts";
 
 process.env["ETCD_LAB_NAME"] = "jrnl";
@@ -62,11 +58,8 @@ for (const gibibytes of sizes) {
   it(`${gibibytes} GiB of log`, { timeout: 3_600_000 }, async (t) => {
     const base = mkdtempSync(join(tmpdir(), "etcd-journal-size-"));
     const group = `size-${gibibytes}`;
-    const etcdFolder = getEtcdBinFolder(
-      await ensureEtcdBuilt(defaultLabEtcdVersion, () => undefined),
-      defaultLabEtcdVersion,
-    );
-    const etcd = new EtcdProcesses(join(base, "before"), etcdFolder, "127.93.2.1");
+    const etcdFolder = await ensureDefaultEtcd();
+    const etcd = new EtcdProcesses(join(base, "before"), etcdFolder);
     const s3 = new FakeS3();
     s3.folder = join(base, "bucket");
     mkdirSync(s3.folder);
@@ -88,7 +81,7 @@ for (const gibibytes of sizes) {
     const { generation, term } = backup.rank;
     const word = agent.buildLeaderReportKey({ member: "m1", generation, term, leader: "m1" });
     s3.objects.set(word, Buffer.alloc(0));
-    const roster = [{ name: "m1", address: "127.78.0.11", volumeId: "vol-00000001" }];
+    const roster = buildRollCallRecord().roster.slice(0, 1);
     const record = buildRollCallRecord({ initial: ["m1"], joined: ["m1"], roster });
     s3.objects.set("control/cluster.json", Buffer.from(JSON.stringify(record)));
     const puts = Math.ceil((gibibytes * 2 ** 30) / valueBytes);

@@ -32,7 +32,7 @@ const put = ["--key-space-size=10000", "--key-size=16", "--val-size=256"];
 
 it("with and without the upload, in turn", { timeout: 7_200_000 }, async (t) => {
   const program = await ensureEtcdBenchmarkTool(() => undefined);
-  const cluster = new UpkeepCluster("127.93.3", 1, 2 ** 32, { journalSeconds: 1 });
+  const cluster = new UpkeepCluster(1, 2 ** 32, { journalSeconds: 1 });
   cluster.cloud.pageOfKeys = 1000;
   cluster.cloud.dropsJournal = true;
   await cluster.start();

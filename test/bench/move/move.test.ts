@@ -14,7 +14,7 @@ import { z } from "zod";
 import { Ends, fill, put, noFsyncFlag, type Side } from "../../support/etcd/moveEnds.ts";
 
 const keys = Number(process.env["KEYS"] || 100_000);
-const ends = new Ends("127.92.6.1");
+const ends = new Ends();
 after(async () => ends.end());
 
 /** The new etcd syncs its writes, as a cluster does. */

@@ -8,7 +8,7 @@ const valueBytes = 1024 * Number(process.env["KIB"] || 100);
 const keys = Math.ceil((2 ** 30 * Number(process.env["GIB"] || 2)) / valueBytes);
 
 test("a revert stays under 300 MiB", async (t) => {
-  const cluster = await startArchivedCluster("127.78.43.1");
+  const cluster = await startArchivedCluster();
   t.after(async () => cluster.stop());
   const revision = await cluster.put("other", "");
   await cluster.uploaded();

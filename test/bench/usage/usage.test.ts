@@ -10,7 +10,7 @@ const allKeys = Number(process.env["KEYS"] || 1_000_000);
 const reportPeak = `process.on("exit", () => console.error("peak KiB", process.resourceUsage().maxRSS));`;
 
 test("usage takes under 60 s and 300 MiB, and ten times the keys at most 12 times as long", async (t) => {
-  const cluster = new UpkeepCluster("127.78.53", 1, 2 ** 31);
+  const cluster = new UpkeepCluster(1, 2 ** 31);
   await cluster.start();
   const client = connectToFirstMember(cluster);
   t.after(async () => {

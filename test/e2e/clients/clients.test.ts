@@ -81,7 +81,7 @@ const scrapes: Body = async (home, command, context) => {
   const program = new Program(home, command, {});
   const readRules = async () => {
     program.mustRun();
-    const answer = await fetch("http://127.93.3.1:9090/api/v1/rules");
+    const answer = await fetch("http://127.0.0.1:9090/api/v1/rules");
     const rules = ((await answer.json()) as PrometheusRules).data.groups[0]?.rules ?? [];
     // A busy host's disk really is slow.
     const active = rules.filter(({ name, state }) => state !== "inactive" && !/Slow$/.test(name));

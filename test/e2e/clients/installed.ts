@@ -70,7 +70,7 @@ const ways: Readonly<Record<string, SshSession>> = {
       "usr/bin/prometheus",
       "--config.file=prometheus.yml",
       "--storage.tsdb.path=data",
-      "--web.listen-address=127.93.3.1:9090",
+      "--web.listen-address=127.0.0.1:9090",
     ],
     // Debian's package, without the service that it would start.
     install: () => "apt-get download prometheus && dpkg --extract prometheus_*.deb .",

@@ -14,15 +14,7 @@ export type Fault = "killed" | "frozen";
 export class World {
   /** Where clients are installed. */
   readonly folder = mkdtempSync(join(tmpdir(), "etcd-clients-"));
-  // Elections as long as in a real cluster: etcd's defaults.
-  readonly #cluster = new ClientCluster("127.93", [
-    "--heartbeat-interval",
-    "100",
-    "--election-timeout",
-    "1000",
-    "--quota-backend-bytes",
-    String(32 << 20),
-  ]);
+  readonly #cluster = new ClientCluster([`--quota-backend-bytes=${32 << 20}`]);
   #authority: TestCa | undefined;
   #files: Files | undefined;
 

@@ -67,7 +67,7 @@ async function makeFiles(ends: Ends, folder: string): Promise<void> {
 example(
   "moving",
   async (stack, context) => {
-    const ends = new Ends("127.92.8.1");
+    const ends = new Ends();
     await makeFiles(ends, stack.folder).finally(async () => ends.end());
     const get = async (key: string): Promise<{ header: { revision: number }; kvs: unknown }> =>
       JSON.parse(await stack.etcdctl("get", key, "--write-out=json")) as Awaited<

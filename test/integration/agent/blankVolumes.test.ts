@@ -40,7 +40,7 @@ describe("all volumes are blank", { timeout: 600_000 }, () => {
 
   before(async () => {
     etcdFolder = getEtcdBinFolder(await ensureEtcdBuilt("3.6.17", () => undefined), "3.6.17");
-    const etcd = new EtcdProcesses(join(base, "cluster"), etcdFolder, "127.78.2.1");
+    const etcd = new EtcdProcesses(join(base, "cluster"), etcdFolder);
     const bucket = new FakeS3();
     await bucket.start();
     const ending = new AbortController();
@@ -195,8 +195,8 @@ describe("all volumes are blank", { timeout: 600_000 }, () => {
       assert.equal(record().generation, generation);
       await machine.round({ action: { kind: "setAside", generation: generation - 1 } });
       assert.equal((await machine.round()).kind, "restore");
-      const etcd = new EtcdProcesses(join(base, "next"), etcdFolder, "127.78.2.1");
-      const member = { ...(await etcd.member("m1")), data: machine.at("var/lib/etcd/data") };
+      const etcd = new EtcdProcesses(join(base, "next"), etcdFolder);
+      const member = { ...etcd.member("m1"), data: machine.at("var/lib/etcd/data") };
       try {
         etcd.start(member, [member], "existing");
         await etcd.serving(member);

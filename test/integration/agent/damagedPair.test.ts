@@ -8,7 +8,7 @@ import { bundleAndLoad } from "../../support/agent/agentLibrary.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
 import { eventually } from "../../support/poll.ts";
 
-const cluster = new UpkeepCluster("127.89.0", 5, 2 ** 28);
+const cluster = new UpkeepCluster(5, 2 ** 28);
 const roster = cluster.members;
 const record = { initial: [], roster, token: "test-1" };
 

@@ -63,8 +63,8 @@ describe("etcd after a write that its disk has failed", { timeout: 600_000 }, ()
     run("mount", "-o", "noatime,commit=300", device, mount);
     mkdirSync(join(mount, "data"));
     const programs = getEtcdBinFolder(await ensureEtcdBuilt("3.6.17", () => undefined), "3.6.17");
-    etcd = new EtcdProcesses(join(base, "logs"), programs, "127.78.110.1");
-    member = { ...(await etcd.member("m1")), data: join(mount, "data") };
+    etcd = new EtcdProcesses(join(base, "logs"), programs);
+    member = { ...etcd.member("m1"), data: join(mount, "data") };
   });
 
   after(async () => {

@@ -8,7 +8,7 @@ import { withEtcdClient } from "../../../scripts/agent/adapters/etcd/client.ts";
 import { compareVoterKeys } from "../../../scripts/agent/member/peers.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
 
-const cluster = new UpkeepCluster("127.85.47", 3, 2 ** 28);
+const cluster = new UpkeepCluster(3, 2 ** 28);
 
 /** The names of the members that equal the majority, and of those that differ from it. */
 async function compare() {

@@ -61,7 +61,7 @@ describe("when all volumes are lost", { timeout: 600_000 }, () => {
 
   before(async () => {
     etcdFolder = getEtcdBinFolder(await ensureEtcdBuilt("3.6.17", () => undefined), "3.6.17");
-    const etcds = new EtcdProcesses(join(base, "cluster"), etcdFolder, "127.78.1.1");
+    const etcds = new EtcdProcesses(join(base, "cluster"), etcdFolder);
     const agent = loadAgentLibrary();
     try {
       const [member] = await etcds.form(["a"]);
@@ -96,7 +96,7 @@ describe("when all volumes are lost", { timeout: 600_000 }, () => {
     s3 = new FakeS3();
     await s3.start();
     for (const { key, bytes } of snapshots) s3.objects.set(key, bytes);
-    const roster = [{ name: "m1", address: "127.78.0.11", volumeId: "vol-00000001" }];
+    const roster = buildRollCallRecord().roster.slice(0, 1);
     const alone = buildRollCallRecord({ initial: ["m1"], joined: ["m1"], roster });
     s3.objects.set("control/cluster.json", Buffer.from(JSON.stringify(alone)));
   });

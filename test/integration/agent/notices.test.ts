@@ -10,9 +10,10 @@ import { after, before, describe, it, type TestContext } from "node:test";
 import { bundleAndLoad } from "../../support/agent/agentLibrary.ts";
 import { BootedAgent } from "../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
+import { allocateAddress } from "../../support/etcd/addresses.ts";
 import { eventually } from "../../support/poll.ts";
 
-const cluster = new UpkeepCluster("127.83.0", 3, 2 ** 28);
+const cluster = new UpkeepCluster(3, 2 ** 28);
 
 type Exclusively = (
   config: { readonly address: string; readonly member: string },
@@ -82,7 +83,7 @@ describe("the end of a machine", { timeout: 600_000 }, () => {
   });
 
   it("is postponed while etcd cannot say which member's turn it is", async () => {
-    const nowhere = { member: "m2", address: "127.83.0.99" };
+    const nowhere = { member: "m2", address: allocateAddress() };
     const outcome = await exclusively("m2")(nowhere, () => assert.fail("it acted"));
     assert.match(
       outcome.needs ?? "",

@@ -73,7 +73,7 @@ describe("from a roll call to the next generation", { timeout: 600_000 }, () => 
 
   before(async () => {
     etcdFolder = getEtcdBinFolder(await ensureEtcdBuilt("3.6.17", () => undefined), "3.6.17");
-    const etcds = new EtcdProcesses(join(base, "cluster"), etcdFolder, "127.78.0.1");
+    const etcds = new EtcdProcesses(join(base, "cluster"), etcdFolder);
     try {
       const members = await etcds.form(["a", "b", "c"]);
       const [first, , last] = members;

@@ -54,7 +54,7 @@ describe("a database that is ahead of its log", { timeout: 600_000 }, () => {
 
   before(async () => {
     const programs = getEtcdBinFolder(await ensureEtcdBuilt("3.6.17", () => undefined), "3.6.17");
-    etcd = new EtcdProcesses(join(base, "cluster"), programs, "127.78.109.1");
+    etcd = new EtcdProcesses(join(base, "cluster"), programs);
     const members = await etcd.form(["a", "b", "c"]);
     const first = await etcd.leading(members);
     const [second, third] = members.filter((each) => each !== first);
@@ -127,7 +127,7 @@ describe("a database that is ahead of its log", { timeout: 600_000 }, () => {
     assert.equal(record().generation, 2);
     const file = join(base, "source.db");
     writeFileSync(file, s3.objects.get((record()["source"] as { key: string }).key) ?? "");
-    const next = await etcd.member("next");
+    const next = etcd.member("next");
     rmSync(next.data, { recursive: true, force: true });
     await etcd.restore(file, next);
     etcd.start(next, [next], "new");

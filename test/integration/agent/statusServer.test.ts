@@ -43,7 +43,7 @@ test("every answer is new, and a collection that fails or hangs leads to the fal
 });
 
 test("the real agent answers as its command does, unless it or etcd hangs, or it is dead", async (t) => {
-  const cluster = new UpkeepCluster("127.80.93", 1, 2 ** 25);
+  const cluster = new UpkeepCluster(1, 2 ** 25);
   await cluster.start();
   const agent = new BootedAgent(cluster, "m1");
   t.after(async () => {

@@ -5,7 +5,6 @@
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { once } from "node:events";
 import {
   cpSync,
   existsSync,
@@ -21,7 +20,6 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, it } from "node:test";
-import { spawn } from "node:child_process";
 import { execa } from "execa";
 import type { EtcdVersion } from "../../../lab/toolchain/artifacts.ts";
 import {
@@ -54,47 +52,18 @@ function fingerprint(folder: string): Record<string, string> {
   );
 }
 
-/**
- * etcd, the member's own data, --force-new-cluster: what the agent must not do. Its exit code;
- * undefined when it still ran.
- */
-async function forced(programs: string, data: string): Promise<string> {
-  const copy = join(base, "forced");
-  rmSync(copy, { recursive: true, force: true });
-  cpSync(data, copy, { recursive: true });
-  const url = (port: number): string => `http://127.88.2.9:${port}`;
-  const child = spawn(
-    join(programs, "etcd"),
-    [
-      "--name",
-      "forced",
-      "--data-dir",
-      copy,
-      "--force-new-cluster",
-      "--log-level",
-      "warn",
-      "--listen-client-urls",
-      url(2379),
-      "--advertise-client-urls",
-      url(2379),
-      "--listen-peer-urls",
-      url(2380),
-      "--heartbeat-interval",
-      "50",
-      "--election-timeout",
-      "500",
-    ],
-    { stdio: ["ignore", "ignore", "pipe"], timeout: 60_000, killSignal: "SIGKILL" },
-  );
-  let output = "";
-  child.stderr.on("data", (chunk: Buffer) => (output += chunk.toString()));
-  await once(child, "close");
-  return output;
+/** What etcd logs with --force-new-cluster on a member's own data, which the agent must not do. */
+async function forced(etcd: EtcdProcesses, { name, data }: Member): Promise<string> {
+  const copy = etcd.member(`forced-${name}`);
+  cpSync(data, copy.data, { recursive: true });
+  etcd.start(copy, [copy], "new", ["--force-new-cluster"]);
+  await etcd.exit(copy);
+  return etcd.readLog(copy);
 }
 
 await forEachMinor((version, programs) => {
   const folder = join(base, version);
-  const etcd = new EtcdProcesses(folder, programs, "127.88.2.1");
+  const etcd = new EtcdProcesses(folder, programs);
   after(async () => etcd.end());
 
   const recover = async (member: Member): Promise<RecoveredSnapshot> => {
@@ -123,7 +92,7 @@ await forEachMinor((version, programs) => {
 
   /** A cluster of one, restored from a file as a next generation is. */
   const restored = async (file: string, name: string): Promise<Member> => {
-    const member = await etcd.member(name);
+    const member = etcd.member(name);
     await etcd.restore(file, member, [
       "--initial-cluster-token",
       "next",
@@ -177,7 +146,7 @@ await forEachMinor((version, programs) => {
     const [first, second, removed] = members;
     assert.ok(first !== undefined && second !== undefined && removed !== undefined);
     for (let n = 0; n < 40; n += 1) await etcd.put(first, `key-${n}`, "before");
-    const learner = await etcd.member("g");
+    const learner = etcd.member("g");
     const add = ["--learner", `--peer-urls=${learner.peerUrl}`];
     await etcd.etcdctl(first, "member", "add", "g", ...add);
     etcd.start(learner, [...members, learner], "existing", options);
@@ -198,7 +167,7 @@ await forEachMinor((version, programs) => {
     for (const member of [learner, removed]) {
       const log = await agent.readWal(member.data);
       assert.equal(log.votersAtLast.includes(log.memberId ?? ""), false, member.name);
-      assert.match(await forced(programs, member.data), /removed all voters|permanently removed/);
+      assert.match(await forced(etcd, member), /removed all voters|permanently removed/);
       const next = await restored((await recover(member)).file, `next-${member.name}`);
       const there = await keysOf(next);
       for (let n = 0; n < 40; n += 1) assert.ok(there.has(`key-${n}`), `key-${n}`);

@@ -10,7 +10,7 @@ import { execa } from "execa";
 import { fakeMountedVolume } from "../../support/agent/agentMachine.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
 
-const cluster = new UpkeepCluster("127.80.25", 1, 2 ** 25);
+const cluster = new UpkeepCluster(1, 2 ** 25);
 const root = cluster.root("m1");
 
 before(async () => {

@@ -10,7 +10,7 @@ import { createTestCa } from "../../support/agent/testCertificates.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
 import { eventually } from "../../support/poll.ts";
 
-const cluster = new UpkeepCluster("127.77.0", 3, 2 ** 28);
+const cluster = new UpkeepCluster(3, 2 ** 28);
 
 async function agent(name: string, ...args: string[]) {
   return execa(process.execPath, [cluster.agentProgram, ...args], {
@@ -63,7 +63,7 @@ describe("etcd-agent verify, from the delivered bundle", { timeout: 600_000 }, (
     assert.equal(failed.stdout, "");
     assert.match(
       failed.stderr.trim().split("\n").at(-1) ?? "",
-      /^m2: etcd at 127\.77\.0\.12 does not answer/,
+      new RegExp(`^m2: etcd at ${cluster.addressOf("m2")} does not answer`),
     );
     cluster.startEtcd("m2");
     await cluster.serving("m2");

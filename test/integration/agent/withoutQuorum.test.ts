@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
 
 test("a member without a quorum still reports which of etcd's alarms are raised", async (context) => {
-  const cluster = new UpkeepCluster("127.80.109", 3, 2 ** 23);
+  const cluster = new UpkeepCluster(3, 2 ** 23);
   context.after(() => cluster.stop());
   await cluster.start();
   await assert.rejects(async () => {

@@ -7,11 +7,6 @@ import { join } from "node:path";
 import { after, before, describe, it, type TestContext } from "node:test";
 import { bucketKeys } from "../../../components/contract/storage.ts";
 import {
-  defaultLabEtcdVersion,
-  ensureEtcdBuilt,
-  getEtcdBinFolder,
-} from "../../../lab/toolchain/artifacts.ts";
-import {
   AgentMachine,
   buildRollCallRecord,
   clusterUid,
@@ -21,6 +16,7 @@ import {
 } from "../../support/agent/agentMachine.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
+import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 import { eventually } from "../../support/poll.ts";
 
 const base = mkdtempSync(join(tmpdir(), "etcd-wrong-keys-"));
@@ -66,11 +62,8 @@ async function callRoll(t: TestContext, wrong: readonly string[], blank: readonl
 
 describe("a roll call after a mismatch", { timeout: 300_000 }, () => {
   before(async () => {
-    etcdFolder = getEtcdBinFolder(
-      await ensureEtcdBuilt(defaultLabEtcdVersion, () => undefined),
-      defaultLabEtcdVersion,
-    );
-    const etcds = new EtcdProcesses(join(base, "cluster"), etcdFolder, "127.78.0.47");
+    etcdFolder = await ensureDefaultEtcd();
+    const etcds = new EtcdProcesses(join(base, "cluster"), etcdFolder);
     try {
       const [first, second, third] = await etcds.form(names);
       assert.ok(first && second && third);

@@ -6,11 +6,6 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import {
-  defaultLabEtcdVersion,
-  ensureEtcdBuilt,
-  getEtcdBinFolder,
-} from "../../../lab/toolchain/artifacts.ts";
 import type { ClusterRecordSummary } from "../../../scripts/cli/aws/backups.ts";
 import {
   assertReadyForImport,
@@ -26,6 +21,7 @@ import { buildRollCallRecord } from "../../support/agent/agentMachine.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
 import { agent, generateLongLog, putBackup } from "../../support/agent/archiveSupport.ts";
+import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 
 const theirs = "11111111-1111-4111-8111-111111111111";
 const ours = "22222222-2222-4222-8222-222222222222";
@@ -142,11 +138,8 @@ const { Bucket, buildNewestSnapshot: newestCopy } = bundleAndLoad([
 describe("the copy", () => {
   it("has every entry of the log, is made once, and is left out where it is damaged", async (t) => {
     const base = mkdtempSync(join(tmpdir(), "etcd-import-"));
-    const etcdFolder = getEtcdBinFolder(
-      await ensureEtcdBuilt(defaultLabEtcdVersion, () => undefined),
-      defaultLabEtcdVersion,
-    );
-    const etcd = new EtcdProcesses(join(base, "etcd"), etcdFolder, "127.94.1.1");
+    const etcdFolder = await ensureDefaultEtcd();
+    const etcd = new EtcdProcesses(join(base, "etcd"), etcdFolder);
     const s3 = new FakeS3();
     await s3.start();
     t.after(async () => {
@@ -160,7 +153,7 @@ describe("the copy", () => {
     const { generation, term } = backup.rank;
     const word = agent.buildLeaderReportKey({ member: "m1", generation, term, leader: "m1" });
     s3.objects.set(word, Buffer.alloc(0));
-    const roster = [{ name: "m1", address: "127.78.0.11", volumeId: "vol-00000001" }];
+    const roster = buildRollCallRecord().roster.slice(0, 1);
     const record = buildRollCallRecord({ initial: ["m1"], joined: ["m1"], roster });
     s3.objects.set("control/cluster.json", Buffer.from(JSON.stringify(record)));
     const log = [...generateLongLog(backup, 5, 2 ** 21)];

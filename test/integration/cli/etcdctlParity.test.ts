@@ -9,12 +9,13 @@ import { fileURLToPath } from "node:url";
 import { execa } from "execa";
 import * as paths from "../../../components/contract/machinePaths.ts";
 import { createTestCa } from "../../support/agent/testCertificates.ts";
+import { allocateAddress } from "../../support/etcd/addresses.ts";
 import { Ends, type Side } from "../../support/etcd/moveEnds.ts";
 import { buildStateWithOutputs, outputs } from "../../support/operatorStack.ts";
 import { until } from "../../support/poll.ts";
 
-const addresses = { plain: "127.92.11.2", ours: "127.92.11.3" };
-const ends = new Ends("127.92.11.1");
+const addresses = { plain: allocateAddress(), ours: allocateAddress() };
+const ends = new Ends();
 const source = (path: string): string =>
   fileURLToPath(new URL(`../../../scripts/${path}`, import.meta.url));
 
@@ -58,22 +59,10 @@ before(async () => {
   const server = await authority.sign("m1", Object.values(addresses));
   const [operator, app] = [await authority.sign("operator", []), await authority.sign("app", [])];
   const ca = write("ca.crt", authority.certificate);
-  const tls = [`--trusted-ca-file=${ca}`, "--client-cert-auth"];
-  tls.push(
-    `--cert-file=${write("s.crt", server.certificate)}`,
-    `--key-file=${write("s.key", server.key)}`,
-  );
   write("app.crt", app.certificate);
   write("app.key", app.key);
-  const start = async (address: string): Promise<Side> => {
-    const flags = [...tls];
-    const prepare = async ({ clientUrl }: Side["member"]): Promise<void> => {
-      await Promise.resolve(
-        flags.push(`--listen-client-urls=${clientUrl},https://${address}:2379`),
-      );
-    };
-    return ends.side({ flags, prepare });
-  };
+  const start = async (address: string): Promise<Side> =>
+    ends.side({ tls: { address, server, ca: authority.certificate } });
   const sides = await Promise.all([start(addresses.plain), start(addresses.ours)]);
   const { programs } = sides[0].processes;
   const stack = {
@@ -100,7 +89,7 @@ before(async () => {
   write("bin/ssh", ssh(places), 0o755);
   env = {
     AWS_EC2_METADATA_DISABLED: "true",
-    AWS_ENDPOINT_URL: "http://127.92.11.1:1",
+    AWS_ENDPOINT_URL: "http://127.0.0.1:1",
     AWS_MAX_ATTEMPTS: "1",
     NODE_COMPILE_CACHE: join(ends.folder, "cache"),
     NODE_NO_WARNINGS: "1",
@@ -133,7 +122,7 @@ interface Setup {
 const normalise = (text: string): string =>
   text
     .replace(/^(\{"level":|snapshot of m1).*\n/gm, "")
-    .replace(/127\.92\.11\.\d:\d+| *\b[\da-f]{13,20}\b|[\d.]+ ?(µs|m?s|kB)\b|\d+%|m\d(?==)/g, "#");
+    .replace(/127\.[\d.]+:\d+| *\b[\da-f]{13,20}\b|[\d.]+ ?(µs|m?s|kB)\b|\d+%|m\d(?==)/g, "#");
 
 async function run({ command, cwd, ids }: Runner, line: string, setup: Setup) {
   const args = (line.match(/'[^']*'|\S+/g) ?? []).map(
@@ -214,8 +203,8 @@ const table: readonly (readonly [string, number, Setup?])[] = [
   ["endpoint hashkv --rev 3", 0],
   ["member list", 0],
   ["move-leader $leader", 0],
-  ["member add m2 --learner --peer-urls http://127.92.11.1:2", 0],
-  ["member update $member --peer-urls=http://127.92.11.1:3", 0],
+  ["member add m2 --learner --peer-urls http://127.0.0.1:2", 0],
+  ["member update $member --peer-urls=http://127.0.0.1:3", 0],
   ["member promote x", 128],
   ["member remove $member", 0],
   ["downgrade validate 3.0", 1],
@@ -294,7 +283,7 @@ describe("etcd-cluster", () => {
 
   it("connects to one member, so that `snapshot save` works", async () => {
     const state = readFileSync(join(ends.folder, "state"), "utf8");
-    const other = JSON.stringify({ ...outputs.members[1], address: "127.92.11.4" });
+    const other = JSON.stringify({ ...outputs.members[1], address: allocateAddress() });
     write("state", state.replace('"members":[', `"members":[${other},`));
     const { stdout } = await command("connect --member m1 -- etcdctl snapshot save c.db");
     assert.match(stdout, /^Snapshot saved at c\.db/);

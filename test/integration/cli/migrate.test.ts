@@ -26,7 +26,7 @@ import {
 } from "../../support/etcd/moveEnds.ts";
 import { until } from "../../support/poll.ts";
 
-const ends = new Ends("127.92.0.1");
+const ends = new Ends();
 
 /** Moves, and compares everything afterwards. */
 async function move(request: MigrationRequest): Promise<MigrationResult & MigrationVerification> {

@@ -9,16 +9,18 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Etcd3 } from "etcd3";
 import { execa } from "execa";
-import { defaultLabEtcdVersion } from "../../../lab/toolchain/artifacts.ts";
 import { createTestCa, type Pem } from "../../support/agent/testCertificates.ts";
+import { allocateAddress } from "../../support/etcd/addresses.ts";
 import { Contenders } from "../../support/etcd/contenders.ts";
 import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
-import { ensureEtcdPrograms } from "../../support/etcd/etcdPrograms.ts";
+import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
+import { prepareTlsListener } from "../../support/etcd/tlsFlags.ts";
 import { buildStateWithOutputs, outputs } from "../../support/operatorStack.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-move-command-"));
 const script = fileURLToPath(new URL("../../../scripts/operator/move.ts", import.meta.url));
-const ownAddress = "127.92.3.1";
+const [ownAddress, otherAddress] = [allocateAddress(), allocateAddress()];
+const otherUrl = `https://${otherAddress}`;
 const password = "a password of theirs";
 
 const ssh = `#!${process.execPath}
@@ -46,38 +48,26 @@ function file(name: string, text: string, mode = 0o600): string {
 }
 
 before(async () => {
-  const programs = (await ensureEtcdPrograms(defaultLabEtcdVersion)) ?? "";
-  etcd = new EtcdProcesses(join(folder, "data"), programs, "127.92.3.2");
+  const programs = await ensureDefaultEtcd();
+  etcd = new EtcdProcesses(join(folder, "data"), programs);
   const authority = await createTestCa("both");
   const ca = file("ca.crt", authority.certificate);
-  const files = ({ certificate, key }: Pem, name: string) => [
-    "--trusted-ca-file",
-    ca,
-    "--client-cert-auth",
-    "--cert-file",
-    file(`${name}.crt`, certificate),
-    "--key-file",
-    file(`${name}.key`, key),
-  ];
-  [own, other] = [await etcd.member("own"), await etcd.member("other")];
+  [own, other] = [etcd.member("own"), etcd.member("other")];
   const [forOwn, forOther, client] = [
     await authority.sign("m1", ["localhost"]),
-    await authority.sign("other", ["127.92.3.3"]),
+    await authority.sign("other", [otherAddress]),
     await authority.sign("client", []),
   ];
-  // What the test itself asks has a listener without TLS.
-  const listen = (member: Member, address: string, pem: Pem): void => {
+  const listen = (member: Member, address: string, server: Pem): void => {
     etcd.start(member, [member], "new", [
-      "--listen-client-urls",
-      `${member.clientUrl},https://${address}:2379`,
       "--bcrypt-cost",
       "4",
       `--max-request-bytes=${(member === own ? 1.5 : 3) * 2 ** 20}`,
-      ...files(pem, member.name),
+      ...prepareTlsListener(member, { address, server, ca: authority.certificate }),
     ]);
   };
   listen(own, ownAddress, forOwn);
-  listen(other, "127.92.3.3", forOther);
+  listen(other, otherAddress, forOther);
   await Promise.all([etcd.serving(own), etcd.serving(other)]);
 
   const bin = join(folder, "bin");
@@ -124,7 +114,7 @@ const moving = async (...args: readonly string[]): Promise<{ exitCode?: number; 
 
 describe("move.ts", () => {
   it("without a terminal, switches only when told so in advance", async () => {
-    const { exitCode, stderr } = await moving("--from", "https://127.92.3.3");
+    const { exitCode, stderr } = await moving("--from", otherUrl);
     assert.equal(exitCode, 2, stderr);
     assert.match(stderr, /add --switch/);
   });
@@ -132,7 +122,7 @@ describe("move.ts", () => {
   it("names a value that is too large, and its setting, before anything is copied", async () => {
     const client = new Etcd3({ hosts: other.clientUrl, auth: { username: "root", password } });
     await client.put("very/large").value(Buffer.alloc(1_700_000));
-    const { exitCode, stderr } = await moving("--from", "https://127.92.3.3", "--switch");
+    const { exitCode, stderr } = await moving("--from", otherUrl, "--switch");
     await client.delete().key("very/large");
     client.close();
     assert.equal(exitCode, 1);
@@ -144,7 +134,7 @@ describe("move.ts", () => {
   });
 
   it("with --check only says what it would do", async () => {
-    const { exitCode, stderr } = await moving("--from", "https://127.92.3.3", "--check");
+    const { exitCode, stderr } = await moving("--from", otherUrl, "--check");
     assert.equal(exitCode, 0, stderr);
     assert.match(
       stderr,
@@ -159,7 +149,7 @@ describe("move.ts", () => {
         "script",
         [
           "-qec",
-          `exec ${process.execPath} ${script} --from https://127.92.3.3 --revisions-go-back`,
+          `exec ${process.execPath} ${script} --from ${otherUrl} --revisions-go-back`,
           "/dev/null",
         ],
         { env: environment, reject: false, stdin: "pipe", all: true },
@@ -194,7 +184,7 @@ describe("move.ts", () => {
     await ask(own, "put", "theirs", "3");
     await ask(other, "alarm", "disarm");
     await ask(other, "del", "theirs");
-    const { exitCode, stderr } = await moving("--to", "https://127.92.3.3", "--switch");
+    const { exitCode, stderr } = await moving("--to", otherUrl, "--switch");
     assert.equal(exitCode, 0, stderr);
     assert.equal(await ask(other, "get", "theirs", "--print-value-only"), "3");
     await assert.rejects(ask(own, "put", "theirs", "4"), /corrupt cluster/);
@@ -217,7 +207,7 @@ describe("move.ts", () => {
         await contenders.queueUp(from);
         const { exitCode, stderr } = await moving(
           flag,
-          "127.92.3.3:2379",
+          `${otherAddress}:2379`,
           "--switch",
           "--revisions-go-back",
         );

@@ -28,7 +28,7 @@ import {
   type Side,
 } from "../../support/etcd/moveEnds.ts";
 
-const ends = new Ends("127.92.5.1");
+const ends = new Ends();
 after(async () => ends.end());
 
 const scratch = (): string => mkdtempSync(join(ends.folder, "files-"));

@@ -28,7 +28,7 @@ import {
 } from "../../support/etcd/moveEnds.ts";
 import { until } from "../../support/poll.ts";
 
-const ends = new Ends("127.92.10.1");
+const ends = new Ends();
 afterEach(async () => ends.stop());
 after(async () => ends.end());
 

@@ -20,6 +20,7 @@ import {
   listMigrationProblems,
 } from "../../../scripts/cli/migration/preflight.ts";
 import { createTestCa } from "../../support/agent/testCertificates.ts";
+import { allocateAddress } from "../../support/etcd/addresses.ts";
 import {
   dump,
   Ends,
@@ -30,9 +31,10 @@ import {
   sourceVersions,
   type Side,
 } from "../../support/etcd/moveEnds.ts";
+import { prepareTlsListener } from "../../support/etcd/tlsFlags.ts";
 
-const address = "127.92.7.1";
-const ends = new Ends(address);
+const address = allocateAddress();
+const ends = new Ends();
 afterEach(async () => ends.stop());
 after(async () => ends.end());
 
@@ -88,17 +90,15 @@ async function certificateOf(name: string, by = authority): Promise<Record<strin
  * Starts an etcd again with a second listener, which wants a client certificate. Returns its URL.
  */
 async function withTls({ processes, member }: Side): Promise<string> {
-  const url = (await processes.member("tls")).clientUrl.replace("http", "https");
   await processes.stop(member);
-  processes.start(member, [member], "new", [
-    `--listen-client-urls=${member.clientUrl},${url}`,
-    "--client-cert-auth",
-    `--trusted-ca-file=${ETCDCTL_CACERT}`,
-    `--cert-file=${file("server.crt", server.certificate)}`,
-    `--key-file=${file("server.key", server.key)}`,
-  ]);
+  processes.start(
+    member,
+    [member],
+    "new",
+    prepareTlsListener(member, { address, server, ca: authority.certificate }),
+  );
   await processes.serving(member);
-  return url;
+  return `https://${address}:2379`;
 }
 
 for (const version of sourceVersions) {
@@ -258,7 +258,7 @@ describe("before a move", () => {
   it("an etcd that cannot be reached is explained", async () => {
     const [old, other] = await Promise.all([ends.side(), ends.side()]);
     const [plain, secure] = [old.member.clientUrl, await withTls(old)];
-    const closed = (await old.processes.member("none")).clientUrl;
+    const closed = old.processes.member("none").clientUrl;
     const client = await certificateOf("client");
     const cases = [
       [closed, {}, /nothing listens there/],

@@ -16,7 +16,7 @@ import {
   type Side,
 } from "../../support/etcd/moveEnds.ts";
 
-const ends = new Ends("127.92.4.1");
+const ends = new Ends();
 after(async () => ends.end());
 
 /** Around the agents' prefix, and the lowest and highest bytes. */

@@ -5,7 +5,7 @@ import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { bytes, startArchivedCluster, prefixRange } from "../../support/etcd/archivedCluster.ts";
 
-const cluster = await startArchivedCluster("127.78.42.1");
+const cluster = await startArchivedCluster();
 after(async () => cluster.stop());
 
 async function fill(prefix: string, count: number): Promise<void> {

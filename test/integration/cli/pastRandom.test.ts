@@ -10,7 +10,7 @@ import fc from "fast-check";
 import { bytes, startArchivedCluster, prefixRange } from "../../support/etcd/archivedCluster.ts";
 
 const seed = Number(process.env["SEED"] ?? 1);
-const cluster = await startArchivedCluster("127.78.41.1");
+const cluster = await startArchivedCluster();
 after(async () => cluster.stop());
 
 const utf8 = (text: string) => Buffer.from(text).toString("latin1");

@@ -11,11 +11,12 @@ import { openClusterConnection } from "../../../scripts/cli/migration/ownCluster
 import { SshSession } from "../../../scripts/cli/remote/sshSession.ts";
 import { openClientAccess } from "../../../scripts/cli/remote/tunnel.ts";
 import { createTestCa } from "../../support/agent/testCertificates.ts";
+import { allocateAddress } from "../../support/etcd/addresses.ts";
 import { Ends, neverAborted, type Side } from "../../support/etcd/moveEnds.ts";
 import { description } from "../../support/operatorStack.ts";
 
-const ends = new Ends("127.92.51.1");
-const [down, up] = ["127.92.51.2", "127.92.51.3"];
+const ends = new Ends();
+const [down, up] = [allocateAddress(), allocateAddress()];
 const stack = {
   ...description,
   bastionLogin: undefined,
@@ -41,16 +42,7 @@ before(async () => {
     [pkiFiles.agentCertificate]: write("agent.crt", agent.certificate),
     [pkiFiles.agentKey]: write("agent.key", agent.key),
   };
-  const flags = [
-    "--client-cert-auth",
-    `--trusted-ca-file=${join(ends.folder, "ca.crt")}`,
-    `--cert-file=${write("server.crt", server.certificate)}`,
-    `--key-file=${write("server.key", server.key)}`,
-  ];
-  const prepare = async ({ clientUrl }: Side["member"]): Promise<void> => {
-    await Promise.resolve(flags.push(`--listen-client-urls=${clientUrl},https://${up}:2379`));
-  };
-  side = await ends.side({ flags, prepare });
+  side = await ends.side({ tls: { address: up, server, ca: authority.certificate } });
   for (const line of ["user add root --no-password", "user grant-role root root", "auth enable"])
     await side.processes.etcdctl(side.member, ...line.split(" "));
   mkdirSync(join(ends.folder, "bin"));

@@ -10,17 +10,13 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { Etcd3 } from "etcd3";
 import fc from "fast-check";
-import {
-  defaultLabEtcdVersion,
-  ensureEtcdBuilt,
-  getEtcdBinFolder,
-} from "../../../lab/toolchain/artifacts.ts";
 import { FailoverEtcdClient } from "../../../scripts/cli/migration/failoverClient.ts";
 import { applyRevertWrites, planRevertFromLiveKeys } from "../../../scripts/cli/revert/live.ts";
 import { batchRevertWrites, type RevertWrite } from "../../../scripts/cli/revert/plan.ts";
 import { describeRevertPlan } from "../../../scripts/cli/revert/report.ts";
 import { bundleAndLoad } from "../../support/agent/agentLibrary.ts";
 import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
+import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 
 type Keys = Parameters<typeof planRevertFromLiveKeys>[2];
 const agent = bundleAndLoad(["scripts/agent/adapters/datadir/revisions"]) as {
@@ -34,11 +30,8 @@ let client: Etcd3;
 let etcd: FailoverEtcdClient;
 
 before(async () => {
-  const programs = getEtcdBinFolder(
-    await ensureEtcdBuilt(defaultLabEtcdVersion, () => undefined),
-    defaultLabEtcdVersion,
-  );
-  processes = new EtcdProcesses(folder, programs, "127.78.21.1");
+  const programs = await ensureDefaultEtcd();
+  processes = new EtcdProcesses(folder, programs);
   member = (await processes.form(["m1"], ["--unsafe-no-fsync"]))[0] ?? assert.fail();
   client = new Etcd3({ hosts: member.clientUrl });
   etcd = new FailoverEtcdClient({ endpoints: [member.clientUrl] }, new AbortController().signal);

@@ -9,7 +9,7 @@ import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
 import { connectToFirstMember, runUsage } from "../../support/agent/usageCommand.ts";
 
 const seed = Number(process.env["SEED"] ?? 1);
-const cluster = new UpkeepCluster("127.78.52", 1, 2 ** 26);
+const cluster = new UpkeepCluster(1, 2 ** 26);
 await cluster.start();
 const client = connectToFirstMember(cluster);
 after(async () => {

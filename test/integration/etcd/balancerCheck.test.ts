@@ -36,17 +36,17 @@ async function says(member: Member, wanted: Awaited<ReturnType<typeof readiness>
   }
 }
 
-for (const [at, version] of (Object.keys(etcdGoModules) as EtcdVersion[]).entries()) {
+for (const version of Object.keys(etcdGoModules) as EtcdVersion[]) {
   const programs = await ensureEtcdPrograms(version);
   const skip = programs === undefined && "in make test-etcd";
   test(
     `etcd ${version}: a learner is not ready, even if everything else is healthy`,
     { skip },
     async () => {
-      const etcd = new EtcdProcesses(join(folder, version), programs ?? "", `127.94.0.${at + 1}`);
+      const etcd = new EtcdProcesses(join(folder, version), programs ?? "");
       try {
         const [first] = (await etcd.form(["m1"])) as [Member];
-        const learner = await etcd.member("m2");
+        const learner = etcd.member("m2");
         const added = await etcd.call(first, "cluster/member/add", {
           peerURLs: [learner.peerUrl],
           isLearner: true,

@@ -10,8 +10,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, it } from "node:test";
 import { execa } from "execa";
+import { scaleDeadline } from "../../support/deadline.ts";
+import { allocateAddress } from "../../support/etcd/addresses.ts";
 import { findTlsRejection, type Caller } from "../../support/etcd/certificateTree.ts";
 import { generateTestKey } from "../../support/agent/testCertificates.ts";
+import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
 import { forEachMinor } from "../../support/etcd/etcdPrograms.ts";
 import { Machine, newKeys, newTree, type Keys, type Trees } from "../../support/etcd/tlsMachine.ts";
 import { waitFor } from "../../support/poll.ts";
@@ -44,9 +47,10 @@ function knocking(machine: Machine, caller: Caller, lanes = 4) {
   };
 }
 
-await forEachMinor((version, programs, at) => {
+await forEachMinor((version, programs) => {
   const base = mkdtempSync(join(tmpdir(), "etcd-certificates-"));
-  const machines = [1, 2, 3].map((n) => new Machine(base, `m${n}`, `127.83.${at}.${n}`));
+  const etcd = new EtcdProcesses(base, programs);
+  const machines = [1, 2, 3].map((n) => new Machine(etcd, `m${n}`));
   const [m1] = machines;
   assert.ok(m1 !== undefined);
   const keys = new Map<Machine, Keys>();
@@ -73,7 +77,7 @@ await forEachMinor((version, programs, at) => {
       "--key",
       join(base, "client.key"),
       "--command-timeout",
-      "5s",
+      `${scaleDeadline(5)}s`,
       ...args,
     ]);
     return stdout;
@@ -91,7 +95,7 @@ await forEachMinor((version, programs, at) => {
       keys.set(machine, own);
       await machine.install(trees, 1, own);
     }
-    for (const machine of machines) machine.start(programs, machines);
+    for (const machine of machines) machine.start(machines);
     await waitFor(
       "a leader",
       60,
@@ -206,7 +210,7 @@ await forEachMinor((version, programs, at) => {
     };
     const newPeer = {
       ...oldPeer,
-      cert: await trees.peer.at(2).sign("m1", peerKey, ["127.0.0.1", "127.83.0.9"]),
+      cert: await trees.peer.at(2).sign("m1", peerKey, ["127.0.0.1", allocateAddress()]),
     };
     for (const { address } of machines) {
       assert.notEqual(await findTlsRejection(address, ports.client, both), undefined);
@@ -229,7 +233,7 @@ await forEachMinor((version, programs, at) => {
       m1.checkDroppedCaUnused(trees, machines),
       /only when no member uses it any more, and m3 does not answer/,
     );
-    m3.start(programs, machines);
+    m3.start(machines);
     const isHealthy = async () => {
       const one = await ctl(caller(2, 2), "endpoint", "health", "--cluster");
       return !one.includes("unhealthy") || undefined;
@@ -266,7 +270,7 @@ await forEachMinor((version, programs, at) => {
     // Without the bucket, the last list stays.
     await m1.applyRevokedClients(dropped, undefined);
     assert.deepEqual(await admitted(m1), [false, false, true, false]);
-    m3.start(programs, machines);
+    m3.start(machines);
     await waitFor("m3", 60, async () => (await admitted(m3))[2] === true || undefined, 100);
     assert.deepEqual(await admitted(m3), [false, false, true, false]);
   });
@@ -283,7 +287,7 @@ await forEachMinor((version, programs, at) => {
       for (const machine of machines) {
         await install(machine, signing, trusted);
         await machine.stop();
-        machine.start(programs, machines);
+        machine.start(machines);
         const isHealthy = async () => !(await ctl(as, "endpoint", "health")).includes("unhealthy");
         await waitFor(machine.name, 60, async () => (await isHealthy()) || undefined, 100);
       }

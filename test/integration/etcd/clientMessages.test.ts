@@ -4,9 +4,8 @@
  */
 
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { connect } from "node:http2";
 import { request } from "node:https";
 import { tmpdir } from "node:os";
@@ -14,17 +13,25 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { Client, credentials, type ServiceError } from "@grpc/grpc-js";
 import { execa } from "execa";
+import { buildEtcdEnvironment } from "../../../components/plan/machine/etcdEnvironment.ts";
 import { defaultLabEtcdVersion } from "../../../lab/toolchain/artifacts.ts";
 import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
 import { createTestCa } from "../../support/agent/testCertificates.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
+import { allocateAddress } from "../../support/etcd/addresses.ts";
 import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
-import { ensureEtcdPrograms } from "../../support/etcd/etcdPrograms.ts";
-import { buildEtcdEnvironment } from "../../support/etcd/settingsLibrary.ts";
+import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
+import { prepareTlsListener } from "../../support/etcd/tlsFlags.ts";
+import { eventually } from "../../support/poll.ts";
 
-const programs = (await ensureEtcdPrograms(defaultLabEtcdVersion)) ?? "";
+const programs = await ensureDefaultEtcd();
 const page = readFileSync(join(repositoryRoot, "docs", "runbooks", "client-errors.md"), "utf8");
 const authority = await createTestCa("clients");
-const { certificate, key } = await authority.sign("m1", []);
+const listener = {
+  address: allocateAddress(),
+  ca: authority.certificate,
+  server: await authority.sign("m1", []),
+};
 const operations = Array.from({ length: 200 }, (_, n) => `put k${n} v`).join("\n");
 
 interface Case {
@@ -35,7 +42,8 @@ interface Case {
 }
 
 const etcdctl = async (endpoint: string, args: string[], input: string): Promise<string> => {
-  const { all } = await execa(join(programs, "etcdctl"), ["--endpoints", endpoint, ...args], {
+  const flags = [`--endpoints=${endpoint}`, `--command-timeout=${scaleDeadline(5)}s`];
+  const { all } = await execa(join(programs, "etcdctl"), [...flags, ...args], {
     input,
     all: true,
     reject: false,
@@ -80,12 +88,13 @@ const explained: readonly Pick<Case, "text" | "ask">[] = [
   },
   {
     text: "context deadline exceeded",
-    ask: async (endpoint) => etcdctl(endpoint.replace("2379", "9"), ["get", "k"], ""),
+    ask: async (endpoint) =>
+      etcdctl(endpoint.replace("2379", "9"), ["get", "k", "--command-timeout=1s"], ""),
   },
   {
     text: "certificate required",
-    ask: async (endpoint) => {
-      const asking = request(endpoint.replace("http", "https").replace("2379", "2378"), {
+    ask: async () => {
+      const asking = request(`https://${listener.address}:2379`, {
         rejectUnauthorized: false,
       });
       const output = once(asking, "response").then(
@@ -126,70 +135,29 @@ const explained: readonly Pick<Case, "text" | "ask">[] = [
   },
 ];
 
-for (const [at, changed] of [false, true].entries()) {
+for (const changed of [false, true]) {
   void describe(changed ? "with the settings" : "without them", () => {
     const folder = mkdtempSync(join(tmpdir(), "etcd-messages-"));
-    const host = `127.97.0.${at + 1}`;
-    const endpoint = `http://${host}:2379`;
+    const etcd = new EtcdProcesses(folder, programs);
+    const member = etcd.member("m1");
+    const endpoint = member.clientUrl;
     const rendered = buildEtcdEnvironment({
       version: defaultLabEtcdVersion,
       member: "m1",
-      address: host,
+      address: member.address,
       backendQuotaGiB: 2,
       ...(changed
         ? { grpcGateway: true, maxRequestMiB: 2, maxTxnOps: 200 }
         : { grpcGateway: false }),
     });
     const asked = Object.entries(rendered).filter(([name]) => /GATEWAY|_MAX_/.test(name));
-    const file = (name: string, text: string): string => {
-      writeFileSync(join(folder, name), text);
-      return join(folder, name);
-    };
-    const urls = [
-      "--listen-client-urls",
-      `${endpoint},https://${host}:2378`,
-      "--advertise-client-urls",
-      endpoint,
-      "--client-cert-auth",
-      "--trusted-ca-file",
-      file("ca.crt", authority.certificate),
-      "--cert-file",
-      file("server.crt", certificate),
-      "--key-file",
-      file("server.key", key),
-    ];
-    const peers = ["--listen-peer-urls", "--initial-advertise-peer-urls"].flatMap((flag) => [
-      flag,
-      `http://${host}:2380`,
-    ]);
-    const etcd = spawn(
-      join(programs, "etcd"),
-      [
-        "--name",
-        "m1",
-        "--data-dir",
-        join(folder, "data"),
-        "--log-level",
-        "error",
-        ...urls,
-        ...peers,
-        "--initial-cluster",
-        `m1=http://${host}:2380`,
-      ],
-      { stdio: "ignore", env: Object.fromEntries(asked) },
-    );
-
     before(async () => {
-      const ready = ["endpoint", "health", "--command-timeout", "1s"];
-      for (const end = performance.now() + 60_000; ;) {
-        if ((await etcdctl(endpoint, ready, "")).includes("is healthy")) return;
-        assert.ok(performance.now() < end, "etcd was not healthy within 60 s");
-      }
+      const flags = prepareTlsListener(member, listener);
+      etcd.start(member, [member], "new", flags, Object.fromEntries(asked));
+      await eventually(() => etcd.etcdctl(member, "endpoint", "health"), 60);
     });
     after(async () => {
-      const ended = once(etcd, "exit");
-      etcd.kill("SIGKILL");
-      await ended;
+      await etcd.end();
       rmSync(folder, { recursive: true });
     });
 
@@ -221,11 +189,7 @@ for (const [at, changed] of [false, true].entries()) {
 }
 
 test("without a quorum", async () => {
-  const etcd = new EtcdProcesses(
-    mkdtempSync(join(tmpdir(), "etcd-messages-")),
-    programs,
-    "127.97.0.3",
-  );
+  const etcd = new EtcdProcesses(mkdtempSync(join(tmpdir(), "etcd-messages-")), programs);
   try {
     const [left, lost] = (await etcd.form(["m1", "m2"])) as [Member, Member];
     await etcd.stop(lost, "SIGKILL");

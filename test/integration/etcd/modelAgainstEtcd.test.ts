@@ -74,9 +74,8 @@ class Runs {
 
   /** Returns what was done and where the two differ, if they do. */
   async #play(track: number, size: number, steps: readonly Step[]): Promise<string | undefined> {
-    const minor = Object.keys(etcdGoModules).indexOf(this.#version);
     const folder = join(base, `${this.#version}-${track}`);
-    const real = new RealEtcds(folder, this.#programs, `127.96.${minor * abreast + track}`);
+    const real = new RealEtcds(folder, this.#programs);
     const sequence = new Sequence(real, this.#version);
     try {
       await sequence.run(size, steps);

@@ -14,14 +14,15 @@ import {
 } from "../../../examples/ha-web-app/machine/app/settings.ts";
 import { defaultLabEtcdVersion } from "../../../lab/toolchain/artifacts.ts";
 import { createTestCa } from "../../support/agent/testCertificates.ts";
+import { allocateAddress } from "../../support/etcd/addresses.ts";
 import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
 import { ensureEtcdPrograms } from "../../support/etcd/etcdPrograms.ts";
 import { PostgresProcesses, postgresPrograms } from "../../support/etcd/postgresProcesses.ts";
+import { prepareTlsListener } from "../../support/etcd/tlsFlags.ts";
 import { poll } from "../../support/poll.ts";
 
-const network = "127.86.0";
-const etcdAddress = `${network}.1`;
-const databases = [`${network}.2`, `${network}.3`] as const;
+const etcdAddress = allocateAddress();
+const databases = [allocateAddress(), allocateAddress()] as const;
 const requestSeconds = 3;
 const adminToken = "not a secret, but long";
 
@@ -111,23 +112,14 @@ void describe(
       const server = await authority.sign("server", [etcdAddress]);
       const client = await authority.sign("web-app", []);
       files = { ca: authority.certificate, certificate: client.certificate, key: client.key };
-      const file = (name: string, content: string): string => {
-        writeFileSync(join(folder, name), content);
-        return join(folder, name);
-      };
-      etcd = new EtcdProcesses(join(folder, "etcd"), etcdPrograms, etcdAddress);
-      member = await etcd.member("m1");
-      etcd.start(member, [member], "new", [
-        "--listen-client-urls",
-        `${member.clientUrl},https://${etcdAddress}:2379`,
-        "--client-cert-auth",
-        "--trusted-ca-file",
-        file("ca.pem", authority.certificate),
-        "--cert-file",
-        file("server.pem", server.certificate),
-        "--key-file",
-        file("server.key", server.key),
-      ]);
+      etcd = new EtcdProcesses(join(folder, "etcd"), etcdPrograms);
+      member = etcd.member("m1");
+      etcd.start(
+        member,
+        [member],
+        "new",
+        prepareTlsListener(member, { address: etcdAddress, server, ca: files.ca }),
+      );
       const tls = await authority.sign("database", databases);
       database = await PostgresProcesses.create(programs, 15_432, tls);
       const [first, second] = databases;

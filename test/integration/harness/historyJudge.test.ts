@@ -13,14 +13,14 @@ import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
  * A cluster, its leader, and clients of these members, or of the leader, under the judge for some
  * seconds.
  */
-async function judged(context: TestContext, network: string, members?: readonly string[]) {
-  const cluster = new UpkeepCluster(network, 3, 2 ** 28);
+async function judged(context: TestContext, members?: readonly string[]) {
+  const cluster = new UpkeepCluster(3, 2 ** 28);
   context.after(() => cluster.stop());
   await cluster.start();
   const leader = await cluster.leader();
   const pki = join(cluster.root("m1"), "etc/etcd/pki");
   const read = (file: string): string => readFileSync(join(pki, file), "utf8");
-  const tls = { ca: read("etcd.ca"), certificate: read("agent.crt"), key: read("agent.key") };
+  const tls = { ca: read("client-ca.crt"), certificate: read("agent.crt"), key: read("agent.key") };
   const addresses = cluster.members
     .filter(({ name }) => (members ?? [leader]).includes(name))
     .map(({ address }) => address);
@@ -32,7 +32,7 @@ async function judged(context: TestContext, network: string, members?: readonly 
 
 describe("etcd's own validators", { timeout: 600_000, concurrency: true }, () => {
   it("find nothing wrong while the leader is killed, and one falsified answer", async (context) => {
-    const { cluster, judge, leader } = await judged(context, "127.90.0", ["m1", "m2", "m3"]);
+    const { cluster, judge, leader } = await judged(context, ["m1", "m2", "m3"]);
     await cluster.kill(leader);
     await sleep(3000);
     cluster.startEtcd(leader);
@@ -48,13 +48,13 @@ describe("etcd's own validators", { timeout: 600_000, concurrency: true }, () =>
 
   // etcd writes its commit index late, so about every second crash leaves an acknowledged write
   // beyond it.
-  for (const [network, raises, expected] of [
-    ["127.91.0", true, "ok"],
-    ["127.91.1", false, "violation"],
+  for (const [raises, expected] of [
+    [true, "ok"],
+    [false, "violation"],
   ] as const) {
     const how = raises ? "with" : "without";
     it(`the leader alone, recovered twelve times ${how} raising its commit index: ${expected}`, async (context) => {
-      const { cluster, judge, leader } = await judged(context, network);
+      const { cluster, judge, leader } = await judged(context);
       for (let crash = 0; crash < 12; crash += 1) {
         await Promise.all(cluster.members.map(({ name }) => cluster.kill(name)));
         if (raises)

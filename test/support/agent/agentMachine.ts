@@ -9,6 +9,7 @@ import { mkdirSync, mkdtempSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { S3 } from "@aws-sdk/client-s3";
+import { allocateAddress } from "../etcd/addresses.ts";
 import { compileLibrary } from "./agentLibrary.ts";
 
 const repository = join(dirname(fileURLToPath(import.meta.url)), "../../..");
@@ -43,6 +44,12 @@ export interface ClusterRecord {
 /** The cluster of the tests. */
 export const clusterUid = "3f6f2f0e-6d7c-4d55-9a55-0d3c3a1f7b11";
 
+const roster = [1, 2, 3].map((number) => ({
+  name: `m${number}`,
+  address: allocateAddress(),
+  volumeId: `vol-0000000${number}`,
+}));
+
 /** The record of a cluster in a roll call. */
 export function buildRollCallRecord(changes: Partial<ClusterRecord> = {}): ClusterRecord {
   return {
@@ -52,11 +59,7 @@ export function buildRollCallRecord(changes: Partial<ClusterRecord> = {}): Clust
     epoch: 2,
     phase: "rollCall",
     initial: ["m1", "m2", "m3"],
-    roster: [1, 2, 3].map((number) => ({
-      name: `m${number}`,
-      address: `127.78.0.${number + 10}`,
-      volumeId: `vol-0000000${number}`,
-    })),
+    roster,
     joined: ["m1", "m2", "m3"],
     formed: true,
     source: { kind: "new" },
@@ -182,11 +185,12 @@ export class AgentMachine {
   #context: unknown;
 
   constructor(base: string, name: string, s3: S3, etcdFolder: string) {
-    const number = Number(name.slice(1));
+    const member = roster.find((each) => each.name === name);
+    if (member === undefined) throw new Error(`no ${name}`);
     this.name = name;
     this.root = mkdtempSync(join(base, `${name}-`));
-    this.address = `127.78.0.${number + 10}`;
-    this.volumeId = `vol-0000000${number}`;
+    this.address = member.address;
+    this.volumeId = member.volumeId;
     this.agent = loadAgentAtRoot(this.root);
     this.processState = new this.agent.RecoveryCache();
     this.bucket = new this.agent.Bucket({ s3: () => Promise.resolve(s3) }, "test-bucket");

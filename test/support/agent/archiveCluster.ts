@@ -20,8 +20,8 @@ import {
 import { FakeS3 } from "./fakeS3.ts";
 
 /** Call it in a suite: S3 starts before the suite's tests, and everything stops after them. */
-export function setUpArchiveCluster(folder: string, programs: string, address = "127.88.3.1") {
-  const etcd = new EtcdProcesses(folder, programs, address);
+export function setUpArchiveCluster(folder: string, programs: string) {
+  const etcd = new EtcdProcesses(folder, programs);
   const s3 = new FakeS3();
   const bucket = new agent.Bucket({ s3: () => Promise.resolve(s3.client) }, "bucket");
   const output: string[] = [];
@@ -75,7 +75,10 @@ export function setUpArchiveCluster(folder: string, programs: string, address = 
 
   /** A new cluster under names that are free again. */
   const fresh = async (names: readonly string[]): Promise<Member[]> => {
-    for (const name of names) rmSync(join(folder, name), { recursive: true, force: true });
+    for (const name of names) {
+      await etcd.stop({ name }, "SIGKILL");
+      rmSync(join(folder, name), { recursive: true, force: true });
+    }
     return etcd.form(names);
   };
 
@@ -105,7 +108,7 @@ export function setUpArchiveCluster(folder: string, programs: string, address = 
     name: string,
     how: { peerUrl?: string; using?: EtcdProcesses; options?: string[] } = {},
   ): Promise<Member> => {
-    const member = await etcd.member(name);
+    const member = etcd.member(name);
     const { peerUrl = member.peerUrl, using = etcd, options: more = [] } = how;
     await using.restore(file, { ...member, peerUrl }, more);
     using.start(member, [member], "new");

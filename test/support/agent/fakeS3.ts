@@ -6,8 +6,12 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from "node:net";
 import { once } from "node:events";
 import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { S3 } from "@aws-sdk/client-s3";
+
+const metadataPrefix = "x-amz-meta-";
 
 /** Objects by their places. */
 interface Series {
@@ -15,19 +19,31 @@ interface Series {
   at(place: number): readonly [key: string, body: Buffer];
 }
 
-/** The most keys that S3 returns for one request. */
-const maxKeysPerPage = 1000;
-
 /**
  * The parts of S3 that the agent needs, on loopback: conditional puts, ETags, listings in pages,
  * and faults on demand.
  */
 export class FakeS3 {
   readonly objects = new Map<string, Buffer>();
+  /** The objects' user metadata and tags, by key. */
+  readonly objectMetadata = new Map<string, Record<string, string>>();
+  readonly tags = new Map<string, Record<string, string>>();
   /** Keys that were put, in order. */
   readonly puts: string[] = [];
   /** Answers these keys with 503. */
   refuse: (key: string) => boolean = () => false;
+  /** Answers every call with 503. */
+  storeIsDown = false;
+  /** The same for this many of the next calls. */
+  refusals = 0;
+  /** Milliseconds before each answer. */
+  storeTakes = 0;
+  /** The most keys in a page of a listing. */
+  pageOfKeys = 1000;
+  /** Called with the key of each object that was just put, before the answer. */
+  stored: ((key: string) => void) | undefined;
+  /** Called with the key of each object that is asked for, before the answer. */
+  asked: ((key: string) => void) | undefined;
   /**
    * Objects that are too large for memory, as files. Uploads of 16 MiB or more go here, if there is
    * a `folder`.
@@ -46,7 +62,9 @@ export class FakeS3 {
   /** Starts to listen. */
   async start(): Promise<void> {
     const server = createServer((request, response) => {
-      void this.#answer(request, response);
+      this.answer(request, response).catch((error: unknown) => {
+        response.writeHead(500).end(String(error));
+      });
     });
     // On a busy host a client may come back to a connection after minutes.
     server.keepAliveTimeout = 0;
@@ -81,7 +99,12 @@ export class FakeS3 {
     return bytes === undefined ? undefined : (JSON.parse(bytes.toString()) as unknown);
   }
 
-  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  /** Puts an object. */
+  put(key: string, body: Buffer | string): void {
+    this.objects.set(key, Buffer.from(body));
+  }
+
+  protected async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     this.requests += 1;
     const url = new URL(request.url ?? "/", "http://s3");
     const key = decodeURIComponent(url.pathname.split("/").slice(2).join("/"));
@@ -92,15 +115,21 @@ export class FakeS3 {
       response.setHeader("ETag", '"file"').end();
       return;
     }
-    const chunks: Buffer[] = [];
-    for await (const chunk of request) chunks.push(chunk as Buffer);
-    if (this.refuse(key)) {
+    const body = await buffer(request);
+    if (this.storeTakes > 0) await sleep(this.storeTakes);
+    if (this.storeIsDown || this.refusals > 0) {
+      this.refusals -= 1;
+      sendS3Error(response, 503, "ServiceUnavailable");
+    } else if (this.refuse(key)) {
       sendS3Error(response, 503, "SlowDown");
+    } else if (request.method === "PUT" && url.searchParams.has("tagging")) {
+      this.#tag(key, body, response);
     } else if (request.method === "PUT") {
-      this.#put(key, Buffer.concat(chunks), request, response);
+      this.#put(key, body, request, response);
     } else if (key === "") {
       this.#list(url, response);
     } else {
+      if (request.method === "GET") this.asked?.(key);
       this.#get(key, response);
     }
   }
@@ -120,8 +149,24 @@ export class FakeS3 {
       return;
     }
     this.objects.set(key, body);
+    const metadata = Object.entries(headers)
+      .filter(([name]) => name.startsWith(metadataPrefix))
+      .map(([name, value]) => [name.slice(metadataPrefix.length), String(value)] as const);
+    this.objectMetadata.set(key, Object.fromEntries(metadata));
     this.puts.push(key);
+    this.stored?.(key);
     response.setHeader("ETag", computeEtag(body)).end();
+  }
+
+  #tag(key: string, body: Buffer, response: ServerResponse): void {
+    if (!this.objects.has(key)) {
+      sendS3Error(response, 404, "NoSuchKey");
+      return;
+    }
+    const [, name = "", value = ""] =
+      /<Key>(.*?)<\/Key><Value>(.*?)<\/Value>/.exec(body.toString()) ?? [];
+    this.tags.set(key, { [name]: value });
+    response.end();
   }
 
   #get(key: string, response: ServerResponse): void {
@@ -138,6 +183,8 @@ export class FakeS3 {
       sendS3Error(response, 404, "NoSuchKey");
       return;
     }
+    for (const [name, value] of Object.entries(this.objectMetadata.get(key) ?? {}))
+      response.setHeader(metadataPrefix + name, value);
     response
       .setHeader("ETag", computeEtag(body))
       .setHeader("Content-Length", body.length)
@@ -159,7 +206,7 @@ export class FakeS3 {
   #list({ searchParams: query }: URL, response: ServerResponse): void {
     const prefix = query.get("prefix") ?? "";
     const after = query.get("continuation-token") ?? query.get("start-after") ?? "";
-    const most = Math.min(Number(query.get("max-keys") ?? maxKeysPerPage), maxKeysPerPage);
+    const most = Math.min(Number(query.get("max-keys") ?? Infinity), this.pageOfKeys);
     const found = [
       ...this.objects,
       ...[...this.files].map(([key, file]) => [key, { length: statSync(file).size }] as const),

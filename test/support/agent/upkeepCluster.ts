@@ -3,35 +3,32 @@
  * delivered agent.
  */
 
-import { spawn, type ChildProcess } from "node:child_process";
 import { createHash, randomUUID } from "node:crypto";
-import { once } from "node:events";
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
-import {
-  defaultLabEtcdVersion,
-  ensureEtcdBuilt,
-  getEtcdBinFolder,
-} from "../../../lab/toolchain/artifacts.ts";
+import { defaultLabEtcdVersion } from "../../../lab/toolchain/artifacts.ts";
 import { computeCacheKey, ensureCacheEntry } from "../../../lab/toolchain/cacheEntry.ts";
+import type { RosterMember } from "../../../scripts/agent/cluster/record.ts";
 import { hasStaleAgent } from "../../../scripts/program/agentSources.ts";
+import { config } from "../../unit/agent/config.ts";
+import { EtcdProcesses, type Member } from "../etcd/etcdProcesses.ts";
+import { ensureDefaultEtcd } from "../etcd/etcdPrograms.ts";
+import {
+  buildServerFlags,
+  type TlsFiles,
+  buildClientFlags,
+  writeTlsFiles,
+} from "../etcd/tlsFlags.ts";
 import { eventually } from "../poll.ts";
 import { createTestCa, type TestCa } from "./testCertificates.ts";
 import { UpkeepCloud } from "./upkeepCloud.ts";
 
 const repository = join(dirname(fileURLToPath(import.meta.url)), "../../..");
 const version = defaultLabEtcdVersion;
+const programs = await ensureDefaultEtcd();
 
 /** What `etcd-agent upkeep` prints. */
 export interface Upkeep {
@@ -51,38 +48,30 @@ export interface Access {
   }[];
 }
 
-interface Member {
-  readonly name: string;
-  readonly address: string;
-  readonly volumeId: string;
-}
-
 /** A cluster under test. */
 export class UpkeepCluster {
   readonly cloud = new UpkeepCloud();
-  readonly members: readonly Member[];
+  readonly members: readonly RosterMember[];
   readonly clusterUid = randomUUID();
   readonly #base = mkdtempSync(join(tmpdir(), "etcd-upkeep-"));
-  readonly #running = new Map<string, ChildProcess>();
+  readonly #etcd = new EtcdProcesses(this.#base, programs);
+  readonly #processes: readonly Member[];
   readonly #quotaBytes: number;
   readonly #settings: Record<string, number>;
-  #programs = "";
   #authority: TestCa | undefined;
-  #endpoint = "";
   #window: object | undefined;
   #access: Access = { enabled: false, users: [] };
 
-  constructor(
-    network: string,
-    size: number,
-    quotaBytes: number,
-    settings: Record<string, number> = {},
-  ) {
+  constructor(size: number, quotaBytes: number, settings: Record<string, number> = {}) {
     this.#quotaBytes = quotaBytes;
     this.#settings = { everyMinutes: 15, keepLast: 96, drillEveryHours: 24, ...settings };
-    this.members = Array.from({ length: size }, (_, at) => ({
-      name: `m${at + 1}`,
-      address: `${network}.${11 + at}`,
+    this.#processes = Array.from({ length: size }, (_, at) => ({
+      ...this.#etcd.member(`m${at + 1}`, "https"),
+      data: join(this.root(`m${at + 1}`), "var/lib/etcd/data"),
+    }));
+    this.members = this.#processes.map(({ name, address }, at) => ({
+      name,
+      address,
       volumeId: `vol-0000000${at + 1}`,
     }));
   }
@@ -102,12 +91,8 @@ export class UpkeepCluster {
     const key = computeCacheKey([{ file: archive }]);
     const unpacked = await ensureCacheEntry("agent", key, () => undefined, unpack);
     symlinkSync(unpacked, join(this.#base, "agent"));
-    const entry = await ensureEtcdBuilt(version, (line) => {
-      process.stderr.write(`${line}\n`);
-    });
-    this.#programs = getEtcdBinFolder(entry, version);
     this.#authority = await createTestCa("test");
-    this.#endpoint = await this.cloud.start();
+    await this.cloud.start();
     this.writeRecord({});
     for (const member of this.members) await this.#install(member);
     for (const member of this.members) this.startEtcd(member.name);
@@ -116,7 +101,7 @@ export class UpkeepCluster {
 
   /** Ends everything. */
   async stop(): Promise<void> {
-    for (const name of [...this.#running.keys()]) await this.kill(name);
+    await this.#etcd.end();
     await this.cloud.stop();
     rmSync(this.#base, { recursive: true, force: true });
   }
@@ -151,76 +136,37 @@ export class UpkeepCluster {
    * given.
    */
   startEtcd(name: string, among?: string, ...more: readonly string[]): void {
-    const { address } = this.#member(name);
-    const pki = join(this.root(name), "etc/etcd/pki");
-    const peers = this.members.map((each) => `${each.name}=https://${each.address}:2380`).join(",");
-    const tls = ["etcd.ca", "server.crt", "server.key"].map((file) => join(pki, file));
-    const [ca = "", crt = "", key = ""] = tls;
-    const child = spawn(
-      join(this.#programs, "etcd"),
-      [
-        "--name",
-        name,
-        "--data-dir",
-        join(this.root(name), "var/lib/etcd/data"),
-        "--listen-client-urls",
-        `https://${address}:2379`,
-        "--log-level",
-        "error",
-        "--advertise-client-urls",
-        `https://${address}:2379`,
-        "--listen-peer-urls",
-        `https://${address}:2380`,
-        "--listen-metrics-urls",
-        `http://${address}:2381`,
-        "--initial-advertise-peer-urls",
-        `https://${address}:2380`,
-        "--initial-cluster",
-        among ?? peers,
-        "--initial-cluster-token",
-        "test-1",
-        "--initial-cluster-state",
-        among === undefined ? "new" : "existing",
-        "--client-cert-auth",
-        "--trusted-ca-file",
-        ca,
-        "--cert-file",
-        crt,
-        "--key-file",
-        key,
-        "--peer-client-cert-auth",
-        "--peer-trusted-ca-file",
-        ca,
-        "--peer-cert-file",
-        crt,
-        "--peer-key-file",
-        key,
-        "--quota-backend-bytes",
-        String(this.#quotaBytes),
-        "--heartbeat-interval",
-        "50",
-        "--election-timeout",
-        "500",
-        ...more,
-      ],
-      { stdio: "ignore" },
-    );
-    this.#running.set(name, child);
+    const member = this.#member(name);
+    const files = this.#tlsFiles(name, "server");
+    this.#etcd.start(member, this.#processes, among === undefined ? "new" : "existing", [
+      ...(among === undefined ? [] : [`--initial-cluster=${among}`]),
+      "--initial-cluster-token=test-1",
+      "--log-level=error",
+      `--listen-metrics-urls=http://${member.address}:2381`,
+      `--quota-backend-bytes=${this.#quotaBytes}`,
+      ...buildServerFlags("client", files),
+      ...buildServerFlags("peer", files),
+      ...more,
+    ]);
   }
 
-  /** Whether a member's etcd has ended by itself. */
+  #tlsFiles(name: string, owner: "server" | "agent"): TlsFiles {
+    const at = (file: string): string => join(this.root(name), "etc/etcd/pki", file);
+    return { ca: at("client-ca.crt"), certificate: at(`${owner}.crt`), key: at(`${owner}.key`) };
+  }
+
+  addressOf(name: string): string {
+    return this.#member(name).address;
+  }
+
+  /** Whether a member's etcd has ended. */
   hasEnded(name: string): boolean {
-    return (this.#running.get(name)?.exitCode ?? null) !== null;
+    return !this.#etcd.runs(this.#member(name));
   }
 
   /** Kills a member's etcd. */
   async kill(name: string): Promise<void> {
-    const child = this.#running.get(name);
-    this.#running.delete(name);
-    if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
-    const exit = once(child, "exit");
-    child.kill("SIGKILL");
-    await exit;
+    await this.#etcd.stop({ name }, "SIGKILL");
   }
 
   /** Waits until a member answers a linearizable read. */
@@ -230,32 +176,14 @@ export class UpkeepCluster {
 
   /** etcdctl against one member. */
   async etcdctl(name: string, ...args: readonly string[]): Promise<string> {
-    return (await execa(...this.#etcdctl(name, args))).stdout;
-  }
-
-  #etcdctl(name: string, args: readonly string[]): [string, string[]] {
-    const pki = join(this.root(name), "etc/etcd/pki");
-    return [
-      join(this.#programs, "etcdctl"),
-      [
-        "--endpoints",
-        `https://${this.#member(name).address}:2379`,
-        "--command-timeout",
-        "5s",
-        "--cacert",
-        join(pki, "client-ca.crt"),
-        "--cert",
-        join(pki, "agent.crt"),
-        "--key",
-        join(pki, "agent.key"),
-        ...args,
-      ],
-    ];
+    const flags = buildClientFlags(this.#tlsFiles(name, "agent"));
+    return this.#etcd.etcdctl(this.#member(name), ...flags, ...args);
   }
 
   /** Writes a value that may be too long for an argument. */
   async write(name: string, key: string, value: string): Promise<void> {
-    await execa(...this.#etcdctl(name, ["put", key]), { input: value });
+    const flags = buildClientFlags(this.#tlsFiles(name, "agent"));
+    await this.#etcd.pipeToEtcdctl(value, this.#member(name), ...flags, "put", key);
   }
 
   /** Clears upkeep's state, as a reboot does. */
@@ -267,10 +195,9 @@ export class UpkeepCluster {
   async leader(): Promise<string> {
     return eventually(async () => {
       for (const { name } of this.members) {
-        const [answer] = JSON.parse(
-          await this.etcdctl(name, "endpoint", "status", "-w", "fields").then(parseStatusFields),
-        ) as [{ leader: string; member: string }];
-        if (answer.leader === answer.member) return name;
+        // Ids have 64 bits, which JSON.parse would round; as fields they are text.
+        const fields = await this.etcdctl(name, "endpoint", "status", "-w", "fields");
+        if (/^"MemberID" : (\d+)$.*^"Leader" : \1$/ms.test(fields)) return name;
       }
       throw new Error("no leader");
     });
@@ -278,7 +205,7 @@ export class UpkeepCluster {
 
   /** Id of a member's etcd process. */
   pidOf(name: string): number {
-    return this.#running.get(name)?.pid ?? 0;
+    return this.#etcd.pidOf(this.#member(name));
   }
 
   /** The bundled agent, for a long-running process. */
@@ -290,8 +217,8 @@ export class UpkeepCluster {
   environment(name: string): Record<string, string> {
     return {
       ETCD_AGENT_ROOT: this.root(name),
-      AWS_EC2_METADATA_SERVICE_ENDPOINT: this.#endpoint,
-      AWS_ENDPOINT_URL: this.#endpoint,
+      AWS_EC2_METADATA_SERVICE_ENDPOINT: this.cloud.endpoint,
+      AWS_ENDPOINT_URL: this.cloud.endpoint,
     };
   }
 
@@ -316,7 +243,7 @@ export class UpkeepCluster {
     for (const member of this.members) this.#approve(member);
   }
 
-  #approve(member: Member): void {
+  #approve(member: RosterMember): void {
     const text = `${JSON.stringify(this.#config(member, this.#known().certificate))}\n`;
     const sha256 = createHash("sha256").update(text).digest("hex");
     const folder = join(this.root(member.name), "etc/etcd-cluster");
@@ -333,16 +260,13 @@ export class UpkeepCluster {
 
   /** etcdctl with another user than the agent. */
   async etcdctlAs(user: string, ...args: readonly string[]): Promise<string> {
-    const folder = join(this.#base, "users", `user-${user}`);
-    if (!existsSync(folder)) {
-      const { certificate, key } = await this.#known().sign(user, []);
-      mkdirSync(folder, { recursive: true });
-      writeFileSync(join(folder, "crt"), certificate);
-      writeFileSync(join(folder, "key"), key);
-    }
-    const [program, own] = this.#etcdctl("m1", []);
-    const pair = ["--cert", join(folder, "crt"), "--key", join(folder, "key")];
-    return (await execa(program, [...own.slice(0, 6), ...pair, ...args])).stdout;
+    const folder = mkdtempSync(join(this.#base, "user-"));
+    const files = writeTlsFiles(
+      folder,
+      await this.#known().sign(user, []),
+      this.#known().certificate,
+    );
+    return this.#etcd.etcdctl(this.#member("m1"), ...buildClientFlags(files), ...args);
   }
 
   /** TLS options for a client whose certificate has no common name. */
@@ -376,7 +300,7 @@ export class UpkeepCluster {
   }
 
   /** Desired state, keys, marker: as boot.sh and the agent leave them. */
-  async #install(member: Member): Promise<void> {
+  async #install(member: RosterMember): Promise<void> {
     const { name, address, volumeId } = member;
     const authority = this.#known();
     const server = await authority.sign(name, [address, "127.0.0.1", "localhost"]);
@@ -391,7 +315,6 @@ export class UpkeepCluster {
     const files = {
       "etc/etcd-cluster/boot.env": `CLUSTER=test\nMEMBER=${name}\nBUCKET=test-bucket\nREGION=eu-central-1\n`,
       "etc/etcd/pki/client-ca.crt": authority.certificate,
-      "etc/etcd/pki/etcd.ca": authority.certificate,
       "etc/etcd/pki/server.crt": server.certificate,
       "etc/etcd/pki/server.key": server.key,
       "etc/etcd/pki/agent.crt": agent.certificate,
@@ -405,31 +328,18 @@ export class UpkeepCluster {
       writeFileSync(file, content, { mode: 0o600 });
     }
     mkdirSync(join(this.root(name), "opt/etcd-cluster/etcd"), { recursive: true });
-    symlinkSync(this.#programs, join(this.root(name), "opt/etcd-cluster/etcd/current"));
+    symlinkSync(programs, join(this.root(name), "opt/etcd-cluster/etcd/current"));
   }
 
-  #config({ name, address, volumeId }: Member, certificate: string): unknown {
+  #config({ name, address, volumeId }: RosterMember, certificate: string): unknown {
+    const usual = config();
     return {
-      schema: 1,
-      cluster: "test",
-      region: "eu-central-1",
+      ...usual,
       bucket: "test-bucket",
       member: name,
-      zone: "eu-central-1a",
       address,
-      volume: {
-        id: volumeId,
-        device: "/dev/sdf",
-        sizeGiB: 1,
-        iops: 3000,
-        throughputMiBps: 125,
-        kmsKeyArn: "arn:aws:kms:eu-central-1:123456789012:key/11111111-2222-4333-8444-555555555555",
-      },
-      artifacts: {
-        node: { sha256: "0".repeat(64) },
-        agent: { sha256: "1".repeat(64) },
-        etcd: { sha256: "2".repeat(64), version },
-      },
+      volume: { ...usual.volume, id: volumeId, sizeGiB: 1 },
+      artifacts: { ...usual.artifacts, etcd: { ...usual.artifacts.etcd, version } },
       etcd: {
         environment: { ETCD_NAME: name, ETCD_QUOTA_BACKEND_BYTES: String(this.#quotaBytes) },
       },
@@ -447,7 +357,6 @@ export class UpkeepCluster {
         sshHostKey: `/test/${name}/ssh-host-key`,
       },
       initialMembers: this.members,
-      recovery: { mode: "automatic", quorumLossSeconds: 180, volumeLossSeconds: 600 },
       maintenanceWindow: this.#window,
       access: this.#access,
       backup: this.#settings,
@@ -455,15 +364,8 @@ export class UpkeepCluster {
   }
 
   #member(name: string): Member {
-    const member = this.members.find((each) => each.name === name);
+    const member = this.#processes.find((each) => each.name === name);
     if (member === undefined) throw new Error(`no ${name}`);
     return member;
   }
-}
-
-/** Ids have 64 bits, which JSON.parse would round; as fields they are text. */
-function parseStatusFields(fields: string): string {
-  const field = (name: string): string =>
-    new RegExp(`^"${name}" *: *(\\S+)$`, "m").exec(fields)?.[1] ?? "";
-  return JSON.stringify([{ leader: field("Leader"), member: field("MemberID") }]);
 }

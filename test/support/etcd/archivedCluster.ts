@@ -13,17 +13,15 @@ import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Etcd3, type IKeyValue } from "etcd3";
 import { execa } from "execa";
-import {
-  defaultLabEtcdVersion,
-  ensureEtcdBuilt,
-  getEtcdBinFolder,
-} from "../../../lab/toolchain/artifacts.ts";
 import { bundleAndLoad } from "../agent/agentLibrary.ts";
 import { createTestCa } from "../agent/testCertificates.ts";
 import { agent, putBackup } from "../agent/archiveSupport.ts";
 import { FakeS3 } from "../agent/fakeS3.ts";
 import { buildStateWithOutputs, outputs } from "../operatorStack.ts";
+import { allocateAddress } from "./addresses.ts";
 import { EtcdProcesses } from "./etcdProcesses.ts";
+import { ensureDefaultEtcd } from "./etcdPrograms.ts";
+import { prepareTlsListener } from "./tlsFlags.ts";
 
 type Reader = (...args: [object, object, object, object]) => Promise<object>;
 
@@ -57,30 +55,24 @@ export const prefixRange = (prefix: string) => ({
   range_end: bytes(prefix.replace(/\/$/, "0") || "\0"),
 });
 
-/** Starts the cluster on an address of loopback that is the test's own. */
-export async function startArchivedCluster(address: string) {
-  const programs = getEtcdBinFolder(
-    await ensureEtcdBuilt(defaultLabEtcdVersion, () => undefined),
-    defaultLabEtcdVersion,
-  );
+export async function startArchivedCluster() {
+  const address = allocateAddress();
+  const programs = await ensureDefaultEtcd();
   const folder = mkdtempSync(join(tmpdir(), "etcd-archived-"));
   const file = (name: string, content: string): string => {
     writeFileSync(join(folder, name), content, { mode: 0o700 });
     return join(folder, name);
   };
-  const etcd = new EtcdProcesses(folder, programs, address);
-  const member = await etcd.member("m1");
+  const etcd = new EtcdProcesses(folder, programs);
+  const member = etcd.member("m1");
   const authority = await createTestCa("both");
   const server = await authority.sign("m1", [address]);
   const operator = await authority.sign("operator", []);
   const flags = [
     "--unsafe-no-fsync",
-    "--client-cert-auth",
+
     "--quota-backend-bytes=4000000000",
-    `--listen-client-urls=${member.clientUrl},https://${address}:2379`,
-    `--trusted-ca-file=${file("ca.crt", authority.certificate)}`,
-    `--cert-file=${file("server.crt", server.certificate)}`,
-    `--key-file=${file("server.key", server.key)}`,
+    ...prepareTlsListener(member, { address, server, ca: authority.certificate }),
   ];
   const clients: Etcd3[] = [];
   const connect = async (user: string): Promise<Etcd3> => {

@@ -3,24 +3,21 @@
  * of the recipe.
  */
 
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EtcdClient, type ClientOptions } from "../../../examples/client/etcdClient.ts";
-import {
-  ensureEtcdBuilt,
-  getEtcdBinFolder,
-  defaultLabEtcdVersion,
-} from "../../../lab/toolchain/artifacts.ts";
 import type { TestCa } from "../agent/testCertificates.ts";
+import { allocateAddress } from "./addresses.ts";
 import { EtcdProcesses, type Member } from "./etcdProcesses.ts";
+import { ensureDefaultEtcd } from "./etcdPrograms.ts";
 import { FaultProxy } from "./faultProxy.ts";
+import { prepareTlsListener, writeTlsFiles } from "./tlsFlags.ts";
 
-const recipeNetwork = "127.85";
 const port = 2379;
 
 /** A spare address for a test's own wire to any member. */
-export const spareProxyAddress = `${recipeNetwork}.2.11`;
+export const spareProxyAddress = allocateAddress();
 
 /** Short attempts and frequent file reloads, for tests. */
 export const fastTiming = { attempt: 700, call: 8000, reload: 100 } as const;
@@ -31,7 +28,7 @@ export type Files = ClientOptions["tls"];
 /** A member and its wire. */
 export interface ProxiedMember extends Member {
   readonly wire: FaultProxy;
-  /** Where etcd itself is. */
+  /** Where etcd itself listens with TLS. */
   readonly address: string;
   /** Where clients find it. */
   readonly endpoint: string;
@@ -40,19 +37,14 @@ export interface ProxiedMember extends Member {
 /** The cluster of a test. */
 export class ClientCluster {
   readonly #folder = mkdtempSync(join(tmpdir(), "etcd-client-"));
-  readonly #network: string;
   readonly #options: readonly string[];
   #processes: EtcdProcesses | undefined;
   #members: ProxiedMember[] = [];
   #clients: EtcdClient[] = [];
   #made = 0;
 
-  /**
-   * @param network the first two numbers of the members' addresses
-   * @param options of every etcd, beside those of the tests
-   */
-  constructor(network = recipeNetwork, options: readonly string[] = []) {
-    this.#network = network;
+  /** @param options of every etcd, beside those of the tests */
+  constructor(options: readonly string[] = []) {
     this.#options = options;
   }
 
@@ -69,18 +61,13 @@ export class ClientCluster {
 
   /** Starts all of it. */
   async start(authority: TestCa): Promise<void> {
-    const entry = await ensureEtcdBuilt(defaultLabEtcdVersion, (line) => {
-      process.stderr.write(`${line}\n`);
-    });
-    const programs = getEtcdBinFolder(entry, defaultLabEtcdVersion);
-    const network = this.#network;
-    this.#processes = new EtcdProcesses(this.#folder, programs, `${network}.0.1`);
-    for (const at of [11, 12, 13]) {
-      const address = `${network}.0.${at}`;
-      const wire = new FaultProxy(`${network}.1.${at}`, { host: address, port });
+    this.#processes = new EtcdProcesses(this.#folder, await ensureDefaultEtcd());
+    for (const name of ["m1", "m2", "m3"]) {
+      const [address, proxyAddress] = [allocateAddress(), allocateAddress()];
+      const wire = new FaultProxy(proxyAddress, { host: address, port });
       await wire.start();
-      const endpoint = `https://${network}.1.${at}:${port}`;
-      this.#members.push({ ...(await this.etcd.member(`m${at - 10}`)), wire, address, endpoint });
+      const endpoint = `https://${proxyAddress}:${port}`;
+      this.#members.push({ ...this.etcd.member(name), wire, address, endpoint });
     }
     for (const member of this.members) await this.startMember(member, "new", authority);
     for (const member of this.members) await this.etcd.serving(member);
@@ -92,42 +79,19 @@ export class ClientCluster {
     state: "new" | "existing",
     authority: TestCa,
   ): Promise<void> {
-    const { address, clientUrl, name } = member;
+    const { address, name } = member;
     const addresses = [address, new URL(member.endpoint).hostname, spareProxyAddress];
-    const { ca, certificate, key } = this.files(
-      await authority.sign(name, addresses),
-      authority.certificate,
-    );
-    // The test's own calls use a listener without TLS.
+    const server = await authority.sign(name, addresses);
     this.etcd.start(member, this.members, state, [
-      "--listen-client-urls",
-      `${clientUrl},https://${address}:${port}`,
-      "--listen-metrics-urls",
-      `http://${address}:2381`,
-      "--client-cert-auth",
-      "--trusted-ca-file",
-      ca,
-      "--cert-file",
-      certificate,
-      "--key-file",
-      key,
+      ...prepareTlsListener(member, { address, server, ca: authority.certificate }),
+      `--listen-metrics-urls=http://${address}:2381`,
       ...this.#options,
     ]);
   }
 
   /** Writes a certificate, its key and authorities into files. */
   files(pem: { readonly certificate: string; readonly key: string }, ca: string): Files {
-    const folder = join(this.#folder, `files${(this.#made += 1)}`);
-    mkdirSync(folder);
-    const write = (name: string, text: string): string => {
-      writeFileSync(join(folder, name), text, { mode: 0o600 });
-      return join(folder, name);
-    };
-    return {
-      ca: write("ca.crt", ca),
-      certificate: write("client.crt", pem.certificate),
-      key: write("client.key", pem.key),
-    };
+    return writeTlsFiles(join(this.#folder, `files${(this.#made += 1)}`), pem, ca);
   }
 
   /** A client of the recipe. */

@@ -1,112 +1,92 @@
-/** etcd processes on loopback, without TLS, for tests that read their data directories. */
+/** Starts, stops and asks etcd processes on loopback. Every cluster of a test is built on it. */
 
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, openSync, closeSync } from "node:fs";
-import { createServer } from "node:net";
+import { mkdirSync, openSync, closeSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
-import { waitFor } from "../poll.ts";
+import { scaleDeadline } from "../deadline.ts";
+import { waitFor, until } from "../poll.ts";
+import { allocateAddress } from "./addresses.ts";
 
 /** One member: what is needed to start it again. */
 export interface Member {
   readonly name: string;
+  readonly address: string;
   readonly clientUrl: string;
   readonly peerUrl: string;
   /** The data directory. */
   readonly data: string;
 }
 
-/**
- * Two free ports of an address. Another process could take them before etcd does, so every test has
- * its own address.
- */
-async function freePorts(address: string): Promise<[number, number]> {
-  const ports: number[] = [];
-  const servers = [createServer(), createServer()];
-  for (const server of servers) {
-    server.listen(0, address);
-    await once(server, "listening");
-    const bound = server.address();
-    if (bound === null || typeof bound === "string") throw new Error("no port");
-    ports.push(bound.port);
-  }
-  await Promise.all(servers.map(async (server) => once(server.close(), "close")));
-  const [client = 0, peer = 0] = ports;
-  return [client, peer];
-}
-
 /** The etcds of one test. */
 export class EtcdProcesses {
   readonly folder: string;
   readonly programs: string;
-  readonly #address: string;
   readonly #running = new Map<string, ChildProcess>();
 
   /**
    * @param folder for data and logs
    * @param programs where etcd, etcdctl and etcdutl are
-   * @param address of loopback, the test's own
    */
-  constructor(folder: string, programs: string, address: string) {
+  constructor(folder: string, programs: string) {
     this.folder = folder;
     this.programs = programs;
-    this.#address = address;
   }
 
-  /** Chooses addresses for a new member. */
-  async member(name: string): Promise<Member> {
-    const [client, peer] = await freePorts(this.#address);
+  /** Gives a new member an address. */
+  member(name: string, scheme: "http" | "https" = "http"): Member {
+    const address = allocateAddress();
     return {
       name,
-      clientUrl: `http://${this.#address}:${client}`,
-      peerUrl: `http://${this.#address}:${peer}`,
+      address,
+      clientUrl: `${scheme}://${address}:2379`,
+      peerUrl: `${scheme}://${address}:2380`,
       data: join(this.folder, name),
     };
   }
 
-  /** Starts a member's etcd. */
+  /** Starts a member's etcd. `options` override the flags that are set here. */
   start(
     member: Member,
     initial: readonly Member[],
     state: "new" | "existing",
     options: readonly string[] = [],
+    env = process.env,
   ): void {
     mkdirSync(this.folder, { recursive: true });
-    const output = openSync(join(this.folder, `${member.name}.log`), "a");
-    const child = spawn(
-      join(this.programs, "etcd"),
-      [
-        "--name",
-        member.name,
-        "--data-dir",
-        member.data,
-        "--log-level",
-        "warn",
-        "--listen-client-urls",
-        member.clientUrl,
-        "--advertise-client-urls",
-        member.clientUrl,
-        "--listen-peer-urls",
-        member.peerUrl,
-        "--initial-advertise-peer-urls",
-        member.peerUrl,
-        "--initial-cluster",
-        initial.map((each) => `${each.name}=${each.peerUrl}`).join(","),
-        "--initial-cluster-state",
-        state,
-        "--initial-cluster-token",
-        "test",
-        "--heartbeat-interval",
-        "50",
-        "--election-timeout",
-        "500",
-        ...options,
-      ],
-      { stdio: ["ignore", output, output] },
-    );
+    const output = openSync(this.#logFile(member), "a");
+    const flags = [
+      `--name=${member.name}`,
+      `--data-dir=${member.data}`,
+      "--log-level=warn",
+      `--listen-client-urls=${member.clientUrl}`,
+      `--advertise-client-urls=${member.clientUrl}`,
+      `--listen-peer-urls=${member.peerUrl}`,
+      `--initial-advertise-peer-urls=${member.peerUrl}`,
+      `--initial-cluster=${initial.map((each) => `${each.name}=${each.peerUrl}`).join(",")}`,
+      `--initial-cluster-state=${state}`,
+      "--initial-cluster-token=test",
+      // Several members keep etcd's timeout: with a shorter one, a busy host causes elections.
+      ...(initial.length > 1 ? [] : ["--heartbeat-interval=50", "--election-timeout=500"]),
+      ...options,
+    ];
+    const child = spawn(join(this.programs, "etcd"), flags, {
+      env,
+      stdio: ["ignore", output, output],
+    });
     closeSync(output);
     this.#running.set(member.name, child);
+  }
+
+  #logFile({ name }: Member): string {
+    return join(this.folder, `${name}.log`);
+  }
+
+  /** What a member has logged, in all its runs. */
+  readLog(member: Member): string {
+    const file = this.#logFile(member);
+    return existsSync(file) ? readFileSync(file, "utf8") : "";
   }
 
   /** Restores a snapshot into a member's data directory, as a cluster of one. */
@@ -129,8 +109,7 @@ export class EtcdProcesses {
 
   /** Makes a cluster of new members and waits until it serves. */
   async form(names: readonly string[], options: readonly string[] = []): Promise<Member[]> {
-    const members: Member[] = [];
-    for (const name of names) members.push(await this.member(name));
+    const members = names.map((name) => this.member(name));
     for (const member of members) this.start(member, members, "new", options);
     for (const member of members) await this.serving(member);
     return members;
@@ -145,7 +124,7 @@ export class EtcdProcesses {
   }
 
   /** Sends a signal and waits for the end. */
-  async stop(member: Member, signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
+  async stop(member: Pick<Member, "name">, signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
     const child = this.#running.get(member.name);
     this.#running.delete(member.name);
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
@@ -159,6 +138,13 @@ export class EtcdProcesses {
     this.#running.get(member.name)?.kill(signal);
   }
 
+  /** The id of its process. */
+  pidOf({ name }: Member): number {
+    const pid = this.#running.get(name)?.pid;
+    if (pid === undefined) throw new Error(`${name} has no process`);
+    return pid;
+  }
+
   /** Whether its process runs. */
   runs({ name }: Member): boolean {
     const child = this.#running.get(name);
@@ -167,31 +153,30 @@ export class EtcdProcesses {
 
   /** Waits until a process ends by itself. */
   async exit(member: Member): Promise<number | null> {
-    const child = this.#running.get(member.name);
-    if (child === undefined) return null;
-    if (child.exitCode === null && child.signalCode === null) await once(child, "exit");
-    return child.exitCode;
+    await until(`${member.name} ends`, () => !this.runs(member), 60);
+    return this.#running.get(member.name)?.exitCode ?? null;
   }
 
   /** Kills whatever still runs. */
   async end(): Promise<void> {
     await Promise.all(
-      [...this.#running.keys()].map(async (name) =>
-        this.stop({ name, clientUrl: "", peerUrl: "", data: "" }, "SIGKILL"),
-      ),
+      [...this.#running.keys()].map(async (name) => this.stop({ name }, "SIGKILL")),
     );
   }
 
   /** etcdctl against one member. */
   async etcdctl(member: Member, ...args: readonly string[]): Promise<string> {
-    const { stdout } = await execa(join(this.programs, "etcdctl"), [
-      "--endpoints",
-      member.clientUrl,
-      "--command-timeout",
-      "5s",
-      ...args,
-    ]);
-    return stdout;
+    return this.pipeToEtcdctl("", member, ...args);
+  }
+
+  /** The same with a standard input, for a value that is too long for an argument. */
+  async pipeToEtcdctl(input: string, member: Member, ...args: readonly string[]): Promise<string> {
+    const flags = [
+      `--endpoints=${member.clientUrl}`,
+      `--dial-timeout=${scaleDeadline(2)}s`,
+      `--command-timeout=${scaleDeadline(5)}s`,
+    ];
+    return (await execa(join(this.programs, "etcdctl"), [...flags, ...args], { input })).stdout;
   }
 
   /** The member that leads; waits for an election. */
@@ -227,7 +212,7 @@ export class EtcdProcesses {
 
   async #status(member: Member): Promise<{ id: string; leader: string; applied: bigint }> {
     // One that is on its way up may never answer.
-    const late = AbortSignal.timeout(5000);
+    const late = AbortSignal.timeout(scaleDeadline(1000));
     const answer = (await this.call(member, "maintenance/status", {}, late)) as {
       header: { member_id: string };
       leader?: string;

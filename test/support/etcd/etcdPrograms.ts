@@ -23,6 +23,12 @@ export async function ensureEtcdPrograms(version: EtcdVersion): Promise<string |
   return getEtcdBinFolder(await ensureEtcdBuilt(version, () => undefined), version);
 }
 
+/** Where the default version's programs are. Builds them if they are missing. */
+export async function ensureDefaultEtcd(): Promise<string> {
+  const entry = await ensureEtcdBuilt(defaultLabEtcdVersion, () => undefined);
+  return getEtcdBinFolder(entry, defaultLabEtcdVersion);
+}
+
 /** The next minor after a version, if there is one, and its programs if it is tested now. */
 export async function findNextMinor(
   version: EtcdVersion,
@@ -38,19 +44,18 @@ export async function findNextMinor(
 /**
  * A suite for each minor of etcd; those that are not tested now are skipped.
  *
- * @param suite gets the version, the folder of its programs, and its place among the versions, for
- * addresses of its own
+ * @param suite gets the version and the folder of its programs
  */
 export async function forEachMinor(
-  suite: (version: EtcdVersion, programs: string, at: number) => void,
+  suite: (version: EtcdVersion, programs: string) => void,
 ): Promise<void> {
-  for (const [at, version] of (Object.keys(etcdGoModules) as EtcdVersion[]).entries()) {
+  for (const version of Object.keys(etcdGoModules) as EtcdVersion[]) {
     const programs = await ensureEtcdPrograms(version);
     void describe(
       `etcd ${version}`,
       { skip: programs === undefined && "in make test-etcd" },
       () => {
-        if (programs !== undefined) suite(version, programs, at);
+        if (programs !== undefined) suite(version, programs);
       },
     );
   }

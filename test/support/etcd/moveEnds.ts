@@ -16,6 +16,7 @@ import { FailoverEtcdClient } from "../../../scripts/cli/migration/failoverClien
 import type { MigrationReporter } from "../../../scripts/cli/migration/migrate.ts";
 import { EtcdProcesses, type Member } from "./etcdProcesses.ts";
 import { allMinors, ensureEtcdPrograms } from "./etcdPrograms.ts";
+import { type TlsListener, prepareTlsListener } from "./tlsFlags.ts";
 
 /** A version that can be moved in. */
 export type SourceVersion = EtcdVersion | typeof oldEtcdCondaPackage.version;
@@ -54,6 +55,7 @@ export interface SideOptions {
   readonly version?: SourceVersion;
   readonly flags?: readonly string[];
   readonly signal?: AbortSignal;
+  readonly tls?: TlsListener;
   /** Fills the data directory first. */
   readonly prepare?: (member: Member, programs: string) => Promise<void>;
 }
@@ -61,30 +63,25 @@ export interface SideOptions {
 /** The etcds and files of one test. */
 export class Ends {
   readonly folder: string = mkdtempSync(join(tmpdir(), "etcd-move-"));
-  readonly #address: string;
   readonly #started: EtcdProcesses[] = [];
   readonly #opened: { close: () => void }[] = [];
-
-  /** @param address of loopback, the test file's own */
-  constructor(address: string) {
-    this.#address = address;
-  }
 
   /** A place for the members of one cluster. */
   async processes(version: SourceVersion = defaultLabEtcdVersion): Promise<EtcdProcesses> {
     const folder = mkdtempSync(join(this.folder, "etcd-"));
-    const processes = new EtcdProcesses(folder, await sourcePrograms(version), this.#address);
+    const processes = new EtcdProcesses(folder, await sourcePrograms(version));
     this.#started.push(processes);
     return processes;
   }
 
   /** Starts an etcd of one member. */
-  async side({ version, flags = [], signal, prepare }: SideOptions = {}): Promise<Side> {
+  async side({ version, flags = [], signal, tls, prepare }: SideOptions = {}): Promise<Side> {
     const processes = await this.processes(version);
-    const member = await processes.member("m1");
+    const member = processes.member("m1");
     await prepare?.(member, processes.programs);
     const quick = ["--heartbeat-interval=20", "--election-timeout=100", "--bcrypt-cost=4"];
-    processes.start(member, [member], "new", [noFsyncFlag, ...quick, ...flags]);
+    const listener = tls ? prepareTlsListener(member, tls) : [];
+    processes.start(member, [member], "new", [noFsyncFlag, ...quick, ...listener, ...flags]);
     await processes.serving(member);
     const grpcOptions = { "grpc.max_receive_message_length": -1 };
     const client = this.closing(new Etcd3({ hosts: member.clientUrl, grpcOptions }));

@@ -3,8 +3,7 @@
  * answer in the same form.
  */
 
-import { readFileSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { errorMessage } from "../../../lab/host/errorMessage.ts";
 import { EtcdProcesses, type Member } from "./etcdProcesses.ts";
@@ -42,16 +41,14 @@ const timeoutMs = { alone: 700, led: 10_000, look: 2000 };
 /** Some members, m1 and so on, each on an address of its own. */
 export class RealEtcds {
   readonly #etcd: EtcdProcesses;
-  readonly #network: string;
+  readonly #members = new Map<string, Member>();
   /** Where a member's log output since its last start begins. */
   readonly #begins = new Map<string, number>();
   readonly #statuses = new Map<string, Status>();
   readonly #added = new Map<string, number>();
 
-  /** @param network the first three numbers of the members' addresses */
-  constructor(folder: string, programs: string, network: string) {
-    this.#network = network;
-    this.#etcd = new EtcdProcesses(folder, programs, "");
+  constructor(folder: string, programs: string) {
+    this.#etcd = new EtcdProcesses(folder, programs);
   }
 
   /** The members that answered the last poll. */
@@ -61,21 +58,18 @@ export class RealEtcds {
 
   /** Every member listens at a second peer address as well, which ends in "'". */
   #url(url: string): string {
-    return `http://${this.#network}.${url.slice(1, 2)}:${url.endsWith("'") ? 2381 : 2380}`;
+    return `http://${this.#member(url.slice(0, 2)).address}:${url.endsWith("'") ? 2381 : 2380}`;
   }
 
   #member(name: string): Member {
-    return {
-      name,
-      clientUrl: `http://${this.#network}.${name.slice(1)}:2379`,
-      peerUrl: this.#url(name),
-      data: join(this.#etcd.folder, name),
-    };
+    const member = this.#members.get(name) ?? this.#etcd.member(name);
+    this.#members.set(name, member);
+    return member;
   }
 
   start(name: string, startAs: "new" | "existing", initial: readonly string[]): void {
     const cluster = initial.map((url) => `${url.slice(0, 2)}=${this.#url(url)}`).join(",");
-    this.#begins.set(name, this.#log(name).length);
+    this.#begins.set(name, this.#etcd.readLog(this.#member(name)).length);
     this.#etcd.start(this.#member(name), [], startAs, [
       "--initial-cluster",
       cluster,
@@ -211,8 +205,9 @@ export class RealEtcds {
 
   #describe({ name, peerURLs: [url = ""], isLearner }: ListedMember): string {
     const { hostname, port } = new URL(url);
+    const owner = [...this.#members.values()].find(({ address }) => address === hostname);
     return [
-      `m${hostname.split(".")[3]}${port === "2381" ? "'" : ""}`,
+      `${owner?.name ?? hostname}${port === "2381" ? "'" : ""}`,
       ...(isLearner === true ? ["learner"] : []),
       ...(name === undefined ? ["unnamed"] : []),
     ].join(" ");
@@ -220,15 +215,7 @@ export class RealEtcds {
 
   /** The output of a process that has exited, since its last start. */
   #output(name: string): string {
-    return this.#log(name).slice(this.#begins.get(name));
-  }
-
-  #log(name: string): string {
-    try {
-      return readFileSync(join(this.#etcd.folder, `${name}.log`), "utf8");
-    } catch {
-      return "";
-    }
+    return this.#etcd.readLog(this.#member(name)).slice(this.#begins.get(name));
   }
 
   async end(): Promise<void> {

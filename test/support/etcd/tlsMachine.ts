@@ -1,8 +1,6 @@
 /** A real etcd member whose TLS files the agent's code installs. */
 
 import assert from "node:assert/strict";
-import { spawn, type ChildProcess } from "node:child_process";
-import { once } from "node:events";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
@@ -15,6 +13,8 @@ import {
 import { config } from "../../unit/agent/config.ts";
 import { generateTestKey, type Key } from "../agent/testCertificates.ts";
 import { createRootCa, type Root, type SignedAuthority } from "./certificateTree.ts";
+import { EtcdProcesses, type Member } from "./etcdProcesses.ts";
+import { buildServerFlags } from "./tlsFlags.ts";
 
 const repository = join(dirname(fileURLToPath(import.meta.url)), "../../..");
 
@@ -88,12 +88,15 @@ export class Machine {
   readonly address: string;
   readonly root: string;
   readonly #agent: PkiLibrary;
-  #child: ChildProcess | undefined;
+  readonly #etcd: EtcdProcesses;
+  readonly #member: Member;
 
-  constructor(base: string, name: string, address: string) {
+  constructor(etcd: EtcdProcesses, name: string) {
     this.name = name;
-    this.address = address;
-    this.root = join(base, name);
+    this.root = join(etcd.folder, name);
+    this.#etcd = etcd;
+    this.#member = { ...etcd.member(name, "https"), data: join(this.root, "data") };
+    this.address = this.#member.address;
     this.#agent = pkiLibrary(this.root);
   }
 
@@ -163,66 +166,26 @@ export class Machine {
     await this.#agent.applyRevokedClients({ cluster: "test", member: this.name, bucket: { get } });
   }
 
-  start(programs: string, machines: readonly Machine[]): void {
-    const peers = machines.map((each) => `${each.name}=https://${each.address}:2380`).join(",");
-    this.#child = spawn(
-      join(programs, "etcd"),
-      [
-        "--name",
-        this.name,
-        "--data-dir",
-        join(this.root, "data"),
-        "--log-level",
-        "error",
-        "--listen-client-urls",
-        `https://${this.address}:2379`,
-        "--advertise-client-urls",
-        `https://${this.address}:2379`,
-        "--listen-peer-urls",
-        `https://${this.address}:2380`,
-        "--initial-advertise-peer-urls",
-        `https://${this.address}:2380`,
-        "--initial-cluster",
-        peers,
-        "--initial-cluster-token",
-        "test",
-        "--client-cert-auth",
-        "--trusted-ca-file",
-        this.file("client-ca.crt"),
-        "--cert-file",
-        this.file("server.crt"),
-        "--key-file",
-        this.file("server.key"),
-        "--peer-client-cert-auth",
-        "--peer-trusted-ca-file",
-        this.file("peer-ca.crt"),
-        "--peer-cert-file",
-        this.file("peer.crt"),
-        "--peer-key-file",
-        this.file("peer.key"),
-        "--client-crl-file",
-        this.file("revoked.crl"),
-        "--peer-crl-file",
-        this.file("revoked.crl"),
-        "--heartbeat-interval",
-        "50",
-        "--election-timeout",
-        "500",
-      ],
-      { stdio: "ignore" },
-    );
+  start(machines: readonly Machine[]): void {
+    const buildFlags = (side: "client" | "peer", own: string) => [
+      ...buildServerFlags(side, {
+        ca: this.file(`${side}-ca.crt`),
+        certificate: this.file(`${own}.crt`),
+        key: this.file(`${own}.key`),
+      }),
+      `--${side}-crl-file=${this.file("revoked.crl")}`,
+    ];
+    const initial = machines.map((each) => each.#member);
+    const flags = [...buildFlags("client", "server"), ...buildFlags("peer", "peer")];
+    this.#etcd.start(this.#member, initial, "new", flags);
   }
 
   get runs(): boolean {
-    const child = this.#child;
-    return child !== undefined && child.exitCode === null && child.signalCode === null;
+    return this.#etcd.runs(this.#member);
   }
 
   async stop(): Promise<void> {
-    if (this.#child === undefined || !this.runs) return;
-    const exit = once(this.#child, "exit");
-    this.#child.kill("SIGKILL");
-    await exit;
+    await this.#etcd.stop(this.#member, "SIGKILL");
   }
 }
 

@@ -71,8 +71,8 @@ async function recover(order: Order): Promise<Done> {
     const action = await timed(kind, async () => machine.round());
     if (action.kind !== kind) throw new Error(`${JSON.stringify(action)} in place of ${kind}`);
   }
-  const etcd = new EtcdProcesses(join(order.base, "logs"), order.etcdFolder, machine.address);
-  const member = { ...(await etcd.member("m1")), data: machine.at("var/lib/etcd/data") };
+  const etcd = new EtcdProcesses(join(order.base, "logs"), order.etcdFolder);
+  const member = { ...etcd.member("m1"), data: machine.at("var/lib/etcd/data") };
   await timed("start", async () => {
     etcd.start(member, [member], "existing", ["--quota-backend-bytes", String(8 * 2 ** 30)]);
     await etcd.serving(member);

@@ -26,7 +26,7 @@ export interface Moved {
  * runs.
  */
 export async function moveIn(stack: ExampleStack, command: string): Promise<Moved> {
-  const ends = new Ends("127.92.9.1");
+  const ends = new Ends();
   const written: Metadata[] = [];
   let said: string | undefined;
   try {

@@ -10,6 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { allocateAddress } from "../../../support/etcd/addresses.ts";
 import { EtcdProcesses, type Member } from "../../../support/etcd/etcdProcesses.ts";
 import { forEachMinor, findNextMinor } from "../../../support/etcd/etcdPrograms.ts";
 import { setUpArchiveCluster } from "../../../support/agent/archiveCluster.ts";
@@ -343,7 +344,7 @@ await forEachMinor((version, programs) => {
   it("before a generation has a backup, its log follows what it began with", async () => {
     const [only] = await fresh(["m5"]);
     assert.ok(only !== undefined);
-    const address = "127.88.3.9";
+    const address = allocateAddress();
     const record = {
       generation: 7,
       initial: ["m5"],
@@ -403,7 +404,7 @@ await forEachMinor((version, programs) => {
       t.skip("in make test-etcd");
       return;
     }
-    const after = new EtcdProcesses(folder, newer.programs, "127.88.3.1");
+    const after = new EtcdProcesses(folder, newer.programs);
     const members = await fresh(["m1", "m2", "m3"]);
     const [any] = members;
     assert.ok(any !== undefined);
@@ -442,7 +443,7 @@ await forEachMinor((version, programs) => {
       t.skip("in make test-etcd");
       return;
     }
-    const later = new EtcdProcesses(folder, newer.programs, "127.88.3.1");
+    const later = new EtcdProcesses(folder, newer.programs);
     const [only] = await fresh(["m1"]);
     assert.ok(only !== undefined);
     const minor = version.split(".").slice(0, 2).join(".");

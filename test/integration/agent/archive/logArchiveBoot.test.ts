@@ -9,7 +9,7 @@ import { agent as library, type ArchiveObject } from "../../../support/agent/arc
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { eventually, until } from "../../../support/poll.ts";
 
-const cluster = new UpkeepCluster("127.92.0", 1, 2 ** 28, { journalSeconds: 1 });
+const cluster = new UpkeepCluster(1, 2 ** 28, { journalSeconds: 1 });
 describe("etcd-agent boot, with a journal", { timeout: 240_000 }, () => {
   let agent: BootedAgent;
 
@@ -37,7 +37,7 @@ describe("etcd-agent boot, with a journal", { timeout: 240_000 }, () => {
   /** Waits until a value that was written is in the bucket. */
   const arrives = async (value: string): Promise<void> =>
     eventually(() => {
-      const bodies = pieces().map(({ key }) => cluster.cloud.objects.get(key)?.body);
+      const bodies = pieces().map(({ key }) => cluster.cloud.objects.get(key));
       assert.ok(bodies.some((body) => body?.includes(value)));
       return Promise.resolve();
     });

@@ -5,23 +5,16 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
-import {
-  defaultLabEtcdVersion,
-  ensureEtcdBuilt,
-  getEtcdBinFolder,
-} from "../../../../lab/toolchain/artifacts.ts";
 import { EtcdProcesses } from "../../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../../support/agent/fakeS3.ts";
 import { agent, putBackup, queryStatusWithRetry } from "../../../support/agent/archiveSupport.ts";
+import { ensureDefaultEtcd } from "../../../support/etcd/etcdPrograms.ts";
 import { until } from "../../../support/poll.ts";
 
 it("the log does not count as current until a backup covers the gap", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "etcd-gap-"));
-  const programs = getEtcdBinFolder(
-    await ensureEtcdBuilt(defaultLabEtcdVersion, () => undefined),
-    defaultLabEtcdVersion,
-  );
-  const etcd = new EtcdProcesses(folder, programs, "127.78.10.1");
+  const programs = await ensureDefaultEtcd();
+  const etcd = new EtcdProcesses(folder, programs);
   const s3 = new FakeS3();
   await s3.start();
   let ending = new AbortController();

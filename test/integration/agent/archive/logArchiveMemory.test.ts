@@ -40,7 +40,7 @@ function used(): number {
 
 it("a log is applied in portions", { timeout: 280_000 }, async (t) => {
   const etcdFolder = getEtcdBinFolder(await ensureEtcdBuilt("3.6.17", () => undefined), "3.6.17");
-  const etcd = new EtcdProcesses(folder, etcdFolder, "127.78.4.1");
+  const etcd = new EtcdProcesses(folder, etcdFolder);
   const s3 = new FakeS3();
   await s3.start();
   after(async () => {

@@ -7,7 +7,7 @@ import { after, before, describe, it } from "node:test";
 import { agent, generateLongLog } from "../../../support/agent/archiveSupport.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 
-const cluster = new UpkeepCluster("127.78.19", 1, 2 ** 28, {
+const cluster = new UpkeepCluster(1, 2 ** 28, {
   journalSeconds: 1,
   everyMinutes: 120,
 });
@@ -87,7 +87,7 @@ describe("the log after a backup", { timeout: 300_000 }, () => {
       JSON.stringify({ ...state(), logGrowth: { ...logGrowth, bytes: 2 ** 27 } }),
     );
     assert.deepEqual((await cluster.upkeep("m1")).problems, {});
-    assert.equal(cloud.objects.get(cloud.backups().at(-1) ?? "")?.metadata["reason"], "grown");
+    assert.equal(cloud.objectMetadata.get(cloud.backups().at(-1) ?? "")?.["reason"], "grown");
     assert.equal(state().logGrowth.bytes, 0);
   });
 });

@@ -23,7 +23,7 @@ after(() => {
 
 await forEachMinor((version, etcdFolder) => {
   const folder = join(base, version);
-  const { etcd, bucket, ...cluster } = setUpArchiveCluster(folder, etcdFolder, "127.88.53.1");
+  const { etcd, bucket, ...cluster } = setUpArchiveCluster(folder, etcdFolder);
   const pick = createSeededRandom(seed);
   const { act } = createRandomClient(etcd, pick);
 

@@ -5,14 +5,10 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
-import {
-  defaultLabEtcdVersion,
-  ensureEtcdBuilt,
-  getEtcdBinFolder,
-} from "../../../../lab/toolchain/artifacts.ts";
 import { bundleAndLoad } from "../../../support/agent/agentLibrary.ts";
 import { FakeS3 } from "../../../support/agent/fakeS3.ts";
 import { pastBuckets, readPastBucket } from "../../../fixtures/stateFixture.ts";
+import { ensureDefaultEtcd } from "../../../support/etcd/etcdPrograms.ts";
 
 interface Change {
   readonly key: string;
@@ -51,10 +47,7 @@ for (const file of readdirSync(pastBuckets)) {
     });
     for (const [key, bytes] of readPastBucket(file)) s3.objects.set(key, bytes);
     const bucket = new agent.Bucket({ s3: () => Promise.resolve(s3.client) }, "bucket");
-    const etcdFolder = getEtcdBinFolder(
-      await ensureEtcdBuilt(defaultLabEtcdVersion, () => undefined),
-      defaultLabEtcdVersion,
-    );
+    const etcdFolder = await ensureDefaultEtcd();
     const workshop = { folder, etcdFolder, log: () => undefined };
     const { record } = await agent.requireClusterRecord(bucket);
     const writes = ["/app/backed-up one", "/app/logged two", "/app/backed-up deleted"];

@@ -26,7 +26,7 @@ after(() => {
 
 await forEachMinor((version, etcdFolder) => {
   const folder = join(base, version);
-  const { etcd, bucket, s3, ...cluster } = setUpArchiveCluster(folder, etcdFolder, "127.88.54.1");
+  const { etcd, bucket, s3, ...cluster } = setUpArchiveCluster(folder, etcdFolder);
   const record = { generation: 1, roster: [{ name: "m1" }] };
   /** Put number n makes revision n + 3. Together they fill more than one batch. */
   const values = Array.from({ length: 60 }, (_, n) => `value-${n}-`.padEnd(100_000, "x"));

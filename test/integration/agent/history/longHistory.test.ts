@@ -9,11 +9,6 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, it } from "node:test";
-import {
-  defaultLabEtcdVersion,
-  ensureEtcdBuilt,
-  getEtcdBinFolder,
-} from "../../../../lab/toolchain/artifacts.ts";
 import { bundleAndLoad } from "../../../support/agent/agentLibrary.ts";
 import { EtcdProcesses } from "../../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../../support/agent/fakeS3.ts";
@@ -23,6 +18,7 @@ import {
   putBackup,
   type Backup,
 } from "../../../support/agent/archiveSupport.ts";
+import { ensureDefaultEtcd } from "../../../support/etcd/etcdPrograms.ts";
 
 type Ask<Answer> = (bucket: object, cluster: object, question: object, work: object) => Answer;
 
@@ -54,11 +50,8 @@ let etcdFolder: string;
 let real: { readonly backup: Backup; readonly bytes: Buffer };
 
 before(async () => {
-  etcdFolder = getEtcdBinFolder(
-    await ensureEtcdBuilt(defaultLabEtcdVersion, () => undefined),
-    defaultLabEtcdVersion,
-  );
-  const etcd = new EtcdProcesses(join(folder, "etcd"), etcdFolder, "127.78.9.1");
+  etcdFolder = await ensureDefaultEtcd();
+  const etcd = new EtcdProcesses(join(folder, "etcd"), etcdFolder);
   try {
     const [only] = await etcd.form(["m1"]);
     assert.ok(only !== undefined);

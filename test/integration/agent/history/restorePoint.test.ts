@@ -39,7 +39,7 @@ after(() => {
 
 await forEachMinor((version, programs) => {
   const folder = join(base, version);
-  const etcd = new EtcdProcesses(folder, programs, "127.78.3.1");
+  const etcd = new EtcdProcesses(folder, programs);
   let later: EtcdProcesses | undefined;
   const s3 = new FakeS3();
   const bucket = new library.Bucket({ s3: () => Promise.resolve(s3.client) }, "bucket");
@@ -150,7 +150,7 @@ await forEachMinor((version, programs) => {
       await stored(() => s3.objects.has(overtaken?.key ?? ""));
     };
     const newer = await findNextMinor(version);
-    if (newer !== undefined) later = new EtcdProcesses(folder, newer.programs, "127.78.3.1");
+    if (newer !== undefined) later = new EtcdProcesses(folder, newer.programs);
     for (let round = 0; round < 4; round += 1) {
       const leader = await etcd.leading(members);
       // A leader that finds a newer backup continues after it, which would leave a gap in the log.

@@ -12,7 +12,7 @@ import { deriveGatewayLogin } from "../../../../components/contract/gatewayLogin
 import { generateTestKey } from "../../../support/agent/testCertificates.ts";
 import { UpkeepCluster, type Access } from "../../../support/agent/upkeepCluster.ts";
 
-const cluster = new UpkeepCluster("127.84.0", 3, 2 ** 28);
+const cluster = new UpkeepCluster(3, 2 ** 28);
 
 const request: Access = {
   enabled: true,
@@ -41,7 +41,7 @@ async function callGateway(path: string, body: object, authorization?: string) {
   const headers = authorization === undefined ? {} : { authorization };
   const options = { ...(await cluster.issueNamelessClient()), method: "POST", headers };
   return (await new Promise<unknown>((resolve, reject) => {
-    post(`https://127.84.0.11:2379/v3/${path}`, options, (answer) => {
+    post(`https://${cluster.addressOf("m1")}:2379/v3/${path}`, options, (answer) => {
       resolve(json(answer));
     })
       .on("error", reject)

@@ -9,7 +9,7 @@ import { BootedAgent } from "../../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { eventually } from "../../../support/poll.ts";
 
-const cluster = new UpkeepCluster("127.85.0", 3, 2 ** 28);
+const cluster = new UpkeepCluster(3, 2 ** 28);
 
 /** Raises CORRUPT in the name of each member, as any client may. */
 async function raiseCorrupt(): Promise<void> {
@@ -61,7 +61,7 @@ describe("wrong claims about the cluster", { timeout: 240_000 }, () => {
   it("a cluster record of another generation: it is corrected", async () => {
     cluster.writeRecord({ generation: 2, epoch: 5, joined: [], formed: false });
     await eventually(() => {
-      const text = cluster.cloud.objects.get("control/cluster.json")?.body.toString() ?? "";
+      const text = cluster.cloud.objects.get("control/cluster.json").toString() ?? "";
       const { generation, epoch, joined } = JSON.parse(text) as Record<string, unknown>;
       assert.deepEqual(
         { generation, epoch, joined },

@@ -7,7 +7,7 @@ import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { waitFor } from "../../../support/poll.ts";
 
 it("kills a frozen etcd and no other, without the bucket", async (context) => {
-  const cluster = new UpkeepCluster("127.80.21", 3, 2 ** 25);
+  const cluster = new UpkeepCluster(3, 2 ** 25);
   const agents: BootedAgent[] = [];
   context.after(async () => {
     for (const agent of agents) await agent.stop();

@@ -21,7 +21,7 @@ async function untilClientsWrite(cluster: UpkeepCluster): Promise<void> {
 
 describe("a leader", { concurrency: true }, () => {
   it("clears NOSPACE and corrects access control while its drill runs", async (context) => {
-    const cluster = new UpkeepCluster("127.80.7", 1, 2 ** 23);
+    const cluster = new UpkeepCluster(1, 2 ** 23);
     const volume = join(cluster.root("m1"), "var/lib/etcd");
     const ballast = join(volume, "ballast");
     mkdirSync(volume, { recursive: true });
@@ -59,7 +59,7 @@ describe("a leader", { concurrency: true }, () => {
   });
 
   it("corrects access control while its backup runs", async (context) => {
-    const cluster = new UpkeepCluster("127.80.8", 1, 2 ** 23);
+    const cluster = new UpkeepCluster(1, 2 ** 23);
     context.after(() => cluster.stop());
     await cluster.start();
     const at = (path: string): string => join(cluster.root("m1"), path);

@@ -10,7 +10,7 @@ import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { connectToFirstMember } from "../../../support/agent/usageCommand.ts";
 import { eventually, until } from "../../../support/poll.ts";
 
-const cluster = new UpkeepCluster("127.78.54", 3, 2 ** 26);
+const cluster = new UpkeepCluster(3, 2 ** 26);
 await cluster.start();
 after(async () => cluster.stop());
 
@@ -127,7 +127,7 @@ test("apt's timer is skipped only while the desired state has a window", async (
 });
 
 test("a defragmentation waits for the window, and for the update lock", async (t) => {
-  const single = new UpkeepCluster("127.78.55", 1, 2 ** 28);
+  const single = new UpkeepCluster(1, 2 ** 28);
   await single.start();
   const client = connectToFirstMember(single);
   t.after(async () => {

@@ -15,14 +15,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Etcd3 } from "etcd3";
 import { BootedAgent } from "../../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
+import { allocateAddress } from "../../../support/etcd/addresses.ts";
 import { eventually, waitFor } from "../../../support/poll.ts";
 
 const names = ["m1", "m2", "m3"];
 
-function createCluster(context: TestContext, network: string) {
-  const cluster = new UpkeepCluster(network, 3, 2 ** 24);
+function createCluster(context: TestContext) {
+  const cluster = new UpkeepCluster(3, 2 ** 24);
   const agents: BootedAgent[] = [];
-  const address = (name: string) => `${network}.1${name.slice(1)}`;
   const file = (name: string, path: string) => join(cluster.root(name), path);
   const readProblems = () => {
     const files = names.map((name) => file(name, "run/etcd-cluster/no-space.json"));
@@ -34,7 +34,6 @@ function createCluster(context: TestContext, network: string) {
   });
   return {
     cluster,
-    address,
     startAgents: (...members: string[]) => {
       agents.push(...members.map((name) => new BootedAgent(cluster, name)));
     },
@@ -60,7 +59,7 @@ function createCluster(context: TestContext, network: string) {
     block: async (name: string) => {
       const pem = (path: string) => readFileSync(file(name, `etc/etcd/pki/${path}`));
       const client = new Etcd3({
-        hosts: `https://${address(name)}:2379`,
+        hosts: `https://${cluster.addressOf(name)}:2379`,
         credentials: {
           rootCertificate: pem("client-ca.crt"),
           certChain: pem("agent.crt"),
@@ -76,7 +75,7 @@ function createCluster(context: TestContext, network: string) {
       return () => stream.resume();
     },
     readMetric: async (name: string, metric: string) => {
-      const text = await (await fetch(`http://${address(name)}:2381/metrics`)).text();
+      const text = await (await fetch(`http://${cluster.addressOf(name)}:2381/metrics`)).text();
       return Number(new RegExp(`^${metric} (\\d+)$`, "m").exec(text)?.[1]);
     },
     readProblems,
@@ -88,13 +87,16 @@ function createCluster(context: TestContext, network: string) {
 
 describe("NOSPACE", () => {
   it("waits for a defragmentation that no agent is waiting for", async (context) => {
-    const { cluster, ...steps } = createCluster(context, "127.80.22");
+    const { cluster, ...steps } = createCluster(context);
     await cluster.start();
     await steps.fill();
     const leader = await cluster.leader();
     const [slow = "", other = ""] = names.filter((name) => name !== leader);
     const finish = await steps.block(slow);
-    await assert.rejects(cluster.etcdctl(slow, "defrag"), /deadline exceeded/);
+    await assert.rejects(
+      cluster.etcdctl(slow, "defrag", "--command-timeout=5s"),
+      /deadline exceeded/,
+    );
     steps.startAgents(leader, other);
     await steps.untilProblem(new RegExp(`${slow} is still defragmenting`));
     // A compaction blocks the metrics that show the defragmentation.
@@ -111,7 +113,7 @@ describe("NOSPACE", () => {
   });
 
   it("keeps a lease of 10 s alive while each member defragments for longer", async (context) => {
-    const { cluster, ...steps } = createCluster(context, "127.80.23");
+    const { cluster, ...steps } = createCluster(context);
     await cluster.start();
     steps.startAgents(...names);
     await waitFor("the agents' metrics", 180, () =>
@@ -123,9 +125,10 @@ describe("NOSPACE", () => {
     await cluster.etcdctl("m1", "put", "lock", "held", "--lease", lease);
     // A load balancer without health checks, which begins with a follower.
     let connections = names.indexOf(await cluster.leader()) + 1;
+    const localAddress = allocateAddress();
     const balancer = createServer((client) => {
-      const host = steps.address(names[connections++ % 3] ?? "");
-      const member = connect({ host, port: 2379, localAddress: "127.80.23.99" });
+      const host = cluster.addressOf(names[connections++ % 3] ?? "");
+      const member = connect({ host, port: 2379, localAddress });
       pipeline(client, member, client, () => undefined);
     }).listen(0, "127.0.0.1");
     await once(balancer, "listening");
@@ -170,7 +173,7 @@ describe("NOSPACE", () => {
   });
 
   it("does not defragment a follower whose volume lacks the space", async (context) => {
-    const { cluster, ...steps } = createCluster(context, "127.80.24");
+    const { cluster, ...steps } = createCluster(context);
     const volume = join(cluster.root("m2"), "var/lib/etcd");
     mkdirSync(volume, { recursive: true });
     execFileSync("mount", ["-t", "tmpfs", "-o", "size=300m", "tmpfs", volume]);

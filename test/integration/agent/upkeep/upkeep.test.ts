@@ -10,7 +10,7 @@ import { after, before, describe, it } from "node:test";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { eventually } from "../../../support/poll.ts";
 
-const cluster = new UpkeepCluster("127.79.1", 3, 2 ** 28, { keepLast: 3 });
+const cluster = new UpkeepCluster(3, 2 ** 28, { keepLast: 3 });
 const { cloud } = cluster;
 
 const sha256 = (bytes: Buffer): string => createHash("sha256").update(bytes).digest("hex");
@@ -44,9 +44,14 @@ async function forgetDrill(): Promise<void> {
 async function letAgePass(): Promise<void> {
   cluster.forget(await cluster.leader());
   for (const key of cloud.backups()) {
-    const object = cloud.objects.get(key);
-    cloud.objects.delete(key);
-    if (object !== undefined) cloud.objects.set(key.replace(/-\d{8}T/, "-20200101T"), object);
+    const aged = key.replace(/-\d{8}T/, "-20200101T");
+    for (const byKey of [cloud.objects, cloud.objectMetadata, cloud.tags] as Map<
+      string,
+      object
+    >[]) {
+      const value = byKey.get(key);
+      if (value !== undefined && byKey.delete(key)) byKey.set(aged, value);
+    }
   }
 }
 
@@ -76,7 +81,7 @@ describe("upkeep", { timeout: 600_000 }, () => {
     for (const { name } of cluster.members) assert.equal(await cluster.look(name), name === leader);
     assert.deepEqual(cloud.backups(), []);
     const record = (): { nonce: string } =>
-      JSON.parse(String(cloud.objects.get("control/cluster.json")?.body)) as { nonce: string };
+      JSON.parse(String(cloud.objects.get("control/cluster.json"))) as { nonce: string };
     const before_ = record();
     const { done, problems } = await cluster.upkeep(leader);
     assert.deepEqual(problems, {});
@@ -90,14 +95,15 @@ describe("upkeep", { timeout: 600_000 }, () => {
     assert.match(access, /^addRole root; addUser root; .*agent-m7 has the role root$/);
     assert.match(key, new RegExp(`^backups/${leader}/g000001-t\\d{10}-i\\d{16}-r\\d{16}-`));
     const stored = cloud.objects.get(key);
-    assert.equal(hashIn(key), sha256(stored?.body ?? Buffer.alloc(0)));
+    assert.equal(hashIn(key), sha256(stored ?? Buffer.alloc(0)));
     // Twenty puts after revision 1.
     assert.match(key, /-r0000000000000021-/);
-    assert.equal(stored?.metadata["reason"], "formed");
-    assert.equal(stored.metadata["etcd-version"], "3.6.17");
-    assert.equal(stored.metadata["cluster-uid"], cluster.clusterUid);
-    assert.equal(stored.metadata["keys"], "20");
-    assert.deepEqual(stored.tags, {});
+    const metadata = cloud.objectMetadata.get(key) ?? {};
+    assert.equal(metadata["reason"], "formed");
+    assert.equal(metadata["etcd-version"], "3.6.17");
+    assert.equal(metadata["cluster-uid"], cluster.clusterUid);
+    assert.equal(metadata["keys"], "20");
+    assert.equal(cloud.tags.get(key), undefined);
     const left = readdirSync(join(cluster.root(leader), "var/lib/etcd/upkeep"));
     assert.deepEqual(left, []);
   });
@@ -203,7 +209,7 @@ describe("upkeep", { timeout: 600_000 }, () => {
     assert.match(key, new RegExp(`^backups/${follower}/`));
     // The word, and whatever was before.
     assert.equal(revision, 22);
-    assert.equal(cloud.objects.get(key)?.metadata["reason"], "asked");
+    assert.equal(cloud.objectMetadata.get(key)?.["reason"], "asked");
   });
 
   it("finds a flipped byte in the newest backup, and proves the next older one", async () => {
@@ -213,10 +219,10 @@ describe("upkeep", { timeout: 600_000 }, () => {
     const [newest = "", older = ""] = keys.sort((a, b) => (byRevision(a) < byRevision(b) ? 1 : -1));
     const object = cloud.objects.get(newest);
     assert.ok(object !== undefined);
-    const good = Buffer.from(object.body);
-    object.body[20_000] = (object.body[20_000] ?? 0) ^ 1;
+    const good = Buffer.from(object);
+    object[20_000] = (object[20_000] ?? 0) ^ 1;
     const { done, problems } = await cluster.upkeep(await driller());
-    object.body = good;
+    good.copy(object);
     assert.deepEqual(problems, {});
     const drill = await lastDrill();
     assert.equal(drill.newest, newest);
@@ -232,12 +238,12 @@ describe("upkeep", { timeout: 600_000 }, () => {
   });
 
   it("finds backups with matching hash and name, but another cluster's content", async () => {
-    const other = new UpkeepCluster("127.79.0", 1, 2 ** 28);
+    const other = new UpkeepCluster(1, 2 ** 28);
     await other.start();
     const tried = async (reason: RegExp): Promise<void> => {
       await other.agent("m1", "backup", "--reason", "asked");
       const theirs = other.cloud.backups().at(-1) ?? "";
-      cloud.put(theirs, other.cloud.objects.get(theirs)?.body ?? "");
+      cloud.put(theirs, other.cloud.objects.get(theirs) ?? "");
       await forgetDrill();
       const before = cloud.backups();
       await cluster.upkeep(await driller());
@@ -299,7 +305,7 @@ describe("upkeep", { timeout: 600_000 }, () => {
       assert.equal(exitCode, 0, stderr);
     };
     const tags = (): (string | undefined)[] =>
-      cloud.backups().map((key) => cloud.objects.get(key)?.tags["etcd-cluster:expire"]);
+      cloud.backups().map((key) => cloud.tags.get(key)?.["etcd-cluster:expire"]);
     for (let count = 0; count < 5; count += 1) await backUp();
     await letAgePass();
     await backUp();
@@ -411,7 +417,7 @@ describe("upkeep", { timeout: 600_000 }, () => {
       const object = cloud.objects.get(key);
       if (object === undefined) return;
       spoilt = key;
-      object.body[1000] = (object.body[1000] ?? 0) ^ 1;
+      object[1000] = (object[1000] ?? 0) ^ 1;
     };
     await cluster.etcdctl("m1", "put", "another", "one");
     const { exitCode, stderr } = await cluster.agent("m1", "backup", "--reason", "asked");

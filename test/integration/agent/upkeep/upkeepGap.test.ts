@@ -9,11 +9,11 @@ import { it } from "node:test";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 
 it("the leader takes a backup for a gap, however young the last one is", async (context) => {
-  const cluster = new UpkeepCluster("127.80.9", 1, 2 ** 28, { journalSeconds: 1 });
+  const cluster = new UpkeepCluster(1, 2 ** 28, { journalSeconds: 1 });
   context.after(() => cluster.stop());
   await cluster.start();
   const reasons = (): (string | undefined)[] =>
-    cluster.cloud.backups().map((key) => cluster.cloud.objects.get(key)?.metadata["reason"]);
+    cluster.cloud.backups().map((key) => cluster.cloud.objectMetadata.get(key)?.["reason"]);
   await cluster.upkeep("m1");
   await cluster.write("m1", "key", "value");
   assert.equal(await cluster.look("m1"), false);

@@ -145,7 +145,7 @@ async function defragmentations(): Promise<number[]> {
 
 describe("NOSPACE", { timeout: 600_000 + 1000 * quotaMiB }, () => {
   beforeEach(async () => {
-    cluster = new UpkeepCluster("127.80.0", 3, quotaBytes);
+    cluster = new UpkeepCluster(3, quotaBytes);
     await cluster.start();
   });
   afterEach(async () => {

@@ -12,7 +12,7 @@ import { BootedAgent } from "../../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { eventually } from "../../../support/poll.ts";
 
-const cluster = new UpkeepCluster("127.81.0", 1, 2 ** 28);
+const cluster = new UpkeepCluster(1, 2 ** 28);
 const abandoned = join(cluster.root("m1"), "var/lib/etcd/upkeep/history");
 
 describe("etcd-agent boot, once the member is up", { timeout: 240_000 }, () => {
