@@ -10,11 +10,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { bundleAndLoad } from "../../support/agent/agentLibrary.ts";
+import { attachArchivedLog } from "../../../scripts/agent/archive/list.ts";
+import { recoverFromArchive } from "../../../scripts/agent/archive/replay.ts";
+import { listBackups } from "../../../scripts/agent/backup/store.ts";
+import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
+import { rankRestoreCandidates } from "../../../scripts/agent/decisions/restoreSources.ts";
 import { BootedAgent } from "../../support/agent/bootedAgent.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
-import { agent, type Backup, type Base, type Rank } from "../../support/agent/archiveSupport.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
 import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 import { requestsLeft } from "./harness/left.ts";
@@ -29,25 +32,6 @@ const storeTakes = 40;
 /** The bounds of how old a lost write was, milliseconds: of 99 in a hundred, and of all. */
 const nearlyAllMs = 1000;
 const allMs = 2000;
-
-interface Record {
-  readonly generation: number;
-  readonly source: object;
-  readonly earlierSources: readonly object[];
-}
-
-type Bucket = InstanceType<typeof agent.Bucket>;
-
-const library = bundleAndLoad([
-  "scripts/agent/backup/store",
-  "scripts/agent/decisions/restoreSources",
-]) as {
-  listBackups(bucket: Bucket, generation: number): Promise<Backup[]>;
-  rankRestoreCandidates(
-    record: Record,
-    roll: object,
-  ): { readonly source: { backup: Base; upTo?: Rank } }[];
-};
 
 const base = mkdtempSync(join(tmpdir(), "etcd-destruction-"));
 
@@ -92,18 +76,21 @@ describe("everything is destroyed under writers", { timeout: 7_200_000 }, () => 
    * does.
    */
   const recovered = async (s3: FakeS3, folder: string): Promise<string> => {
-    const bucket = new agent.Bucket({ s3: () => Promise.resolve(s3.client) }, "bucket");
-    const record = s3.json("control/cluster.json") as Record;
-    const listed = await library.listBackups(bucket, record.generation);
-    const backups = await agent.attachArchivedLog(bucket, listed, new Set(), record);
-    const [best] = library.rankRestoreCandidates(
+    const { bucket } = s3;
+    const record = s3.json("control/cluster.json") as ClusterRecord;
+    const listed = await listBackups(bucket, record.generation);
+    const backups = await attachArchivedLog(bucket, listed, new Set(), record);
+    const [best] = rankRestoreCandidates(
       { ...record, source: { kind: "new" }, earlierSources: [] },
       { unreadable: [], attestations: [], backups },
     );
-    assert.ok(best?.source.upTo !== undefined, "no log follows the backup");
+    assert.ok(
+      best?.source.kind === "backup" && best.source.upTo !== undefined,
+      "no log follows the backup",
+    );
     const { backup, upTo } = best.source;
     const workshop = { folder, etcdFolder, log: () => undefined };
-    const found = await agent.recoverFromArchive(bucket, backup, upTo, workshop);
+    const found = await recoverFromArchive(bucket, backup, upTo, workshop);
     assert.deepEqual(found.problems, []);
     assert.ok(found.recovered !== undefined);
     return found.recovered.file;

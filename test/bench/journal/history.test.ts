@@ -15,13 +15,13 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { buildSync } from "esbuild";
 import { lowPriorityNodeOption } from "../../../components/contract/agentApi.ts";
-import {
-  agent,
-  putBackup,
-  putBackupFile,
-  puts,
-  type Backup,
-} from "../../support/agent/archiveSupport.ts";
+import { encodeWalFrame } from "../../../scripts/agent/adapters/datadir/wal/frame.ts";
+import { encodeVarintFields } from "../../../scripts/agent/adapters/datadir/wal/protobuf.ts";
+import { recoverFromArchive } from "../../../scripts/agent/archive/replay.ts";
+import { buildArchiveKey } from "../../../scripts/agent/cluster/archiveKey.ts";
+import type { BackupInfo } from "../../../scripts/agent/cluster/backupKey.ts";
+import { buildLeaderReportKey } from "../../../scripts/agent/cluster/leaderReports.ts";
+import { putBackup, putBackupFile, puts } from "../../support/agent/archiveSupport.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
 import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
@@ -32,21 +32,21 @@ const runs = Number(process.env["RUNS"] || 1);
 
 function putLogObject(
   s3: FakeS3,
-  rank: Backup["rank"],
+  rank: BackupInfo["rank"],
   first: number,
   committedAt: number,
   bytes: Buffer,
 ) {
   const sha256 = createHash("sha256").update(bytes).digest("hex");
   const object = { member: "m1", first, rank, committedAt, sha256, isRecent: true };
-  s3.objects.set(agent.buildArchiveKey(object), bytes);
+  s3.objects.set(buildArchiveKey(object), bytes);
 }
 
 /** One object a second, with puts of 100 bytes to a thousand keys. */
-function putHour(s3: FakeS3, { rank, takenAt }: Backup, rate: number): void {
+function putHour(s3: FakeS3, { rank, takenAt }: BackupInfo, rate: number): void {
   const { generation, term } = rank;
   s3.objects.set(
-    agent.buildLeaderReportKey({ member: "m1", generation, term, leader: "m1" }),
+    buildLeaderReportKey({ member: "m1", generation, term, leader: "m1" }),
     Buffer.of(),
   );
   for (let second = 0; second < hour; second += 1) {
@@ -63,10 +63,10 @@ function putHour(s3: FakeS3, { rank, takenAt }: Backup, rate: number): void {
 }
 
 /** Has etcd apply the hour, and stores its database as the next backup. */
-async function putNextBackup(s3: FakeS3, backup: Backup, folder: string, etcdFolder: string) {
-  const bucket = new agent.Bucket({ s3: () => Promise.resolve(s3.client) }, "bucket");
+async function putNextBackup(s3: FakeS3, backup: BackupInfo, folder: string, etcdFolder: string) {
+  const { bucket } = s3;
   const workDir = { folder, etcdFolder, log: () => undefined };
-  const { recovered, end } = await agent.recoverFromArchive(bucket, backup, backup.rank, workDir);
+  const { recovered, end } = await recoverFromArchive(bucket, backup, backup.rank, workDir);
   const takenAt = backup.takenAt + 1000 * (hour + 2);
   const { rank } = await putBackupFile(
     recovered?.file ?? "",
@@ -75,8 +75,8 @@ async function putNextBackup(s3: FakeS3, backup: Backup, folder: string, etcdFol
   );
   // The replaying etcd has added entries of its own, which the log needs too.
   for (let index = end.index + 1; index <= rank.index; index += 1) {
-    const entry = agent.encodeVarintFields(0n, BigInt(rank.term), BigInt(index));
-    putLogObject(s3, { ...rank, index }, index, takenAt, agent.encodeWalFrame(2, entry, 0).bytes);
+    const entry = encodeVarintFields(0n, BigInt(rank.term), BigInt(index));
+    putLogObject(s3, { ...rank, index }, index, takenAt, encodeWalFrame(2, entry, 0).bytes);
   }
 }
 
@@ -119,14 +119,9 @@ for (const rate of (process.env["RATES"] ?? "100,1000").split(",").map(Number)) 
     const etcd3 = createRequire(import.meta.url).resolve("etcd3");
     const apart = { alias: { etcd3 }, external: [etcd3] };
     buildSync({ stdin, bundle: true, platform: "node", outfile: library, ...apart });
-    const measured = async (
-      title: string,
-      name: Question["name"],
-      request: object,
-    ): Promise<unknown> => {
+    const measured = async (title: string, request: Question["request"]): Promise<unknown> => {
       const { answer, seconds, agentMiB, etcdMiB } = await ask({
         library,
-        name,
         request,
         endpoint: s3.endpoint,
         folder,
@@ -144,13 +139,13 @@ for (const rate of (process.env["RATES"] ?? "100,1000").split(",").map(Number)) 
       if (kind === "not compacted") await putNextBackup(s3, backup, folder, etcdFolder);
       for (let run = 0; run < runs; run += 1) {
         const request = { since, prefix: "", values: false };
-        const history = await measured(`history, ${kind}`, "listKeyChanges", request);
+        const history = await measured(`history, ${kind}`, request);
         const { changes, omitted, missing } = history as Record<string, object>;
         assert.deepEqual([omitted, missing], [hour * rate - 20_000, []]);
         answers.push({ changes });
         assert.deepEqual({ changes }, answers[0]);
       }
-      const past = await measured(`get, ${kind}`, "readPastKeys", {
+      const past = await measured(`get, ${kind}`, {
         prefix: "key-",
         moment: { at: since + 1000 * hour },
       });

@@ -19,10 +19,11 @@ import {
   limitCgroupMemory,
   removeCgroup,
 } from "../../../lab/host/cgroups.ts";
+import { buildLeaderReportKey } from "../../../scripts/agent/cluster/leaderReports.ts";
 import { buildRollCallRecord } from "../../support/agent/agentMachine.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
-import { agent, generateLongLog, putBackup } from "../../support/agent/archiveSupport.ts";
+import { generateLongLog, putBackup } from "../../support/agent/archiveSupport.ts";
 import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 import type { Done } from "./harness/machine.ts";
 
@@ -79,7 +80,7 @@ for (const gibibytes of sizes) {
     const backup = await putBackup(etcd, only, 1, s3);
     await etcd.end();
     const { generation, term } = backup.rank;
-    const word = agent.buildLeaderReportKey({ member: "m1", generation, term, leader: "m1" });
+    const word = buildLeaderReportKey({ member: "m1", generation, term, leader: "m1" });
     s3.objects.set(word, Buffer.alloc(0));
     const roster = buildRollCallRecord().roster.slice(0, 1);
     const record = buildRollCallRecord({ initial: ["m1"], joined: ["m1"], roster });

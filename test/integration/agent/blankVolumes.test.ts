@@ -9,21 +9,23 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
 import { ensureEtcdBuilt, getEtcdBinFolder } from "../../../lab/toolchain/artifacts.ts";
+import { readDatabase } from "../../../scripts/agent/adapters/datadir/database.ts";
+import { uploadLogArchive } from "../../../scripts/agent/archive/upload.ts";
+import {
+  type LogArchiveObject,
+  parseArchiveKey,
+} from "../../../scripts/agent/cluster/archiveKey.ts";
+import { buildBackupKey } from "../../../scripts/agent/cluster/backupKey.ts";
+import { buildLeaderReportKey } from "../../../scripts/agent/cluster/leaderReports.ts";
+import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
 import {
   AgentMachine,
   buildRollCallRecord,
   installStubs,
-  type ClusterRecord,
 } from "../../support/agent/agentMachine.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
-import {
-  agent,
-  putBackup,
-  queryStatus,
-  type ArchiveObject,
-  type Status,
-} from "../../support/agent/archiveSupport.ts";
+import { putBackup, queryStatusWithRetry } from "../../support/agent/archiveSupport.ts";
 import { until } from "../../support/poll.ts";
 
 const base = mkdtempSync(join(tmpdir(), "etcd-agent-journal-"));
@@ -33,7 +35,7 @@ describe("all volumes are blank", { timeout: 600_000 }, () => {
   let etcdFolder: string;
   /** What the cluster has left in the bucket, and the revision after each of its last writes. */
   let left: ReadonlyMap<string, Buffer>;
-  let pieces: readonly ArchiveObject[];
+  let pieces: readonly LogArchiveObject[];
   const revisions: bigint[] = [];
   let s3: FakeS3;
   let machines: AgentMachine[];
@@ -44,25 +46,20 @@ describe("all volumes are blank", { timeout: 600_000 }, () => {
     const bucket = new FakeS3();
     await bucket.start();
     const ending = new AbortController();
-    const found = (): ArchiveObject[] =>
-      [...bucket.objects.keys()].flatMap((key) => agent.parseArchiveKey(key) ?? []);
+    const found = (): LogArchiveObject[] =>
+      [...bucket.objects.keys()].flatMap((key) => parseArchiveKey(key) ?? []);
     try {
       const [only] = await etcd.form(["m1"]);
       assert.ok(only !== undefined);
       await putBackup(etcd, only, 1, bucket);
-      /** On a busy host one question may take too long. */
-      const ask = async (): Promise<Status> =>
-        queryStatus(etcd, only).catch((error: unknown) => {
-          if (ending.signal.aborted) throw error;
-          return ask();
-        });
-      const keeping = agent.uploadLogArchive({
+      const ask = () => queryStatusWithRetry(etcd, only);
+      const keeping = uploadLogArchive({
         member: "m1",
         generation: 1,
         seconds: 1,
         say: () => undefined,
         roster: ["m1"],
-        bucket: new agent.Bucket({ s3: () => Promise.resolve(bucket.client) }, "bucket"),
+        bucket: bucket.bucket,
         logFolder: join(only.data, "member", "wal"),
         status: ask,
         signal: ending.signal,
@@ -87,7 +84,7 @@ describe("all volumes are blank", { timeout: 600_000 }, () => {
     pieces = found().sort((a, b) => a.first - b.first);
     const term = pieces.at(-1)?.rank.term ?? 0;
     for (const member of ["m1", "m2"]) {
-      const key = agent.buildLeaderReportKey({ member, generation: 1, term, leader: "m1" });
+      const key = buildLeaderReportKey({ member, generation: 1, term, leader: "m1" });
       bucket.objects.set(key, Buffer.alloc(0));
     }
     takeStubsAway = installStubs(base);
@@ -124,13 +121,13 @@ describe("all volumes are blank", { timeout: 600_000 }, () => {
   const revisionAfterRestore = async (machine: AgentMachine): Promise<bigint> => {
     assert.equal((await machine.round()).kind, "restore");
     const file = machine.at("var/lib/etcd/data/member/snap/db");
-    const { revision = 0n } = await machine.agent.readDatabase(file);
-    return revision - BigInt((record()["source"] as { readonly bump: number }).bump);
+    const { revision = 0n } = await readDatabase(file);
+    return revision - BigInt((record().source as { readonly bump: number }).bump);
   };
 
   it("the next generation has the last write that reached the bucket", async () => {
     const machine = await afterTheRoll();
-    const source = record()["source"] as { readonly rank: object };
+    const source = record().source as { readonly rank: object };
     assert.equal(record().generation, 2);
     assert.deepEqual(source.rank, pieces.at(-1)?.rank);
     assert.equal(await revisionAfterRestore(machine), revisions[2]);
@@ -144,7 +141,7 @@ describe("all volumes are blank", { timeout: 600_000 }, () => {
     assert.equal(record().generation, 1);
     assert.deepEqual([...machine.processState.unreadable], [torn.sha256]);
     assert.equal((await machine.round()).kind, "propose");
-    const source = record()["source"] as { readonly rank: object };
+    const source = record().source as { readonly rank: object };
     assert.deepEqual(source.rank, before.rank);
     assert.equal(await revisionAfterRestore(machine), revisions[1]);
   });
@@ -154,12 +151,12 @@ describe("all volumes are blank", { timeout: 600_000 }, () => {
     const [machine] = machines;
     assert.ok(machine !== undefined);
     const { bucket } = machine;
-    const [backup] = await machine.agent.listBackupFacts(bucket, 1);
+    const [backup = assert.fail()] = await machine.agent.listBackupFacts(bucket, 1);
     const [before, piece] = pieces.slice(-2);
     assert.ok(before !== undefined && piece !== undefined);
     const begin = async (revision: number) => {
       const cut = { index: before.rank.index, revision };
-      const source = { kind: "backup", backup, cut };
+      const source = { kind: "backup", backup, cut } as const;
       const { record: called } = (await machine.agent.readClusterRecord(bucket)) as {
         record: ClusterRecord;
       };
@@ -178,22 +175,22 @@ describe("all volumes are blank", { timeout: 600_000 }, () => {
   it("going back far, and then again: no revision is handed out twice", async () => {
     const [machine] = machines;
     assert.ok(machine !== undefined);
-    const [oldest] = (await machine.agent.listBackupFacts(machine.bucket, 1)) as {
-      sha256: string;
-    }[];
+    const [oldest] = await machine.agent.listBackupFacts(machine.bucket, 1);
     assert.ok(oldest !== undefined);
     /** The last generation's backup from before its first write. */
-    let unwritten: object = {};
+    let unwritten = oldest;
     /** Restores a backup, and returns the revision of a first write to a real etcd. */
-    const goBack = async (generation: number, backup: object = oldest): Promise<bigint> => {
+    const goBack = async (generation: number, backup = oldest): Promise<bigint> => {
       const roster = [{ name: "m1", address: machine.address, volumeId: machine.volumeId }];
-      const now = { ...record(), phase: "rollCall", roster };
+      const now: ClusterRecord = { ...record(), phase: "rollCall", roster };
       s3.objects.set("control/cluster.json", Buffer.from(JSON.stringify(now)));
       await machine.round({
         action: { kind: "propose", record: now, source: { kind: "backup", backup } },
       });
       assert.equal(record().generation, generation);
-      await machine.round({ action: { kind: "setAside", generation: generation - 1 } });
+      await machine.round({
+        action: { kind: "setAside", generation: generation - 1, because: "it is replaced" },
+      });
       assert.equal((await machine.round()).kind, "restore");
       const etcd = new EtcdProcesses(join(base, "next"), etcdFolder);
       const member = { ...etcd.member("m1"), data: machine.at("var/lib/etcd/data") };
@@ -216,7 +213,7 @@ describe("all volumes are blank", { timeout: 600_000 }, () => {
     // A backup of a generation whose clock was a year ahead.
     const revision = Number(fourth) + 3_153_600_000_000;
     const rank = { generation: 4, term: 2, index: 99 };
-    const key = agent.buildBackupKey({
+    const key = buildBackupKey({
       member: "m1",
       rank,
       revision,

@@ -6,28 +6,24 @@ import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { after, before, describe, it } from "node:test";
+import { after, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
-import { buildSync } from "esbuild";
 
 const repository = join(dirname(fileURLToPath(import.meta.url)), "../../..");
 
 /** The agent's own lock, among real processes. */
 describe("the lock of a machine's agent processes", () => {
   const scratch = mkdtempSync(join(tmpdir(), "etcd-agent-lock-"));
-  const code = join(scratch, "process.cjs");
+
   const file = join(scratch, "run", "lock");
   const journal = join(scratch, "journal");
   const processes: ChildProcess[] = [];
 
-  before(() => {
-    buildSync({
-      stdin: {
-        contents: `
+  const code = `
           import { appendFileSync } from "node:fs";
           import { setTimeout as sleep } from "node:timers/promises";
-          import { withLock } from "./scripts/agent/adapters/os/lock";
-          const [file = "", journal = "", seconds = "1"] = process.argv.slice(2);
+          import { withLock } from "./scripts/agent/adapters/os/lock.ts";
+          const [file = "", journal = "", seconds = "1"] = process.argv.slice(1);
           void withLock(async () => {
             appendFileSync(journal, process.pid + "\\n");
             process.stdout.write("held\\n");
@@ -38,16 +34,8 @@ describe("the lock of a machine's agent processes", () => {
           }, Number(seconds), file).then(
             () => process.exit(0),
             (error) => { process.stdout.write(error.message + "\\n"); process.exit(1); },
-          );`,
-        resolveDir: repository,
-        loader: "ts",
-      },
-      bundle: true,
-      platform: "node",
-      format: "cjs",
-      outfile: code,
-    });
-  });
+          );`;
+
   after(() => {
     for (const each of processes) each.kill("SIGKILL");
     rmSync(scratch, { recursive: true });
@@ -55,9 +43,11 @@ describe("the lock of a machine's agent processes", () => {
 
   /** A process that takes the lock, says so, and keeps it until it is written to. */
   function taker(seconds: number): ChildProcess & { firstLine: Promise<string> } {
-    const child = spawn(process.execPath, [code, file, journal, String(seconds)], {
-      stdio: ["pipe", "pipe", "inherit"],
-    });
+    const child = spawn(
+      process.execPath,
+      ["--input-type=module", "--eval", code, file, journal, String(seconds)],
+      { cwd: repository, stdio: ["pipe", "pipe", "inherit"] },
+    );
     processes.push(child);
     const firstLine = once(child.stdout, "data").then(([text]) => String(text).trim());
     return Object.assign(child, { firstLine });

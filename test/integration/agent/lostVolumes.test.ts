@@ -12,20 +12,19 @@ import { join } from "node:path";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
 import { LoopVolumeManager } from "../../../lab/machines/disks.ts";
 import { ensureEtcdBuilt, getEtcdBinFolder } from "../../../lab/toolchain/artifacts.ts";
-import { loadAgentLibrary, bundleAndLoad } from "../../support/agent/agentLibrary.ts";
+import { readDatabase } from "../../../scripts/agent/adapters/datadir/database.ts";
+import { buildBackupKey } from "../../../scripts/agent/cluster/backupKey.ts";
+import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
 import {
   AgentMachine,
   buildRollCallRecord,
   installStubs,
-  type ClusterRecord,
 } from "../../support/agent/agentMachine.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
 
 const base = mkdtempSync(join(tmpdir(), "etcd-lost-"));
-const { buildBackupKey: backupKey } = bundleAndLoad(["scripts/agent/cluster/backupKey"]) as {
-  readonly buildBackupKey: (backup: object) => string;
-};
+
 const hashOf = (bytes: Buffer): string => createHash("sha256").update(bytes).digest("hex");
 process.env["ETCD_LAB_NAME"] = "lost";
 
@@ -62,7 +61,6 @@ describe("when all volumes are lost", { timeout: 600_000 }, () => {
   before(async () => {
     etcdFolder = getEtcdBinFolder(await ensureEtcdBuilt("3.6.17", () => undefined), "3.6.17");
     const etcds = new EtcdProcesses(join(base, "cluster"), etcdFolder);
-    const agent = loadAgentLibrary();
     try {
       const [member] = await etcds.form(["a"]);
       assert.ok(member);
@@ -71,7 +69,7 @@ describe("when all volumes are lost", { timeout: 600_000 }, () => {
         const file = join(base, `${key}.db`);
         await etcds.etcdctl(member, "snapshot", "save", file);
         const bytes = readFileSync(file);
-        const { term, consistentIndex, revision } = await agent.readDatabase(file);
+        const { term, consistentIndex, revision } = await readDatabase(file);
         const about = {
           member: "m1",
           revision: Number(revision),
@@ -79,7 +77,7 @@ describe("when all volumes are lost", { timeout: 600_000 }, () => {
           rank: { generation: 1, term: Number(term), index: Number(consistentIndex) },
           sha256: hashOf(bytes),
         };
-        snapshots.push({ key: backupKey(about), bytes });
+        snapshots.push({ key: buildBackupKey(about), bytes });
       }
     } finally {
       await etcds.end();
@@ -119,7 +117,7 @@ describe("when all volumes are lost", { timeout: 600_000 }, () => {
     const action = await machine.round();
     assert.equal(action.kind, "propose", JSON.stringify(action));
     assert.equal(record().generation, 2);
-    assert.equal((record()["source"] as { sha256: string }).sha256, newest());
+    assert.equal((record().source as { sha256: string }).sha256, newest());
     assert.equal((await machine.round()).kind, "restore");
   });
 
@@ -171,7 +169,7 @@ describe("when all volumes are lost", { timeout: 600_000 }, () => {
       touch ${base}/read; echo "unexpected fault address 0x7fc7f1118000" >&2; exit 2; }`;
     await boot(1, faulty("once", once));
     assert.equal((await machine.round()).kind, "propose");
-    assert.equal((record()["source"] as { sha256: string }).sha256, newest());
+    assert.equal((record().source as { sha256: string }).sha256, newest());
   });
 
   it("one that S3 lists but cannot deliver yet is waited for", async () => {
@@ -182,17 +180,17 @@ describe("when all volumes are lost", { timeout: 600_000 }, () => {
     assert.deepEqual([...machine.processState.unreadable], []);
     s3.hidden.clear();
     assert.equal((await machine.round()).kind, "propose");
-    assert.equal((record()["source"] as { sha256: string }).sha256, newest());
+    assert.equal((record().source as { sha256: string }).sha256, newest());
   });
 
   it("a volume that was in use is never formatted for a test", async () => {
     await boot(1);
     const before = record();
-    const roster = (before["roster"] as object[]).map((entry) => ({ ...entry, used: true }));
+    const roster = before.roster.map((entry) => ({ ...entry, used: true }));
     const used = { ...before, roster };
-    const [backup] = (await machine.agent.listBackupFacts(machine.bucket, 1)) as object[];
-    const action = { kind: "propose", record: used, source: { kind: "backup", backup } };
-    const disk = { kind: "blank", formatted: false, setAside: [] };
+    const [backup = assert.fail()] = await machine.agent.listBackupFacts(machine.bucket, 1);
+    const action = { kind: "propose", record: used, source: { kind: "backup", backup } } as const;
+    const disk = { kind: "blank", formatted: false, setAside: [] } as const;
     await assert.rejects(machine.round({ disk, action }), /it is not formatted again/);
     assert.doesNotMatch(readFileSync("/proc/self/mounts", "utf8"), mounted());
     assert.equal(
@@ -207,7 +205,7 @@ describe("when all volumes are lost", { timeout: 600_000 }, () => {
     assert.deepEqual([...machine.processState.unreadable], [bad]);
     assert.equal((await machine.round()).kind, "propose");
     assert.equal(
-      (record()["source"] as { sha256: string }).sha256,
+      (record().source as { sha256: string }).sha256,
       hashOf(snapshots[0]?.bytes ?? Buffer.alloc(0)),
     );
   };

@@ -7,34 +7,13 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it, type TestContext } from "node:test";
-import { bundleAndLoad } from "../../support/agent/agentLibrary.ts";
+import { loadAgentAtRoot } from "../../support/agent/agentLibrary.ts";
 import { BootedAgent } from "../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
 import { allocateAddress } from "../../support/etcd/addresses.ts";
 import { eventually } from "../../support/poll.ts";
 
 const cluster = new UpkeepCluster(3, 2 ** 28);
-
-type Exclusively = (
-  config: { readonly address: string; readonly member: string },
-  action: () => Promise<{ readonly kind: string }>,
-) => Promise<{ readonly kind: string; readonly needs?: string }>;
-
-/** A desired state, as far as these tests change it. */
-interface Desired {
-  sha256: string;
-  config: { artifacts: Record<"node" | "agent" | "etcd", { sha256: string; version?: string }> };
-}
-
-interface Rollout {
-  loadMachineIdentity(): Promise<unknown>;
-  loadDesiredState(machine: unknown, sha256: string): Promise<Desired>;
-  convergeMember(
-    machine: unknown,
-    desired: Desired,
-    mode: "converge" | "replace",
-  ): Promise<unknown>;
-}
 
 describe("the end of a machine", { timeout: 600_000 }, () => {
   let agent: BootedAgent | undefined;
@@ -44,10 +23,7 @@ describe("the end of a machine", { timeout: 600_000 }, () => {
     await cluster.stop();
   });
 
-  const exclusively = (member: string): Exclusively => {
-    const library = bundleAndLoad(["scripts/agent/rollout/updateLock"], cluster.root(member));
-    return (library as { withUpdateLock: Exclusively }).withUpdateLock;
-  };
+  const exclusively = (member: string) => loadAgentAtRoot(cluster.root(member)).withUpdateLock;
 
   it("is handled by one member at a time, and a member that leaves keeps its turn", async () => {
     const [one, other] = [exclusively("m1"), exclusively("m2")];
@@ -85,10 +61,8 @@ describe("the end of a machine", { timeout: 600_000 }, () => {
   it("is postponed while etcd cannot say which member's turn it is", async () => {
     const nowhere = { member: "m2", address: allocateAddress() };
     const outcome = await exclusively("m2")(nowhere, () => assert.fail("it acted"));
-    assert.match(
-      outcome.needs ?? "",
-      /^its turn: cannot read from etcd which member is being changed/,
-    );
+    assert.ok("needs" in outcome);
+    assert.match(outcome.needs, /^its turn: cannot read from etcd which member is being changed/);
   });
 
   /**
@@ -106,8 +80,7 @@ describe("the end of a machine", { timeout: 600_000 }, () => {
     writeFileSync(at("systemctl.calls"), "");
     const PATH = `${at("")}:${process.env["PATH"] ?? ""}`;
     t.mock.property(process, "env", { ...process.env, ...cluster.environment(leader), PATH });
-    const files = ["scripts/agent/rollout/converge", "scripts/agent/adapters/machine/desiredState"];
-    const rollout = bundleAndLoad(files, at("")) as Rollout;
+    const rollout = loadAgentAtRoot(at(""));
     const machine = await rollout.loadMachineIdentity();
     const desired = await rollout.loadDesiredState(machine, approved.trim());
     const { node, agent, etcd } = desired.config.artifacts;
@@ -136,7 +109,7 @@ describe("the end of a machine", { timeout: 600_000 }, () => {
     const { rollout, machine, desired, other, calledOff } = await beforeChange(t);
     const { config } = desired;
     const { etcd } = config.artifacts;
-    etcd.version = (etcd.version ?? "").replace(/\d+$/, "99");
+    etcd.version = etcd.version.replace(/\d+$/, "99");
     let killed: Promise<void> | undefined;
     cluster.cloud.stored = (key) => {
       if (key.startsWith("backups/")) killed ??= cluster.kill(other);

@@ -19,12 +19,14 @@ import { join } from "node:path";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
 import { execa } from "execa";
 import { ensureEtcdBuilt, getEtcdBinFolder } from "../../../lab/toolchain/artifacts.ts";
+import { readDatabase } from "../../../scripts/agent/adapters/datadir/database.ts";
+import { readWal } from "../../../scripts/agent/adapters/datadir/wal/log.ts";
+import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
 import {
   AgentMachine,
   buildRollCallRecord,
   clusterUid,
   installStubs,
-  type ClusterRecord,
 } from "../../support/agent/agentMachine.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
@@ -113,7 +115,7 @@ describe("from a roll call to the next generation", { timeout: 600_000 }, () => 
       readFileSync(machine("m3").at("var/lib/etcd/data/etcd-cluster.held"), "utf8"),
       "2\n",
     );
-    const log = await machine("m3").agent.readWal(survivor);
+    const log = await readWal(survivor);
     assert.deepEqual(s3.json("control/attestations/2/m3.json"), {
       schema: 1,
       clusterUid,
@@ -141,7 +143,7 @@ describe("from a roll call to the next generation", { timeout: 600_000 }, () => 
     assert.equal(next.phase, "open");
     assert.equal(next.epoch, 3);
     assert.deepEqual(next.joined, []);
-    const source = next["source"] as { key: string; sha256: string; bump: number; rank: object };
+    const source = next.source as { key: string; sha256: string; bump: number; rank: object };
     assert.deepEqual(source.rank, {
       generation: 1,
       term: Number(log.term),
@@ -156,7 +158,7 @@ describe("from a roll call to the next generation", { timeout: 600_000 }, () => 
     await rounds("m3", ["setAside", "restore"]);
     await rounds("m1", ["restore"]);
     assert.deepEqual(record().joined, ["m1", "m3"]);
-    assert.equal(record()["formed"], true);
+    assert.equal(record().formed, true);
     const aside = readdirSync(machine("m3").at("var/lib/etcd")).find((name) =>
       name.startsWith("set-aside-1-"),
     );
@@ -164,9 +166,9 @@ describe("from a roll call to the next generation", { timeout: 600_000 }, () => 
     const ids = [];
     for (const name of ["m1", "m3"]) {
       const data = machine(name).at("var/lib/etcd/data");
-      const restored = await machine(name).agent.readDatabase(join(data, "member", "snap", "db"));
+      const restored = await readDatabase(join(data, "member", "snap", "db"));
       assert.equal(restored.revision, 52n + BigInt(source.bump));
-      const { votersAtLast, memberId } = await machine(name).agent.readWal(data);
+      const { votersAtLast, memberId } = await readWal(data);
       assert.equal(votersAtLast.length, 3);
       ids.push(memberId);
       const marker = JSON.parse(readFileSync(join(data, "etcd-cluster.json"), "utf8")) as object;
@@ -230,7 +232,7 @@ describe("from a roll call to the next generation", { timeout: 600_000 }, () => 
       sha256,
       bump,
       rank: { generation: 1, term: 2, index: 3 },
-    };
+    } as const;
     put(
       buildRollCallRecord({
         phase: "open",
@@ -268,7 +270,7 @@ describe("from a roll call to the next generation", { timeout: 600_000 }, () => 
       sha256,
       bump,
       rank: { generation: 1, term: 2, index: 3 },
-    };
+    } as const;
     put(
       buildRollCallRecord({
         phase: "open",
@@ -322,7 +324,7 @@ describe("from a roll call to the next generation", { timeout: 600_000 }, () => 
     await rounds("m3", ["propose"]);
     assert.ok(refusals < 0);
     const sources = s3.puts.filter((key) => key.startsWith("control/sources/"));
-    assert.deepEqual(sources, [(record()["source"] as { key: string }).key]);
+    assert.deepEqual(sources, [(record().source as { key: string }).key]);
   });
 
   it("a record that one member changed without a quorum is corrected, and the data stays", async () => {
@@ -337,7 +339,7 @@ describe("from a roll call to the next generation", { timeout: 600_000 }, () => 
       formed: false,
     });
     put(wrong);
-    const live = { running: true, quorum: true, ownCluster: "alive" };
+    const live = { running: true, quorum: true, ownCluster: "alive" } as const;
     const { kind } = await m3.round({ live, lastGood });
     assert.equal(kind, "correctRecord");
     assert.deepEqual({ ...record(), nonce: "" }, { ...lastGood, epoch: 6, nonce: "" });

@@ -17,13 +17,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
 import { ensureEtcdBuilt, getEtcdBinFolder } from "../../../lab/toolchain/artifacts.ts";
-import { bundleAndLoad } from "../../support/agent/agentLibrary.ts";
+import { readWal } from "../../../scripts/agent/adapters/datadir/wal/log.ts";
+import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
 import {
   AgentMachine,
   buildRollCallRecord,
   clusterUid,
   installStubs,
-  type ClusterRecord,
 } from "../../support/agent/agentMachine.ts";
 import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
@@ -119,14 +119,14 @@ describe("a database that is ahead of its log", { timeout: 600_000 }, () => {
     for (const machine of [m1, m2, m3]) {
       if ((await machine.round()).kind === "hold") await machine.round();
     }
-    assert.equal((await m3.round())["needs"], "m1 to upload its copy, the newest");
+    assert.partialDeepStrictEqual(await m3.round(), { needs: "m1 to upload its copy, the newest" });
   }
 
   /** The keys that an etcd serves from the next generation's source. */
   async function keysOfNextGeneration(): Promise<string[]> {
     assert.equal(record().generation, 2);
     const file = join(base, "source.db");
-    writeFileSync(file, s3.objects.get((record()["source"] as { key: string }).key) ?? "");
+    writeFileSync(file, s3.objects.get((record().source as { key: string }).key) ?? "");
     const next = etcd.member("next");
     rmSync(next.data, { recursive: true, force: true });
     await etcd.restore(file, next);
@@ -155,20 +155,13 @@ describe("a database that is ahead of its log", { timeout: 600_000 }, () => {
 
   it("a longer log that lost the entries which replaced its end: it is not replayed", async () => {
     const data = give(m1, newer);
-    const whole = await m1.agent.readWal(data);
+    const whole = await readWal(data);
     rmSync(logOf(data), { recursive: true });
     cpSync(replacedLog, logOf(data), { recursive: true });
-    const log = await m1.agent.readWal(data);
+    const log = await readWal(data);
     assert.ok(log.index > whole.index && log.term < whole.term, `${log.term}/${log.index}`);
-    const { findWalDamage: damageOf, CachedWalFacts: Log } = bundleAndLoad(
-      ["scripts/agent/adapters/volume/corruption"],
-      m1.root,
-    ) as {
-      findWalDamage: (log: object) => Promise<string | undefined>;
-      CachedWalFacts: new () => object;
-    };
     assert.equal(
-      await damageOf(new Log()),
+      await m1.agent.findWalDamage(new m1.agent.CachedWalFacts()),
       `the write-ahead log ends in term ${log.term}, but the database has entries of term ${whole.term}`,
     );
     await callTheRoll();
@@ -182,7 +175,7 @@ describe("a database that is ahead of its log", { timeout: 600_000 }, () => {
   ] as const) {
     it(`a log with a wrong byte ${where}: the older copy does not win, and an operator gets all writes`, async () => {
       const data = give(m1, newer);
-      const whole = await m1.agent.readWal(data);
+      const whole = await readWal(data);
       const [file] = placeOf(data, "");
       const bytes = readFileSync(file);
       const offset = offsetIn(data);
@@ -190,11 +183,12 @@ describe("a database that is ahead of its log", { timeout: 600_000 }, () => {
       writeFileSync(file, bytes);
       await callTheRoll();
       const action = await m1.round();
-      assert.deepEqual(action["source"], {
+      assert.equal(action.kind, "propose");
+      assert.deepEqual(action.source, {
         kind: "own",
         rank: { generation: 1, term: Number(whole.term), index: Number(whole.index) },
       });
-      assert.equal((await m1.round())["name"], "survivor");
+      assert.partialDeepStrictEqual(await m1.round(), { name: "survivor" });
       await m1.chooseDamaged(action);
       assert.deepEqual(await keysOfNextGeneration(), keys);
     });

@@ -22,15 +22,16 @@ import { join } from "node:path";
 import { after, it } from "node:test";
 import { execa } from "execa";
 import type { EtcdVersion } from "../../../lab/toolchain/artifacts.ts";
+import { readDatabase, checkDatabase } from "../../../scripts/agent/adapters/datadir/database.ts";
+import { readWal } from "../../../scripts/agent/adapters/datadir/wal/log.ts";
 import {
-  commitAllWalEntries,
-  loadAgentLibrary,
+  snapshotSurvivorData,
   type RecoveredSnapshot,
-} from "../../support/agent/agentLibrary.ts";
+} from "../../../scripts/agent/backup/snapshotFromWal.ts";
+import { commitAllWalEntries } from "../../support/agent/committedWal.ts";
 import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
 import { forEachMinor } from "../../support/etcd/etcdPrograms.ts";
 
-const agent = loadAgentLibrary();
 const base = mkdtempSync(join(tmpdir(), "etcd-survivor-"));
 after(() => {
   rmSync(base, { recursive: true, force: true });
@@ -68,7 +69,7 @@ await forEachMinor((version, programs) => {
 
   const recover = async (member: Member): Promise<RecoveredSnapshot> => {
     const before = fingerprint(member.data);
-    const recovered = await agent.snapshotSurvivorData({
+    const recovered = await snapshotSurvivorData({
       dataDirectory: member.data,
       workFolder: join(folder, "work"),
       etcdFolder: programs,
@@ -126,7 +127,7 @@ await forEachMinor((version, programs) => {
         acknowledged.push(key);
       }
       await Promise.all([etcd.stop(leader, "SIGKILL"), etcd.stop(survivor, "SIGKILL")]);
-      const log = await agent.readWal(survivor.data);
+      const log = await readWal(survivor.data);
       const recovered = await recover(survivor);
       assert.equal(recovered.index, log.index);
       const next = await restored(recovered.file, `next-${trial}`);
@@ -154,7 +155,7 @@ await forEachMinor((version, programs) => {
     // With the second down the removal needs the removed member's own disk: otherwise its peers may
     // turn it away before it has the entry.
     await etcd.stop(second, "SIGKILL");
-    const removedId = (await agent.readWal(removed.data)).memberId ?? "";
+    const removedId = (await readWal(removed.data)).memberId ?? "";
     await etcd.leading([first, removed]);
     await etcd.etcdctl(first, "member", "remove", removedId);
     etcd.start(second, members, "existing", options);
@@ -165,7 +166,7 @@ await forEachMinor((version, programs) => {
     for (const member of [...others, learner]) await etcd.stop(member, "SIGKILL");
 
     for (const member of [learner, removed]) {
-      const log = await agent.readWal(member.data);
+      const log = await readWal(member.data);
       assert.equal(log.votersAtLast.includes(log.memberId ?? ""), false, member.name);
       assert.match(await forced(etcd, member), /removed all voters|permanently removed/);
       const next = await restored((await recover(member)).file, `next-${member.name}`);
@@ -202,16 +203,16 @@ await forEachMinor((version, programs) => {
     assert.ok(only !== undefined);
     for (let n = 0; n < 10; n += 1) await etcd.put(only, `key-${n}`, "1");
     await etcd.stop(only, "SIGKILL");
-    const before = await agent.readWal(only.data);
-    await commitAllWalEntries(agent, only.data);
+    const before = await readWal(only.data);
+    await commitAllWalEntries(only.data);
     etcd.start(only, members, "existing");
     await etcd.serving(only);
     await etcd.put(only, "after", "1");
     await etcd.stop(only);
-    const log = await agent.readWal(only.data);
+    const log = await readWal(only.data);
     assert.ok(log.index > before.index && log.term > before.term);
     assert.equal(log.damage, undefined);
-    const database = await agent.readDatabase(join(only.data, "member", "snap", "db"));
+    const database = await readDatabase(join(only.data, "member", "snap", "db"));
     assert.equal(database.consistentIndex, log.index);
     assert.equal(database.revision, 12n);
   });
@@ -230,9 +231,9 @@ await forEachMinor((version, programs) => {
     ] as const) {
       mkdirSync(join(folder, name));
       writeFileSync(join(folder, name, "etcdutl"), content, { mode: 0o755 });
-      await assert.rejects(agent.checkDatabase(file, join(folder, name)), /etcdutl cannot be run/);
+      await assert.rejects(checkDatabase(file, join(folder, name)), /etcdutl cannot be run/);
     }
-    await assert.rejects(agent.checkDatabase(file, folder), /ENOENT/);
+    await assert.rejects(checkDatabase(file, folder), /ENOENT/);
   });
 
   it("nor does one that is killed, or runs out of disk space", async () => {
@@ -242,10 +243,7 @@ await forEachMinor((version, programs) => {
     for (const end of ["kill -9 $$", "echo 'write x: no space left on device' >&2; exit 1"]) {
       const text = `#!/bin/sh\n[ "$1" = snapshot ] || { echo "etcdutl version: 3"; exit; }\n${end}\n`;
       writeFileSync(join(folder, "killed", "etcdutl"), text, { mode: 0o755 });
-      await assert.rejects(
-        agent.checkDatabase(file, join(folder, "killed")),
-        /could not be checked/,
-      );
+      await assert.rejects(checkDatabase(file, join(folder, "killed")), /could not be checked/);
     }
   });
 
@@ -258,7 +256,7 @@ await forEachMinor((version, programs) => {
       await etcd.put(only, "key", "value");
       await etcd.stop(only);
       const file = join(only.data, "member", "snap", "db");
-      assert.equal(await agent.checkDatabase(file, programs), undefined);
+      assert.equal(await checkDatabase(file, programs), undefined);
       const bytes = readFileSync(file);
       // The page of bucket key, by what is in it; older states of the page may still stand
       // elsewhere.
@@ -271,7 +269,7 @@ await forEachMinor((version, programs) => {
         for (const page of pages) changed[page + offset] = (changed[page + offset] ?? 0) ^ mask;
         const copy = join(folder, "flipped.db");
         writeFileSync(copy, changed);
-        return agent.checkDatabase(copy, programs);
+        return checkDatabase(copy, programs);
       };
       assert.notEqual(await check(0, 1), undefined, "another page's number");
       assert.notEqual(await check(8, 8), undefined, "a kind of page that there is not");
@@ -291,9 +289,9 @@ await forEachMinor((version, programs) => {
     const wal = join(only.data, "member", "wal");
     const [segment = ""] = readdirSync(wal).filter((name) => name.endsWith(".wal"));
     truncateSync(join(wal, segment), readFileSync(join(wal, segment)).indexOf("key-20"));
-    const log = await agent.readWal(only.data);
+    const log = await readWal(only.data);
     assert.equal(log.damage, undefined, "nothing in the log tells");
-    const database = await agent.readDatabase(join(only.data, "member", "snap", "db"));
+    const database = await readDatabase(join(only.data, "member", "snap", "db"));
     assert.ok(database.consistentIndex > log.index);
     const recovered = await recover(only);
     assert.equal(recovered.revision, 31n);
@@ -316,7 +314,7 @@ await forEachMinor((version, programs) => {
     const work = { workFolder: join(folder, "work"), etcdFolder: programs, log: silent };
     const wal = join(only.data, "member", "wal");
     const [segment = ""] = readdirSync(wal).filter((name) => name.endsWith(".wal"));
-    const whole = await agent.readWal(only.data);
+    const whole = await readWal(only.data);
     const bytes = readFileSync(join(wal, segment));
     const place = bytes.indexOf("key-20");
     const damaged = Buffer.from(bytes);
@@ -325,15 +323,15 @@ await forEachMinor((version, programs) => {
     cpSync(only.data, copy.data, { recursive: true });
     writeFileSync(join(copy.data, "member", "wal", segment), damaged);
     const dataDirectory = copy.data;
-    await assert.rejects(agent.snapshotSurvivorData({ ...work, dataDirectory }), {
+    await assert.rejects(snapshotSurvivorData({ ...work, dataDirectory }), {
       reason: "survivorIsDamaged",
       message: /^a record has a wrong checksum at byte \d+ of segment /,
     });
     const accepted = { ...work, dataDirectory, acceptDamage: true };
-    const log = await agent.readWal(dataDirectory);
+    const log = await readWal(dataDirectory);
     assert.ok(log.index < whole.index);
-    const { index, revision } = await agent.snapshotSurvivorData(accepted);
-    const database = await agent.readDatabase(join(dataDirectory, "member", "snap", "db"));
+    const { index, revision } = await snapshotSurvivorData(accepted);
+    const database = await readDatabase(join(dataDirectory, "member", "snap", "db"));
     assert.equal(
       index,
       database.consistentIndex > log.index ? database.consistentIndex : log.index,
@@ -347,11 +345,11 @@ await forEachMinor((version, programs) => {
     cpSync(join(dataDirectory, "member", "wal"), join(early.data, "member", "wal"), {
       recursive: true,
     });
-    const replayed = await agent.snapshotSurvivorData({ ...accepted, dataDirectory: early.data });
+    const replayed = await snapshotSurvivorData({ ...accepted, dataDirectory: early.data });
     assert.equal(replayed.revision, 21n);
 
     truncateSync(join(dataDirectory, "member", "snap", "db"), 4096);
-    await assert.rejects(agent.snapshotSurvivorData(accepted), { reason: "survivorDoesNotReplay" });
+    await assert.rejects(snapshotSurvivorData(accepted), { reason: "survivorDoesNotReplay" });
     assert.equal(existsSync(work.workFolder), false);
   });
 });

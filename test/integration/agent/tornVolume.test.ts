@@ -18,18 +18,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { LoopVolumeManager, listLoopDevices } from "../../../lab/machines/disks.ts";
-import { bundleAndLoad } from "../../support/agent/agentLibrary.ts";
+import { loadAgentAtRoot } from "../../support/agent/agentLibrary.ts";
 import { installStubs } from "../../support/agent/agentMachine.ts";
-
-interface Device {
-  mountAndInspectVolume(
-    volumeId: string,
-    doubtful?: boolean,
-  ): Promise<{ kind: string; reason?: string } | undefined>;
-  isVolumeMounted(volumeId: string): Promise<boolean>;
-  releaseVolume(volumeId: string): Promise<void>;
-  formatAndMountBlankVolume(volumeId: string): Promise<void>;
-}
 
 process.env["ETCD_LAB_NAME"] = "torn";
 const base = mkdtempSync(join(tmpdir(), "etcd-torn-"));
@@ -40,7 +30,7 @@ const device = "/dev/sdf";
 
 describe("a volume that was detached by force", { timeout: 600_000 }, () => {
   const disks = new LoopVolumeManager(join(base, "disks"));
-  const agent = bundleAndLoad(["scripts/agent/adapters/volume/device"], root) as Device;
+  const agent = loadAgentAtRoot(root);
   let takeStubsAway: () => void;
 
   const holds = (): string[] =>
@@ -101,10 +91,9 @@ describe("a volume that was detached by force", { timeout: 600_000 }, () => {
       execFileSync("chattr", ["-i", disks.file(disk.id)]);
     }
     assert.equal(readFileSync(file, "utf8"), "new", "what no disk has is shown");
-    assert.match(
-      (await agent.mountAndInspectVolume(disk.id, true))?.reason ?? "",
-      /is read-only; mounts vol/,
-    );
+    const found = await agent.mountAndInspectVolume(disk.id, true);
+    assert.ok(found && "reason" in found);
+    assert.match(found.reason, /is read-only; mounts vol/);
     // A file that no marker belongs to: it is looked at, so it was mounted.
     assert.equal((await agent.mountAndInspectVolume(disk.id, true))?.kind, "unknown");
     assert.equal(readFileSync(file, "utf8"), "old");
@@ -123,7 +112,8 @@ describe("a volume that was detached by force", { timeout: 600_000 }, () => {
   it("is not confused with something that an operator has mounted there", async () => {
     execFileSync("mount", ["-t", "tmpfs", "tmpfs", mount]);
     const found = await agent.mountAndInspectVolume(disk.id);
-    assert.match(found?.reason ?? "", /a device other than vol-0000abcd is mounted/);
+    assert.ok(found && "reason" in found);
+    assert.match(found.reason, /a device other than vol-0000abcd is mounted/);
     execFileSync("umount", [mount]);
   });
 });

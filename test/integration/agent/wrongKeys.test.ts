@@ -6,13 +6,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it, type TestContext } from "node:test";
 import { bucketKeys } from "../../../components/contract/storage.ts";
+import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
+import type { AgentAction } from "../../../scripts/agent/decisions/facts.ts";
 import {
   AgentMachine,
   buildRollCallRecord,
   clusterUid,
   installStubs,
-  type Action,
-  type ClusterRecord,
 } from "../../support/agent/agentMachine.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
@@ -48,7 +48,7 @@ async function callRoll(t: TestContext, wrong: readonly string[], blank: readonl
     }
   }
   const record = () => s3.json("control/cluster.json") as ClusterRecord;
-  const last = new Map<string, Action>();
+  const last = new Map<string, AgentAction>();
   for (let round = 0; round < 8; round += 1) {
     for (const machine of machines) {
       if (record().phase === "rollCall") last.set(machine.name, await machine.round());
@@ -110,9 +110,11 @@ describe("a roll call after a mismatch", { timeout: 300_000 }, () => {
       const { record, last, marked } = await callRoll(t, wrong, blank);
       assert.deepEqual([record.generation, record.phase, marked], [1, "rollCall", []]);
       for (const name of names) {
-        assert.equal(last.get(name)?.["name"], "damaged");
+        const action = last.get(name);
+        assert.equal(action?.kind, "wait");
+        assert.equal(action.name, "damaged");
         const needs = new RegExp(`\\(${hashes}\\).*\`etcd-cluster restore --copy <member>\``);
-        assert.match(String(last.get(name)?.["needs"]), needs);
+        assert.match(action.needs, needs);
       }
     });
   }
@@ -129,9 +131,10 @@ describe("a roll call after a mismatch", { timeout: 300_000 }, () => {
     const steps = [];
     for (let round = 0; round < 4; round += 1) steps.push(await survivor.round());
     assert.deepEqual(
-      steps.map(({ kind, name }) => name ?? kind),
+      steps.map((step) => (step.kind === "wait" ? step.name : step.kind)),
       ["hold", "attest", "propose", "survivor"],
     );
-    assert.match(String(steps[3]?.["needs"]), /its keys differ from a majority's$/);
+    assert.equal(steps[3]?.kind, "wait");
+    assert.match(steps[3].needs, /its keys differ from a majority's$/);
   });
 });

@@ -6,6 +6,9 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { readDatabase } from "../../../scripts/agent/adapters/datadir/database.ts";
+import { buildNewestSnapshot } from "../../../scripts/agent/archive/newestSnapshot.ts";
+import { buildLeaderReportKey } from "../../../scripts/agent/cluster/leaderReports.ts";
 import type { ClusterRecordSummary } from "../../../scripts/cli/aws/backups.ts";
 import {
   assertReadyForImport,
@@ -16,11 +19,10 @@ import {
   copyToImportPrefix,
   assertDifferentCluster,
 } from "../../../scripts/cli/recovery/otherCluster.ts";
-import { bundleAndLoad, type RecoveredSnapshot } from "../../support/agent/agentLibrary.ts";
 import { buildRollCallRecord } from "../../support/agent/agentMachine.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
-import { agent, generateLongLog, putBackup } from "../../support/agent/archiveSupport.ts";
+import { generateLongLog, putBackup } from "../../support/agent/archiveSupport.ts";
 import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 
 const theirs = "11111111-1111-4111-8111-111111111111";
@@ -121,20 +123,6 @@ describe("what is imported", () => {
   }
 });
 
-interface Library extends Pick<typeof agent, "Bucket"> {
-  readonly buildNewestSnapshot: (
-    bucket: object,
-    record: object,
-    workshop: object,
-    only?: string,
-  ) => Promise<RecoveredSnapshot>;
-}
-
-const { Bucket, buildNewestSnapshot: newestCopy } = bundleAndLoad([
-  "scripts/agent/adapters/aws/s3",
-  "scripts/agent/archive/newestSnapshot",
-]) as Library;
-
 describe("the copy", () => {
   it("has every entry of the log, is made once, and is left out where it is damaged", async (t) => {
     const base = mkdtempSync(join(tmpdir(), "etcd-import-"));
@@ -151,7 +139,7 @@ describe("the copy", () => {
     assert.ok(only !== undefined);
     const backup = await putBackup(etcd, only, 1, s3);
     const { generation, term } = backup.rank;
-    const word = agent.buildLeaderReportKey({ member: "m1", generation, term, leader: "m1" });
+    const word = buildLeaderReportKey({ member: "m1", generation, term, leader: "m1" });
     s3.objects.set(word, Buffer.alloc(0));
     const roster = buildRollCallRecord().roster.slice(0, 1);
     const record = buildRollCallRecord({ initial: ["m1"], joined: ["m1"], roster });
@@ -178,12 +166,12 @@ describe("the copy", () => {
     // Nothing else of the bucket is read.
     for (const key of s3.objects.keys()) if (!key.startsWith(folder)) s3.objects.delete(key);
 
-    const bucket = new Bucket({ s3: () => Promise.resolve(s3.client) }, "ours");
+    const { bucket } = s3;
     const revisionOf = async (key?: string): Promise<number> => {
       const workshop = { folder: join(base, "work"), etcdFolder, log: () => undefined };
       mkdirSync(workshop.folder, { recursive: true });
-      const { file } = await newestCopy(bucket.within(folder), record, workshop, key);
-      const { revision = 1n } = await agent.readDatabase(file);
+      const { file } = await buildNewestSnapshot(bucket.within(folder), record, workshop, key);
+      const { revision = 1n } = await readDatabase(file);
       rmSync(workshop.folder, { recursive: true });
       return Number(revision);
     };

@@ -10,18 +10,15 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { Etcd3 } from "etcd3";
 import fc from "fast-check";
+import { readKeysUnderPrefix } from "../../../scripts/agent/adapters/datadir/revisions.ts";
 import { FailoverEtcdClient } from "../../../scripts/cli/migration/failoverClient.ts";
 import { applyRevertWrites, planRevertFromLiveKeys } from "../../../scripts/cli/revert/live.ts";
 import { batchRevertWrites, type RevertWrite } from "../../../scripts/cli/revert/plan.ts";
 import { describeRevertPlan } from "../../../scripts/cli/revert/report.ts";
-import { bundleAndLoad } from "../../support/agent/agentLibrary.ts";
 import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
 import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 
 type Keys = Parameters<typeof planRevertFromLiveKeys>[2];
-const agent = bundleAndLoad(["scripts/agent/adapters/datadir/revisions"]) as {
-  readKeysUnderPrefix(file: string, prefix: string): Promise<Keys>;
-};
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-revert-"));
 let processes: EtcdProcesses;
@@ -61,7 +58,7 @@ async function stored(): Promise<Model> {
 async function snapshot(): Promise<Keys> {
   const file = join(folder, "past.db");
   await processes.etcdctl(member, "snapshot", "save", file);
-  return agent.readKeysUnderPrefix(file, "/app/");
+  return readKeysUnderPrefix(file, "/app/");
 }
 
 const key = fc.constantFrom(

@@ -8,13 +8,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
+import { buildEtcdEnvironment } from "../../../components/plan/machine/etcdEnvironment.ts";
 import {
   ensureEtcdBuilt,
   etcdGoModules,
   getEtcdBinFolder,
   type EtcdVersion,
 } from "../../../lab/toolchain/artifacts.ts";
-import { buildEtcdEnvironment } from "../../support/etcd/settingsLibrary.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-settings-"));
 process.on("exit", () => {

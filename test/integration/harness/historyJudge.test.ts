@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { HistoryJudge } from "../../e2e/faults/harness/historyJudge.ts";
-import { commitAllWalEntries, loadAgentLibrary } from "../../support/agent/agentLibrary.ts";
+import { commitAllWalEntries } from "../../support/agent/committedWal.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
 
 /**
@@ -57,11 +57,7 @@ describe("etcd's own validators", { timeout: 600_000, concurrency: true }, () =>
       const { cluster, judge, leader } = await judged(context);
       for (let crash = 0; crash < 12; crash += 1) {
         await Promise.all(cluster.members.map(({ name }) => cluster.kill(name)));
-        if (raises)
-          await commitAllWalEntries(
-            loadAgentLibrary(),
-            join(cluster.root(leader), "var/lib/etcd/data"),
-          );
+        if (raises) await commitAllWalEntries(join(cluster.root(leader), "var/lib/etcd/data"));
         cluster.startEtcd(leader, undefined, "--force-new-cluster");
         await cluster.serving(leader);
         await sleep(1500);

@@ -1,54 +1,32 @@
 /**
  * A machine's agent in its own root folder. Its decisions and effects are real; the programs that
- * would change this host are replaced. Every bundle is an agent of its own, with its own root
- * folder; the functions that the tests use are declared here.
+ * would change this host are replaced.
  */
 
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, statSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import type { S3 } from "@aws-sdk/client-s3";
-import { allocateAddress } from "../etcd/addresses.ts";
-import { compileLibrary } from "./agentLibrary.ts";
-
-const repository = join(dirname(fileURLToPath(import.meta.url)), "../../..");
-
-/** An action that was decided on. */
-export interface Action {
-  readonly kind: string;
-  readonly [field: string]: unknown;
-}
-
-/** What an agent remembers. */
-export interface ProcessState {
-  readonly unreadable: Set<string>;
-  readonly notRecoverable: Map<number, string>;
-}
-
-/** The result of reading the record. */
-export type RecordView =
-  | { readonly kind: "present"; readonly record: ClusterRecord; readonly etag: string }
-  | { readonly kind: "absent" | "unreachable" };
-
-/** The parts of the record that the tests read. */
-export interface ClusterRecord {
-  readonly clusterUid: string;
-  readonly generation: number;
-  readonly epoch: number;
-  readonly phase: string;
-  readonly joined: readonly string[];
-  readonly [field: string]: unknown;
-}
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { Bucket } from "../../../scripts/agent/adapters/aws/s3.ts";
+import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
+import type { VolumeContents } from "../../../scripts/agent/cluster/volumeMarker.ts";
+import type {
+  LiveEtcdFacts,
+  AgentAction,
+  OwnMemberFacts,
+} from "../../../scripts/agent/decisions/facts.ts";
+import { nextAction } from "../../../scripts/agent/decisions/nextAction.ts";
+import { RecoveryCache, type ActionContext } from "../../../scripts/agent/recovery/context.ts";
+import { config } from "../../unit/agent/config.ts";
+import { allocateRoster } from "../etcd/addresses.ts";
+import { buildMachineIdentity } from "./agentClients.ts";
+import { type RootedAgent, loadAgentAtRoot } from "./agentLibrary.ts";
 
 /** The cluster of the tests. */
 export const clusterUid = "3f6f2f0e-6d7c-4d55-9a55-0d3c3a1f7b11";
 
-const roster = [1, 2, 3].map((number) => ({
-  name: `m${number}`,
-  address: allocateAddress(),
-  volumeId: `vol-0000000${number}`,
-}));
+const roster = allocateRoster("m1", "m2", "m3");
 
 /** The record of a cluster in a roll call. */
 export function buildRollCallRecord(changes: Partial<ClusterRecord> = {}): ClusterRecord {
@@ -67,69 +45,6 @@ export function buildRollCallRecord(changes: Partial<ClusterRecord> = {}): Clust
     nonce: "11111111-2222-4333-8444-555555555555",
     ...changes,
   };
-}
-
-interface Library {
-  nextAction(facts: unknown): Action;
-  runAction(action: Action, context: unknown): Promise<void>;
-  proposeNextGeneration(
-    context: unknown,
-    record: unknown,
-    source: unknown,
-    damaged: true,
-  ): Promise<string>;
-  readClusterRecord(bucket: unknown): Promise<RecordView>;
-  readAttestations(bucket: unknown, record: ClusterRecord, epoch: number): Promise<unknown[]>;
-  readMemberReports(bucket: unknown, record: ClusterRecord): Promise<unknown[]>;
-  listBackupFacts(bucket: unknown, generation: number): Promise<unknown[]>;
-  attachArchivedLog(
-    bucket: unknown,
-    backups: unknown[],
-    unreadable: ReadonlySet<string>,
-    record: ClusterRecord,
-  ): Promise<unknown[]>;
-  classifyVolumeContent(): Promise<{ kind: string; [field: string]: unknown }>;
-  readDatabase(file: string): Promise<{ revision?: bigint }>;
-  readWal(folder: string): Promise<{
-    memberId: string;
-    term: bigint;
-    index: bigint;
-    commit: bigint;
-    votersAtCommit: string[];
-    votersAtLast: string[];
-  }>;
-  RecoveryCache: new () => ProcessState;
-  Bucket: new (clients: unknown, name: string) => unknown;
-}
-
-const moduleByExport = {
-  nextAction: "decisions/nextAction",
-  runAction: "member/runAction",
-  proposeNextGeneration: "recovery/newGeneration",
-  readClusterRecord: "adapters/aws/recordStore",
-  readAttestations: "adapters/aws/reportStore",
-  readMemberReports: "adapters/aws/reportStore",
-  listBackupFacts: "backup/store",
-  attachArchivedLog: "archive/list",
-  classifyVolumeContent: "adapters/volume/filesystem",
-  readDatabase: "adapters/datadir/database",
-  readWal: "adapters/datadir/wal/log",
-  RecoveryCache: "recovery/context",
-  Bucket: "adapters/aws/s3",
-} as const satisfies Record<keyof Library, string>;
-
-let loadLibrary: ((root: string) => unknown) | undefined;
-
-/** Builds once; every machine loads its own, because paths are fixed when it is loaded. */
-function loadAgentAtRoot(root: string): Library {
-  loadLibrary ??= compileLibrary(
-    Object.entries(moduleByExport)
-      .map(([name, file]) => `export { ${name} } from "./scripts/agent/${file}";`)
-      .join("\n"),
-    // etcd3 is slow to load, and nothing here asks etcd.
-    { etcd3: join(repository, "test/support/agent/noEtcd3.cjs") },
-  );
-  return loadLibrary(root) as Library;
 }
 
 /** Commands that would change this host, recorded instead. */
@@ -177,12 +92,13 @@ export class AgentMachine {
   readonly root: string;
   readonly address: string;
   readonly volumeId: string;
-  readonly agent: Library;
-  readonly processState: ProcessState;
-  readonly bucket: unknown;
+  readonly agent: RootedAgent;
+  readonly processState = new RecoveryCache();
+  readonly bucket: Bucket;
+  readonly #identity: ActionContext["machine"];
   readonly #etcdFolder: string;
   /** What the last round acted with. */
-  #context: unknown;
+  #context: ActionContext | undefined;
 
   constructor(base: string, name: string, s3: S3, etcdFolder: string) {
     const member = roster.find((each) => each.name === name);
@@ -192,8 +108,8 @@ export class AgentMachine {
     this.address = member.address;
     this.volumeId = member.volumeId;
     this.agent = loadAgentAtRoot(this.root);
-    this.processState = new this.agent.RecoveryCache();
-    this.bucket = new this.agent.Bucket({ s3: () => Promise.resolve(s3) }, "test-bucket");
+    this.#identity = buildMachineIdentity(this.agent, name, s3);
+    this.bucket = this.#identity.bucket;
     this.#etcdFolder = etcdFolder;
     this.#install();
   }
@@ -223,19 +139,15 @@ export class AgentMachine {
     fakeMountedVolume(this.root, this.volumeId);
   }
 
-  /** The parts of the desired state that effects read. */
-  config() {
-    return {
-      cluster: "test",
+  /** The desired state. */
+  config(): MemberConfig {
+    const { artifacts } = config();
+    return config({
       member: this.name,
       address: this.address,
-      artifacts: {
-        node: { sha256: "0".repeat(64) },
-        agent: { sha256: "1".repeat(64) },
-        etcd: { sha256: "2".repeat(64), version: "3.6.17" },
-      },
+      artifacts: { ...artifacts, etcd: { ...artifacts.etcd, version: "3.6.17" } },
       etcd: { environment: { ETCD_NAME: this.name } },
-    };
+    });
   }
 
   /**
@@ -244,13 +156,12 @@ export class AgentMachine {
    */
   async round(
     changes: {
-      live?: object;
-      self?: object;
-      disk?: object;
-      action?: Action;
+      live?: Partial<LiveEtcdFacts>;
+      disk?: VolumeContents;
+      action?: AgentAction;
       lastGood?: ClusterRecord;
     } = {},
-  ): Promise<Action> {
+  ): Promise<AgentAction> {
     const { agent, bucket, processState, name, volumeId } = this;
     const record = await agent.readClusterRecord(bucket);
     const present = record.kind === "present" ? record.record : undefined;
@@ -258,14 +169,13 @@ export class AgentMachine {
       present?.phase === "rollCall"
         ? await agent.readAttestations(bucket, present, present.epoch)
         : [];
-    const self = {
+    const self: OwnMemberFacts = {
       member: name,
       volumeId,
       instanceId: `i-0000000${name.slice(1)}`,
       firstMember: true,
       recovery: "automatic",
       quorumLossSeconds: 10,
-      ...changes.self,
     };
     const backups = await agent.listBackupFacts(bucket, present?.generation ?? 0);
     const notRecoverable = present && processState.notRecoverable.get(present.epoch);
@@ -298,9 +208,9 @@ export class AgentMachine {
         ...(notRecoverable === undefined ? {} : { notRecoverable }),
       },
     };
-    const action = changes.action ?? agent.nextAction(facts);
+    const action = changes.action ?? nextAction(facts);
     this.#context = {
-      machine: { bucket, cluster: "test", member: name },
+      machine: this.#identity,
       desired: { config: this.config(), sha256: "3".repeat(64) },
       facts,
       processState,
@@ -311,7 +221,11 @@ export class AgentMachine {
   }
 
   /** Proposes a copy as an operator's `restore --copy` does, which accepts damage. */
-  async chooseDamaged({ record, source }: Action): Promise<void> {
+  async chooseDamaged({
+    record,
+    source,
+  }: Extract<AgentAction, { kind: "propose" }>): Promise<void> {
+    if (this.#context === undefined) throw new Error("no round has run");
     await this.agent.proposeNextGeneration(this.#context, record, source, true);
   }
 }

@@ -8,22 +8,23 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { EtcdProcesses, type Member } from "../etcd/etcdProcesses.ts";
+import { recoverFromArchive } from "../../../scripts/agent/archive/replay.ts";
+import { uploadLogArchive } from "../../../scripts/agent/archive/upload.ts";
 import {
-  agent,
-  putBackup,
-  queryStatus,
-  type ArchiveObject,
-  type Backup,
-  type Base,
-} from "./archiveSupport.ts";
+  type LogArchiveObject,
+  parseArchiveKey,
+} from "../../../scripts/agent/cluster/archiveKey.ts";
+import { type BackupInfo, buildBackupKey } from "../../../scripts/agent/cluster/backupKey.ts";
+import type { BackupCandidate } from "../../../scripts/agent/decisions/facts.ts";
+import { EtcdProcesses, type Member } from "../etcd/etcdProcesses.ts";
+import { putBackup, queryStatus } from "./archiveSupport.ts";
 import { FakeS3 } from "./fakeS3.ts";
 
 /** Call it in a suite: S3 starts before the suite's tests, and everything stops after them. */
 export function setUpArchiveCluster(folder: string, programs: string) {
   const etcd = new EtcdProcesses(folder, programs);
   const s3 = new FakeS3();
-  const bucket = new agent.Bucket({ s3: () => Promise.resolve(s3.client) }, "bucket");
+  const { bucket } = s3;
   const output: string[] = [];
   const ending = new AbortController();
   const keeping: Promise<void>[] = [];
@@ -39,28 +40,26 @@ export function setUpArchiveCluster(folder: string, programs: string) {
   const keep = (member: Member, generation: number): void => {
     const attempt = async (): Promise<void> => {
       while (!ending.signal.aborted) {
-        await agent
-          .uploadLogArchive({
-            member: member.name,
-            generation,
-            bucket,
-            seconds: 1,
-            roster: [member.name],
-            logFolder: join(member.data, "member", "wal"),
-            status: async () => queryStatus(etcd, member),
-            say: (line) => output.push(line),
-            signal: ending.signal,
-          })
-          .catch((error: unknown) => output.push(String(error)));
+        await uploadLogArchive({
+          member: member.name,
+          generation,
+          bucket,
+          seconds: 1,
+          roster: [member.name],
+          logFolder: join(member.data, "member", "wal"),
+          status: async () => queryStatus(etcd, member),
+          say: (line) => output.push(line),
+          signal: ending.signal,
+        }).catch((error: unknown) => output.push(String(error)));
         await sleep(100);
       }
     };
     keeping.push(attempt());
   };
 
-  const journal = (generation: number): ArchiveObject[] =>
+  const journal = (generation: number): LogArchiveObject[] =>
     [...s3.objects.keys()]
-      .flatMap((key) => agent.parseArchiveKey(key) ?? [])
+      .flatMap((key) => parseArchiveKey(key) ?? [])
       .filter(({ rank }) => rank.generation === generation);
 
   /** Waits until the bucket has an entry; returns the milliseconds that took. */
@@ -82,18 +81,18 @@ export function setUpArchiveCluster(folder: string, programs: string) {
     return etcd.form(names);
   };
 
-  const backUp = async (member: Member, generation: number): Promise<Backup> =>
+  const backUp = async (member: Member, generation: number): Promise<BackupInfo> =>
     putBackup(etcd, member, generation, s3);
 
   /** The same backup, as if it were of another generation. */
-  const copied = (backup: Backup, generation: number): Backup => {
-    const key = agent.buildBackupKey({ ...backup, rank: { ...backup.rank, generation } });
+  const copied = (backup: BackupInfo, generation: number): BackupInfo => {
+    const key = buildBackupKey({ ...backup, rank: { ...backup.rank, generation } });
     s3.objects.set(key, s3.objects.get(backup.key) ?? Buffer.alloc(0));
     return { ...backup, key, rank: { ...backup.rank, generation } };
   };
 
-  const recover = async (backup: Base, etcdFolder = programs) => {
-    const { recovered, ...found } = await agent.recoverFromArchive(bucket, backup, backup.rank, {
+  const recover = async (backup: BackupCandidate, etcdFolder = programs) => {
+    const { recovered, ...found } = await recoverFromArchive(bucket, backup, backup.rank, {
       folder,
       etcdFolder,
       log: () => undefined,

@@ -10,6 +10,8 @@ import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { S3 } from "@aws-sdk/client-s3";
+import { Bucket } from "../../../scripts/agent/adapters/aws/s3.ts";
+import { provideClients } from "./agentClients.ts";
 
 const metadataPrefix = "x-amz-meta-";
 
@@ -56,6 +58,11 @@ export class FakeS3 {
   series: Series = { length: 0, at: () => ["", Buffer.of()] };
   /** Number of requests so far. */
   requests = 0;
+  /** The agent's view of it. */
+  readonly bucket = new Bucket(
+    { ...provideClients({}), s3: () => Promise.resolve(this.client) },
+    "bucket",
+  );
   #server: Server | undefined;
   #client: S3 | undefined;
 

@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url";
 import { execa } from "execa";
 import { defaultLabEtcdVersion } from "../../../lab/toolchain/artifacts.ts";
 import { computeCacheKey, ensureCacheEntry } from "../../../lab/toolchain/cacheEntry.ts";
-import type { RosterMember } from "../../../scripts/agent/cluster/record.ts";
+import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
 import { hasStaleAgent } from "../../../scripts/program/agentSources.ts";
 import { config } from "../../unit/agent/config.ts";
 import { EtcdProcesses, type Member } from "../etcd/etcdProcesses.ts";
@@ -48,10 +48,12 @@ export interface Access {
   }[];
 }
 
+type RosterEntry = ClusterRecord["roster"][number];
+
 /** A cluster under test. */
 export class UpkeepCluster {
   readonly cloud = new UpkeepCloud();
-  readonly members: readonly RosterMember[];
+  readonly members: readonly RosterEntry[];
   readonly clusterUid = randomUUID();
   readonly #base = mkdtempSync(join(tmpdir(), "etcd-upkeep-"));
   readonly #etcd = new EtcdProcesses(this.#base, programs);
@@ -243,7 +245,7 @@ export class UpkeepCluster {
     for (const member of this.members) this.#approve(member);
   }
 
-  #approve(member: RosterMember): void {
+  #approve(member: RosterEntry): void {
     const text = `${JSON.stringify(this.#config(member, this.#known().certificate))}\n`;
     const sha256 = createHash("sha256").update(text).digest("hex");
     const folder = join(this.root(member.name), "etc/etcd-cluster");
@@ -300,7 +302,7 @@ export class UpkeepCluster {
   }
 
   /** Desired state, keys, marker: as boot.sh and the agent leave them. */
-  async #install(member: RosterMember): Promise<void> {
+  async #install(member: RosterEntry): Promise<void> {
     const { name, address, volumeId } = member;
     const authority = this.#known();
     const server = await authority.sign(name, [address, "127.0.0.1", "localhost"]);
@@ -331,7 +333,7 @@ export class UpkeepCluster {
     symlinkSync(programs, join(this.root(name), "opt/etcd-cluster/etcd/current"));
   }
 
-  #config({ name, address, volumeId }: RosterMember, certificate: string): unknown {
+  #config({ name, address, volumeId }: RosterEntry, certificate: string): unknown {
     const usual = config();
     return {
       ...usual,

@@ -13,33 +13,24 @@ import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Etcd3, type IKeyValue } from "etcd3";
 import { execa } from "execa";
-import { bundleAndLoad } from "../agent/agentLibrary.ts";
+import { uploadLogArchive } from "../../../scripts/agent/archive/upload.ts";
+import { parseArchiveKey } from "../../../scripts/agent/cluster/archiveKey.ts";
+import { buildLeaderReportKey } from "../../../scripts/agent/cluster/leaderReports.ts";
+import {
+  parseHistoryRequest,
+  parsePastKeysRequest,
+} from "../../../scripts/agent/commands/history.ts";
+import { parseCommandOptions } from "../../../scripts/agent/commands/options.ts";
+import { listKeyChanges } from "../../../scripts/agent/history/keyChanges.ts";
+import { readPastKeys } from "../../../scripts/agent/history/pastKeys.ts";
 import { createTestCa } from "../agent/testCertificates.ts";
-import { agent, putBackup } from "../agent/archiveSupport.ts";
+import { putBackup } from "../agent/archiveSupport.ts";
 import { FakeS3 } from "../agent/fakeS3.ts";
 import { buildStateWithOutputs, outputs } from "../operatorStack.ts";
-import { allocateAddress } from "./addresses.ts";
+import { allocateAddress, allocateRoster } from "./addresses.ts";
 import { EtcdProcesses } from "./etcdProcesses.ts";
 import { ensureDefaultEtcd } from "./etcdPrograms.ts";
 import { prepareTlsListener } from "./tlsFlags.ts";
-
-type Reader = (...args: [object, object, object, object]) => Promise<object>;
-
-const commands = bundleAndLoad(
-  [
-    "commands/options",
-    "commands/history",
-    "history/keyChanges",
-    "history/pastKeys",
-    "adapters/aws/s3",
-  ].map((name) => `scripts/agent/${name}`),
-) as Pick<typeof agent, "Bucket"> & {
-  parseCommandOptions(name: string, args: string[]): object;
-  parseHistoryRequest(options: object): object;
-  parsePastKeysRequest(options: object): object;
-  listKeyChanges: Reader;
-  readPastKeys: Reader;
-};
 
 const main = join(import.meta.dirname, "../../../scripts/cli/main/main.ts");
 
@@ -91,8 +82,8 @@ export async function startArchivedCluster() {
   };
   const s3 = new FakeS3();
   await s3.start();
-  const aws = { s3: () => Promise.resolve(s3.client) };
-  const record = { generation: 0, roster: [{ name: "m1" }] };
+  const { bucket } = s3;
+  const record = { generation: 0, roster: allocateRoster("m1") };
   let client: Etcd3;
   let archiving = new AbortController();
   let archived: Promise<void> | undefined;
@@ -120,9 +111,8 @@ export async function startArchivedCluster() {
     const logFolder = join(member.data, "member", "wal");
     while (!signal.aborted) {
       const term = Number((await status()).raftTerm);
-      s3.objects.set(agent.buildLeaderReportKey({ ...own, term, leader: "m1" }), Buffer.alloc(0));
-      const bucket = new agent.Bucket(aws, "bucket");
-      await agent.uploadLogArchive({ ...task, bucket, logFolder }).catch(() => undefined);
+      s3.objects.set(buildLeaderReportKey({ ...own, term, leader: "m1" }), Buffer.alloc(0));
+      await uploadLogArchive({ ...task, bucket, logFolder }).catch(() => undefined);
       await sleep(100);
     }
   };
@@ -146,7 +136,6 @@ export async function startArchivedCluster() {
     const [name = "", ...args] = argv.slice(start).map((word) => word.replaceAll("$$", "$"));
     if (name === "status") return [0, JSON.stringify({ role: "follower" })];
     if (cluster.hasEarlierAgent && args.some((word) => newerOptions.includes(word))) return [2, ""];
-    const options = commands.parseCommandOptions(name, args);
     const work = mkdtempSync(join(folder, "work-"));
     const live = {
       index: 0,
@@ -160,15 +149,15 @@ export async function startArchivedCluster() {
       checkRoom: () => Promise.resolve((cluster.backupReads += 1)),
       ...(cluster.usesSnapshot ? { live, minLogBytes: 0 } : {}),
     };
-    const [read, request] =
-      name === "history"
-        ? [commands.listKeyChanges, commands.parseHistoryRequest(options)]
-        : [
-            commands.readPastKeys,
-            { ...commands.parsePastKeysRequest(options), live: await revision() },
-          ];
-    const bucket = new commands.Bucket(aws, "bucket");
-    return [0, JSON.stringify(await read(bucket, record, request, workDir))];
+    if (name === "history") {
+      const request = parseHistoryRequest(parseCommandOptions(name, args));
+      return [0, JSON.stringify(await listKeyChanges(bucket, record, request, workDir))];
+    }
+    const request = {
+      ...parsePastKeysRequest(parseCommandOptions("keys", args)),
+      live: await revision(),
+    };
+    return [0, JSON.stringify(await readPastKeys(bucket, record, request, workDir))];
   };
   const machine = createServer((request, response) => {
     void text(request)
@@ -234,7 +223,7 @@ sys.exit(code)
     async uploaded(): Promise<void> {
       const { raftAppliedIndex } = await status();
       const isEnd = (key: string): boolean => {
-        const { isRecent, rank } = agent.parseArchiveKey(key) ?? {};
+        const { isRecent, rank } = parseArchiveKey(key) ?? {};
         const isOwn = isRecent === true && rank?.generation === record.generation;
         return isOwn && rank.index >= raftAppliedIndex;
       };

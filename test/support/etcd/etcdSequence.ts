@@ -7,8 +7,8 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import fc from "fast-check";
 import type { EtcdVersion } from "../../../lab/toolchain/artifacts.ts";
-import { bundleAndLoad } from "../agent/agentLibrary.ts";
-import type { AlarmKind, MembershipChangeKind, RealEtcds, MemberView } from "./realEtcds.ts";
+import { EtcdsAlone } from "../../model/etcdsAlone.ts";
+import type { AlarmKind, RealEtcds, MemberView } from "./realEtcds.ts";
 
 /**
  * Seconds for which etcd wants members to be connected. Between these two, its answer is
@@ -17,24 +17,6 @@ import type { AlarmKind, MembershipChangeKind, RealEtcds, MemberView } from "./r
 const healthy = { notBefore: 4, certainlyAfter: 6 };
 
 const names = ["m1", "m2", "m3", "m4", "m5"] as const;
-
-/** The model's etcds; test/model/etcdsAlone.ts describes them. */
-interface ModelEtcds {
-  now: number;
-  firstId(name: string): string;
-  start(name: string, startAs: "new" | "existing", initial: readonly string[]): void;
-  kill(name: string, data: "kept" | "lost"): void;
-  change(through: string, kind: MembershipChangeKind, id: string, url: string): string;
-  alarm(through: string, kind: "arm" | "disarm", alarm: AlarmKind, id: string): string;
-  write(through: string): string;
-  settle(leaders: Readonly<Record<string, string>>): void;
-  seen(): Record<string, MemberView | string>;
-  alarms(through: string): readonly { readonly kind: AlarmKind; readonly id: string }[];
-}
-
-const { EtcdsAlone } = bundleAndLoad(["test/model/etcdsAlone"]) as {
-  EtcdsAlone: new (size: number) => ModelEtcds;
-};
 
 /**
  * A step. Its numbers index into whatever exists at that moment, so that any part of a sequence is

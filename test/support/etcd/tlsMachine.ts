@@ -1,33 +1,22 @@
 /** A real etcd member whose TLS files the agent's code installs. */
 
 import assert from "node:assert/strict";
-import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
-import { createRequire } from "node:module";
-import { dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { buildSync } from "esbuild";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import {
   renderMemberConfig,
   type MemberConfig,
 } from "../../../components/contract/memberConfig.ts";
+import { buildRevocationList } from "../../../scripts/agent/adapters/machine/revocationList.ts";
+import { getSerialNumbers } from "../../../scripts/agent/adapters/machine/tlsFiles.ts";
 import { config } from "../../unit/agent/config.ts";
+import { buildMachineIdentity } from "../agent/agentClients.ts";
+import { type RootedAgent, loadAgentAtRoot } from "../agent/agentLibrary.ts";
+import { FakeS3 } from "../agent/fakeS3.ts";
 import { generateTestKey, type Key } from "../agent/testCertificates.ts";
 import { createRootCa, type Root, type SignedAuthority } from "./certificateTree.ts";
 import { EtcdProcesses, type Member } from "./etcdProcesses.ts";
 import { buildServerFlags } from "./tlsFlags.ts";
-
-const repository = join(dirname(fileURLToPath(import.meta.url)), "../../..");
-
-type Files =
-  | "clientCa"
-  | "peerCa"
-  | "serverCertificate"
-  | "serverKey"
-  | "peerCertificate"
-  | "peerKey"
-  | "agentCertificate"
-  | "agentKey"
-  | "revoked";
 
 type Certificates = Partial<MemberConfig["certificates"]>;
 
@@ -38,56 +27,12 @@ function buildState(member: string, certificates: Certificates): MemberConfig {
   return config({ member, initialMembers: others, certificates: { ...usual, ...certificates } });
 }
 
-/** What is used of the agent's code. */
-interface PkiLibrary {
-  applyRevokedClients(machine: object): Promise<void>;
-  checkDroppedCaUnused(
-    old: MemberConfig,
-    desired: MemberConfig,
-    record: { readonly roster: readonly { readonly name: string; readonly address: string }[] },
-  ): Promise<void>;
-  installTlsFiles(
-    contents: Readonly<Record<Files, Buffer>>,
-    owner: { readonly uid: number; readonly gid: number },
-  ): Promise<boolean>;
-  buildRevocationList(serials: readonly string[]): Buffer;
-  getSerialNumbers(pems: readonly string[]): string[];
-}
-
-/** The agent's code for another root folder than /; it reads its name when it is loaded. */
-function pkiLibrary(root: string): PkiLibrary {
-  const { outputFiles } = buildSync({
-    stdin: {
-      contents:
-        'export * from "./scripts/agent/adapters/machine/tlsFiles"; export * from "./scripts/agent/adapters/machine/revocationList"; export * from "./scripts/agent/rollout/caRotation"; export * from "./scripts/agent/adapters/machine/revokedClients";',
-      resolveDir: repository,
-    },
-    bundle: true,
-    write: false,
-    platform: "node",
-    target: "node24",
-    format: "cjs",
-    // The SDK is slow to bundle, and no test calls it.
-    packages: "external",
-  });
-  const file = join(root, "library.cjs");
-  mkdirSync(root, { recursive: true });
-  symlinkSync(join(repository, "node_modules"), join(root, "node_modules"));
-  writeFileSync(file, outputFiles[0]?.contents ?? "");
-  process.env["ETCD_AGENT_ROOT"] = root;
-  try {
-    return createRequire(import.meta.url)(file) as PkiLibrary;
-  } finally {
-    delete process.env["ETCD_AGENT_ROOT"];
-  }
-}
-
 /** A member: its files, and the keys that it keeps. */
 export class Machine {
   readonly name: string;
   readonly address: string;
   readonly root: string;
-  readonly #agent: PkiLibrary;
+  readonly #agent: RootedAgent;
   readonly #etcd: EtcdProcesses;
   readonly #member: Member;
 
@@ -97,7 +42,7 @@ export class Machine {
     this.#etcd = etcd;
     this.#member = { ...etcd.member(name, "https"), data: join(this.root, "data") };
     this.address = this.#member.address;
-    this.#agent = pkiLibrary(this.root);
+    this.#agent = loadAgentAtRoot(this.root);
   }
 
   file(name: string): string {
@@ -125,14 +70,14 @@ export class Machine {
       agentCertificate: await clientAuthority.sign("etcd-agent", keys.agent),
       agentKey: keys.agent.pem,
     };
-    const serials = this.#agent.getSerialNumbers(revoked.map(({ certificate }) => certificate));
+    const serials = getSerialNumbers(revoked.map(({ certificate }) => certificate));
     const owner = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
     return this.#agent.installTlsFiles(
       {
         ...(Object.fromEntries(
           Object.entries(text).map(([name, content]) => [name, Buffer.from(content)]),
-        ) as Record<Exclude<Files, "revoked">, Buffer>),
-        revoked: this.#agent.buildRevocationList(serials),
+        ) as Record<keyof typeof text, Buffer>),
+        revoked: buildRevocationList(serials),
       },
       owner,
     );
@@ -146,7 +91,12 @@ export class Machine {
 
   async checkDrop(old: Certificates, desired: Certificates, roster: readonly Machine[]) {
     const [from, to] = [buildState(this.name, old), buildState(this.name, desired)];
-    await this.#agent.checkDroppedCaUnused(from, to, { roster });
+    const members = roster.map(({ name, address }) => ({
+      name,
+      address,
+      volumeId: "vol-00000001",
+    }));
+    await this.#agent.checkDroppedCaUnused(from, to, { roster: members });
   }
 
   /** Takes what the approved state and the newest one revoke; without that, the bucket is down. */
@@ -157,13 +107,13 @@ export class Machine {
     mkdirSync(join(folder, "config"), { recursive: true });
     writeFileSync(join(folder, "approved"), own.sha256);
     writeFileSync(join(folder, `config/${own.sha256}.json`), own.text);
-    const objects = new Map<string, { text: string }>([
-      [`config/${this.name}/wanted`, { text: `${newest.sha256}\n` }],
-      [`config/${this.name}/${newest.sha256}.json`, newest],
-    ]);
-    const get = async (key: string) =>
-      wanted ? objects.get(key) : Promise.reject(new Error("the bucket does not answer"));
-    await this.#agent.applyRevokedClients({ cluster: "test", member: this.name, bucket: { get } });
+    const s3 = new FakeS3();
+    s3.put(`config/${this.name}/wanted`, `${newest.sha256}\n`);
+    s3.put(`config/${this.name}/${newest.sha256}.json`, newest.text);
+    s3.storeIsDown = wanted === undefined;
+    await s3.start();
+    const machine = buildMachineIdentity(this.#agent, this.name, s3.client);
+    await this.#agent.applyRevokedClients(machine).finally(() => s3.stop());
   }
 
   start(machines: readonly Machine[]): void {

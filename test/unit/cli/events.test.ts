@@ -7,24 +7,15 @@ import { join } from "node:path";
 import { after, before, beforeEach, test } from "node:test";
 import { buildEventObjectKey } from "../../../components/contract/events.ts";
 import { readClusterEvents } from "../../../scripts/cli/aws/events.ts";
-import { bundleAndLoad } from "../../support/agent/agentLibrary.ts";
+import { buildMachineIdentity } from "../../support/agent/agentClients.ts";
+import { loadAgentAtRoot } from "../../support/agent/agentLibrary.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
 
 const root = mkdtempSync(join(tmpdir(), "etcd-events-"));
-const files = ["aws/s3", "machine/eventUpload", "machine/eventSpool"];
-const agent = bundleAndLoad(
-  files.map((name) => `scripts/agent/adapters/${name}`),
-  root,
-) as {
-  readonly Bucket: new (clients: object, name: string) => object;
-  enableEventSpool(): void;
-  recordEvent(kind: string, text: string): void;
-  recordEventIfChanged(topic: string, event: [string, string]): Promise<void>;
-  flushEvents(machine: object): Promise<void>;
-};
+const agent = loadAgentAtRoot(root);
+
 const s3 = new FakeS3();
-const bucket = new agent.Bucket({ s3: () => Promise.resolve(s3.client) }, "bucket");
-const flush = async () => agent.flushEvents({ bucket, member: "m2" });
+const flush = async () => agent.flushEvents(buildMachineIdentity(agent, "m2", s3.client));
 const told = async () =>
   (await readClusterEvents(s3.client, "bucket", 0)).events.map(
     ({ by, kind, text }) => `${by} ${kind} ${text}`,

@@ -7,14 +7,17 @@ import { readdirSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { setFlagsFromString } from "node:v8";
 import { replayV8Flags } from "../../../../scripts/agent/adapters/os/heap.ts";
+import type { HistoryRequest } from "../../../../scripts/agent/history/keyChanges.ts";
+import type { PastKeysRequest } from "../../../../scripts/agent/history/pastKeys.ts";
+import { provideClients } from "../../../support/agent/agentClients.ts";
 import { createS3Client } from "../../../support/agent/fakeS3.ts";
+import { allocateRoster } from "../../../support/etcd/addresses.ts";
 
 /** What it is asked. */
 export interface Question {
   /** The agent's bundled code. */
   readonly library: string;
-  readonly name: "listKeyChanges" | "readPastKeys";
-  readonly request: object;
+  readonly request: HistoryRequest | PastKeysRequest;
   readonly endpoint: string;
   readonly folder: string;
   readonly etcdFolder: string;
@@ -28,9 +31,9 @@ export interface Reading {
   readonly etcdMiB: number;
 }
 
-type Library = Record<Question["name"], (...args: object[]) => Promise<unknown>> & {
-  readonly Bucket: new (clients: object, name: string) => object;
-};
+type Library = typeof import("../../../../scripts/agent/adapters/aws/s3.ts") &
+  typeof import("../../../../scripts/agent/history/keyChanges.ts") &
+  typeof import("../../../../scripts/agent/history/pastKeys.ts");
 
 function childrenMiB(): number {
   try {
@@ -49,7 +52,6 @@ function childrenMiB(): number {
 
 async function read({
   library,
-  name,
   request,
   endpoint,
   folder,
@@ -58,16 +60,15 @@ async function read({
   for (const flag of replayV8Flags) setFlagsFromString(flag);
   const agent = createRequire(import.meta.url)(library) as Library;
   const client = createS3Client(endpoint);
-  const bucket = new agent.Bucket({ s3: () => Promise.resolve(client) }, "bucket");
+  const bucket = new agent.Bucket(provideClients({ s3: client }), "bucket");
   let etcdMiB = 0;
   setInterval(() => (etcdMiB = Math.max(etcdMiB, childrenMiB())), 200);
   const began = performance.now();
-  const cluster = { generation: 1, roster: [{ name: "m1" }] };
-  const answer = await agent[name](bucket, cluster, request, {
-    folder,
-    etcdFolder,
-    log: () => undefined,
-  });
+  const cluster = { generation: 1, roster: allocateRoster("m1") };
+  const workDir = { folder, etcdFolder, log: () => undefined };
+  const answer = await ("moment" in request
+    ? agent.readPastKeys(bucket, cluster, request, workDir)
+    : agent.listKeyChanges(bucket, cluster, request, workDir));
   const seconds = (performance.now() - began) / 1000;
   // Not `maxRSS`, which begins at the size of the parent, and that holds the whole bucket.
   const peak = /^VmHWM:\s+(\d+)/m.exec(readFileSync("/proc/self/status", "utf8"))?.[1];

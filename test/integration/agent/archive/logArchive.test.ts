@@ -10,16 +10,19 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { readDatabase } from "../../../../scripts/agent/adapters/datadir/database.ts";
+import { readWal } from "../../../../scripts/agent/adapters/datadir/wal/log.ts";
+import { attachArchivedLog } from "../../../../scripts/agent/archive/list.ts";
+import { uploadLogArchive } from "../../../../scripts/agent/archive/upload.ts";
+import { snapshotSurvivorData } from "../../../../scripts/agent/backup/snapshotFromWal.ts";
+import type { LogArchiveObject } from "../../../../scripts/agent/cluster/archiveKey.ts";
+import { buildLeaderReportKey } from "../../../../scripts/agent/cluster/leaderReports.ts";
+import { buildRollCallRecord } from "../../../support/agent/agentMachine.ts";
 import { allocateAddress } from "../../../support/etcd/addresses.ts";
 import { EtcdProcesses, type Member } from "../../../support/etcd/etcdProcesses.ts";
 import { forEachMinor, findNextMinor } from "../../../support/etcd/etcdPrograms.ts";
 import { setUpArchiveCluster } from "../../../support/agent/archiveCluster.ts";
-import {
-  agent,
-  queryStatusWithRetry,
-  queryStatus,
-  type ArchiveObject,
-} from "../../../support/agent/archiveSupport.ts";
+import { queryStatusWithRetry, queryStatus } from "../../../support/agent/archiveSupport.ts";
 import { eventually, until } from "../../../support/poll.ts";
 
 const base = mkdtempSync(join(tmpdir(), "etcd-journal-"));
@@ -79,7 +82,7 @@ await forEachMinor((version, programs) => {
     await etcd.put(any, "last", "1");
     const leader = await etcd.leading(members);
     // Each new leader has packed what the one before it had only put into the recent copy.
-    const endOf = (objects: ArchiveObject[]): number =>
+    const endOf = (objects: LogArchiveObject[]): number =>
       objects
         .sort((a, b) => a.first - b.first)
         .reduce(
@@ -162,7 +165,7 @@ await forEachMinor((version, programs) => {
     for (const member of others) await etcd.stop(member, "SIGKILL");
     await assert.rejects(etcd.put(old, "never", "1", AbortSignal.timeout(300)));
     await etcd.stop(old, "SIGKILL");
-    const log = await agent.readWal(old.data);
+    const log = await readWal(old.data);
     assert.ok(log.index > index, "the entry is in the log of the leader");
     for (const member of others) etcd.start(member, members, "existing");
     const next = await etcd.leading(others);
@@ -218,7 +221,7 @@ await forEachMinor((version, programs) => {
     s3.refuse = (key) => key.startsWith("journal/") && refusals-- > 0;
     const end = new AbortController();
     const lines: string[] = [];
-    const keeping = agent.uploadLogArchive({
+    const keeping = uploadLogArchive({
       member: "m4",
       generation: 6,
       bucket,
@@ -250,7 +253,7 @@ await forEachMinor((version, programs) => {
       for (const { key } of lasting()) s3.objects.delete(key);
       let asked = 0;
       const end = new AbortController();
-      const running = agent.uploadLogArchive({
+      const running = uploadLogArchive({
         member: "m4",
         generation: 13,
         bucket,
@@ -291,7 +294,7 @@ await forEachMinor((version, programs) => {
       assert.ok(ends.length > 0);
       for (const end of ends) bytes[end] = 9;
       writeFileSync(file, bytes);
-      assert.equal((await agent.readDatabase(file)).revision, 9n);
+      assert.equal((await readDatabase(file)).revision, 9n);
       for (const end of ends) bytes[end] = 2;
     }
   });
@@ -304,7 +307,7 @@ await forEachMinor((version, programs) => {
     let looks = 0;
     let reached = 0;
     const told: string[] = [];
-    const keeping = agent.uploadLogArchive({
+    const keeping = uploadLogArchive({
       member: "m4",
       generation: 12,
       roster: ["m4", "m5", "m6"],
@@ -324,7 +327,7 @@ await forEachMinor((version, programs) => {
     });
     const named = (member: string): void => {
       const word = { member, generation: 12, term: Number(raftTerm), leader: "m4" };
-      s3.objects.set(agent.buildLeaderReportKey(word), Buffer.alloc(0));
+      s3.objects.set(buildLeaderReportKey(word), Buffer.alloc(0));
     };
     named("m4");
     await inBucket(12, raftAppliedIndex);
@@ -345,13 +348,13 @@ await forEachMinor((version, programs) => {
     const [only] = await fresh(["m5"]);
     assert.ok(only !== undefined);
     const address = allocateAddress();
-    const record = {
+    const record = buildRollCallRecord({
       generation: 7,
       initial: ["m5"],
       token: "test",
       source: { kind: "new" },
-      roster: [{ name: "m5", address }],
-    };
+      roster: [{ name: "m5", address, volumeId: "vol-00000005" }],
+    });
     /** Writes, loses the disk, and returns what comes back, and what is expected. */
     const lost = async (member: Member, about: typeof record) => {
       const { generation } = about;
@@ -366,8 +369,8 @@ await forEachMinor((version, programs) => {
       await etcd.stop(member, "SIGKILL");
       rmSync(member.data, { recursive: true });
       const word = { member: "m5", generation, term: Number(raftTerm), leader: "m5" };
-      s3.objects.set(agent.buildLeaderReportKey(word), Buffer.alloc(0));
-      const [birth, ...others] = await agent.attachArchivedLog(bucket, [], new Set(), about);
+      s3.objects.set(buildLeaderReportKey(word), Buffer.alloc(0));
+      const [birth, ...others] = await attachArchivedLog(bucket, [], new Set(), about);
       assert.ok(birth !== undefined && others.length === 0);
       const recovered = await recover(birth);
       assert.ok(recovered.end.index >= raftAppliedIndex, `ends at ${recovered.end.index}`);
@@ -390,7 +393,7 @@ await forEachMinor((version, programs) => {
       peerUrl: `https://${address}:2380`,
       options: [...token, "--bump-revision", `${bump}`, "--mark-compacted"],
     });
-    const source = { kind: "snapshot", key, sha256: first.sha256, bump };
+    const source = { kind: "snapshot", key, sha256: first.sha256, bump, rank: first.end } as const;
     const next = await lost(second, { ...record, generation: 8, token: "test-8", source });
     assert.ok(next.revision > first.revision + BigInt(bump));
     const last = await restored(next.file, "again-second");
@@ -471,7 +474,7 @@ await forEachMinor((version, programs) => {
         older: async () => recover(older),
         newest: async () => recover(newest),
         survivor: async () =>
-          agent.snapshotSurvivorData({
+          snapshotSurvivorData({
             dataDirectory: only.data,
             workFolder: join(folder, "survived"),
             etcdFolder: programs,

@@ -4,8 +4,11 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import {
+  type LogArchiveObject,
+  parseArchiveKey,
+} from "../../../../scripts/agent/cluster/archiveKey.ts";
 import { BootedAgent } from "../../../support/agent/bootedAgent.ts";
-import { agent as library, type ArchiveObject } from "../../../support/agent/archiveSupport.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { eventually, until } from "../../../support/poll.ts";
 
@@ -29,9 +32,9 @@ describe("etcd-agent boot, with a journal", { timeout: 240_000 }, () => {
     await cluster.stop();
   });
 
-  const pieces = (): ArchiveObject[] =>
+  const pieces = (): LogArchiveObject[] =>
     [...cluster.cloud.objects.keys()]
-      .flatMap((key) => library.parseArchiveKey(key) ?? [])
+      .flatMap((key) => parseArchiveKey(key) ?? [])
       .sort((a, b) => a.first - b.first);
 
   /** Waits until a value that was written is in the bucket. */

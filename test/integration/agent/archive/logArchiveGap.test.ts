@@ -5,9 +5,12 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
+import { uploadLogArchive } from "../../../../scripts/agent/archive/upload.ts";
+import { parseArchiveKey } from "../../../../scripts/agent/cluster/archiveKey.ts";
+import { buildLeaderReportKey } from "../../../../scripts/agent/cluster/leaderReports.ts";
 import { EtcdProcesses } from "../../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../../support/agent/fakeS3.ts";
-import { agent, putBackup, queryStatusWithRetry } from "../../../support/agent/archiveSupport.ts";
+import { putBackup, queryStatusWithRetry } from "../../../support/agent/archiveSupport.ts";
 import { ensureDefaultEtcd } from "../../../support/etcd/etcdPrograms.ts";
 import { until } from "../../../support/poll.ts";
 
@@ -28,7 +31,7 @@ it("the log does not count as current until a backup covers the gap", async (t) 
   assert.ok(m1 !== undefined);
   const term = Number((await queryStatusWithRetry(etcd, m1)).raftTerm);
   s3.objects.set(
-    agent.buildLeaderReportKey({ member: "m1", generation: 1, term, leader: "m1" }),
+    buildLeaderReportKey({ member: "m1", generation: 1, term, leader: "m1" }),
     Buffer.of(),
   );
   await putBackup(etcd, m1, 1, s3);
@@ -36,11 +39,11 @@ it("the log does not count as current until a backup covers the gap", async (t) 
   let reachedAt = 0;
   let gapSince: number | undefined;
   const upload = async (): Promise<void> =>
-    agent.uploadLogArchive({
+    uploadLogArchive({
       member: "m1",
       generation: 1,
       roster: ["m1"],
-      bucket: new agent.Bucket({ s3: () => Promise.resolve(s3.client) }, "bucket"),
+      bucket: s3.bucket,
       seconds: 1,
       logFolder,
       status: () => queryStatusWithRetry(etcd, m1),
@@ -50,7 +53,7 @@ it("the log does not count as current until a backup covers the gap", async (t) 
       gap: (since) => Promise.resolve(void (gapSince = since)),
     });
   const seconds = () =>
-    s3.puts.flatMap((key) => agent.parseArchiveKey(key) ?? []).filter(({ isRecent }) => isRecent);
+    s3.puts.flatMap((key) => parseArchiveKey(key) ?? []).filter(({ isRecent }) => isRecent);
   const writeAndWait = async (): Promise<void> => {
     await etcd.put(m1, "key", "value");
     const { raftAppliedIndex } = await queryStatusWithRetry(etcd, m1);

@@ -9,9 +9,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, it } from "node:test";
 import { ensureEtcdBuilt, getEtcdBinFolder } from "../../../../lab/toolchain/artifacts.ts";
+import { recoverFromArchive } from "../../../../scripts/agent/archive/replay.ts";
 import { EtcdProcesses } from "../../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../../support/agent/fakeS3.ts";
-import { agent, generateLongLog, putBackup } from "../../../support/agent/archiveSupport.ts";
+import { generateLongLog, putBackup } from "../../../support/agent/archiveSupport.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-journal-memory-"));
 const mebibyte = 2 ** 20;
@@ -55,7 +56,7 @@ it("a log is applied in portions", { timeout: 280_000 }, async (t) => {
 
   const journal = [...generateLongLog(backup, pieces * perPiece, valueBytes)].map((piece) => {
     s3.objects.set(piece.key, piece.bytes);
-    return piece;
+    return { ...piece, bytes: piece.bytes.length };
   });
   const logBytes = pieces * perPiece * valueBytes;
 
@@ -63,18 +64,16 @@ it("a log is applied in portions", { timeout: 280_000 }, async (t) => {
   const look = setInterval(() => {
     most = Math.max(most, used());
   }, 100);
-  const bucket = new agent.Bucket({ s3: () => Promise.resolve(s3.client) }, "bucket");
-  const { recovered } = await agent
-    .recoverFromArchive(
-      bucket,
-      { ...backup, journal },
-      backup.rank,
-      { folder, etcdFolder, log: () => undefined },
-      { portionBytes: 8 * mebibyte },
-    )
-    .finally(() => {
-      clearInterval(look);
-    });
+  const { bucket } = s3;
+  const { recovered } = await recoverFromArchive(
+    bucket,
+    { ...backup, journal },
+    backup.rank,
+    { folder, etcdFolder, log: () => undefined },
+    { portionBytes: 8 * mebibyte },
+  ).finally(() => {
+    clearInterval(look);
+  });
   t.diagnostic(`${most / mebibyte} MiB for a log of ${logBytes / mebibyte} MiB`);
   assert.equal(recovered?.revision, BigInt(backup.revision + pieces * perPiece));
   // In one piece it takes 146 MiB.

@@ -4,7 +4,9 @@ import assert from "node:assert/strict";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { agent, generateLongLog } from "../../../support/agent/archiveSupport.ts";
+import { parseBackupKey } from "../../../../scripts/agent/cluster/backupKey.ts";
+import { buildLeaderReportKey } from "../../../../scripts/agent/cluster/leaderReports.ts";
+import { generateLongLog } from "../../../support/agent/archiveSupport.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 
 const cluster = new UpkeepCluster(1, 2 ** 28, {
@@ -23,10 +25,10 @@ const state = (): State => cluster.remembered("m1") as unknown as State;
 
 /** Puts a log of one write after the backup, in place of any other; returns its key. */
 function putLog(valueBytes: number): string {
-  const backup = agent.parseBackupKey(cloud.backups()[0] ?? "");
+  const backup = parseBackupKey(cloud.backups()[0] ?? "");
   assert.ok(backup !== undefined);
   for (const key of cloud.objects.keys()) if (key.endsWith(".log")) cloud.objects.delete(key);
-  cloud.put(agent.buildLeaderReportKey({ ...backup.rank, member: "m1", leader: "m1" }), "");
+  cloud.put(buildLeaderReportKey({ ...backup.rank, member: "m1", leader: "m1" }), "");
   const [object] = generateLongLog(backup, 1, valueBytes);
   assert.ok(object !== undefined);
   cloud.put(object.key, object.bytes);
@@ -48,7 +50,7 @@ describe("the log after a backup", { timeout: 300_000 }, () => {
     await cluster.etcdctl("m1", "put", "before", "the backup");
     const { stdout } = await cluster.agent("m1", "backup", "--reason", "asked");
     const { key } = JSON.parse(stdout) as { key: string };
-    const index = agent.parseBackupKey(key)?.rank.index ?? 0;
+    const index = parseBackupKey(key)?.rank.index ?? 0;
     await cluster.etcdctl("m1", "put", `key-${index + 1}`, "value");
   });
   after(async () => cluster.stop());

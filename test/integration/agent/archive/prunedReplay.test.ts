@@ -8,9 +8,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, it } from "node:test";
+import { readRevisionsAfter } from "../../../../scripts/agent/adapters/datadir/revisions.ts";
+import { recoverFromArchive } from "../../../../scripts/agent/archive/replay.ts";
 import { setUpArchiveCluster } from "../../../support/agent/archiveCluster.ts";
 import { queryStatusWithRetry } from "../../../support/agent/archiveSupport.ts";
-import { library } from "../../../support/agent/historyLibrary.ts";
 import type { Member } from "../../../support/etcd/etcdProcesses.ts";
 import { forEachMinor } from "../../../support/etcd/etcdPrograms.ts";
 import { createRandomClient, createSeededRandom } from "../../../support/etcd/randomClient.ts";
@@ -91,13 +92,7 @@ await forEachMinor((version, etcdFolder) => {
     const replay = async (prunes: boolean) => {
       const workDir = { folder, etcdFolder, log: () => undefined, prunes };
       const part = { upTo: Number(raftAppliedIndex), portionEntries: prunes ? 130 : Infinity };
-      const { recovered } = await library.recoverFromArchive(
-        bucket,
-        backup,
-        backup.rank,
-        workDir,
-        part,
-      );
+      const { recovered } = await recoverFromArchive(bucket, backup, backup.rank, workDir, part);
       const { file } = recovered ?? assert.fail();
       const options = ["--bump-revision=1000", "--mark-compacted"];
       const member = await cluster.restored(file, `prunes-${prunes}`, { options });
@@ -109,7 +104,7 @@ await forEachMinor((version, etcdFolder) => {
     };
     await replay(false);
     const file = await replay(true);
-    const stored = await library.readRevisionsAfter(file, 0, () => false);
+    const stored = await readRevisionsAfter(file, 0, () => false);
     assert.equal(stored.flatMap(({ changes }) => changes).length, expected.kvs.length + 2);
 
     // Restored by hand, the file must not answer for the revisions that it lacks.

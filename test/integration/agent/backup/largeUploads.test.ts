@@ -7,7 +7,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { type S3 } from "@aws-sdk/client-s3";
-import { bundleAndLoad } from "../../../support/agent/agentLibrary.ts";
+import { buildMemberRolePolicy } from "../../../../components/plan/policies/iamDocuments.ts";
+import { buildBackupBucketPolicy } from "../../../../components/plan/policies/resourcePolicies.ts";
+import { Bucket } from "../../../../scripts/agent/adapters/aws/s3.ts";
+import { provideClients } from "../../../support/agent/agentClients.ts";
 import { makeRole } from "../../../support/lab/frontFixtures.ts";
 import {
   createAwsClients,
@@ -17,21 +20,6 @@ import {
   type TestLab,
 } from "../../../support/lab/frontSupport.ts";
 
-interface Program {
-  readonly Bucket: new (
-    clients: Readonly<Record<"s3" | "uploads", () => Promise<S3>>>,
-    name: string,
-    bytes: { readonly put: number; readonly part: number },
-  ) => { upload(key: string, file: string, about: object): Promise<"done" | "refused"> };
-  buildMemberRolePolicy(scope: Readonly<Record<string, string | number>>): { Statement: object[] };
-  buildBackupBucketPolicy(arn: string): object;
-}
-
-const program = bundleAndLoad([
-  "scripts/agent/adapters/aws/s3",
-  "components/plan/policies/iamDocuments",
-  "components/plan/policies/resourcePolicies",
-]) as Program;
 const name = "large-uploads";
 const folder = mkdtempSync(join(tmpdir(), "etcd-large-"));
 const file = join(folder, "backup.db");
@@ -50,11 +38,10 @@ describe("uploads beyond one put", { timeout: 600_000 }, () => {
   let again: { readonly answer: Error; readonly done: boolean } | undefined;
 
   const upload = (key: string, sha256 = hashOf(readFileSync(file)), put = part) =>
-    new program.Bucket(
-      { s3: () => Promise.resolve(member.s3), uploads: () => Promise.resolve(member.uploads) },
-      name,
-      { put, part },
-    ).upload(key, file, { sha256, metadata: { reason: "scheduled" } });
+    new Bucket(provideClients(member), name, { put, part }).upload(key, file, {
+      sha256,
+      metadata: { reason: "scheduled" },
+    });
 
   before(async () => {
     lab = await startTestLab();
@@ -66,7 +53,7 @@ describe("uploads beyond one put", { timeout: 600_000 }, () => {
     const bucketArn = `arn:aws:s3:::${name}`;
     await admin.s3.putBucketPolicy({
       Bucket: name,
-      Policy: JSON.stringify(program.buildBackupBucketPolicy(bucketArn)),
+      Policy: JSON.stringify(buildBackupBucketPolicy(bucketArn)),
     });
     const scope = {
       partition: "aws",
@@ -79,7 +66,7 @@ describe("uploads beyond one put", { timeout: 600_000 }, () => {
       keyArn: "arn:aws:kms:::key/1",
       volumeSizeGiB: 20,
     };
-    await makeRole(admin, "m1", program.buildMemberRolePolicy(scope).Statement);
+    await makeRole(admin, "m1", buildMemberRolePolicy(scope).Statement);
     const minted = lab.lab.assembly.credentials.mint({
       kind: "role",
       roleName: "m1",

@@ -9,14 +9,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { BackupInfo } from "../../../../scripts/agent/cluster/backupKey.ts";
+import { buildLeaderReportKey } from "../../../../scripts/agent/cluster/leaderReports.ts";
+import { listKeyChanges } from "../../../../scripts/agent/history/keyChanges.ts";
+import { fetchLaterDatabase } from "../../../../scripts/agent/history/laterDatabase.ts";
+import { listLogWindow } from "../../../../scripts/agent/history/logWindow.ts";
+import { readPastKeys } from "../../../../scripts/agent/history/pastKeys.ts";
+import { readHistory } from "../../../../scripts/agent/history/readHistory.ts";
 import { setUpArchiveCluster } from "../../../support/agent/archiveCluster.ts";
-import {
-  agent,
-  putBackupFile,
-  queryStatusWithRetry,
-  type Backup,
-} from "../../../support/agent/archiveSupport.ts";
-import { library } from "../../../support/agent/historyLibrary.ts";
+import { putBackupFile, queryStatusWithRetry } from "../../../support/agent/archiveSupport.ts";
+import { allocateRoster } from "../../../support/etcd/addresses.ts";
 import { forEachMinor } from "../../../support/etcd/etcdPrograms.ts";
 
 const base = mkdtempSync(join(tmpdir(), "etcd-later-"));
@@ -27,20 +29,20 @@ after(() => {
 await forEachMinor((version, etcdFolder) => {
   const folder = join(base, version);
   const { etcd, bucket, s3, ...cluster } = setUpArchiveCluster(folder, etcdFolder);
-  const record = { generation: 1, roster: [{ name: "m1" }] };
+  const record = { generation: 1, roster: allocateRoster("m1") };
   /** Put number n makes revision n + 3. Together they fill more than one batch. */
   const values = Array.from({ length: 60 }, (_, n) => `value-${n}-`.padEnd(100_000, "x"));
   const compactRevision = 12;
   /** The times at which each tenth put was in the bucket. */
   const times: number[] = [];
-  let first: Backup;
+  let first: BackupInfo;
 
   before(async () => {
     const [member = assert.fail()] = await etcd.form(["m1"], ["--unsafe-no-fsync"]);
     await etcd.put(member, "ancient", "never changed");
     first = await cluster.backUp(member, 1);
     const report = { member: "m1", leader: "m1", generation: 1, term: first.rank.term };
-    s3.objects.set(agent.buildLeaderReportKey(report), Buffer.of());
+    s3.objects.set(buildLeaderReportKey(report), Buffer.of());
     cluster.keep(member, 1);
     const upload = async () =>
       cluster.inBucket(1, (await queryStatusWithRetry(etcd, member)).raftAppliedIndex);
@@ -91,7 +93,7 @@ await forEachMinor((version, etcdFolder) => {
       minLogBytes: 0,
       log: () => undefined,
       live: { index: 0, uploadSeconds: 0, saveSnapshot },
-      checkRoom: (_: Backup, logBytes: number) =>
+      checkRoom: (_: unknown, logBytes: number) =>
         Promise.resolve((workDir.replays += Number(logBytes > 0))),
     };
     return workDir;
@@ -99,7 +101,7 @@ await forEachMinor((version, etcdFolder) => {
   const countReplaysOfHistory = async (snapshot: string): Promise<number> => {
     const workDir = createWorkDir(snapshot);
     const request = { since: first.takenAt + 1000, prefix: "key-", values: true };
-    const { changes, missing } = await library.listKeyChanges(bucket, record, request, workDir);
+    const { changes, missing } = await listKeyChanges(bucket, record, request, workDir);
     const found = changes.map(({ revision, value = "" }) => [revision, values.indexOf(value)]);
     assert.deepEqual([found, missing], [values.map((_, n) => [n + 3, n]), []]);
     return workDir.replays;
@@ -128,18 +130,12 @@ await forEachMinor((version, etcdFolder) => {
   it("replays only until the revisions that the database still has", async () => {
     const lines: string[] = [];
     const workDir = { ...createWorkDir("compacted"), progress: (line: string) => lines.push(line) };
-    const window = await library.listLogWindow(bucket, record, first, Infinity);
-    const later = await library.fetchLaterDatabase(
+    const window = await listLogWindow(bucket, record, first, Infinity);
+    const later = await fetchLaterDatabase(
       { bucket, cluster: record, backups: [first], workDir },
       window,
     );
-    const { revisions } = await library.readHistory(
-      bucket,
-      window,
-      workDir,
-      { portionEntries: 15 },
-      later,
-    );
+    const { revisions } = await readHistory(bucket, window, workDir, { portionEntries: 15 }, later);
     assert.deepEqual(
       revisions.map(({ revision }) => revision),
       [...values, "lock"].map((_, n) => n + 3),
@@ -150,14 +146,14 @@ await forEachMinor((version, etcdFolder) => {
 
   for (const [snapshot, revision, moment, replays] of [
     ["stale", 32, () => ({ beforeRevision: 33 }), 0],
-    ["stale", 32, () => ({ at: times[2] }), 0],
-    ["compacted", 32, () => ({ at: times[2] }), 1],
+    ["stale", 32, () => ({ at: times[2] ?? NaN }), 0],
+    ["compacted", 32, () => ({ at: times[2] ?? NaN }), 1],
     ["compacted", compactRevision - 1, () => ({ beforeRevision: compactRevision }), 2],
   ] as const) {
     it(`reads the keys by ${Object.keys(moment()).join()} with a ${snapshot} snapshot`, async () => {
       const workDir = createWorkDir(snapshot);
       const request = { prefix: "", moment: moment() };
-      const { keys } = await library.readPastKeys(bucket, record, request, workDir);
+      const { keys } = await readPastKeys(bucket, record, request, workDir);
       const [old, ...rest] = keys.map(({ value }) => atob(value));
       assert.equal(old, "never changed");
       const found = new Set(rest.map((value) => values.indexOf(value) + 3));
@@ -166,13 +162,13 @@ await forEachMinor((version, etcdFolder) => {
   }
 
   it("does not date a change to a failed attempt before the period's end", async () => {
-    const request = { since: first.takenAt + 1000, until: times[5], prefix: "lock", values: false };
-    const { changes } = await library.listKeyChanges(
-      bucket,
-      record,
-      request,
-      createWorkDir("whole"),
-    );
+    const request = {
+      since: first.takenAt + 1000,
+      until: times[5] ?? assert.fail(),
+      prefix: "lock",
+      values: false,
+    };
+    const { changes } = await listKeyChanges(bucket, record, request, createWorkDir("whole"));
     assert.deepEqual(changes, []);
   });
 });

@@ -9,35 +9,22 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, it } from "node:test";
-import { bundleAndLoad } from "../../../support/agent/agentLibrary.ts";
+import { Bucket } from "../../../../scripts/agent/adapters/aws/s3.ts";
+import { buildArchiveKey } from "../../../../scripts/agent/cluster/archiveKey.ts";
+import { type BackupInfo, buildBackupKey } from "../../../../scripts/agent/cluster/backupKey.ts";
+import { buildLeaderReportKey } from "../../../../scripts/agent/cluster/leaderReports.ts";
+import { listKeyChanges } from "../../../../scripts/agent/history/keyChanges.ts";
+import type { HistoryWorkDir } from "../../../../scripts/agent/history/laterDatabase.ts";
+import type { ClusterRoster } from "../../../../scripts/agent/history/logWindow.ts";
+import { findRestorePoint } from "../../../../scripts/agent/history/restorePoint.ts";
+import { allocateRoster } from "../../../support/etcd/addresses.ts";
 import { EtcdProcesses } from "../../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../../support/agent/fakeS3.ts";
-import {
-  agent,
-  encodeOnePut,
-  putBackup,
-  type Backup,
-} from "../../../support/agent/archiveSupport.ts";
+import { encodeOnePut, putBackup } from "../../../support/agent/archiveSupport.ts";
 import { ensureDefaultEtcd } from "../../../support/etcd/etcdPrograms.ts";
 
-type Ask<Answer> = (bucket: object, cluster: object, question: object, work: object) => Answer;
-
-interface Moment {
-  readonly upTo: number;
-  readonly revision: number;
-  readonly lost: object;
-}
-
-const library = bundleAndLoad([
-  "scripts/agent/history/keyChanges",
-  "scripts/agent/history/restorePoint",
-]) as {
-  readonly findRestorePoint: Ask<Promise<Moment>>;
-  readonly listKeyChanges: Ask<Promise<{ readonly changes: readonly object[] }>>;
-};
-
 const folder = mkdtempSync(join(tmpdir(), "etcd-long-history-"));
-const cluster = { generation: 1, roster: [{ name: "m1" }] };
+const cluster = { generation: 1, roster: allocateRoster("m1") };
 const [hour, day] = [3600, 86_400];
 /**
  * Entry n is written at second n. The one backup that can be restored ends with this entry, at
@@ -47,7 +34,7 @@ const start = 3_000_000;
 const timeOf = (index: number): number => Date.parse("2026-01-01T00:00:00Z") + 1000 * index;
 const sha256Of = (bytes: Buffer): string => createHash("sha256").update(bytes).digest("hex");
 let etcdFolder: string;
-let real: { readonly backup: Backup; readonly bytes: Buffer };
+let real: { readonly backup: BackupInfo; readonly bytes: Buffer };
 
 before(async () => {
   etcdFolder = await ensureDefaultEtcd();
@@ -76,17 +63,17 @@ after(() => {
 });
 
 /** Asks a bucket that has the entries from `first` to `last`, and a backup every two hours. */
-async function asked<Answer>(
+async function asked<Question, Answer>(
   [first, last]: readonly [number, number],
-  ask: Ask<Promise<Answer>>,
-  question: object,
+  ask: (...args: [Bucket, ClusterRoster, Question, HistoryWorkDir]) => Promise<Answer>,
+  question: Question,
   committed = timeOf,
 ): Promise<{ answer: Answer; requests: number; roomFor: number[] }> {
   const s3 = new FakeS3();
   const { term } = real.backup.rank;
   const rank = (index: number) => ({ generation: 1, term, index });
   s3.objects.set(
-    agent.buildLeaderReportKey({ member: "m1", generation: 1, term, leader: "m1" }),
+    buildLeaderReportKey({ member: "m1", generation: 1, term, leader: "m1" }),
     Buffer.of(),
   );
   for (let index = start % (2 * hour); index <= last; index += 2 * hour) {
@@ -94,7 +81,7 @@ async function asked<Answer>(
     const bytes = index === start ? real.bytes : Buffer.from("never read");
     const revision = Math.max(1, 2 + index - start);
     const backup = { member: "m1", rank: rank(index), revision, takenAt: timeOf(index) };
-    s3.objects.set(agent.buildBackupKey({ ...backup, sha256: sha256Of(bytes) }), bytes);
+    s3.objects.set(buildBackupKey({ ...backup, sha256: sha256Of(bytes) }), bytes);
   }
   s3.series = {
     length: last - first + 1,
@@ -107,12 +94,12 @@ async function asked<Answer>(
         first: index,
         committedAt: committed(index),
       };
-      return [agent.buildArchiveKey({ ...object, sha256: sha256Of(bytes), isRecent: true }), bytes];
+      return [buildArchiveKey({ ...object, sha256: sha256Of(bytes), isRecent: true }), bytes];
     },
   };
   await s3.start();
   try {
-    const bucket = new agent.Bucket({ s3: () => Promise.resolve(s3.client) }, "bucket");
+    const { bucket } = s3;
     const roomFor: number[] = [];
     const checkRoom = (_: unknown, logBytes: number) => Promise.resolve(roomFor.push(logBytes));
     const workshop = { folder, etcdFolder, log: () => undefined, checkRoom };
@@ -128,8 +115,8 @@ const lastDays = (days: number): [number, number] => [now - days * day + 1, now]
 
 it("the history of the last hour is the same after a month as after a day, for as many requests", async (t) => {
   const question = { since: timeOf(now - hour), prefix: "key-7", values: false };
-  const young = await asked(lastDays(1), library.listKeyChanges, question);
-  const old = await asked(lastDays(30), library.listKeyChanges, question);
+  const young = await asked(lastDays(1), listKeyChanges, question);
+  const old = await asked(lastDays(30), listKeyChanges, question);
   t.diagnostic(`requests: ${young.requests} after a day, ${old.requests} after a month`);
   const changes = Array.from({ length: hour + 1 }, (_, place) => now - hour + place)
     .filter((index) => `key-${index % 1000}`.startsWith("key-7"))
@@ -146,8 +133,8 @@ it("the history of the last hour is the same after a month as after a day, for a
 it("so is a moment five minutes ago, with an exact count of what is lost", async (t) => {
   const days = (count: number): [number, number] => [start + 600 - count * day + 1, start + 600];
   const question = { at: timeOf(start + 300) };
-  const young = await asked(days(1), library.findRestorePoint, question);
-  const old = await asked(days(30), library.findRestorePoint, question);
+  const young = await asked(days(1), findRestorePoint, question);
+  const old = await asked(days(30), findRestorePoint, question);
   t.diagnostic(`requests: ${young.requests} after a day, ${old.requests} after a month`);
   assert.deepEqual(young.answer.lost, {
     revisions: 300,
@@ -162,12 +149,8 @@ it("so is a moment five minutes ago, with an exact count of what is lost", async
 
 for (const question of [{ at: timeOf(start + 60) }, { beforeRevision: 63 }]) {
   it(`a moment a month ago needs no more log than one a day ago: ${Object.keys(question).join()}`, async (t) => {
-    const young = await asked([start + 1, start + day + 100], library.findRestorePoint, question);
-    const old = await asked(
-      [start + 1, start + 30 * day + 100],
-      library.findRestorePoint,
-      question,
-    );
+    const young = await asked([start + 1, start + day + 100], findRestorePoint, question);
+    const old = await asked([start + 1, start + 30 * day + 100], findRestorePoint, question);
     t.diagnostic(`requests: ${young.requests} for a day, ${old.requests} for a month`);
     assert.deepEqual([old.answer.upTo, old.answer.revision], [start + 60, 62]);
     assert.deepEqual(old.answer, {
@@ -194,7 +177,7 @@ it("a loss is not given as exact when the reading ends with a page of the listin
   const question = { at: everyTwoSeconds(start + 500) };
   const { answer } = await asked(
     [start + 1, start + 1800],
-    library.findRestorePoint,
+    findRestorePoint,
     question,
     everyTwoSeconds,
   );

@@ -11,7 +11,25 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { library, type RestorePoint } from "../../../support/agent/historyLibrary.ts";
+import { BboltReader } from "../../../../scripts/agent/adapters/datadir/bbolt.ts";
+import { readRevisionsAfter } from "../../../../scripts/agent/adapters/datadir/revisions.ts";
+import { recoverFromArchive } from "../../../../scripts/agent/archive/replay.ts";
+import { uploadLogArchive } from "../../../../scripts/agent/archive/upload.ts";
+import {
+  type LogArchiveObject,
+  parseArchiveKey,
+} from "../../../../scripts/agent/cluster/archiveKey.ts";
+import { type BackupInfo, parseBackupKey } from "../../../../scripts/agent/cluster/backupKey.ts";
+import { buildLeaderReportKey } from "../../../../scripts/agent/cluster/leaderReports.ts";
+import { listKeyChanges } from "../../../../scripts/agent/history/keyChanges.ts";
+import { listLogWindow } from "../../../../scripts/agent/history/logWindow.ts";
+import { readPastKeys } from "../../../../scripts/agent/history/pastKeys.ts";
+import { readHistory } from "../../../../scripts/agent/history/readHistory.ts";
+import {
+  findRestorePoint,
+  type RestorePoint,
+} from "../../../../scripts/agent/history/restorePoint.ts";
+import { allocateRoster } from "../../../support/etcd/addresses.ts";
 import {
   createSeededRandom,
   createRandomClient,
@@ -21,12 +39,9 @@ import { EtcdProcesses, type Member } from "../../../support/etcd/etcdProcesses.
 import { forEachMinor, findNextMinor } from "../../../support/etcd/etcdPrograms.ts";
 import { FakeS3 } from "../../../support/agent/fakeS3.ts";
 import {
-  agent,
   putBackup,
   queryStatusWithRetry,
   queryStatus,
-  type Backup,
-  type ArchiveObject,
 } from "../../../support/agent/archiveSupport.ts";
 import { until } from "../../../support/poll.ts";
 
@@ -42,16 +57,16 @@ await forEachMinor((version, programs) => {
   const etcd = new EtcdProcesses(folder, programs);
   let later: EtcdProcesses | undefined;
   const s3 = new FakeS3();
-  const bucket = new library.Bucket({ s3: () => Promise.resolve(s3.client) }, "bucket");
+  const { bucket } = s3;
   const workshop = { folder, etcdFolder: programs, log: () => undefined };
-  const cluster = { generation: 1, roster: ["m1", "m2", "m3"].map((name) => ({ name })) };
+  const cluster = { generation: 1, roster: allocateRoster("m1", "m2", "m3") };
   const pick = createSeededRandom(seed);
   const { seen, look, act } = createRandomClient(etcd, pick);
   /** By revision: when the request that made it was sent, and when it was answered. */
   const times = new Map<number, { readonly sent: number; readonly answered: number }>();
-  const backups: Backup[] = [];
+  const backups: BackupInfo[] = [];
   /** An object whose entries the next leader has uploaded too. */
-  let overtaken: ArchiveObject | undefined;
+  let overtaken: LogArchiveObject | undefined;
   const ending = new AbortController();
 
   /** What every member's agent does: names the leader, and uploads its log while it leads. */
@@ -67,9 +82,9 @@ await forEachMinor((version, programs) => {
       if (id !== leader) return;
       for (const name of roster) {
         const word = { member: name, generation, term: Number(raftTerm), leader: member.name };
-        s3.objects.set(agent.buildLeaderReportKey(word), Buffer.alloc(0));
+        s3.objects.set(buildLeaderReportKey(word), Buffer.alloc(0));
       }
-      await agent.uploadLogArchive({
+      await uploadLogArchive({
         member: member.name,
         generation,
         roster,
@@ -86,9 +101,9 @@ await forEachMinor((version, programs) => {
       await sleep(100);
     }
   };
-  const journal = (generation = 1): ArchiveObject[] =>
+  const journal = (generation = 1): LogArchiveObject[] =>
     [...s3.objects.keys()]
-      .flatMap((key) => agent.parseArchiveKey(key) ?? [])
+      .flatMap((key) => parseArchiveKey(key) ?? [])
       .filter(({ rank }) => rank.generation === generation)
       .sort((a, b) => a.first - b.first);
   const stored = async (isThere: () => boolean): Promise<void> => {
@@ -137,7 +152,7 @@ await forEachMinor((version, programs) => {
     const handOverDuringUpload = async (through: Member): Promise<void> => {
       await uploaded(await etcd.leading(members));
       s3.refuse = (key) => {
-        const object = agent.parseArchiveKey(key);
+        const object = parseArchiveKey(key);
         if (object?.isRecent === true) overtaken ??= object;
         return key === overtaken?.key;
       };
@@ -185,20 +200,20 @@ await forEachMinor((version, programs) => {
 
   /** What a restore to a moment has, as clients would see it. */
   const restored = async ({ copy, upTo }: RestorePoint): Promise<Seen & { revision: number }> => {
-    const backup = agent.parseBackupKey(copy);
+    const backup = parseBackupKey(copy);
     assert.ok(backup !== undefined);
-    const { recovered } = await library.recoverFromArchive(bucket, backup, backup.rank, workshop, {
+    const { recovered } = await recoverFromArchive(bucket, backup, backup.rank, workshop, {
       upTo,
     });
     assert.ok(recovered !== undefined);
     const keys: Record<string, string> = {};
-    for (const { changes } of await library.readRevisionsAfter(recovered.file, 0, () => true)) {
+    for (const { changes } of await readRevisionsAfter(recovered.file, 0, () => true)) {
       for (const { key, deleted, value, lease = 0n } of changes) {
         if (deleted) Reflect.deleteProperty(keys, key);
         else keys[key] = `${value?.toString() ?? ""} ${lease}`;
       }
     }
-    const leases = await library.BboltReader.with(recovered.file, async (bolt) =>
+    const leases = await BboltReader.with(recovered.file, async (bolt) =>
       ((await (await bolt.bucket("lease"))?.items()) ?? []).map(({ key }) =>
         String(key.readBigInt64BE()),
       ),
@@ -216,7 +231,7 @@ await forEachMinor((version, programs) => {
       const revision = oldest + pick(newest - oldest + 2);
       const options = { beforeRevision: revision };
       const from = performance.now();
-      const moment = await library.findRestorePoint(bucket, cluster, options, workshop);
+      const moment = await findRestorePoint(bucket, cluster, options, workshop);
       const found = performance.now();
       assert.equal(moment.revision, revision - 1);
       const expected = seen.get(revision - 1);
@@ -233,7 +248,7 @@ await forEachMinor((version, programs) => {
     const full = [...seen].filter(([at, { keys }]) => at >= oldest && Object.keys(keys).length > 1);
     const [revision, { keys: expected }] = full[pick(full.length)] ?? assert.fail();
     const request = { prefix: "key-", moment: { beforeRevision: revision + 1 } };
-    const { keys } = await library.readPastKeys(bucket, cluster, request, workshop);
+    const { keys } = await readPastKeys(bucket, cluster, request, workshop);
     const found = keys.map(({ key, value, lease }) => [atob(key), `${atob(value)} ${lease}`]);
     assert.deepEqual(found, Object.entries(expected));
   });
@@ -241,12 +256,7 @@ await forEachMinor((version, programs) => {
   it("refuses to read the keys at a time that the upload has not reached", async () => {
     const newest = Math.max(...seen.keys());
     const ask = async (live: number) =>
-      library.readPastKeys(
-        bucket,
-        cluster,
-        { prefix: "", moment: { at: Date.now() }, live },
-        workshop,
-      );
+      readPastKeys(bucket, cluster, { prefix: "", moment: { at: Date.now() }, live }, workshop);
     await assert.rejects(
       ask(newest + 1),
       new RegExp(`ends with revision ${newest}, and the cluster`),
@@ -266,7 +276,7 @@ await forEachMinor((version, programs) => {
     const any = Array.from({ length: moments }, () => from + pick(to - from));
     const early: number[] = [];
     for (const at of [from, from - 1, overtaken.committedAt, ...any]) {
-      const moment = await library.findRestorePoint(bucket, cluster, { at }, workshop);
+      const moment = await findRestorePoint(bucket, cluster, { at }, workshop);
       const next = pieces.filter(
         (each) => each.first <= moment.upTo + 1 && each.rank.index > moment.upTo,
       );
@@ -292,8 +302,8 @@ await forEachMinor((version, programs) => {
   it("tells what every revision has changed, in portions, also what is compacted", async () => {
     const [first] = backups;
     assert.ok(first !== undefined);
-    const window = await library.listLogWindow(bucket, cluster, first, Infinity);
-    const { revisions } = await library.readHistory(bucket, window, workshop, {
+    const window = await listLogWindow(bucket, cluster, first, Infinity);
+    const { revisions } = await readHistory(bucket, window, workshop, {
       values: () => true,
       portionEntries: 40,
     });
@@ -318,7 +328,7 @@ await forEachMinor((version, programs) => {
   /** The revisions that `history` lists since a time, and the periods that it cannot list. */
   const listed = async (since: number): Promise<object> => {
     const request = { since, prefix: "", values: false };
-    const { changes, missing } = await library.listKeyChanges(bucket, cluster, request, workshop);
+    const { changes, missing } = await listKeyChanges(bucket, cluster, request, workshop);
     return { revisions: [...new Set(changes.map(({ revision }) => revision))], missing };
   };
   const revisionsFrom = (first: number): number[] =>
@@ -349,7 +359,7 @@ await forEachMinor((version, programs) => {
       missing: [{ from: since, to: second.takenAt + 1000 }],
     });
     await assert.rejects(
-      library.findRestorePoint(bucket, cluster, { beforeRevision: second.revision }, workshop),
+      findRestorePoint(bucket, cluster, { beforeRevision: second.revision }, workshop),
       {
         message: `the bucket lacks the log after revision ${first.revision} of generation 1: choose an earlier revision, or a backup`,
       },
@@ -379,9 +389,9 @@ await forEachMinor((version, programs) => {
     await inBucket(raftAppliedIndex + 5n, 2);
     end.abort();
     await keeping;
-    const alone = { generation: 2, roster: [only] };
-    const window = await library.listLogWindow(bucket, alone, backup, Infinity);
-    const { revisions } = await library.readHistory(bucket, window, workshop);
+    const alone = { generation: 2, roster: allocateRoster(only.name) };
+    const window = await listLogWindow(bucket, alone, backup, Infinity);
+    const { revisions } = await readHistory(bucket, window, workshop);
     const users = revisions.map(({ user }) => user);
     assert.deepEqual(users, [undefined, "alice", "root"]);
   });

@@ -5,36 +5,20 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
-import { bundleAndLoad } from "../../../support/agent/agentLibrary.ts";
+import { loadAgentAtRoot } from "../../../support/agent/agentLibrary.ts";
 
 it("a folder goes unless its command still holds the lock", async (t) => {
   const root = mkdtempSync(join(tmpdir(), "etcd-work-"));
   t.after(() => {
     rmSync(root, { recursive: true });
   });
-  const files = ["volume/scratch", "os/lock", "os/paths"];
-  const {
-    removeAbandonedWorkFolders: dropAbandonedWork,
-    withLock,
-    paths,
-  } = bundleAndLoad(
-    files.map((name) => `scripts/agent/adapters/${name}`),
-    root,
-  ) as {
-    readonly removeAbandonedWorkFolders: () => Promise<void>;
-    readonly withLock: (
-      action: () => Promise<void>,
-      seconds: number,
-      file: string,
-    ) => Promise<void>;
-    readonly paths: Record<"upkeep" | "historyLock", string>;
-  };
+  const { removeAbandonedWorkFolders, withLock, paths } = loadAgentAtRoot(root);
   for (const name of ["backup", "drill", "history"]) {
     mkdirSync(join(paths.upkeep, name), { recursive: true });
     writeFileSync(join(paths.upkeep, name, "copy.db"), "data");
   }
-  await withLock(dropAbandonedWork, 1, paths.historyLock);
+  await withLock(removeAbandonedWorkFolders, 1, paths.historyLock);
   assert.deepEqual(readdirSync(paths.upkeep), ["history"]);
-  await dropAbandonedWork();
+  await removeAbandonedWorkFolders();
   assert.deepEqual(readdirSync(paths.upkeep), []);
 });

@@ -61,7 +61,7 @@ describe("wrong claims about the cluster", { timeout: 240_000 }, () => {
   it("a cluster record of another generation: it is corrected", async () => {
     cluster.writeRecord({ generation: 2, epoch: 5, joined: [], formed: false });
     await eventually(() => {
-      const text = cluster.cloud.objects.get("control/cluster.json").toString() ?? "";
+      const text = cluster.cloud.objects.get("control/cluster.json")?.toString() ?? "";
       const { generation, epoch, joined } = JSON.parse(text) as Record<string, unknown>;
       assert.deepEqual(
         { generation, epoch, joined },

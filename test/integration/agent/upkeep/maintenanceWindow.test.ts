@@ -5,7 +5,7 @@ import { mkdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node
 import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import { execa } from "execa";
-import { bundleAndLoad } from "../../../support/agent/agentLibrary.ts";
+import { loadAgentAtRoot } from "../../../support/agent/agentLibrary.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { connectToFirstMember } from "../../../support/agent/usageCommand.ts";
 import { eventually, until } from "../../../support/poll.ts";
@@ -108,11 +108,7 @@ test("apt's timer is skipped only while the desired state has a window", async (
   const path = process.env["PATH"] ?? "";
   process.env["PATH"] = `${cluster.root("m1")}/bin:${path}`;
   t.after(() => (process.env["PATH"] = path));
-  const files = ["scripts/agent/rollout/osUpdate", "scripts/agent/adapters/os/paths"];
-  const agent = bundleAndLoad(files, cluster.root("m1")) as {
-    suspendAptTimer(): Promise<void>;
-    paths: { aptDropIn: string };
-  };
+  const agent = loadAgentAtRoot(cluster.root("m1"));
   await agent.suspendAptTimer();
   await agent.suspendAptTimer();
   assert.equal(readFileSync(cluster.root("systemctl"), "utf8"), "daemon-reload\n");

@@ -6,8 +6,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { CreateRoleCommand } from "@aws-sdk/client-iam";
+import { buildMemberRolePolicy } from "../../../../components/plan/policies/iamDocuments.ts";
 import { formatDenyingStatements } from "../../../../scripts/cli/commands/explainDenied.ts";
-import { bundleAndLoad } from "../../../support/agent/agentLibrary.ts";
+import { provideClients } from "../../../support/agent/agentClients.ts";
+import { loadAgentAtRoot } from "../../../support/agent/agentLibrary.ts";
 import {
   makeInterface,
   makeRole,
@@ -22,6 +24,7 @@ import {
   type Clients,
   type TestLab,
 } from "../../../support/lab/frontSupport.ts";
+import { config } from "../../../unit/agent/config.ts";
 
 const bucket = "organisation-123456789012";
 const tagged = { "aws:RequestTag/CostCenter": "true" };
@@ -54,26 +57,7 @@ const folder = mkdtempSync(join(tmpdir(), "etcd-organisation-"));
 type Tags = Readonly<Record<string, string>>;
 
 /** The agent's own code, with which it creates volumes and stores objects. */
-const agent = bundleAndLoad(
-  [
-    "scripts/agent/adapters/aws/s3",
-    "scripts/agent/adapters/volume/create",
-    "components/plan/policies/iamDocuments",
-  ],
-  folder,
-) as {
-  readonly Bucket: new (
-    clients: object,
-    name: string,
-  ) => {
-    tags: Tags;
-    keyArn: string;
-    put(key: string, text: string, condition: object): Promise<string>;
-    tag(key: string, tag: { readonly key: string; readonly value: string }): Promise<void>;
-  };
-  createReplacementVolume(clients: object, config: object, lost: object): Promise<void>;
-  buildMemberRolePolicy(scope: object): { readonly Statement: readonly object[] };
-};
+const agent = loadAgentAtRoot(folder);
 
 let lab: TestLab;
 let aws: Clients;
@@ -201,7 +185,7 @@ describe("an account with rules", { timeout: 300_000 }, () => {
     };
     const { KeyMetadata } = await aws.kms.createKey({});
     const keyArn = KeyMetadata?.Arn ?? "";
-    const policy = agent.buildMemberRolePolicy({ ...scope, keyArn, objectTags: ["class"] });
+    const policy = buildMemberRolePolicy({ ...scope, keyArn, objectTags: ["class"] });
     await makeRole(aws, "m3", policy.Statement);
     const { s3, ec2 } = createAwsClients(
       lab.lab.endpoint,
@@ -212,17 +196,23 @@ describe("an account with rules", { timeout: 300_000 }, () => {
         region,
       }),
     );
-    const clients = { s3: () => Promise.resolve(s3), ec2: () => Promise.resolve(ec2) };
+    const clients = provideClients({ s3, ec2 });
     const create = (tags: Tags) =>
       agent.createReplacementVolume(
         clients,
-        {
+        config({
           cluster: "etcd",
           member: "m3",
           zone: `${region}a`,
           tags,
-          volume: { sizeGiB: 20, iops: 3000, throughputMiBps: 125, kmsKeyArn: keyArn },
-        },
+          volume: {
+            ...config().volume,
+            sizeGiB: 20,
+            iops: 3000,
+            throughputMiBps: 125,
+            kmsKeyArn: keyArn,
+          },
+        }),
         { volumeId: "vol-0", instanceId: "i-00000003" },
       );
     assert.match(await refusal(create({})), /explicit deny in a service control policy/);

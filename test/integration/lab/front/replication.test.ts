@@ -2,11 +2,14 @@
 
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-
+import {
+  buildReplicationRolePolicy,
+  buildReplicationTrustPolicy,
+} from "../../../../components/plan/policies/replicationPolicies.ts";
+import { buildReplicaBucketPolicy } from "../../../../components/plan/policies/resourcePolicies.ts";
 import { FakeMachineBackend } from "../../../../lab/daemon/machineBackend.ts";
 import { awsProviderDefinition } from "../../../../lab/providers/aws/definition.ts";
 import type { PropertyMap } from "../../../../lab/providers/shared/value.ts";
-import { bundleAndLoad } from "../../../support/agent/agentLibrary.ts";
 import {
   createAwsClients,
   region,
@@ -16,19 +19,6 @@ import {
 import { ProviderClient, type ResourceState } from "../../../support/lab/providerClient.ts";
 import { poll } from "../../../support/poll.ts";
 
-interface Program {
-  buildReplicationTrustPolicy(): object;
-  buildReplicationRolePolicy(scope: Readonly<Record<string, string>>): {
-    Statement: { Sid: string }[];
-  };
-  buildReplicaBucketPolicy(arn: string): object;
-}
-
-const program = bundleAndLoad([
-  "components/plan/policies/replicationPolicies",
-  "components/plan/policies/iamDocuments",
-  "components/plan/policies/resourcePolicies",
-]) as Program;
 const secondRegion = "eu-west-1";
 const [from, to] = ["etcd-original", "etcd-copy"];
 
@@ -75,8 +65,7 @@ void describe("replication", { timeout: 600_000 }, () => {
   const copy = () => createAwsClients(lab.lab.endpoint, undefined, secondRegion).s3;
 
   const policyWithout = (sid?: string): PropertyMap => {
-    const { Statement, ...document } = program.buildReplicationRolePolicy({
-      partition: "aws",
+    const { Statement, ...document } = buildReplicationRolePolicy({
       region,
       bucketArn: `arn:aws:s3:::${from}`,
       keyArn: keys.original,
@@ -108,10 +97,10 @@ void describe("replication", { timeout: 600_000 }, () => {
     provider = await ProviderClient.start(awsProviderDefinition, { region });
     const place = { region: secondRegion };
     keys = { original: await makeBucket(from, {}), copy: await makeBucket(to, place) };
-    const assumeRolePolicy = JSON.stringify(program.buildReplicationTrustPolicy());
+    const assumeRolePolicy = JSON.stringify(buildReplicationTrustPolicy());
     const role = await provider.create(type.role, { name: "copy", assumeRolePolicy });
     rolePolicy = await provider.create(type.rolePolicy, policyWithout());
-    const policy = JSON.stringify(program.buildReplicaBucketPolicy(`arn:aws:s3:::${to}`));
+    const policy = JSON.stringify(buildReplicaBucketPolicy(`arn:aws:s3:::${to}`));
     await provider.create(type.policy, { bucket: to, policy, ...place });
     const rules = ["backups/", "control/cluster.json"].map((prefix, priority) => ({
       id: prefix,
