@@ -99,4 +99,5 @@ it(`moves ${keys} keys, and ten times as many`, async (test) => {
     `ten times the keys: ${(large.seconds / small.seconds).toFixed(1)} times as long`,
   );
   assert.deepEqual([small.keys, large.keys], [keys, 10 * keys]);
+  assert.ok(small.stopMilliseconds < 5000, "writes were stopped for too long");
 });

@@ -4,6 +4,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
 import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import type { Recipe } from "./page.ts";
 
 /** How the text of a recipe is used. */
@@ -91,7 +92,7 @@ export async function install(
     await execa("bash", ["-c", way.install(recipe.install)], {
       cwd: home,
       stdin: "ignore",
-      timeout: 900_000,
+      timeout: scaleDeadline(900_000),
     });
   }
   return way.run;

@@ -3,7 +3,7 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
-import { setTimeout as sleep } from "node:timers/promises";
+import { poll } from "../../support/poll.ts";
 
 /** A client's program while it runs: it prints every key that etcd has acknowledged. */
 export class Program {
@@ -44,14 +44,15 @@ export class Program {
     if (ended !== null) throw new Error(`it has ended (${ended}): ${this.#problems}`);
   }
 
-  /** Waits until it has written some more. */
-  async writes(more: number): Promise<void> {
+  /** Waits until it has written some more, for `seconds` each. */
+  async writes(more: number, seconds = 180): Promise<void> {
     const goal = this.#acknowledged.length + more;
-    const end = performance.now() + 180_000;
-    while (this.#acknowledged.length < goal) {
-      this.mustRun();
-      if (performance.now() > end) throw new Error(`it does not write: ${this.#problems}`);
-      await sleep(20);
+    for (let at = goal - more; at < goal; at += 1) {
+      const findWrite = () => {
+        this.mustRun();
+        return this.#acknowledged[at];
+      };
+      await poll(findWrite, seconds, 20, () => new Error(`it does not write: ${this.#problems}`));
     }
   }
 

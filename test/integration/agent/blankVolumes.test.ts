@@ -23,6 +23,7 @@ import {
   buildRollCallRecord,
   installStubs,
 } from "../../support/agent/agentMachine.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
 import { putBackup, queryStatusWithRetry } from "../../support/agent/archiveSupport.ts";
@@ -30,7 +31,7 @@ import { until } from "../../support/poll.ts";
 
 const base = mkdtempSync(join(tmpdir(), "etcd-agent-journal-"));
 
-describe("all volumes are blank", { timeout: 600_000 }, () => {
+describe("all volumes are blank", { timeout: scaleDeadline(600_000) }, () => {
   let takeStubsAway: () => void;
   let etcdFolder: string;
   /** What the cluster has left in the bucket, and the revision after each of its last writes. */

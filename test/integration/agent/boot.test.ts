@@ -19,6 +19,7 @@ import { dirname, join } from "node:path";
 import { after, before, beforeEach, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { until } from "../../support/poll.ts";
 
 const repository = join(dirname(fileURLToPath(import.meta.url)), "../../..");
@@ -69,10 +70,10 @@ const program = readFileSync("/bin/sh").subarray(0, 20);
 const foreign = Buffer.concat([program.subarray(0, 18), Buffer.from([0xf3, 0])]);
 
 /** One attempt, or, as cloud-init runs it, as many as it takes. */
-function boot(timeoutSeconds = 20, ...args: readonly string[]) {
+function boot(timeoutSeconds = scaleDeadline(20), ...args: readonly string[]) {
   return execa("sh", [join(base, "boot.sh"), ...(args.length === 0 ? ["once"] : args)], {
     reject: false,
-    timeout: 60_000,
+    timeout: scaleDeadline(60_000),
     all: true,
     env: {
       PATH: `${join(base, "bin")}:${process.env["PATH"] ?? ""}`,
@@ -86,7 +87,7 @@ function boot(timeoutSeconds = 20, ...args: readonly string[]) {
   });
 }
 
-describe("boot.sh", { timeout: 300_000 }, () => {
+describe("boot.sh", { timeout: scaleDeadline(300_000) }, () => {
   let document: Record<string, unknown>;
   let hashes: { node: string; agent: string; etcd: string };
 

@@ -8,6 +8,7 @@ import { renderEtcdEnvironment } from "../../../scripts/agent/adapters/machine/e
 import { loadAgentAtRoot } from "../../support/agent/agentLibrary.ts";
 import { buildRollCallRecord } from "../../support/agent/agentMachine.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { eventually } from "../../support/poll.ts";
 import { config } from "../../unit/agent/config.ts";
 
@@ -44,27 +45,32 @@ async function comeBack(member: string): Promise<void> {
   }
 }
 
-describe("two of five members that lose their data at once", { timeout: 300_000 }, () => {
-  before(() => cluster.start());
-  after(() => cluster.stop());
+describe(
+  "two of five members that lose their data at once",
+  { timeout: scaleDeadline(300_000) },
+  () => {
+    before(() => cluster.start());
+    after(() => cluster.stop());
 
-  it("set it aside while a quorum of the others agrees", async () => {
-    await cluster.write("m1", "a", "1");
-    for (const name of ["m4", "m5"]) await cluster.kill(name);
-    assert.deepEqual(await Promise.all(["m4", "m5"].map(mayGiveUp)), [true, true]);
-  });
+    it("set it aside while a quorum of the others agrees", async () => {
+      await cluster.write("m1", "a", "1");
+      for (const name of ["m4", "m5"]) await cluster.kill(name);
+      for (const name of ["m1", "m2", "m3"]) await cluster.serving(name);
+      assert.deepEqual(await Promise.all(["m4", "m5"].map(mayGiveUp)), [true, true]);
+    });
 
-  it("come back one after the other, although etcd no longer lists either", async () => {
-    const list = await cluster.etcdctl("m1", "member", "list");
-    for (const [, id = ""] of list.matchAll(/^(\w+), started, m[45],/gm)) {
-      await cluster.etcdctl("m1", "member", "remove", id);
-    }
-    await Promise.all(
-      ["m4", "m5"].map(async (name) => {
-        await comeBack(name);
-        await cluster.serving(name);
-        assert.match(await cluster.etcdctl(name, "get", "a"), /1/);
-      }),
-    );
-  });
-});
+    it("come back one after the other, although etcd no longer lists either", async () => {
+      const list = await cluster.etcdctl("m1", "member", "list");
+      for (const [, id = ""] of list.matchAll(/^(\w+), started, m[45],/gm)) {
+        await cluster.etcdctl("m1", "member", "remove", id);
+      }
+      await Promise.all(
+        ["m4", "m5"].map(async (name) => {
+          await comeBack(name);
+          await cluster.serving(name);
+          assert.match(await cluster.etcdctl(name, "get", "a"), /1/);
+        }),
+      );
+    });
+  },
+);

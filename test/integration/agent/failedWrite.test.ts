@@ -12,6 +12,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { LoopVolumeManager, toNvmeDevicePath } from "../../../lab/machines/disks.ts";
 import { ensureEtcdBuilt, getEtcdBinFolder } from "../../../lab/toolchain/artifacts.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
 
 process.env["ETCD_LAB_NAME"] = "fwrt";
@@ -39,7 +40,7 @@ function systemd(setting: "ExecStartPre" | "ExecStopPost", result = ""): boolean
   });
 }
 
-describe("etcd after a write that its disk has failed", { timeout: 600_000 }, () => {
+describe("etcd after a write that its disk has failed", { timeout: scaleDeadline(600_000) }, () => {
   const disks = new LoopVolumeManager(join(base, "disks"));
   let etcd: EtcdProcesses;
   let member: Member;
@@ -84,7 +85,7 @@ describe("etcd after a write that its disk has failed", { timeout: 600_000 }, ()
     await etcd.put(member, "on-the-disk", "1");
     run("sync", "--file-system", mount);
     await whileWritesFail(async () => {
-      await assert.rejects(etcd.put(member, "on-no-disk", "1"));
+      await assert.rejects(etcd.put(member, "on-no-disk", "1"), /fetch failed/);
       assert.equal(await etcd.exit(member), 1);
     });
     assert.equal(systemd("ExecStopPost", "exit-code"), true);

@@ -7,6 +7,7 @@ import { after, before, describe, it } from "node:test";
 import { withEtcdClient } from "../../../scripts/agent/adapters/etcd/client.ts";
 import { compareVoterKeys } from "../../../scripts/agent/member/peers.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 
 const cluster = new UpkeepCluster(3, 2 ** 28);
 
@@ -15,7 +16,12 @@ async function compare() {
   const read = (file: string) => readFileSync(join(cluster.root("m1"), "etc/etcd/pki", file));
   const tls = { ca: read("client-ca.crt"), certificate: read("agent.crt"), key: read("agent.key") };
   const address = cluster.members[0]?.address ?? "";
-  const list = await withEtcdClient(address, 10_000, (etcd) => etcd.memberList(), tls);
+  const list = await withEtcdClient(
+    address,
+    scaleDeadline(10_000),
+    (etcd) => etcd.memberList(),
+    tls,
+  );
   const { alike, different } = await compareVoterKeys(cluster.members, list, tls);
   const findNames = (ids: readonly string[]) =>
     list.members.flatMap(({ id, name }) => (ids.includes(id) ? name : [])).sort();
@@ -35,7 +41,7 @@ async function restart(value: string) {
   assert.equal(await cluster.etcdctl("m2", "get", "balance", "--print-value-only"), value);
 }
 
-describe("an idle cluster after a compaction", { timeout: 240_000 }, () => {
+describe("an idle cluster after a compaction", { timeout: scaleDeadline(240_000) }, () => {
   before(async () => {
     await cluster.start();
     await cluster.etcdctl("m1", "put", "balance", "RIGHT-VALUE");

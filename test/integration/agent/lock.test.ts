@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
+import { scaleDeadline } from "../../support/deadline.ts";
 
 const repository = join(dirname(fileURLToPath(import.meta.url)), "../../..");
 
@@ -42,7 +43,7 @@ describe("the lock of a machine's agent processes", () => {
   });
 
   /** A process that takes the lock, says so, and keeps it until it is written to. */
-  function taker(seconds: number): ChildProcess & { firstLine: Promise<string> } {
+  function taker(seconds = scaleDeadline(30)): ChildProcess & { firstLine: Promise<string> } {
     const child = spawn(
       process.execPath,
       ["--input-type=module", "--eval", code, file, journal, String(seconds)],
@@ -56,7 +57,7 @@ describe("the lock of a machine's agent processes", () => {
   const free = (): boolean => spawnSync("flock", ["--nonblock", file, "true"]).status === 0;
 
   it("is held by one process at a time, and each of them gets it", async () => {
-    const all = [taker(30), taker(30), taker(30), taker(30)];
+    const all = [taker(), taker(), taker(), taker()];
     for (const each of all) each.stdin?.write("go on\n");
     await Promise.all(all.map((each) => once(each, "exit")));
     assert.deepEqual(
@@ -75,7 +76,7 @@ describe("the lock of a machine's agent processes", () => {
   });
 
   it("is waited for no longer than asked", async () => {
-    const first = taker(10);
+    const first = taker();
     assert.equal(await first.firstLine, "held");
     const second = taker(1);
     assert.equal(
@@ -88,10 +89,10 @@ describe("the lock of a machine's agent processes", () => {
   });
 
   it("is free once its holder was killed", async () => {
-    const first = taker(10);
+    const first = taker();
     assert.equal(await first.firstLine, "held");
     first.kill("SIGKILL");
-    const second = taker(10);
+    const second = taker();
     assert.equal(await second.firstLine, "held");
     second.stdin?.write("go on\n");
     await once(second, "exit");

@@ -20,6 +20,7 @@ import {
   buildRollCallRecord,
   installStubs,
 } from "../../support/agent/agentMachine.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
 
@@ -28,7 +29,7 @@ const base = mkdtempSync(join(tmpdir(), "etcd-lost-"));
 const hashOf = (bytes: Buffer): string => createHash("sha256").update(bytes).digest("hex");
 process.env["ETCD_LAB_NAME"] = "lost";
 
-describe("when all volumes are lost", { timeout: 600_000 }, () => {
+describe("when all volumes are lost", { timeout: scaleDeadline(600_000) }, () => {
   let takeStubsAway: () => void;
   let etcdFolder: string;
   /** Two snapshots of the same etcd, the older one first. */

@@ -10,12 +10,13 @@ import { after, before, describe, it, type TestContext } from "node:test";
 import { loadAgentAtRoot } from "../../support/agent/agentLibrary.ts";
 import { BootedAgent } from "../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { allocateAddress } from "../../support/etcd/addresses.ts";
 import { eventually } from "../../support/poll.ts";
 
 const cluster = new UpkeepCluster(3, 2 ** 28);
 
-describe("the end of a machine", { timeout: 600_000 }, () => {
+describe("the end of a machine", { timeout: scaleDeadline(600_000) }, () => {
   let agent: BootedAgent | undefined;
   before(() => cluster.start());
   after(async () => {

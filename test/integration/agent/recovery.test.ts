@@ -28,6 +28,7 @@ import {
   clusterUid,
   installStubs,
 } from "../../support/agent/agentMachine.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
 
@@ -38,7 +39,7 @@ let etcdFolder: string;
 /** Data directory of a member that was killed with its cluster. */
 let survivor: string;
 
-describe("from a roll call to the next generation", { timeout: 600_000 }, () => {
+describe("from a roll call to the next generation", { timeout: scaleDeadline(600_000) }, () => {
   let s3: FakeS3;
   let machines: AgentMachine[];
 

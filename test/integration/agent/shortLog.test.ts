@@ -25,8 +25,10 @@ import {
   clusterUid,
   installStubs,
 } from "../../support/agent/agentMachine.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
+import { until } from "../../support/poll.ts";
 
 const base = mkdtempSync(join(tmpdir(), "etcd-short-log-"));
 const keys = Array.from({ length: 30 }, (_, n) => `key-${String(n).padStart(2, "0")}`);
@@ -39,7 +41,7 @@ function placeOf(data: string, key: string): [file: string, offset: number] {
   return [file, readFileSync(file).indexOf(key)];
 }
 
-describe("a database that is ahead of its log", { timeout: 600_000 }, () => {
+describe("a database that is ahead of its log", { timeout: scaleDeadline(600_000) }, () => {
   let etcd: EtcdProcesses;
   let takeStubsAway: () => void;
   /** A member with all keys, and one that stopped after 25 of them. */
@@ -63,13 +65,17 @@ describe("a database that is ahead of its log", { timeout: 600_000 }, () => {
       for (const key of keys.slice(from, to)) await etcd.put(through, key, "x".repeat(100));
     };
     await write(first, 0, 20);
+    const { index } = await readWal(first.data);
     await Promise.all([etcd.stop(second, "SIGKILL"), etcd.stop(third, "SIGKILL")]);
-    await Promise.allSettled(
-      Array.from({ length: 40 }, (_, n) =>
-        etcd.put(first, `never-${n}`, "acknowledged", AbortSignal.timeout(2000)),
-      ),
+    const unanswered = Promise.allSettled(
+      Array.from({ length: 40 }, (_, n) => etcd.put(first, `never-${n}`, "acknowledged")),
+    );
+    await until(
+      "the leader has logged them",
+      async () => (await readWal(first.data)).index >= index + 40n,
     );
     await etcd.stop(first, "SIGKILL");
+    await unanswered;
     cpSync(logOf(first.data), replacedLog, { recursive: true });
     for (const each of [second, third]) etcd.start(each, members, "existing");
     await write(await etcd.leading([second, third]), 20, 25);

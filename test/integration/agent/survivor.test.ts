@@ -29,6 +29,7 @@ import {
   type RecoveredSnapshot,
 } from "../../../scripts/agent/backup/snapshotFromWal.ts";
 import { commitAllWalEntries } from "../../support/agent/committedWal.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
 import { forEachMinor } from "../../support/etcd/etcdPrograms.ts";
 
@@ -249,7 +250,7 @@ await forEachMinor((version, programs) => {
 
   it(
     "a damaged page of a database is found, even where bbolt's check would not end",
-    { timeout: 120_000 },
+    { timeout: scaleDeadline(120_000) },
     async () => {
       const [only] = await etcd.form(["k"]);
       assert.ok(only !== undefined);

@@ -9,6 +9,7 @@ import { after, before, it, type TestContext } from "node:test";
 import { execa } from "execa";
 import { fakeMountedVolume } from "../../support/agent/agentMachine.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 
 const cluster = new UpkeepCluster(1, 2 ** 25);
 const root = cluster.root("m1");
@@ -57,7 +58,16 @@ it("finds a late write, and keeps a source although another was prepared", async
   const token = randomUUID();
   assert.equal(await request(context, token), "requested");
   const switchWith = (...args: string[]) =>
-    run("switch", "--token", token, "--fenced", "m1", "--timeout-seconds", "60", ...args);
+    run(
+      "switch",
+      "--token",
+      token,
+      "--fenced",
+      "m1",
+      "--timeout-seconds",
+      `${scaleDeadline(60)}`,
+      ...args,
+    );
   await cluster.write("m1", "early", "1");
   const { source, index } = await prepare();
   const check = () => switchWith("--unchanged-since", String(index));

@@ -20,6 +20,7 @@ import { after, before, describe, it } from "node:test";
 import { LoopVolumeManager, listLoopDevices } from "../../../lab/machines/disks.ts";
 import { loadAgentAtRoot } from "../../support/agent/agentLibrary.ts";
 import { installStubs } from "../../support/agent/agentMachine.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 
 process.env["ETCD_LAB_NAME"] = "torn";
 const base = mkdtempSync(join(tmpdir(), "etcd-torn-"));
@@ -28,7 +29,7 @@ const mount = join(root, "var/lib/etcd");
 const disk = { id: "vol-0000abcd", sizeGiB: 1, encrypted: false };
 const device = "/dev/sdf";
 
-describe("a volume that was detached by force", { timeout: 600_000 }, () => {
+describe("a volume that was detached by force", { timeout: scaleDeadline(600_000) }, () => {
   const disks = new LoopVolumeManager(join(base, "disks"));
   const agent = loadAgentAtRoot(root);
   let takeStubsAway: () => void;
@@ -63,10 +64,14 @@ describe("a volume that was detached by force", { timeout: 600_000 }, () => {
     const before = holds();
     await disks.forceDetach(disk.id);
     disks.detach(disk.id, device, root);
-    assert.throws(() => {
-      writeFileSync(join(mount, "lost"), "x");
-      execFileSync("sync", [join(mount, "lost")], { stdio: "pipe" });
-    }, "what is mounted leads nowhere");
+    assert.throws(
+      () => {
+        writeFileSync(join(mount, "lost"), "x");
+        execFileSync("sync", [join(mount, "lost")], { stdio: "pipe" });
+      },
+      /input\/output error|EIO|EROFS/i,
+      "what is mounted leads nowhere",
+    );
     assert.equal(await disks.attach(disk, device, root), true);
     assert.notDeepEqual(holds(), before);
     assert.equal(await agent.isVolumeMounted(disk.id), false);
@@ -86,7 +91,10 @@ describe("a volume that was detached by force", { timeout: 600_000 }, () => {
     execFileSync("chattr", ["+i", disks.file(disk.id)]);
     try {
       writeFileSync(file, "new");
-      assert.throws(() => execFileSync("sync", ["--file-system", file], { stdio: "pipe" }));
+      assert.throws(
+        () => execFileSync("sync", ["--file-system", file], { stdio: "pipe" }),
+        /Input\/output error/,
+      );
     } finally {
       execFileSync("chattr", ["-i", disks.file(disk.id)]);
     }

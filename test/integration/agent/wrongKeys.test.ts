@@ -15,6 +15,7 @@ import {
   installStubs,
 } from "../../support/agent/agentMachine.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
 import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 import { eventually } from "../../support/poll.ts";
@@ -60,7 +61,7 @@ async function callRoll(t: TestContext, wrong: readonly string[], blank: readonl
   return { s3, record: record(), last, marked };
 }
 
-describe("a roll call after a mismatch", { timeout: 300_000 }, () => {
+describe("a roll call after a mismatch", { timeout: scaleDeadline(300_000) }, () => {
   before(async () => {
     etcdFolder = await ensureDefaultEtcd();
     const etcds = new EtcdProcesses(join(base, "cluster"), etcdFolder);

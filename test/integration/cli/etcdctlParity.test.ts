@@ -9,6 +9,7 @@ import { fileURLToPath } from "node:url";
 import { execa } from "execa";
 import * as paths from "../../../components/contract/machinePaths.ts";
 import { createTestCa } from "../../support/agent/testCertificates.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { allocateAddress } from "../../support/etcd/addresses.ts";
 import { Ends, type Side } from "../../support/etcd/moveEnds.ts";
 import { buildStateWithOutputs, outputs } from "../../support/operatorStack.ts";
@@ -134,7 +135,7 @@ async function run({ command, cwd, ids }: Runner, line: string, setup: Setup) {
     cwd,
     env: { ...env, ...setup.env },
     reject: false,
-    timeout: 100_000,
+    timeout: scaleDeadline(100_000),
     stdin: stdin as 0,
     encoding: "latin1",
     stripFinalNewline: false,

@@ -5,7 +5,6 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:f
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Etcd3 } from "etcd3";
 import { execa } from "execa";
@@ -16,6 +15,7 @@ import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts"
 import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 import { prepareTlsListener } from "../../support/etcd/tlsFlags.ts";
 import { buildStateWithOutputs, outputs } from "../../support/operatorStack.ts";
+import { poll } from "../../support/poll.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-move-command-"));
 const script = fileURLToPath(new URL("../../../scripts/operator/move.ts", import.meta.url));
@@ -159,10 +159,8 @@ describe("move.ts", () => {
       run.all.on("data", (chunk: Buffer) => {
         said += chunk.toString();
       });
-      for (let waited = 0; !said.includes("Press Enter to switch"); waited += 50) {
-        assert.ok(waited < 60_000, said);
-        await sleep(50);
-      }
+      const findPrompt = () => said.includes("Press Enter to switch") || undefined;
+      await poll(findPrompt, 60, 50, () => new Error(said));
       run.stdin.write(key);
       const { exitCode } = await run;
       assert.ok(!said.includes(password));

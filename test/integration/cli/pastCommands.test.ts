@@ -2,8 +2,9 @@
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { bytes, startArchivedCluster, prefixRange } from "../../support/etcd/archivedCluster.ts";
+import { until } from "../../support/poll.ts";
 
 const cluster = await startArchivedCluster();
 after(async () => cluster.stop());
@@ -44,10 +45,14 @@ async function runSuggestion(message: string, before: string) {
 }
 
 async function expireLease(key: string): Promise<void> {
-  const { ID } = await cluster.client.leaseClient.leaseGrant({ TTL: 2 });
+  const { ID } = await cluster.client.leaseClient.leaseGrant({ TTL: scaleDeadline(1) });
   await cluster.put(key, "", ID);
-  const signal = AbortSignal.timeout(60_000);
-  while ((await cluster.client.get(key).string()) !== null) await sleep(100, 0, { signal });
+  await until(
+    "the lease has expired",
+    async () => !(await cluster.client.get(key).exists()),
+    60,
+    100,
+  );
 }
 
 let [putTime, deletionTime] = ["", ""];

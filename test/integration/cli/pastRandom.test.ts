@@ -4,10 +4,11 @@
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { IEvent, IKeyValue, IRequestOp } from "etcd3";
 import fc from "fast-check";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { bytes, startArchivedCluster, prefixRange } from "../../support/etcd/archivedCluster.ts";
+import { until } from "../../support/poll.ts";
 
 const seed = Number(process.env["SEED"] ?? 1);
 const cluster = await startArchivedCluster();
@@ -59,7 +60,9 @@ async function runWorkload(round: number): Promise<IEvent[]> {
         failure: each.otherwise.map(toOperation),
       });
     } else if ("leased" in each) {
-      const { ID } = await client.leaseClient.leaseGrant({ TTL: each.isRevoked ? 600 : 3 });
+      const { ID } = await client.leaseClient.leaseGrant({
+        TTL: each.isRevoked ? 600 : scaleDeadline(2),
+      });
       await cluster.put(each.leased, "leased", ID);
       await cluster.put(`/leased/${ID}`, "", ID);
       if (each.isRevoked) await client.leaseClient.leaseRevoke({ ID });
@@ -68,11 +71,10 @@ async function runWorkload(round: number): Promise<IEvent[]> {
     if ((await cluster.revision()) === before) noOps += 1;
   }
   assert.ok(noOps > 0);
-  const signal = AbortSignal.timeout(60_000);
-  while ((await client.leaseClient.leaseLeases()).leases.length > 0)
-    await sleep(100, 0, { signal });
+  const haveExpired = async () => (await client.leaseClient.leaseLeases()).leases.length === 0;
+  await until("the leases have expired", haveExpired, 60, 100);
   const last = String(await cluster.put("/end", ""));
-  while (events.at(-1)?.kv.mod_revision !== last) await sleep(20, 0, { signal });
+  await until("the watch has seen the last write", () => events.at(-1)?.kv.mod_revision === last);
   await watcher.cancel();
   await cluster.uploaded();
   return events;

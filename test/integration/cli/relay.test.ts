@@ -11,6 +11,7 @@ import { openClusterConnection } from "../../../scripts/cli/migration/ownCluster
 import { SshSession } from "../../../scripts/cli/remote/sshSession.ts";
 import { openClientAccess } from "../../../scripts/cli/remote/tunnel.ts";
 import { createTestCa } from "../../support/agent/testCertificates.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { allocateAddress } from "../../support/etcd/addresses.ts";
 import { Ends, neverAborted, type Side } from "../../support/etcd/moveEnds.ts";
 import { description } from "../../support/operatorStack.ts";
@@ -84,7 +85,7 @@ test("plain etcdctl works with the session's key, which opens nothing else", asy
   };
   const trust = `--cacert=${write("own-ca.crt", own.tls.ca)}`;
   const trustOther = `--cacert=${write("other-ca.crt", other.tls.ca)}`;
-  assert.equal(await put(own.endpoints[0], [trust, ...keyFlags], 60), "OK");
+  assert.equal(await put(own.endpoints[0], [trust, ...keyFlags], scaleDeadline(60)), "OK");
   const refused = await Promise.all([
     put(own.endpoints[0], [trust], 3),
     put(other.endpoints[0], [trustOther, ...keyFlags], 3),

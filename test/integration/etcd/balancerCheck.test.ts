@@ -8,10 +8,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { etcdGoModules, type EtcdVersion } from "../../../lab/toolchain/artifacts.ts";
 import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
 import { ensureEtcdPrograms } from "../../support/etcd/etcdPrograms.ts";
+import { eventually } from "../../support/poll.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-balancer-"));
 after(() => {
@@ -27,13 +27,9 @@ async function readiness({ clientUrl }: Member): Promise<{ status: number; faile
 
 /** Waits until a member's /readyz says this. */
 async function says(member: Member, wanted: Awaited<ReturnType<typeof readiness>>): Promise<void> {
-  const end = performance.now() + 60_000;
-  for (;;) {
-    const seen = await readiness(member).catch(() => undefined);
-    if (seen?.status === wanted.status && seen.failed.join() === wanted.failed.join()) return;
-    assert.ok(performance.now() < end, `${member.name}: ${JSON.stringify(seen)}`);
-    await sleep(50);
-  }
+  await eventually(async () => {
+    assert.deepEqual(await readiness(member), wanted);
+  }, 60);
 }
 
 for (const version of Object.keys(etcdGoModules) as EtcdVersion[]) {
@@ -55,11 +51,7 @@ for (const version of Object.keys(etcdGoModules) as EtcdVersion[]) {
         await says(learner, { status: 503, failed: ["non_learner"] });
         const { ID } = (added as { member: { ID: string } }).member;
         // Refused until it has caught up.
-        const end = performance.now() + 60_000;
-        while (
-          !(await etcd.call(first, "cluster/member/promote", { ID }).then(Boolean, () => false))
-        )
-          assert.ok(performance.now() < end, "it was not promoted");
+        await eventually(() => etcd.call(first, "cluster/member/promote", { ID }), 60);
         await says(learner, { status: 200, failed: [] });
       } finally {
         await etcd.end();

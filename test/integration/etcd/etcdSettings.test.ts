@@ -15,6 +15,7 @@ import {
   getEtcdBinFolder,
   type EtcdVersion,
 } from "../../../lab/toolchain/artifacts.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-settings-"));
 process.on("exit", () => {
@@ -35,7 +36,7 @@ async function output(version: EtcdVersion, settings: Record<string, string>): P
     },
     extendEnv: false,
     reject: false,
-    timeout: 60_000,
+    timeout: scaleDeadline(60_000),
     all: true,
   });
   return outcome.all;

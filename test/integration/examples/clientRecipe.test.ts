@@ -7,7 +7,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { EtcdLeaseInvalidError, GRPCUnavailableError, type Etcd3 } from "etcd3";
 import { OutcomeUnknown, type EtcdClient } from "../../../examples/client/etcdClient.ts";
 import { lead } from "../../../examples/client/leader.ts";
+import { queryStatusWithRetry } from "../../support/agent/archiveSupport.ts";
 import { createTestCa, type TestCa } from "../../support/agent/testCertificates.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import {
   ClientCluster,
   fastTiming,
@@ -53,17 +55,12 @@ async function count(key: string, times: number): Promise<void> {
 
 /** What an independent program says of a key: its value, and how often it was written. */
 async function stored(key: string): Promise<{ value: string; version: number } | undefined> {
-  for (const member of cluster.members) {
-    try {
-      const text = await cluster.etcd.etcdctl(member, "get", key, "--write-out", "json");
-      const { kvs } = JSON.parse(text) as { kvs?: { value: string; version: number }[] };
-      const [kv] = kvs ?? [];
-      return kv && { value: Buffer.from(kv.value, "base64").toString(), version: kv.version };
-    } catch {
-      // A member that is down; another one knows.
-    }
-  }
-  throw new Error("no member answers etcdctl");
+  const member = cluster.members.find((each) => cluster.etcd.runs(each)) ?? assert.fail();
+  await cluster.etcd.serving(member);
+  const text = await cluster.etcd.etcdctl(member, "get", key, "--write-out", "json");
+  const { kvs } = JSON.parse(text) as { kvs?: { value: string; version: number }[] };
+  const [kv] = kvs ?? [];
+  return kv && { value: Buffer.from(kv.value, "base64").toString(), version: kv.version };
 }
 
 before(async () => {
@@ -110,18 +107,15 @@ describe("members that fail", () => {
     await cluster.etcd.serving(victim);
   });
 
-  it("counts exactly while a member hangs, and stops asking it", async () => {
+  it("counts exactly while a member hangs, and stops asking it", async (t) => {
     const key = fresh();
     const victim = await asked(client);
     cluster.etcd.signal(victim, "SIGSTOP");
     try {
       await count(key, 10);
-      for (let at = 0; at < 20; at += 1) {
-        const started = performance.now();
-        await client.get(key);
-        const took = performance.now() - started;
-        assert.ok(took < fastTiming.attempt, `read ${at} took ${took} ms: an attempt ran out`);
-      }
+      const attempts = t.mock.method(client.connections, "once");
+      for (let at = 0; at < 20; at += 1) await client.get(key);
+      assert.equal(attempts.mock.callCount(), 20, "every read takes one attempt");
     } finally {
       cluster.etcd.signal(victim, "SIGCONT");
     }
@@ -154,11 +148,15 @@ describe("members that fail", () => {
     await alone.get("asked");
     for (const member of rest) cluster.etcd.signal(member, "SIGSTOP");
     try {
+      await until(
+        "the member knows",
+        async () => (await queryStatusWithRetry(cluster.etcd, last)).leader === undefined,
+      );
       await assert.rejects(alone.get("asked"), /no leader/);
     } finally {
       for (const member of rest) cluster.etcd.signal(member, "SIGCONT");
     }
-    for (const member of rest) await cluster.etcd.serving(member);
+    for (const member of cluster.members) await cluster.etcd.serving(member);
     await alone.get("asked");
   });
 });
@@ -314,7 +312,7 @@ describe("watching", () => {
   });
 
   it("switches from a member that hangs", async () => {
-    const pinging = { ...fastTiming, keepAlive: 5500, keepAliveAnswer: 500 };
+    const pinging = { ...fastTiming, keepAlive: 5500, keepAliveAnswer: scaleDeadline(500) };
     const follower = await cluster.client({ tls: files, timing: pinging });
     const victim = await asked(follower);
     await follow(follower);
@@ -352,7 +350,11 @@ describe("watching", () => {
 });
 
 describe("leading", () => {
-  const candidacy = () => ({ key: `${fresh()}leader`, name: "app", leaseSeconds: 2 });
+  const candidacy = () => ({
+    key: `${fresh()}leader`,
+    name: "app",
+    leaseSeconds: scaleDeadline(2),
+  });
 
   it("is lost before another process leads, and the old leader's later writes are refused", async () => {
     const wanted = candidacy();
@@ -362,7 +364,7 @@ describe("leading", () => {
     const seen = await client.get(`${wanted.key}/work`);
     const first = await lead(leader, wanted, ended.signal);
     // Longer than the lease: it is renewed.
-    await sleep(2500);
+    await sleep(1000 * wanted.leaseSeconds + 500);
     assert.equal(first.lost.aborted, false);
 
     const waiting = lead(rival, wanted, ended.signal);
@@ -405,14 +407,12 @@ describe("leading", () => {
     assert.equal(await stored(wanted.key), undefined);
   });
 
-  it("passes at once when it is given up", async () => {
-    const wanted = { ...candidacy(), leaseSeconds: 60 };
+  it("passes when it is given up, before its lease ends", async () => {
+    const wanted = { ...candidacy(), leaseSeconds: 3600 };
     const first = await lead(client, wanted, ended.signal);
-    const waiting = lead(client, wanted, ended.signal);
-    const started = performance.now();
+    const waiting = lead(client, wanted, AbortSignal.timeout(scaleDeadline(5000)));
     await first.resign();
     const second = await waiting;
-    assert.ok(performance.now() - started < 2000);
     assert.equal(first.lost.aborted, true);
     await second.resign();
   });
@@ -458,14 +458,12 @@ describe("connections", () => {
     writeFileSync(files.ca, authority.certificate + next.certificate);
     writeFileSync(files.certificate, certificate);
     const told = problems.length;
-    await sleep(3 * fastTiming.reload);
-    assert.ok(problems.length <= told + 1, problems.join("; "));
-
     await until(
       "no connection has the old certificate",
       () => connected().every((port) => !old.includes(port)),
       15,
     );
+    assert.ok(problems.length <= told + 1, problems.join("; "));
 
     for (const member of cluster.members) {
       await cluster.etcd.stop(member);

@@ -14,6 +14,7 @@ import {
 } from "../../../examples/ha-web-app/machine/app/settings.ts";
 import { defaultLabEtcdVersion } from "../../../lab/toolchain/artifacts.ts";
 import { createTestCa } from "../../support/agent/testCertificates.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { allocateAddress } from "../../support/etcd/addresses.ts";
 import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
 import { ensureEtcdPrograms } from "../../support/etcd/etcdPrograms.ts";
@@ -23,7 +24,7 @@ import { poll } from "../../support/poll.ts";
 
 const etcdAddress = allocateAddress();
 const databases = [allocateAddress(), allocateAddress()] as const;
-const requestSeconds = 3;
+const requestSeconds = scaleDeadline(3);
 const adminToken = "not a secret, but long";
 
 const programs = postgresPrograms();
@@ -95,6 +96,7 @@ async function ask(
   const answer = await fetch(`${apps.get(machine)?.url ?? ""}${path}`, {
     method,
     headers,
+    signal: AbortSignal.timeout(1000 * (requestSeconds + scaleDeadline(1))),
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
   });
   return { status: answer.status, body: (await answer.json()) as Record<string, unknown> };
@@ -225,10 +227,8 @@ void describe(
 
     test("no primary at all: an answer in time, which says to try again", async () => {
       await database.kill(databases[1]);
-      const began = performance.now();
       const { status, body } = await ask(left, "PUT", `/notes/${randomUUID()}`, { text: "lost" });
       assert.deepEqual({ status, body }, { status: 503, body: { error: "try again" } });
-      assert.ok(performance.now() - began < (requestSeconds + 1) * 1000);
       assert.equal((await ask(left, "GET", "/readyz")).status, 503);
       assert.equal((await ask(left, "GET", "/healthz")).status, 200);
     });

@@ -2,13 +2,13 @@
 
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-
 import {
   plan,
   type Facts,
   type TargetState,
 } from "../../../examples/ha-web-app/machine/deploy/plan.ts";
 import { Failed, roll, type Hands } from "../../../examples/ha-web-app/machine/deploy/roll.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 
 const self = "10.0.0.1";
 const other = "10.0.0.2";
@@ -95,7 +95,7 @@ class Paper {
   /** Connections that never end. */
   stuck = false;
 
-  hands(limits = { drain: 1, start: 0.02, healthy: 1 }): Hands {
+  hands(limits = { drain: scaleDeadline(1), start: 0.02, healthy: scaleDeadline(1) }): Hands {
     return {
       self,
       limits,
@@ -211,9 +211,12 @@ describe("roll", () => {
   test("connections that do not end: nothing is installed, and it is a target again", async () => {
     const paper = new Paper();
     paper.stuck = true;
+    const drain = scaleDeadline(250) / 1000;
     await assert.rejects(
-      roll("new", paper.hands({ drain: 0.05, start: 1, healthy: 1 })),
-      /not drained within 0.05 s: the target is unused, with 2 connections; it is a target again/,
+      roll("new", paper.hands({ drain, start: scaleDeadline(1), healthy: scaleDeadline(1) })),
+      new RegExp(
+        `not drained within ${drain} s: the target is unused, with 2 connections; it is a target again`,
+      ),
     );
     assert.deepEqual(paper.log, ["drain", "deregister", "register old"]);
     assert.equal(paper.completed, "old");

@@ -4,15 +4,28 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { HistoryJudge } from "../../e2e/faults/harness/historyJudge.ts";
 import { commitAllWalEntries } from "../../support/agent/committedWal.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
+import { eventually, until } from "../../support/poll.ts";
 
-/**
- * A cluster, its leader, and clients of these members, or of the leader, under the judge for some
- * seconds.
- */
+/** Waits until the judge's clients have made so many more revisions. */
+async function awaitWrites(cluster: UpkeepCluster, name: string, count: number): Promise<void> {
+  const readRevision = async (): Promise<number> => {
+    const answer = await eventually(() => cluster.etcdctl(name, "get", "x", "-w", "json"));
+    return (JSON.parse(answer) as { header: { revision: number } }).header.revision;
+  };
+  const goal = (await readRevision()) + count;
+  await until(
+    `${name} is at revision ${goal}`,
+    async () => (await readRevision()) >= goal,
+    60,
+    500,
+  );
+}
+
+/** A cluster, its leader, and the judge, whose clients write to these members or to the leader. */
 async function judged(context: TestContext, members?: readonly string[]) {
   const cluster = new UpkeepCluster(3, 2 ** 28);
   context.after(() => cluster.stop());
@@ -26,18 +39,17 @@ async function judged(context: TestContext, members?: readonly string[]) {
     .map(({ address }) => address);
   const judge = await HistoryJudge.start(addresses, tls);
   context.after(() => judge.end());
-  await sleep(5000);
+  await awaitWrites(cluster, leader, 150);
   return { cluster, judge, leader };
 }
 
-describe("etcd's own validators", { timeout: 600_000, concurrency: true }, () => {
+describe("etcd's own validators", { timeout: scaleDeadline(600_000), concurrency: true }, () => {
   it("find nothing wrong while the leader is killed, and one falsified answer", async (context) => {
     const { cluster, judge, leader } = await judged(context, ["m1", "m2", "m3"]);
     await cluster.kill(leader);
-    await sleep(3000);
+    await awaitWrites(cluster, leader === "m1" ? "m2" : "m1", 30);
     cluster.startEtcd(leader);
-    await cluster.serving(leader);
-    await sleep(2000);
+    await awaitWrites(cluster, leader, 50);
     const verdict = await judge.verdict();
     assert.equal(verdict.verdict, "ok", JSON.stringify(verdict));
     assert.ok(verdict.acknowledged_writes > 100, JSON.stringify(verdict));
@@ -59,8 +71,7 @@ describe("etcd's own validators", { timeout: 600_000, concurrency: true }, () =>
         await Promise.all(cluster.members.map(({ name }) => cluster.kill(name)));
         if (raises) await commitAllWalEntries(join(cluster.root(leader), "var/lib/etcd/data"));
         cluster.startEtcd(leader, undefined, "--force-new-cluster");
-        await cluster.serving(leader);
-        await sleep(1500);
+        await awaitWrites(cluster, leader, 20);
       }
       const verdict = await judge.verdict();
       assert.equal(verdict.verdict, expected, JSON.stringify(verdict));

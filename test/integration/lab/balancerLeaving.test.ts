@@ -8,11 +8,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { renderHaproxyConfig } from "../../../lab/network/proxy.ts";
 import { renderHaproxyServerStates } from "../../../lab/network/serverStates.ts";
 import type { LabVpc } from "../../../lab/world.ts";
 import { createTestCa } from "../../support/agent/testCertificates.ts";
+import { until } from "../../support/poll.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-balancer-"));
 const router = `balancer-${process.pid}`;
@@ -162,17 +162,16 @@ function start(name: Name): void {
   etcds.set(name, inside(`${router}-${name}`, process.execPath, "-e", etcd(name)));
 }
 
-/** Waits until both members answer clients. */
-async function bothServe(): Promise<void> {
-  const deadline = performance.now() + 30_000;
-  do {
-    assert.ok(performance.now() < deadline, output.join());
-    output.length = 0;
-    await sleep(500);
-  } while (!output.includes("m1") || !output.includes("m2") || output.includes("refused"));
+/** Waits for twenty new connections in a row that exactly these members answer. */
+async function awaitAnswersOf(...names: Name[]): Promise<void> {
+  const goal = output.length + 20;
+  const listLatest = () => [...new Set(output.slice(-20))].sort().join();
+  await until(
+    `${names.join()} answer`,
+    () => output.length >= goal && listLatest() === names.join(),
+    30,
+  );
 }
-
-const failedChecks = check.unhealthyThreshold * (check.intervalSeconds + check.timeoutSeconds);
 
 /** Runs what a line of etcd-leaving.service says, on the machine of m1. */
 function leaving(setting: "ExecStartPre" | "ExecStopPost"): void {
@@ -182,26 +181,27 @@ function leaving(setting: "ExecStartPre" | "ExecStopPost"): void {
 }
 
 test("a member that just stops: clients are refused until two checks have failed", async () => {
-  await bothServe();
+  await awaitAnswersOf("m1", "m2");
   output.length = 0;
   await end(etcds.get("m1"));
-  await sleep(1000 * failedChecks);
-  assert.ok(output.includes("refused"));
+  await until("a client is refused", () => output.includes("refused"), 30);
+  await awaitAnswersOf("m2");
   start("m1");
 });
 
 test("a member that leaves the balancer first: no client is refused or cut off, and it comes back", async () => {
-  await bothServe();
+  await awaitAnswersOf("m1", "m2");
   output.length = 0;
   leaving("ExecStartPre");
-  await sleep(1000 * failedChecks);
+  await awaitAnswersOf("m2");
   assert.deepEqual([...new Set(output)].sort(), ["m1", "m2"]);
   output.length = 0;
   await end(etcds.get("m1"));
-  await sleep(1000 * failedChecks);
+  await awaitAnswersOf("m2");
+  await until("m1's client is cut off", () => output.includes("cut from m1"));
   // Its etcd ended the connection.
   assert.deepEqual([...new Set(output)].sort(), ["cut from m1", "m2"]);
   start("m1");
   leaving("ExecStopPost");
-  await bothServe();
+  await awaitAnswersOf("m1", "m2");
 });

@@ -17,6 +17,7 @@ import {
 import { type BackupInfo, buildBackupKey } from "../../../scripts/agent/cluster/backupKey.ts";
 import type { BackupCandidate } from "../../../scripts/agent/decisions/facts.ts";
 import { EtcdProcesses, type Member } from "../etcd/etcdProcesses.ts";
+import { poll } from "../poll.ts";
 import { putBackup, queryStatus } from "./archiveSupport.ts";
 import { FakeS3 } from "./fakeS3.ts";
 
@@ -65,10 +66,8 @@ export function setUpArchiveCluster(folder: string, programs: string) {
   /** Waits until the bucket has an entry; returns the milliseconds that took. */
   const inBucket = async (generation: number, index: bigint): Promise<number> => {
     const from = performance.now();
-    while (!journal(generation).some(({ rank }) => BigInt(rank.index) >= index)) {
-      assert.ok(performance.now() - from < 30_000, `entry ${index}: ${output.join("; ")}`);
-      await sleep(5);
-    }
+    const findEntry = () => journal(generation).find(({ rank }) => BigInt(rank.index) >= index);
+    await poll(findEntry, 30, 5, () => new Error(`entry ${index}: ${output.join("; ")}`));
     return performance.now() - from;
   };
 

@@ -20,6 +20,7 @@ import {
   buildBackupKey,
   parseBackupKey,
 } from "../../../scripts/agent/cluster/backupKey.ts";
+import { scaleDeadline } from "../deadline.ts";
 import { eventually } from "../poll.ts";
 import type { EtcdProcesses, Member } from "../etcd/etcdProcesses.ts";
 import type { FakeS3 } from "./fakeS3.ts";
@@ -30,7 +31,7 @@ type Status = NonNullable<Awaited<ReturnType<ArchiveUploadOptions["status"]>>>;
 /** Asks a member. */
 export async function queryStatus(etcd: EtcdProcesses, member: Member): Promise<Status> {
   // One that is on its way up or down may never answer.
-  const late = AbortSignal.timeout(1000);
+  const late = AbortSignal.timeout(scaleDeadline(1000));
   const answer = (await etcd.call(member, "maintenance/status", {}, late)) as {
     readonly header: { readonly member_id: string };
     readonly leader?: string;

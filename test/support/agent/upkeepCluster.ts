@@ -14,6 +14,7 @@ import { computeCacheKey, ensureCacheEntry } from "../../../lab/toolchain/cacheE
 import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
 import { hasStaleAgent } from "../../../scripts/program/agentSources.ts";
 import { config } from "../../unit/agent/config.ts";
+import { scaleDeadline } from "../deadline.ts";
 import { EtcdProcesses, type Member } from "../etcd/etcdProcesses.ts";
 import { ensureDefaultEtcd } from "../etcd/etcdPrograms.ts";
 import {
@@ -228,7 +229,7 @@ export class UpkeepCluster {
   async agent(name: string, ...args: string[]) {
     return execa(process.execPath, [this.agentProgram, ...args], {
       reject: false,
-      timeout: 120_000,
+      timeout: scaleDeadline(120_000),
       env: this.environment(name),
     });
   }

@@ -27,6 +27,7 @@ import { createTestCa } from "../agent/testCertificates.ts";
 import { putBackup } from "../agent/archiveSupport.ts";
 import { FakeS3 } from "../agent/fakeS3.ts";
 import { buildStateWithOutputs, outputs } from "../operatorStack.ts";
+import { until } from "../poll.ts";
 import { allocateAddress, allocateRoster } from "./addresses.ts";
 import { EtcdProcesses } from "./etcdProcesses.ts";
 import { ensureDefaultEtcd } from "./etcdPrograms.ts";
@@ -140,13 +141,15 @@ export async function startArchivedCluster() {
     const live = {
       index: 0,
       uploadSeconds: 60,
-      saveSnapshot: async (to: string) => etcd.etcdctl(member, "snapshot", "save", to),
+      saveSnapshot: async (to: string) => {
+        await etcd.etcdctl(member, "snapshot", "save", to);
+      },
     };
     const workDir = {
       folder: work,
       etcdFolder: programs,
       log: () => undefined,
-      checkRoom: () => Promise.resolve((cluster.backupReads += 1)),
+      checkRoom: () => Promise.resolve(void (cluster.backupReads += 1)),
       ...(cluster.usesSnapshot ? { live, minLogBytes: 0 } : {}),
     };
     if (name === "history") {
@@ -227,8 +230,7 @@ sys.exit(code)
         const isOwn = isRecent === true && rank?.generation === record.generation;
         return isOwn && rank.index >= raftAppliedIndex;
       };
-      const deadline = AbortSignal.timeout(60_000);
-      while (![...s3.objects.keys()].some(isEnd)) await sleep(50, 0, { signal: deadline });
+      await until("the log is in the bucket", () => [...s3.objects.keys()].some(isEnd), 60, 50);
     },
     /** Starts the next generation from a snapshot, with raised revisions. */
     async restore(): Promise<void> {

@@ -4,7 +4,6 @@
  */
 
 import { connect } from "node:tls";
-// First: it makes the library usable.
 import {
   getCertificateDefaults,
   buildLeafExtensions,
@@ -12,6 +11,7 @@ import {
   type Key,
 } from "../agent/testCertificates.ts";
 import * as x509 from "@peculiar/x509";
+import { scaleDeadline } from "../deadline.ts";
 
 async function buildCaExtensions(key: Key): Promise<x509.Extension[]> {
   return [
@@ -154,8 +154,8 @@ export async function findTlsRejection(
     socket.once("close", () => {
       end("closed");
     });
-    socket.setTimeout(10_000, () => {
-      end("no answer in 10 s");
+    socket.setTimeout(scaleDeadline(10_000), () => {
+      end("no answer in time");
     });
   });
 }

@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EtcdClient, type ClientOptions } from "../../../examples/client/etcdClient.ts";
 import type { TestCa } from "../agent/testCertificates.ts";
+import { scaleDeadline } from "../deadline.ts";
 import { allocateAddress } from "./addresses.ts";
 import { EtcdProcesses, type Member } from "./etcdProcesses.ts";
 import { ensureDefaultEtcd } from "./etcdPrograms.ts";
@@ -20,7 +21,11 @@ const port = 2379;
 export const spareProxyAddress = allocateAddress();
 
 /** Short attempts and frequent file reloads, for tests. */
-export const fastTiming = { attempt: 700, call: 8000, reload: 100 } as const;
+export const fastTiming = {
+  attempt: scaleDeadline(700),
+  call: scaleDeadline(8000),
+  reload: 100,
+} as const;
 
 /** What a client's files are called. */
 export type Files = ClientOptions["tls"];

@@ -2,10 +2,9 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { Etcd3 } from "etcd3";
 import { execa } from "execa";
-import { until } from "../poll.ts";
+import { until, poll } from "../poll.ts";
 import type { Member } from "./etcdProcesses.ts";
 
 /** An etcd, and the login for it. */
@@ -35,14 +34,9 @@ export class Contenders {
       this.#start(end, "lock", "--ttl=600", "lock");
       this.#start(end, "elect", "election", name);
       for (const [prefix, queue] of Object.entries(this.#queues)) {
-        const deadline = performance.now() + 60_000;
-        const before = queue.length;
-        while (queue.length === before) {
-          await sleep(20);
-          assert.ok(performance.now() < deadline, `${name} has not joined the ${prefix}`);
-          const keys = await client.getAll().prefix(`${prefix}/`).keys();
-          queue.push(...keys.filter((key) => !queue.includes(key)));
-        }
+        const findNewKey = async () =>
+          (await client.getAll().prefix(`${prefix}/`).keys()).find((key) => !queue.includes(key));
+        queue.push(await poll(findNewKey, 60));
       }
     }
   }

@@ -4,10 +4,10 @@
  */
 
 import assert from "node:assert/strict";
-import { setTimeout as sleep } from "node:timers/promises";
 import fc from "fast-check";
 import type { EtcdVersion } from "../../../lab/toolchain/artifacts.ts";
 import { EtcdsAlone } from "../../model/etcdsAlone.ts";
+import { until, eventually } from "../poll.ts";
 import type { AlarmKind, RealEtcds, MemberView } from "./realEtcds.ts";
 
 /**
@@ -238,7 +238,7 @@ export class Sequence {
         ({ began, up = began }) =>
           this.#now() - began >= from && this.#now() - up < healthy.certainlyAfter,
       );
-    while (doubtful()) await sleep(100);
+    await until("the connections are old enough", () => !doubtful());
   }
 
   #same(words: string, real: string, model: string): void {
@@ -248,21 +248,15 @@ export class Sequence {
 
   /** Lets both settle, and checks that they agree. */
   async #settle(): Promise<void> {
-    const end = performance.now() + 30_000;
-    for (;;) {
+    const compareAll = async (): Promise<void> => {
       const real = await this.#real.look(names);
       this.#now();
       this.#model.settle(this.#real.leaders());
       const model = this.#model.seen();
-      try {
-        for (const name of names) compare(name, model, real);
-        for (const each of this.#started.values()) each.up ??= this.#now();
-        return;
-      } catch (error) {
-        if (performance.now() > end) throw error;
-      }
-      await sleep(20);
-    }
+      for (const name of names) compare(name, model, real);
+      for (const each of this.#started.values()) each.up ??= this.#now();
+    };
+    await eventually(compareAll, 30, 20);
   }
 }
 

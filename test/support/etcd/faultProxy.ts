@@ -2,9 +2,10 @@
 
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
+import { scaleDeadline } from "../deadline.ts";
 
 /** Milliseconds in which the rest of a held request arrives; anything later is its cancellation. */
-const requestMs = 200;
+const requestMs = scaleDeadline(200);
 
 /** Data held back on its way to the server. */
 interface HeldChunk {

@@ -7,6 +7,7 @@ import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { execa } from "execa";
 import type { Pem } from "../agent/testCertificates.ts";
+import { eventually } from "../poll.ts";
 
 const packages = "/usr/lib/postgresql";
 
@@ -117,16 +118,7 @@ export class PostgresProcesses {
       { stdio: "ignore", ...this.#owner },
     );
     this.#running.set(address, child);
-    const end = performance.now() + 30_000;
-    for (;;) {
-      const { exitCode } = await execa(
-        join(this.#programs, "pg_isready"),
-        ["-q", "-h", address, "-p", String(this.port)],
-        { reject: false },
-      );
-      if (exitCode === 0) return;
-      if (performance.now() > end) throw new Error(`PostgreSQL on ${address} does not answer`);
-    }
+    await eventually(() => this.#run("pg_isready", ["-h", address, "-p", String(this.port)]));
   }
 
   /** Ends a server at once, as a power cut does. */

@@ -4,8 +4,9 @@
  */
 
 import { rmSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
 import { errorMessage } from "../../../lab/host/errorMessage.ts";
+import { scaleDeadline } from "../deadline.ts";
+import { until } from "../poll.ts";
 import { EtcdProcesses, type Member } from "./etcdProcesses.ts";
 
 /** Membership changes, named as in the model. */
@@ -35,8 +36,11 @@ interface ListedMember {
   readonly isLearner?: boolean;
 }
 
-/** Milliseconds for a request to a member without a leader, to one with, and for a look. */
-const timeoutMs = { alone: 700, led: 10_000, look: 2000 };
+/**
+ * Milliseconds for a request to a member without a leader, to one with, and for a look. Without a
+ * leader the first and the last always run out, so they are not scaled.
+ */
+const timeoutMs = { alone: 700, led: scaleDeadline(10_000), look: 2000 };
 
 /** Some members, m1 and so on, each on an address of its own. */
 export class RealEtcds {
@@ -98,7 +102,7 @@ export class RealEtcds {
     const peerURLs = [this.#url(url)];
     if (kind === "addLearner" || kind === "addVoter") {
       // An id is derived from the address and the time in seconds, so wait to avoid a duplicate.
-      while (this.#added.get(url) === Math.floor(Date.now() / 1000)) await sleep(50);
+      await until("the next second", () => this.#added.get(url) !== Math.floor(Date.now() / 1000));
       const body = { peerURLs, isLearner: kind === "addLearner" };
       const answer = await this.#ask(through, "cluster/member/add", body);
       this.#added.set(url, Math.floor(Date.now() / 1000));

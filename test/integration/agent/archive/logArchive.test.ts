@@ -163,10 +163,13 @@ await forEachMinor((version, programs) => {
     const index = (await queryStatus(etcd, old)).raftAppliedIndex;
     await inBucket(3, index);
     for (const member of others) await etcd.stop(member, "SIGKILL");
-    await assert.rejects(etcd.put(old, "never", "1", AbortSignal.timeout(300)));
+    const unanswered = assert.rejects(etcd.put(old, "never", "1"), /fetch failed/);
+    await until(
+      "the leader has logged the entry",
+      async () => (await readWal(old.data)).index > index,
+    );
     await etcd.stop(old, "SIGKILL");
-    const log = await readWal(old.data);
-    assert.ok(log.index > index, "the entry is in the log of the leader");
+    await unanswered;
     for (const member of others) etcd.start(member, members, "existing");
     const next = await etcd.leading(others);
     for (let n = 0; n < 5; n += 1) await etcd.put(next, "second", `${n}`);

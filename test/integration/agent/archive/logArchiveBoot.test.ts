@@ -3,17 +3,17 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import {
   type LogArchiveObject,
   parseArchiveKey,
 } from "../../../../scripts/agent/cluster/archiveKey.ts";
 import { BootedAgent } from "../../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
+import { scaleDeadline } from "../../../support/deadline.ts";
 import { eventually, until } from "../../../support/poll.ts";
 
 const cluster = new UpkeepCluster(1, 2 ** 28, { journalSeconds: 1 });
-describe("etcd-agent boot, with a journal", { timeout: 240_000 }, () => {
+describe("etcd-agent boot, with a journal", { timeout: scaleDeadline(240_000) }, () => {
   let agent: BootedAgent;
 
   before(async () => {
@@ -60,12 +60,15 @@ describe("etcd-agent boot, with a journal", { timeout: 240_000 }, () => {
   });
 
   it("without S3 etcd goes on; afterwards nothing is missing and nothing there twice", async () => {
-    cluster.cloud.storeIsDown = true;
+    let refusedUploads = 0;
+    cluster.cloud.refuse = (key) => {
+      if (key.includes("/recent/")) refusedUploads += 1;
+      return true;
+    };
     await cluster.etcdctl("m1", "put", "key", "second-value");
-    // Longer than it takes to find out.
-    await sleep(3000);
+    await until("an upload has used up the SDK's three attempts", () => refusedUploads > 3);
     await cluster.etcdctl("m1", "put", "key", "third-value");
-    cluster.cloud.storeIsDown = false;
+    cluster.cloud.refuse = () => false;
     await arrives("third-value");
     let next = 1;
     for (const { first, rank } of pieces().filter(({ isRecent }) => isRecent)) {

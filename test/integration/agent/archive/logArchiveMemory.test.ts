@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { after, it } from "node:test";
 import { ensureEtcdBuilt, getEtcdBinFolder } from "../../../../lab/toolchain/artifacts.ts";
 import { recoverFromArchive } from "../../../../scripts/agent/archive/replay.ts";
+import { scaleDeadline } from "../../../support/deadline.ts";
 import { EtcdProcesses } from "../../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../../support/agent/fakeS3.ts";
 import { generateLongLog, putBackup } from "../../../support/agent/archiveSupport.ts";
@@ -39,7 +40,7 @@ function used(): number {
   return 1024 * Math.max(0, ...sizes);
 }
 
-it("a log is applied in portions", { timeout: 280_000 }, async (t) => {
+it("a log is applied in portions", { timeout: scaleDeadline(280_000) }, async (t) => {
   const etcdFolder = getEtcdBinFolder(await ensureEtcdBuilt("3.6.17", () => undefined), "3.6.17");
   const etcd = new EtcdProcesses(folder, etcdFolder);
   const s3 = new FakeS3();

@@ -8,6 +8,7 @@ import { parseBackupKey } from "../../../../scripts/agent/cluster/backupKey.ts";
 import { buildLeaderReportKey } from "../../../../scripts/agent/cluster/leaderReports.ts";
 import { generateLongLog } from "../../../support/agent/archiveSupport.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
+import { scaleDeadline } from "../../../support/deadline.ts";
 
 const cluster = new UpkeepCluster(1, 2 ** 28, {
   journalSeconds: 1,
@@ -44,7 +45,7 @@ async function drill(): Promise<State["drill"]> {
   return state().drill;
 }
 
-describe("the log after a backup", { timeout: 300_000 }, () => {
+describe("the log after a backup", { timeout: scaleDeadline(300_000) }, () => {
   before(async () => {
     await cluster.start();
     await cluster.etcdctl("m1", "put", "before", "the backup");

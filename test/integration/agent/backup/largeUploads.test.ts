@@ -11,6 +11,7 @@ import { buildMemberRolePolicy } from "../../../../components/plan/policies/iamD
 import { buildBackupBucketPolicy } from "../../../../components/plan/policies/resourcePolicies.ts";
 import { Bucket } from "../../../../scripts/agent/adapters/aws/s3.ts";
 import { provideClients } from "../../../support/agent/agentClients.ts";
+import { scaleDeadline } from "../../../support/deadline.ts";
 import { makeRole } from "../../../support/lab/frontFixtures.ts";
 import {
   createAwsClients,
@@ -27,7 +28,7 @@ const hashOf = (bytes: Buffer): string => createHash("sha256").update(bytes).dig
 /** The least that S3 takes as a part. */
 const part = 5 * 2 ** 20;
 
-describe("uploads beyond one put", { timeout: 600_000 }, () => {
+describe("uploads beyond one put", { timeout: scaleDeadline(600_000) }, () => {
   let lab: TestLab;
   let admin: Clients;
   let member: Record<"s3" | "uploads", S3>;

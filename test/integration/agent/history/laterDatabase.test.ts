@@ -94,7 +94,7 @@ await forEachMinor((version, etcdFolder) => {
       log: () => undefined,
       live: { index: 0, uploadSeconds: 0, saveSnapshot },
       checkRoom: (_: unknown, logBytes: number) =>
-        Promise.resolve((workDir.replays += Number(logBytes > 0))),
+        Promise.resolve(void (workDir.replays += Number(logBytes > 0))),
     };
     return workDir;
   };

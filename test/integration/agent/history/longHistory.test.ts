@@ -101,7 +101,8 @@ async function asked<Question, Answer>(
   try {
     const { bucket } = s3;
     const roomFor: number[] = [];
-    const checkRoom = (_: unknown, logBytes: number) => Promise.resolve(roomFor.push(logBytes));
+    const checkRoom = (_: unknown, logBytes: number) =>
+      Promise.resolve(void roomFor.push(logBytes));
     const workshop = { folder, etcdFolder, log: () => undefined, checkRoom };
     const answer = await ask(bucket, cluster, question, workshop);
     return { answer, requests: s3.requests, roomFor };

@@ -11,6 +11,7 @@ import { after, before, describe, it } from "node:test";
 import { deriveGatewayLogin } from "../../../../components/contract/gatewayLogin.ts";
 import { generateTestKey } from "../../../support/agent/testCertificates.ts";
 import { UpkeepCluster, type Access } from "../../../support/agent/upkeepCluster.ts";
+import { scaleDeadline } from "../../../support/deadline.ts";
 
 const cluster = new UpkeepCluster(3, 2 ** 28);
 
@@ -58,12 +59,17 @@ async function putByGateway(passwordKey: string, user: string, key: string, revo
 
 async function verifyAll(): Promise<void> {
   for (const { name } of cluster.members) {
-    const { exitCode, stderr } = await cluster.agent(name, "verify", "--timeout-seconds", "30");
+    const { exitCode, stderr } = await cluster.agent(
+      name,
+      "verify",
+      "--timeout-seconds",
+      `${scaleDeadline(30)}`,
+    );
     assert.equal(exitCode, 0, stderr);
   }
 }
 
-void describe("access control", { timeout: 600_000 }, () => {
+void describe("access control", { timeout: scaleDeadline(600_000) }, () => {
   before(async () => {
     await cluster.start();
   });
@@ -113,7 +119,12 @@ void describe("access control", { timeout: 600_000 }, () => {
     const follower = cluster.members.find(({ name }) => name !== leader)?.name ?? "";
     assert.deepEqual((await cluster.upkeep(follower)).problems, {});
     assert.equal(await cluster.etcdctlAs("stranger", "put", "/other", "1"), "OK");
-    const { exitCode, stderr } = await cluster.agent(leader, "verify", "--timeout-seconds", "2");
+    const { exitCode, stderr } = await cluster.agent(
+      leader,
+      "verify",
+      "--timeout-seconds",
+      `${scaleDeadline(2)}`,
+    );
     assert.notEqual(exitCode, 0);
     assert.match(stderr, /access control is off; the leader's upkeep turns it on/);
     const [done = ""] = await leaderDoes();

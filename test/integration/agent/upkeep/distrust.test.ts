@@ -7,6 +7,7 @@ import { after, before, describe, it } from "node:test";
 import { Etcd3 } from "etcd3";
 import { BootedAgent } from "../../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
+import { scaleDeadline } from "../../../support/deadline.ts";
 import { eventually } from "../../../support/poll.ts";
 
 const cluster = new UpkeepCluster(3, 2 ** 28);
@@ -33,7 +34,7 @@ async function raiseCorrupt(): Promise<void> {
   }
 }
 
-describe("wrong claims about the cluster", { timeout: 240_000 }, () => {
+describe("wrong claims about the cluster", { timeout: scaleDeadline(240_000) }, () => {
   let agent: BootedAgent | undefined;
   before(async () => {
     await cluster.start();

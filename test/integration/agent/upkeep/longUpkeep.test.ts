@@ -6,17 +6,14 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, rmSync, statfsSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { stallDrill } from "../../../e2e/faults/harness/stalledDrill.ts";
 import { BootedAgent } from "../../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { waitFor } from "../../../support/poll.ts";
 
 async function untilClientsWrite(cluster: UpkeepCluster): Promise<void> {
-  await waitFor("a write by a client without a user", 80, async () => {
-    await sleep(2000);
-    return cluster.etcdctlAs("stranger", "put", "key", "value");
-  });
+  const write = () => cluster.etcdctlAs("stranger", "put", "key", "value");
+  await waitFor("a write by a client without a user", 80, write, 2000);
 }
 
 describe("a leader", { concurrency: true }, () => {

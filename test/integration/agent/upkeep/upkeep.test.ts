@@ -8,6 +8,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
+import { scaleDeadline } from "../../../support/deadline.ts";
 import { eventually } from "../../../support/poll.ts";
 
 const cluster = new UpkeepCluster(3, 2 ** 28, { keepLast: 3 });
@@ -64,7 +65,7 @@ function metric(name: string, member: string): number | undefined {
   )?.Value;
 }
 
-describe("upkeep", { timeout: 600_000 }, () => {
+describe("upkeep", { timeout: scaleDeadline(600_000) }, () => {
   before(async () => {
     await cluster.start();
     for (let at = 0; at < 20; at += 1) await cluster.etcdctl("m1", "put", `key${at}`, `value${at}`);
@@ -161,7 +162,7 @@ describe("upkeep", { timeout: 600_000 }, () => {
       ),
     );
     const { backupAge = -1, dbSize = 0, dbInUse = 0 } = values;
-    assert.ok(backupAge >= 0 && backupAge < 120, `backupAge ${backupAge}`);
+    assert.ok(backupAge >= 0 && backupAge <= process.uptime() + 1, `backupAge ${backupAge}`);
     assert.ok(dbInUse > 0 && dbSize >= dbInUse, `${dbInUse} of ${dbSize}`);
     assert.partialDeepStrictEqual(values, {
       healthy: 1,
@@ -189,7 +190,7 @@ describe("upkeep", { timeout: 600_000 }, () => {
     const follower = await driller();
     await cluster.look(follower);
     const drillAge = metric("drillAge", follower) ?? -1;
-    assert.ok(drillAge >= 0 && drillAge < 120, `drillAge ${drillAge}`);
+    assert.ok(drillAge >= 0 && drillAge <= process.uptime() + 1, `drillAge ${drillAge}`);
     assert.equal(metric("drillOk", follower), 1);
   });
 
@@ -393,7 +394,7 @@ describe("upkeep", { timeout: 600_000 }, () => {
     });
     assert.match(alone, /request timed out|no leader/);
     for (const name of ["m2", "m3"]) cluster.startEtcd(name);
-    await cluster.serving("m1");
+    for (const { name } of cluster.members) await cluster.serving(name);
     assert.deepEqual(cloud.backups(), before);
   });
 

@@ -15,9 +15,9 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, it, type TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { BootedAgent } from "../../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
+import { scaleDeadline } from "../../../support/deadline.ts";
 import { eventually, waitFor } from "../../../support/poll.ts";
 
 const quotaMiB = Number(process.env["QUOTA_MIB"] ?? 32);
@@ -25,7 +25,7 @@ const quotaBytes = quotaMiB * 2 ** 20;
 const value = "v".repeat(1_000_000);
 const names = ["m1", "m2", "m3"];
 
-/** Writes have to be back this long after NOSPACE can be cleared. */
+/** On an idle host, writes are back this long after NOSPACE can be cleared. */
 const boundSeconds = 30;
 
 let cluster: UpkeepCluster;
@@ -90,19 +90,23 @@ async function upkeepOf(name: string): Promise<{
   return (JSON.parse(text) as { upkeep?: object }).upkeep ?? {};
 }
 
-async function untilProblem(problem: RegExp, meanwhile = () => sleep(1000)): Promise<void> {
-  await waitFor(`the problem ${problem.source}`, 120 + quotaMiB / 2, async () => {
-    await meanwhile();
-    const { problems } = await upkeepOf(await cluster.leader());
-    return problem.test(problems?.["defragmentation"] ?? "") || undefined;
-  });
+async function untilProblem(problem: RegExp, meanwhile?: () => Promise<void>): Promise<void> {
+  await waitFor(
+    `the problem ${problem.source}`,
+    120 + quotaMiB / 2,
+    async () => {
+      await meanwhile?.();
+      const { problems } = await upkeepOf(await cluster.leader());
+      return problem.test(problems?.["defragmentation"] ?? "") || undefined;
+    },
+    1000,
+  );
 }
 
 /** Waits for a write through each of these members, and reports how long that took. */
 async function writesAreBack(context: TestContext, after: string, through = names): Promise<void> {
   const began = performance.now();
   await waitFor(`a write after ${after}`, boundSeconds, async () => {
-    await sleep(200);
     for (const name of through) await cluster.write(name, "beat", "1");
     return true;
   });
@@ -143,7 +147,7 @@ async function defragmentations(): Promise<number[]> {
   );
 }
 
-describe("NOSPACE", { timeout: 600_000 + 1000 * quotaMiB }, () => {
+describe("NOSPACE", { timeout: scaleDeadline(600_000 + 1000 * quotaMiB) }, () => {
   beforeEach(async () => {
     cluster = new UpkeepCluster(3, quotaBytes);
     await cluster.start();

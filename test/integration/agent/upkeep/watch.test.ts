@@ -10,12 +10,13 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { BootedAgent } from "../../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
+import { scaleDeadline } from "../../../support/deadline.ts";
 import { eventually } from "../../../support/poll.ts";
 
 const cluster = new UpkeepCluster(1, 2 ** 28);
 const abandoned = join(cluster.root("m1"), "var/lib/etcd/upkeep/history");
 
-describe("etcd-agent boot, once the member is up", { timeout: 240_000 }, () => {
+describe("etcd-agent boot, once the member is up", { timeout: scaleDeadline(240_000) }, () => {
   let agent: BootedAgent;
   const calls = (): string[] => agent.calls();
   const asked = (): number => calls().filter((line) => line.startsWith("systemctl show")).length;

@@ -10,6 +10,7 @@ import { buildMemberRolePolicy } from "../../../../components/plan/policies/iamD
 import { formatDenyingStatements } from "../../../../scripts/cli/commands/explainDenied.ts";
 import { provideClients } from "../../../support/agent/agentClients.ts";
 import { loadAgentAtRoot } from "../../../support/agent/agentLibrary.ts";
+import { scaleDeadline } from "../../../support/deadline.ts";
 import {
   makeInterface,
   makeRole,
@@ -79,7 +80,7 @@ async function refusal(call: Promise<unknown>): Promise<string> {
   );
 }
 
-describe("an account with rules", { timeout: 300_000 }, () => {
+describe("an account with rules", { timeout: scaleDeadline(300_000) }, () => {
   before(async () => {
     lab = await startTestLab();
     aws = createAwsClients(lab.lab.endpoint);

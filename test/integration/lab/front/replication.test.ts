@@ -10,6 +10,7 @@ import { buildReplicaBucketPolicy } from "../../../../components/plan/policies/r
 import { FakeMachineBackend } from "../../../../lab/daemon/machineBackend.ts";
 import { awsProviderDefinition } from "../../../../lab/providers/aws/definition.ts";
 import type { PropertyMap } from "../../../../lab/providers/shared/value.ts";
+import { scaleDeadline } from "../../../support/deadline.ts";
 import {
   createAwsClients,
   region,
@@ -56,7 +57,7 @@ const versioned = (bucket: string, place: PropertyMap) =>
     ...place,
   });
 
-void describe("replication", { timeout: 600_000 }, () => {
+void describe("replication", { timeout: scaleDeadline(600_000) }, () => {
   let keys: Record<"original" | "copy", string>;
   let wanted: PropertyMap;
   let replication: ResourceState;
