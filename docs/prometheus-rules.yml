@@ -21,7 +21,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "At most 2 of 3 members answer, or none sends metrics. If one more fails, etcd accepts no writes."
-          description: "Find out why the others do not answer (`member-down`). Until they do, stop no other member: no `pulumi up`, no reboot."
+          description: "Find out why the others do not answer (`member-down`). Until they do, stop no other member: no `pulumi up`, no reboot. Right after the cluster has grown, older samples may raise this alarm for two minutes."
           runbook: "docs/operations.md#quorum-at-risk"
       - alert: EtcdLeaderChanges
         expr: "max(increase(etcd_server_leader_changes_seen_total{job=\"etcd\"}[15m])) >= 4"
@@ -41,7 +41,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "etcd's member list has more or fewer than the configured 3 members."
-          description: "If a change of `size` was interrupted, run `pulumi up` again; it continues where it stopped. If the list has a member that does not belong to the cluster, remove it with `etcd-cluster etcdctl -- member remove <id>`."
+          description: "A change of `size` may raise this alarm for five minutes. If the change was interrupted, run `pulumi up` again; it continues where it stopped. If the list has a member that does not belong to the cluster, remove it with `etcd-cluster etcdctl -- member remove <id>`."
           runbook: "docs/operations.md#members-unexpected"
       - alert: EtcdClusterIdMismatch
         expr: "max(etcdcluster_cluster_id_mismatch_maximum{cluster=\"etcd\",member=\"\"}) > 0"
@@ -94,14 +94,14 @@ groups:
           description: "`etcd-cluster status` shows which member, and why. Look the name of a wait up in docs/membership.md#waits-and-what-ends-them, and a refusal in docs/membership.md#what-a-refusal-needs. `failing` is an error that the agent keeps retrying: `etcd-cluster logs <name>` shows it."
           runbook: "docs/operations.md#waiting"
       - alert: EtcdFactsMissing
-        expr: "max(etcdcluster_unknown_maximum{cluster=\"etcd\",member=\"\"}) > 0 or (absent(etcdcluster_unknown_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_unknown_maximum{cluster=\"etcd\",member=\"\"}[1d]))"
+        expr: "max(etcdcluster_unknown_maximum{cluster=\"etcd\",member=\"\"}) > 0"
         for: 15m
         labels:
           severity: warning
           cluster: "etcd"
         annotations:
           summary: "A healthy member cannot measure everything that the other alarms need."
-          description: "The dashboard shows which member; `etcd-cluster logs <name>` shows why: it cannot reach the bucket, or etcd's metrics listener on port 2381 does not answer. In Prometheus, this alert also fires when the agents' metrics stop arriving: check the agents and the CloudWatch exporter."
+          description: "The dashboard shows which member; `etcd-cluster logs <name>` shows why: it cannot reach the bucket, or etcd's metrics listener on port 2381 does not answer."
           runbook: "docs/operations.md#facts-missing"
       - alert: EtcdCorrupt
         expr: "max(etcdcluster_corrupt_maximum{cluster=\"etcd\",member=\"\"}) > 0"
@@ -223,3 +223,13 @@ groups:
           summary: "A member's or a client's certificate expires soon. Once it has expired, its owner cannot connect."
           description: "`etcd-cluster status` names the certificate. `pulumi up` renews every certificate that expires within `certificateRenewalDays`, without restarting etcd; then give the clients their new ones. If an authority's certificate is the one expiring, follow docs/runbooks/certificates.md#rotate-a-certificate-authority."
           runbook: "docs/operations.md#certificate-ending"
+      - alert: EtcdAgentsSilent
+        expr: "absent(etcdcluster_unknown_maximum{cluster=\"etcd\",member=\"\"}) and on() present_over_time(etcdcluster_unknown_maximum{cluster=\"etcd\",member=\"\"}[1d])"
+        for: 5m
+        labels:
+          severity: critical
+          cluster: "etcd"
+        annotations:
+          summary: "The agents' metrics have stopped, so no alert watches the backups and the data."
+          description: "If `etcd-cluster status` shows healthy members, check the CloudWatch exporter."
+          runbook: "docs/operations.md#member-down"

@@ -54,7 +54,7 @@ function defineQuorumAlarms({ size }: AlarmSettings): AlarmDefinition[] {
             severity: AlarmSeverity.critical,
             meaning: `At most ${computeQuorumSize(size)} of ${size} members answer, or none sends metrics. If one more fails, etcd accepts no writes.`,
             action:
-              "Find out why the others do not answer (`member-down`). Until they do, stop no other member: no `pulumi up`, no reboot.",
+              "Find out why the others do not answer (`member-down`). Until they do, stop no other member: no `pulumi up`, no reboot. Right after the cluster has grown, older samples may raise this alarm for two minutes.",
             metric: "rosterSeen",
             missingData: "breaching",
             scope: "cluster",
@@ -90,7 +90,7 @@ function defineQuorumAlarms({ size }: AlarmSettings): AlarmDefinition[] {
       severity: AlarmSeverity.warning,
       meaning: `etcd's member list has more or fewer than the configured ${size} members.`,
       action:
-        "If a change of `size` was interrupted, run `pulumi up` again; it continues where it stopped. If the list has a member that does not belong to the cluster, remove it with `etcd-cluster etcdctl -- member remove <id>`.",
+        "A change of `size` may raise this alarm for five minutes. If the change was interrupted, run `pulumi up` again; it continues where it stopped. If the list has a member that does not belong to the cluster, remove it with `etcd-cluster etcdctl -- member remove <id>`.",
       metric: "memberCount",
       scope: "cluster",
       statistic: "Maximum",
@@ -201,7 +201,7 @@ function defineMemberAlarms({ size }: AlarmSettings): AlarmDefinition[] {
       severity: AlarmSeverity.warning,
       meaning: "A healthy member cannot measure everything that the other alarms need.",
       action:
-        "The dashboard shows which member; `etcd-cluster logs <name>` shows why: it cannot reach the bucket, or etcd's metrics listener on port 2381 does not answer. In Prometheus, this alert also fires when the agents' metrics stop arriving: check the agents and the CloudWatch exporter.",
+        "The dashboard shows which member; `etcd-cluster logs <name>` shows why: it cannot reach the bucket, or etcd's metrics listener on port 2381 does not answer.",
       metric: "unknown",
       scope: "cluster",
       statistic: "Maximum",

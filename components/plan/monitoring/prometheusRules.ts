@@ -1,36 +1,67 @@
 /** Generates the alerting rules for Prometheus. */
 
 import { metricNamespace } from "../../contract/tags.ts";
-import type { AlarmDefinition, AlarmSettings } from "./alarm.ts";
+import { AlarmSeverity, type AlarmDefinition, type AlarmSettings } from "./alarm.ts";
 import { defineAlarms } from "./alarms.ts";
+
+interface PrometheusAlert extends Pick<AlarmDefinition, "key" | "severity" | "meaning" | "action"> {
+  readonly expression: string;
+  readonly minutes: number;
+  readonly runbook: string;
+}
+
+function convertAlarmToAlert(alarm: AlarmDefinition, clusterName: string): PrometheusAlert {
+  const conditions = [
+    alarm.prometheus ?? formatAgentCondition(alarm, clusterName),
+    alarm.prometheusApproximation ?? [],
+  ];
+  // These expressions have their own range, such as `[15m]`, so `for` would count it twice.
+  const minutes = alarm.scope === "acrossMembers" ? 0 : (alarm.periodSeconds * alarm.periods) / 60;
+  return { ...alarm, expression: conditions.flat().join(" or "), minutes, runbook: alarm.key };
+}
+
+/**
+ * In CloudWatch, silent agents raise `no-leader`. In Prometheus that alert reads etcd's own metrics,
+ * so the agents need another.
+ */
+function defineSilenceAlert({ clusterName }: AlarmSettings): PrometheusAlert {
+  const series = `${metricNamespace.toLowerCase()}_unknown_maximum{cluster="${clusterName}",member=""}`;
+  return {
+    key: "agents-silent",
+    runbook: "member-down",
+    severity: AlarmSeverity.critical,
+    meaning: "The agents' metrics have stopped, so no alert watches the backups and the data.",
+    action: "If `etcd-cluster status` shows healthy members, check the CloudWatch exporter.",
+    // Only a metric that has stopped is a fault: without the exporter, it has never been there.
+    expression: `absent(${series}) and on() present_over_time(${series}[1d])`,
+    minutes: 5,
+  };
+}
 
 /**
  * Formats the alarms as a Prometheus rules file. etcd's own metrics are scraped as the job `etcd`
  * (docs/clients.md); the agents' metrics come through prometheus/cloudwatch_exporter.
  */
 export function formatPrometheusRules(settings: AlarmSettings): string {
-  const rules = defineAlarms(settings).flatMap((alarm) => {
-    const minutes = (alarm.periodSeconds * alarm.periods) / 60;
+  const alerts = defineAlarms(settings).map((row) =>
+    convertAlarmToAlert(row, settings.clusterName),
+  );
+  const rules = [...alerts, defineSilenceAlert(settings)].flatMap((alarm) => {
     const name = alarm.key.replace(/(^|-)([a-z])/g, (_, __, letter: string) =>
       letter.toUpperCase(),
     );
-    const conditions = [
-      alarm.prometheus ?? formatAgentCondition(alarm, settings.clusterName),
-      alarm.prometheusApproximation ?? [],
-    ];
     // Every JSON string is a YAML string.
     return [
       `      - alert: Etcd${name}`,
-      `        expr: ${JSON.stringify(conditions.flat().join(" or "))}`,
-      // These expressions have their own range, such as `[15m]`, so `for` would count it twice.
-      `        for: ${alarm.scope === "acrossMembers" ? 0 : minutes}m`,
+      `        expr: ${JSON.stringify(alarm.expression)}`,
+      `        for: ${alarm.minutes}m`,
       `        labels:`,
       `          severity: ${alarm.severity}`,
       `          cluster: ${JSON.stringify(settings.clusterName)}`,
       `        annotations:`,
       `          summary: ${JSON.stringify(alarm.meaning)}`,
       `          description: ${JSON.stringify(alarm.action)}`,
-      `          runbook: ${JSON.stringify(`docs/operations.md#${alarm.key}`)}`,
+      `          runbook: ${JSON.stringify(`docs/operations.md#${alarm.runbook}`)}`,
     ];
   });
   return [
@@ -58,9 +89,5 @@ function formatAgentCondition(alarm: AlarmDefinition, clusterName: string): stri
   if (scope === "eachMember") return `${series} ${comparison} ${threshold}`;
   const aggregate = statistic === "Minimum" ? "min" : "max";
   const value = expected === undefined ? `${aggregate}(${series})` : `abs(${series} - ${expected})`;
-  // One alert reports that the agents' metrics have stopped; the others would name a wrong cause.
-  if (alarm.key !== "facts-missing") return `${value} ${comparison} ${threshold}`;
-  // Only a metric that has stopped is a fault: without the exporter, it has never been there.
-  const stopped = `absent(${series}) and on() present_over_time(${series}[1d])`;
-  return `${value} ${comparison} ${threshold} or (${stopped})`;
+  return `${value} ${comparison} ${threshold}`;
 }

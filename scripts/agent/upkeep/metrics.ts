@@ -268,7 +268,9 @@ export function computeMetricValues(
   const isLeader = status !== undefined && status.leader === status.id;
   // While the bucket cannot be reached, the last known backup keeps ageing.
   const newestAt =
-    newest?.takenAt ?? (view.bucketProblem === undefined ? earlier.since : earlier.newestAt);
+    newest?.takenAt ??
+    (view.bucketProblem === undefined ? undefined : earlier.newestAt) ??
+    earlier.since;
   const ownAt = lastDone(earlier.ownAt);
   const { drilled } = drills ?? {};
   return {
@@ -282,9 +284,7 @@ export function computeMetricValues(
     quotaBytes: getQuotaBytes(config),
     noSpace: raised("Nospace"),
     corrupt: raised("Corrupt"),
-    backupAgeSeconds: since(
-      isLeader && newestAt !== undefined ? Math.min(newestAt, ownAt) : newestAt,
-    ),
+    backupAgeSeconds: since(isLeader ? Math.min(newestAt, ownAt) : newestAt),
     journalAgeSeconds:
       config.backup.journalSeconds === undefined
         ? undefined

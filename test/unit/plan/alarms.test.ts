@@ -553,18 +553,20 @@ describe("Prometheus's rules", () => {
     expect(rules.filter(({ expr }) => expr.includes("absent(")).map(({ alert }) => alert)).toEqual([
       "EtcdNoLeader",
       "EtcdQuorumAtRisk",
-      "EtcdFactsMissing",
+      "EtcdAgentsSilent",
     ]);
   });
 
-  test("as YAML, one for every row of the table", () => {
+  test("as YAML, one for every row of the table, and one for silent agents", () => {
     expect(
       readFileSync(join(import.meta.dirname, "../../../docs/prometheus-rules.yml"), "utf8"),
     ).toBe(text);
     const { groups } = parse(text) as Rules;
     expect(groups).toHaveLength(1);
     expect(groups[0]?.rules.map(({ annotations }) => annotations["runbook"])).toEqual(
-      defineAlarms(basis).map(({ key }) => `docs/operations.md#${key}`),
+      [...defineAlarms(basis), { key: "member-down" }].map(
+        ({ key }) => `docs/operations.md#${key}`,
+      ),
     );
     for (const rule of groups[0]?.rules ?? []) {
       expect(rule.alert).toMatch(/^Etcd([A-Z][a-z]+)+$/);

@@ -175,3 +175,23 @@ test("the journal is as old as its gap, even for a new leader that uploads", () 
   expect(age(undefined)).toBe(1);
   expect(age(now - 3_600_000)).toBe(3600);
 });
+
+test("the backup ages on a machine that has never reached the bucket", () => {
+  const now = 10_000_000;
+  const earlier = {
+    since: now - 60_000,
+    counters: undefined,
+    newestAt: undefined,
+    ownAt: undefined,
+  };
+  const view = {
+    machine: {},
+    config: config(),
+    own: {},
+    members: [],
+    now,
+    bucketProblem: "denied",
+  };
+  const values = computeMetricValues(view as unknown as UpkeepObservation, earlier, undefined);
+  expect(values.backupAgeSeconds).toBe(60);
+});
