@@ -3,6 +3,9 @@
 # With --debian, it only installs the Debian packages that the tests need.
 set -o errexit -o nounset -o pipefail
 
+# A run ends with its totals, also when the set-up fails.
+trap 'printf "\nThe set-up of the tests has failed.\n0 passed, 1 failed\n"' ERR
+
 cd "$(dirname "$0")/../.."
 run=(node_modules/.bin/node --disable-warning=ExperimentalWarning scripts/build/test.ts "$@")
 [ "${1:-}" != release ] || run=("${run[@]:0:2}" scripts/build/testRelease.ts)

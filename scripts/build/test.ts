@@ -65,7 +65,13 @@ try {
   const outcomes = await runTestStages(stages, isPartOfMakeTest, runStepOnce);
   if (suite === undefined || suite === "quick")
     process.stdout.write(formatCostliestFiles(costFile, readHostSeconds() - hostSecondsAtStart));
+  if (suite === "failed" && steps.length > 0)
+    console.log("\nThe steps after a failure have not run: finish with `make test`.");
   printSummary(steps, outcomes);
+} catch (error) {
+  console.error(error);
+  console.log("\n0 passed, 1 failed");
+  process.exitCode = 1;
 } finally {
   rmSync(scratchFolder, { recursive: true, force: true });
 }

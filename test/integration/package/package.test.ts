@@ -150,7 +150,14 @@ describe("the packed component", () => {
   });
 
   test("npm would publish it without corrections", () => {
-    const publish = ["publish", "--dry-run", "--ignore-scripts", "--json", "--loglevel=warn"];
+    const publish = [
+      "publish",
+      "--dry-run",
+      "--offline",
+      "--ignore-scripts",
+      "--json",
+      "--loglevel=warn",
+    ];
     const { status, stdout, stderr } = spawnSync("npm", publish, { cwd: own, encoding: "utf8" });
     // It would also have to know who publishes.
     const corrections = stderr.replaceAll(/^npm warn (?!publish (?!.* logged in )).*\n/gm, "");

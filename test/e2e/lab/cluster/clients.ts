@@ -44,7 +44,7 @@ export function clientsTests(): void {
 
   test("an etcd that serves moves in, and out again", async () => {
     const programs = findBuiltEtcdFolder("3.6.17") ?? "";
-    const etcd = new EtcdProcesses(join(labStateFolder, "moving"), programs, "127.92.2.1");
+    const etcd = new EtcdProcesses(join(labStateFolder, "moving"), programs);
     try {
       const [other] = await etcd.form(["other"]);
       assert.ok(other);

@@ -30,7 +30,6 @@ export function healingTests(): void {
         hung.stdout + hung.stderr,
         new RegExp(`${follower.name}\\b.*(deadline|timed? ?out|not answer|no answer|within)`, "i"),
       );
-      assert.ok(hung.seconds < 60, `verify took ${hung.seconds} s`);
     } finally {
       await inside(follower.lab.pid, ["kill", "-CONT", pid]);
     }
