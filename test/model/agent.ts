@@ -6,12 +6,15 @@
 import { bucketKeys } from "../../components/contract/storage.ts";
 import { QuorumLossTimer } from "../../scripts/agent/decisions/liveFacts.ts";
 import { KeyMismatchTracker } from "../../scripts/agent/decisions/keyMismatch.ts";
+import { RecoveryCache } from "../../scripts/agent/recovery/context.ts";
+import { RollCallObserver } from "../../scripts/agent/recovery/observe.ts";
 import { act } from "./act.ts";
 import { Abandoned } from "./etcd.ts";
 import { gather, type Agent } from "./gather.ts";
 import { journal } from "./logArchive.ts";
 import { Violation } from "./ledger.ts";
 import { positionAt, writesOf } from "./log.ts";
+import { listBackups } from "./simulated/bucket.ts";
 import { mayUpload, put, read } from "./store.ts";
 import type { Machine, ProcessState, Process, Program, World } from "./world.ts";
 
@@ -20,22 +23,24 @@ const bootstrapRounds = 12;
 
 /** Starts a process on a machine. */
 export function startProcess(world: World, machine: Machine, kind: Process["kind"]): Process {
-  const processState: ProcessState = {
+  const processState: ProcessState = Object.assign(new RecoveryCache(), {
     quorumLoss: new QuorumLossTimer(world.now),
-    report: undefined,
     mismatch: new KeyMismatchTracker(),
-    unreadable: new Set(),
-    notRecoverable: new Map(),
-    progress: undefined,
     volumeMissing: undefined,
-  };
+  });
+  const rolls = new RollCallObserver(
+    {} as never,
+    processState,
+    listBackups,
+    () => 1000 * world.now,
+  );
   const self: { process?: Process } = {};
   const program =
     kind === "backup"
       ? backup(world, machine, self)
       : kind === "journal"
         ? journal(world, machine, self)
-        : loop({ world, machine, processState }, self, kind);
+        : loop({ world, machine, processState, rolls }, self, kind);
   const process: Process = { kind, program };
   self.process = process;
   machine.processes.push(process);

@@ -2,7 +2,7 @@
 
 import { buildPeerUrl, type MemberListEntry } from "../../scripts/agent/cluster/memberList.ts";
 import type { ClusterRecord } from "../../scripts/agent/cluster/record.ts";
-import { acting, done } from "./coroutines.ts";
+import { getDecision, acting, done } from "./coroutines.ts";
 import { Abandoned } from "./etcd.ts";
 import { askOthers } from "./gather.ts";
 import { Violation } from "./ledger.ts";
@@ -14,7 +14,7 @@ import type { Machine } from "./world.ts";
 type Effects = Rules["effects"];
 
 function decidedOn(): ClusterRecord {
-  const { record } = acting().decision.facts;
+  const { record } = getDecision().facts;
   if (record.kind !== "present") {
     throw new Abandoned("there is no record");
   }

@@ -83,6 +83,21 @@ export function gone<T>(steps: Steps<T>): Promise<T> {
   return new Wait(steps) as unknown as Promise<T>;
 }
 
+function* settleAll(values: readonly unknown[]): Steps<unknown[]> {
+  const results: unknown[] = [];
+  for (const value of values) results.push(yield* settled(value));
+  return results;
+}
+
+// The native `Promise.all` cannot wait for coroutines. This one runs them one after another.
+const awaitAllPromises = Promise.all.bind(Promise);
+Promise.all = (values: Iterable<unknown>) => {
+  const all = [...values];
+  return all.some((each) => each instanceof Coroutine)
+    ? gone(settleAll(all))
+    : awaitAllPromises(all);
+};
+
 /** The result of an async function that has nothing to wait for. */
 export function done<T>(value: T): Promise<T> {
   const body = (function* () {
@@ -102,7 +117,8 @@ export function pause(before: string): Promise<void> {
 
 /** The acting agent and its context. */
 interface Acting extends Agent {
-  readonly decision: Decision;
+  /** Undefined while the agent gathers facts. */
+  readonly decision: Decision | undefined;
 }
 
 let now: Acting | undefined;
@@ -115,12 +131,19 @@ export function acting(): Acting {
   return now;
 }
 
+/** The decision that the acting agent carries out. */
+export function getDecision(): Decision {
+  const { decision } = acting();
+  if (decision === undefined) throw new TypeError("nothing has been decided yet");
+  return decision;
+}
+
 /** Lets an agent do something. */
-export function* perform(
+export function* perform<T>(
   agent: Agent,
-  decision: Decision,
-  action: () => Promise<void>,
-): Steps<void> {
+  decision: Decision | undefined,
+  action: () => Promise<T>,
+): Steps<T> {
   const self = { ...agent, decision };
   now = self;
   const steps = settled(action());
@@ -128,7 +151,7 @@ export function* perform(
     now = self;
     const { done, value } = steps.next();
     if (done === true) {
-      return;
+      return value as T;
     }
     yield value;
   }

@@ -3,15 +3,11 @@
  * functions derive the facts from them.
  */
 
-import type {
-  RollCallAttestation,
-  MemberReport,
-} from "../../scripts/agent/cluster/memberReports.ts";
+import { detectStaleVolume } from "../../scripts/agent/cluster/memberReports.ts";
 import type {
   AgentAction,
   AgentFacts,
   LiveEtcdFacts,
-  RollCallFacts,
 } from "../../scripts/agent/decisions/facts.ts";
 import type { VolumeContents } from "../../scripts/agent/cluster/volumeMarker.ts";
 import { buildPeerUrl, type MemberList } from "../../scripts/agent/cluster/memberList.ts";
@@ -28,12 +24,12 @@ import {
 } from "../../scripts/agent/decisions/liveFacts.ts";
 import { canCheckRecord, checkRecord } from "../../scripts/agent/decisions/recordCheck.ts";
 import type { ClusterRecord, RecordReadResult } from "../../scripts/agent/cluster/record.ts";
-import { bucketKeys } from "../../components/contract/storage.ts";
-import { Abandoned, leaderOf, type Etcd } from "./etcd.ts";
-import { withLog } from "./logArchive.ts";
+import type { RollCallObserver } from "../../scripts/agent/recovery/observe.ts";
+import { perform } from "./coroutines.ts";
+import type { Etcd } from "./etcd.ts";
 import { configurationAt, nameOf, positionAt, type Configuration } from "./log.ts";
 import { isLearner, readMembers } from "./requests.ts";
-import { read, readRecord, type Steps } from "./store.ts";
+import { readRecord, type Steps } from "./store.ts";
 import { findVolume } from "./volumeTrouble.ts";
 import type { Machine, ProcessState, World } from "./world.ts";
 import { compareOthers, compareOwnKeys, examineCrashes } from "./wrongKeys.ts";
@@ -43,6 +39,7 @@ export interface Agent {
   readonly world: World;
   readonly machine: Machine;
   readonly processState: ProcessState;
+  readonly rolls: RollCallObserver;
 }
 
 /** One round's decision, and what it was made from. */
@@ -66,26 +63,20 @@ export function* gather(agent: Agent): Steps<{ facts: AgentFacts; etag: string |
   const disk = findVolume(world, machine, agent.processState);
   yield "asks etcd";
   const live = ask(agent, view, disk);
-  const roll = yield* readRoll(agent, view, live);
+  const self = {
+    member: member.name,
+    volumeId: member.volumeId,
+    instanceId: machine.instanceId,
+    firstMember: member.index < world.scenario.size && member.volumeId === member.configured,
+    recovery: world.scenario.recovery,
+    quorumLossSeconds: 180,
+    reportsEarly: world.scenario.byEvidence === true,
+    restoreRequest,
+  };
+  const roll = yield* perform(agent, undefined, () => agent.rolls.observe(self, view, live));
   return {
     etag: view.kind === "absent" ? undefined : view.etag,
-    facts: {
-      self: {
-        member: member.name,
-        volumeId: member.volumeId,
-        instanceId: machine.instanceId,
-        firstMember: member.index < world.scenario.size && member.volumeId === member.configured,
-        recovery: world.scenario.recovery,
-        quorumLossSeconds: 180,
-        reportsEarly: world.scenario.byEvidence === true,
-        restoreRequest,
-      },
-      disk,
-      record: view,
-      live,
-      roll,
-      ...keepGoodRecord(agent, view, disk, live),
-    },
+    facts: { self, disk, record: view, live, roll, ...keepGoodRecord(agent, view, disk, live) },
   };
 }
 
@@ -111,19 +102,19 @@ function noteOlderCopy({ world, machine }: Agent, view: RecordReadResult): void 
   const { name } = machine.member;
   const volume = world.volumeOf(machine.member);
   const { data } = volume;
-  const reached = world.reached.get(name);
   if (
     world.rules.order.reached &&
     view.kind === "present" &&
     volume.exists &&
     machine.service === "stopped" &&
     data?.wal !== undefined &&
-    data.damage === undefined &&
-    data.wal.id === reached?.id &&
-    positionAt(data.wal, data.wal.entries.length).index < reached.index
+    data.damage === undefined
   ) {
-    world.say(name, "finds an older copy");
-    data.damage = "an older copy";
+    const index = BigInt(positionAt(data.wal, data.wal.entries.length).index);
+    const reason = detectStaleVolume({ memberId: data.wal.id, index }, world.reached.get(name));
+    if (reason === undefined) return;
+    world.say(name, reason);
+    data.damage = reason;
   }
 }
 
@@ -207,14 +198,12 @@ function readWalIdentity({ world, machine }: Agent): WalIdentity | undefined {
 }
 
 /** The rosters against which a majority is counted; broken variants leave some out. */
-function listRosters({ world, machine }: Agent): ClusterRecord["roster"][] {
+function listRosters({ world, machine }: Agent, view: RecordReadResult): ClusterRecord["roster"][] {
   const { majority, lastRoster } = world.rules.order;
   const last = lastRoster ? world.volumeOf(machine.member).data?.goodRecord : undefined;
-  return majority ? [world.record?.roster ?? [], last?.roster ?? []] : [];
+  const roster = view.kind === "present" ? view.record.roster : [];
+  return majority ? [roster, last?.roster ?? []] : [];
 }
-
-const listVoterIds = ({ members }: MemberList): string[] =>
-  members.filter((each) => !each.isLearner).map(({ id }) => id);
 
 function ask(agent: Agent, view: RecordReadResult, disk: VolumeContents): LiveEtcdFacts {
   const { world, machine, processState } = agent;
@@ -224,20 +213,16 @@ function ask(agent: Agent, view: RecordReadResult, disk: VolumeContents): LiveEt
   const peerLists = (shouldQueryPeers(local) ? listsOfOthers(world, machine) : []).map((list) =>
     toMemberList(world, list),
   );
-  const majorityList = findPeerMajorityList(machine.member.name, peerLists, listRosters(agent));
+  const majorityList = findPeerMajorityList(
+    machine.member.name,
+    peerLists,
+    listRosters(agent, view),
+  );
   const quorum = seesQuorum(local, peerLists);
   processState.quorumLoss.recordRound({ running, quorum }, world.now);
-  if (ownList !== undefined) compareOwnKeys(agent, listVoterIds(ownList));
+  if (ownList !== undefined) compareOwnKeys(agent, ownList);
   const list = chooseListToCompare(local, peerLists, majorityList);
-  const othersDiffer = list && compareOthers(agent, listVoterIds(list));
-  const compared = {
-    othersAgree:
-      list !== undefined &&
-      disk.kind === "data" &&
-      othersDiffer === undefined &&
-      othersAgree(agent, world.volumeOf(machine.member).data?.wal?.id),
-    ...(othersDiffer === undefined ? {} : { othersDiffer }),
-  };
+  const compared = list === undefined ? { othersAgree: false } : compareOthers(agent, list);
   const wal = shouldReadWal(local, majorityList) ? readWalIdentity(agent) : undefined;
   return {
     running,
@@ -249,117 +234,4 @@ function ask(agent: Agent, view: RecordReadResult, disk: VolumeContents): LiveEt
     ...compared,
     ...processState.mismatch.endRound({ running, ...compared }, world.now),
   };
-}
-
-/**
- * Whether a quorum of the voters runs without this member, and all that run have applied the same.
- */
-function othersAgree({ world, machine }: Agent, own: string | undefined): boolean {
-  const voters = askOthers(world, machine)?.voters ?? [];
-  const found = reachable(world, machine).filter(
-    ({ id }) => id !== own && nameOf(id) !== machine.member.name && voters.includes(id),
-  );
-  const [first] = found;
-  return (
-    found.length * 2 > voters.length &&
-    found.every((each) => each.commit === first?.commit && leaderOf(world, each) !== undefined)
-  );
-}
-
-const nothing: Pick<RollCallFacts, "reports" | "attestations" | "previous" | "backups"> = {
-  reports: [],
-  attestations: [],
-  previous: [],
-  backups: [],
-};
-
-function* readRoll(
-  agent: Agent,
-  view: RecordReadResult,
-  live: LiveEtcdFacts,
-): Steps<RollCallFacts> {
-  const { processState, world } = agent;
-  const found = view.kind === "present" ? yield* readBulletin(agent, view.record, live) : nothing;
-  const epoch = view.kind === "present" ? view.record.epoch : 0;
-  const seen = [epoch, ...found.attestations.map(({ member }) => member)].join(" ");
-  if (processState.progress?.seen !== seen) {
-    processState.progress = { seen, since: world.now };
-  }
-  const notRecoverable = processState.notRecoverable.get(epoch);
-  return {
-    ...found,
-    unreadable: [...processState.unreadable],
-    ...(notRecoverable === undefined ? {} : { notRecoverable }),
-    stalledSeconds: world.now - processState.progress.since,
-  };
-}
-
-function* readBulletin(
-  agent: Agent,
-  record: ClusterRecord,
-  { quorum }: LiveEtcdFacts,
-): Steps<Pick<RollCallFacts, "reports" | "attestations" | "previous" | "backups">> {
-  const { world, machine } = agent;
-  const { backupsLast } = world.rules.order;
-  if (record.phase === "rollCall") {
-    const unreadable = [...agent.processState.unreadable];
-    const early = backupsLast ? [] : withLog(world, unreadable);
-    const attestations = (yield* all(agent, record, (name) =>
-      bucketKeys.attestation(
-        world.rules.order.epochs ? record.epoch : lastHeard(agent, record, name),
-        name,
-      ),
-    )) as RollCallAttestation[];
-    if (attestations.length < record.roster.length) {
-      return { ...nothing, attestations };
-    }
-    yield "lists the backups";
-    if (!machine.member.s3) {
-      throw new Abandoned("S3 does not answer");
-    }
-    const reports = record.roster.flatMap(
-      ({ name }) =>
-        (world.bucket.get(bucketKeys.report(name))?.value as MemberReport | undefined) ?? [],
-    );
-    const backups = backupsLast ? withLog(world, unreadable) : early;
-    return { ...nothing, reports, attestations, backups };
-  }
-  if (quorum) {
-    const own = yield* read(world, machine.member, bucketKeys.report(machine.member.name));
-    return { ...nothing, reports: own === undefined ? [] : [own as MemberReport] };
-  }
-  const reports = (yield* all(agent, record, (name) => bucketKeys.report(name))) as MemberReport[];
-  const previous = (yield* all(agent, record, (name) =>
-    bucketKeys.attestation(record.epoch - 1, name),
-  )) as RollCallAttestation[];
-  return { ...nothing, reports, previous };
-}
-
-/** The last epoch in which a member attested; only a broken variant asks. */
-function lastHeard({ world }: Agent, { epoch }: ClusterRecord, name: string): number {
-  for (let each = epoch; each > 0; each -= 1) {
-    if (world.bucket.get(bucketKeys.attestation(each, name)) !== undefined) {
-      return each;
-    }
-  }
-  return epoch;
-}
-
-function* all(
-  agent: Agent,
-  record: ClusterRecord,
-  key: (name: string) => string,
-): Steps<unknown[]> {
-  const found: unknown[] = [];
-  yield `reads what ${record.roster.length} members say`;
-  if (!agent.machine.member.s3) {
-    throw new Abandoned("S3 does not answer");
-  }
-  for (const { name } of record.roster) {
-    const value = agent.world.bucket.get(key(name))?.value;
-    if (value !== undefined) {
-      found.push(value);
-    }
-  }
-  return found;
 }

@@ -149,10 +149,15 @@ const wrongRecords: readonly ((
     epoch: record.epoch + 1,
   }),
   (record, { random }) => ({ ...record, epoch: record.epoch + random.int(3_000_000) }),
-  (record, _, { name }) => ({
-    ...record,
-    roster: record.roster.filter((entry) => entry.name === name),
-  }),
+  // A roster of itself, or of itself and one member, to which it is then a majority of the peers.
+  // A member that has not yet saved a good record has no defence against that, and is left out.
+  (record, world, { name }) => {
+    const defended = [...world.members.values()].filter(
+      (each) => world.volumeOf(each).data?.goodRecord?.roster.length === world.scenario.size,
+    );
+    const kept = [name, world.random.pick(defended)?.name];
+    return { ...record, roster: record.roster.filter((entry) => kept.includes(entry.name)) };
+  },
   (record, world, { name }) => ({
     ...record,
     roster: record.roster.map((entry) =>

@@ -1,5 +1,6 @@
 /** Tests the simulated cluster with a compromised member. */
 
+import { scaleDeadline } from "../support/deadline.ts";
 import { believing, deciding, order } from "./broken.ts";
 import { explain } from "./explain.ts";
 import { runOf } from "./hostileMember.ts";
@@ -31,7 +32,7 @@ it.each([
     // Without an operator's restore.
     expect(ends["service"]).toBeGreaterThan(alone ? runs / 2 : 0);
   },
-  600_000,
+  scaleDeadline(600_000),
 );
 
 /** Each without one defence, what it breaks, and the first seed that is tried. */
@@ -61,7 +62,7 @@ const variants: readonly (readonly [string, readonly number[], Rules, number])[]
     1,
   ],
   ["one member alone says who was removed", [4], order({ majority: false }), 1],
-  ["the record alone says how many members there are", [4], order({ lastRoster: false }), 7101],
+  ["the record alone says how many members there are", [4], order({ lastRoster: false }), 1],
   ["backups go by the record, not by the quorum", [7], order({ quorumCounts: false }), 1],
 ];
 
@@ -79,5 +80,5 @@ it.each(variants)(
     }
     throw new Error("not found out within 60 runs");
   },
-  600_000,
+  scaleDeadline(600_000),
 );

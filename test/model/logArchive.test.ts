@@ -1,6 +1,7 @@
 /** Tests recovery from the log archive in the simulated cluster. */
 
 import type { BackupCandidate } from "../../scripts/agent/decisions/facts.ts";
+import { scaleDeadline } from "../support/deadline.ts";
 import { believing } from "./broken.ts";
 import { explain } from "./explain.ts";
 import { realRules, type Rules } from "./rules.ts";
@@ -28,14 +29,18 @@ function runOf(seed: number, rules: Rules): Outcome {
   return run({ ...scenario, size: 1 + (seed % 3), recovery: "automatic", rates }, rules);
 }
 
-it("what is in the log behind a backup is in the next generation", () => {
-  for (let seed = 1; seed <= runs; seed += 1) {
-    const outcome = runOf(seed, realRules);
-    if (outcome.violation !== undefined) {
-      throw new Error(explain(outcome, realRules));
+it(
+  "what is in the log behind a backup is in the next generation",
+  () => {
+    for (let seed = 1; seed <= runs; seed += 1) {
+      const outcome = runOf(seed, realRules);
+      if (outcome.violation !== undefined) {
+        throw new Error(explain(outcome, realRules));
+      }
     }
-  }
-}, 300_000);
+  },
+  scaleDeadline(300_000),
+);
 
 type Journal = NonNullable<BackupCandidate["journal"]>;
 
@@ -70,5 +75,5 @@ it.each<[string, Rules]>([
     }
     throw new Error("not found out");
   },
-  300_000,
+  scaleDeadline(300_000),
 );

@@ -1,5 +1,6 @@
 /** Tests stale copies of volumes in the simulated cluster. */
 
+import { scaleDeadline } from "../support/deadline.ts";
 import { explain } from "./explain.ts";
 import { realRules, type Rules } from "./rules.ts";
 import { run, type Outcome } from "./run.ts";
@@ -18,17 +19,25 @@ function runOf(seed: number, rules: Rules): Outcome {
   return run({ ...scenario, size: 3, rates }, rules);
 }
 
-it("an older copy of a volume is never started", () => {
-  for (let seed = 1; seed <= runs; seed += 1) {
-    const outcome = runOf(seed, realRules);
-    if (outcome.violation !== undefined) {
-      throw new Error(explain(outcome, realRules));
+it(
+  "an older copy of a volume is never started",
+  () => {
+    for (let seed = 1; seed <= runs; seed += 1) {
+      const outcome = runOf(seed, realRules);
+      if (outcome.violation !== undefined) {
+        throw new Error(explain(outcome, realRules));
+      }
     }
-  }
-}, 300_000);
+  },
+  scaleDeadline(300_000),
+);
 
-it("without the index reported in the bucket it is started, and committed entries are forgotten", () => {
-  const blind: Rules = { ...realRules, order: { ...realRules.order, reached: false } };
-  const found = Array.from({ length: runs }, (_, at) => runOf(at + 1, blind).violation);
-  expect(found.filter((each) => each !== undefined).length).toBeGreaterThan(runs / 4);
-}, 300_000);
+it(
+  "without the index reported in the bucket it is started, and committed entries are forgotten",
+  () => {
+    const blind: Rules = { ...realRules, order: { ...realRules.order, reached: false } };
+    const found = Array.from({ length: runs }, (_, at) => runOf(at + 1, blind).violation);
+    expect(found.filter((each) => each !== undefined).length).toBeGreaterThan(runs / 4);
+  },
+  scaleDeadline(300_000),
+);

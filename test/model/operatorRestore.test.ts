@@ -1,6 +1,7 @@
 /** Tests an operator's restore of a cluster that serves, in the simulated cluster. */
 
 import type { AgentFacts } from "../../scripts/agent/decisions/facts.ts";
+import { scaleDeadline } from "../support/deadline.ts";
 import { believing } from "./broken.ts";
 import { explain } from "./explain.ts";
 import { realRules, type Rules } from "./rules.ts";
@@ -25,15 +26,19 @@ function runOf(seed: number, rules: Rules): Outcome {
   return run({ ...scenario, rates }, rules);
 }
 
-it("all invariants hold, whenever the operator's command is killed", () => {
-  let whileServing = 0;
-  for (let seed = 1; seed <= runs; seed += 1) {
-    const outcome = runOf(seed, realRules);
-    if (outcome.violation !== undefined) throw new Error(explain(outcome, realRules));
-    whileServing += outcome.counts.restoresWhileServing;
-  }
-  expect(whileServing).toBeGreaterThan(runs / 4);
-}, 3_600_000);
+it(
+  "all invariants hold, whenever the operator's command is killed",
+  () => {
+    let whileServing = 0;
+    for (let seed = 1; seed <= runs; seed += 1) {
+      const outcome = runOf(seed, realRules);
+      if (outcome.violation !== undefined) throw new Error(explain(outcome, realRules));
+      whileServing += outcome.counts.restoresWhileServing;
+    }
+    expect(whileServing).toBeGreaterThan(runs / 4);
+  },
+  scaleDeadline(3_600_000),
+);
 
 const requested = (change: (facts: AgentFacts) => AgentFacts["self"]["restoreRequest"]): Rules =>
   believing((facts) => ({ ...facts, self: { ...facts.self, restoreRequest: change(facts) } }));
@@ -81,5 +86,5 @@ it.each<[string, number[], Rules]>([
     }
     throw new Error("not found out");
   },
-  300_000,
+  scaleDeadline(300_000),
 );

@@ -35,8 +35,6 @@ export interface Order {
    * etcd's settings.
    */
   readonly secondGuards: boolean;
-  /** Backups are listed after all attestations were read. */
-  readonly backupsLast: boolean;
   /** A reboot takes the permit away. */
   readonly permitInMemory: boolean;
   /** An operator's restore fences members that have not attested. */
@@ -105,7 +103,6 @@ export const realRules: Rules = {
     raiseCommit: true,
     epochs: true,
     secondGuards: true,
-    backupsLast: true,
     permitInMemory: true,
     fence: true,
     formatOnlyBlank: true,

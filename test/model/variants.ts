@@ -19,6 +19,8 @@ export interface Variant {
   readonly profile?: Profile;
   /** A seed known to expose it; tried first. */
   readonly near?: number;
+  /** For a variant that few scenarios expose: every run takes this seed's size and fault rates. */
+  readonly scenarioSeed?: number;
 }
 
 /** All of them. */

@@ -51,7 +51,7 @@ export const variantsOfRolls: readonly Variant[] = [
   {
     name: "set-aside data is not attested",
     breaks: [6, 7],
-    near: 682,
+    near: 243,
     profile: "disks",
     rules: order({ attestSetAside: false }),
   },
@@ -83,7 +83,7 @@ export const variantsOfRolls: readonly Variant[] = [
   {
     name: "reopen by the configuration at the last entry only",
     breaks: [7],
-    near: 27,
+    near: 592,
     profile: "resize",
     rules: believing((facts) =>
       withHoldings(facts, (holding) => ({ ...holding, votersAtCommit: holding.votersAtLast })),
@@ -92,7 +92,8 @@ export const variantsOfRolls: readonly Variant[] = [
   {
     name: "a member whose own log says that it was removed is counted, and goes on",
     breaks: [7],
-    near: 27,
+    near: 115,
+    scenarioSeed: 27,
     profile: "resize",
     rules: believing((facts) => {
       const changed = withHoldings(facts, (holding) => ({ ...holding, removed: false }));
@@ -189,7 +190,7 @@ export const variantsOfRolls: readonly Variant[] = [
   {
     name: "a removal is confirmed by one voter instead of all",
     breaks: [6],
-    near: 70,
+    near: 149,
     profile: "resize",
     rules: resizing((facts) => ({
       ...facts,

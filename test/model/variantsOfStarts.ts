@@ -20,7 +20,7 @@ export const variantsOfStarts: readonly Variant[] = [
   {
     name: "held not checked",
     breaks: [1],
-    near: 29,
+    near: 77,
     profile: "cut",
     rules: believing(
       (facts) =>
@@ -61,7 +61,7 @@ export const variantsOfStarts: readonly Variant[] = [
   {
     name: "starts without the record on a machine that did not read it open",
     breaks: [1],
-    near: 3,
+    near: 122,
     profile: "cut",
     rules: believing(
       (facts) =>
@@ -88,7 +88,7 @@ export const variantsOfStarts: readonly Variant[] = [
   {
     name: "joined after start instead of before",
     breaks: [3, 6, 7],
-    near: 34,
+    near: 59,
     profile: "any",
     rules: { ...realRules, effects: joinedLast },
   },
@@ -154,7 +154,7 @@ export const variantsOfStarts: readonly Variant[] = [
   {
     name: "data of an older generation is started",
     breaks: [1, 2, 3, 7],
-    near: 2,
+    near: 1,
     profile: "any",
     rules: believing((facts) =>
       withData(facts, (data) => ({
@@ -209,7 +209,7 @@ export const variantsOfStarts: readonly Variant[] = [
   {
     name: "puts do not depend on the version that was read",
     breaks: [1, 5],
-    near: 12,
+    near: 13,
     rules: order({ conditional: false }),
   },
   {

@@ -3,6 +3,7 @@
 import { isQuorumLostForGood } from "../../scripts/agent/decisions/quorumLoss.ts";
 import type { VolumeLossEvidence } from "../../scripts/agent/cluster/volumeLoss.ts";
 import type { VolumeHangFacts } from "../../scripts/agent/decisions/hangingVolume.ts";
+import { scaleDeadline } from "../support/deadline.ts";
 import { deciding } from "./broken.ts";
 import { explain } from "./explain.ts";
 import { realRules, type Rules } from "./rules.ts";
@@ -42,19 +43,23 @@ const noLaunches = (seed: number): Scenario => ({
   withoutLaunches: true,
 });
 
-it("all invariants hold, and no volume is given up wrongly", () => {
-  const sums = { abandoned: 0, generations: 0 };
-  for (let seed = 1; seed <= runs; seed += 1) {
-    for (const choose of [mixed, hangs, denials, noLaunches]) {
-      const outcome = run(choose(seed), realRules);
-      if (outcome.violation !== undefined) throw new Error(explain(outcome, realRules));
-      sums.abandoned += outcome.counts.abandoned;
-      if (choose === mixed) sums.generations += outcome.counts.generations;
+it(
+  "all invariants hold, and no volume is given up wrongly",
+  () => {
+    const sums = { abandoned: 0, generations: 0 };
+    for (let seed = 1; seed <= runs; seed += 1) {
+      for (const choose of [mixed, hangs, denials, noLaunches]) {
+        const outcome = run(choose(seed), realRules);
+        if (outcome.violation !== undefined) throw new Error(explain(outcome, realRules));
+        sums.abandoned += outcome.counts.abandoned;
+        if (choose === mixed) sums.generations += outcome.counts.generations;
+      }
     }
-  }
-  expect(sums.abandoned).toBeGreaterThan(runs / 10);
-  expect(sums.generations).toBeGreaterThan(runs / 4);
-}, 3_600_000);
+    expect(sums.abandoned).toBeGreaterThan(runs / 10);
+    expect(sums.generations).toBeGreaterThan(runs / 4);
+  },
+  scaleDeadline(3_600_000),
+);
 
 type Unknown = Extract<VolumeLossEvidence, { kind: "unknown" }>;
 
@@ -168,5 +173,5 @@ it.each<[string, number, (seed: number) => Scenario, Rules]>([
     }
     throw new Error("not found out");
   },
-  300_000,
+  scaleDeadline(300_000),
 );

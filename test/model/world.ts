@@ -1,5 +1,6 @@
 /** The state of a run: bucket, members, machines, volumes and processes. */
 
+import type { EtcdAlarm } from "../../scripts/agent/cluster/memberList.ts";
 import type { RollCallAttestation } from "../../scripts/agent/cluster/memberReports.ts";
 import type {
   AgentAction,
@@ -10,6 +11,7 @@ import type { QuorumLossTimer } from "../../scripts/agent/decisions/liveFacts.ts
 import type { KeyMismatchTracker } from "../../scripts/agent/decisions/keyMismatch.ts";
 import type { LogArchiveObject } from "../../scripts/agent/cluster/archiveKey.ts";
 import type { ClusterRecord } from "../../scripts/agent/cluster/record.ts";
+import type { RecoveryCache } from "../../scripts/agent/recovery/context.ts";
 import { bucketKeys } from "../../components/contract/storage.ts";
 import { Bucket } from "./bucket.ts";
 import { freshVolume, type Folder, type Volume } from "./disk.ts";
@@ -44,15 +46,11 @@ export interface Settings {
 }
 
 /** What an agent process of a machine remembers. */
-export interface ProcessState {
+export interface ProcessState extends RecoveryCache {
   readonly quorumLoss: QuorumLossTimer;
-  readonly unreadable: Set<string>;
-  readonly notRecoverable: Map<number, string>;
-  report: undefined;
   readonly mismatch: KeyMismatchTracker;
   /** The etcd process whose keys were found to equal a majority's. */
   compared?: Etcd;
-  progress: { readonly seen: string; readonly since: number } | undefined;
   volumeMissing: number | undefined;
 }
 
@@ -153,7 +151,7 @@ export class World implements Network {
   readonly ledger: Ledger;
   readonly trace: string[] | undefined;
   /** The logs that ever had a wrong value, and whether an agent has raised CORRUPT for it. */
-  readonly rot = { logs: new Set<Wal>(), isAlarmRaised: false };
+  readonly rot = { logs: new Set<Wal>(), alarms: new Array<EtcdAlarm>() };
   /** Whether faults happen; when off, everything heals. */
   chaos = true;
   launchesFailUntil = 0;

@@ -1,6 +1,7 @@
 /** Tests a value that is silently wrong on one member, in the simulated cluster. */
 
 import type { AgentFacts } from "../../scripts/agent/decisions/facts.ts";
+import { scaleDeadline } from "../support/deadline.ts";
 import { believing, deciding } from "./broken.ts";
 import { explain } from "./explain.ts";
 import { realRules, type Rules } from "./rules.ts";
@@ -15,15 +16,19 @@ function runWithRot(seed: number, rules: Rules): Outcome {
   return run({ ...scenario, size: seed % 4 === 0 ? 5 : 3, byEvidence: true, rates }, rules);
 }
 
-it("only a majority convicts, and the cluster ends with one value or asks an operator", () => {
-  const ends = new Set<string>();
-  for (let seed = 1; seed <= runs; seed += 1) {
-    const outcome = runWithRot(seed, realRules);
-    if (outcome.violation !== undefined) throw new Error(explain(outcome, realRules));
-    ends.add(outcome.end);
-  }
-  expect([...ends]).toEqual(expect.arrayContaining(["service", "wait:damaged"]));
-}, 3_600_000);
+it(
+  "only a majority convicts, and the cluster ends with one value or asks an operator",
+  () => {
+    const ends = new Set<string>();
+    for (let seed = 1; seed <= runs; seed += 1) {
+      const outcome = runWithRot(seed, realRules);
+      if (outcome.violation !== undefined) throw new Error(explain(outcome, realRules));
+      ends.add(outcome.end);
+    }
+    expect([...ends]).toEqual(expect.arrayContaining(["service", "wait:damaged"]));
+  },
+  scaleDeadline(3_600_000),
+);
 
 function omitFact(facts: AgentFacts, name: "mismatch" | "othersDiffer"): AgentFacts {
   return { ...facts, live: { ...facts.live, [name]: undefined } };
@@ -74,5 +79,5 @@ it.each<[string, number, Rules]>([
     }
     throw new Error("not found out");
   },
-  300_000,
+  scaleDeadline(300_000),
 );

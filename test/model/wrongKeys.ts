@@ -1,13 +1,15 @@
 /** A value that is silently wrong on one member: the fault, etcd's checks, and invariant 10. */
 
 import { quorumSize } from "../../scripts/agent/cluster/record.ts";
+import type { MemberList } from "../../scripts/agent/cluster/memberList.ts";
 import type { RevisionRangeHash } from "../../scripts/agent/cluster/memberReports.ts";
+import { judgePeerAgreement } from "../../scripts/agent/decisions/alarms.ts";
 import type { AgentAction, LiveEtcdFacts } from "../../scripts/agent/decisions/facts.ts";
 import {
   compareKeyHashes,
   type KeyHashComparison,
 } from "../../scripts/agent/decisions/keyHashes.ts";
-import type { Etcd } from "./etcd.ts";
+import { leaderOf, type Etcd } from "./etcd.ts";
 import { reachable, type Agent } from "./gather.ts";
 import { Violation } from "./ledger.ts";
 import type { Wal } from "./log.ts";
@@ -54,6 +56,9 @@ export function examineCrashes({ world, machine, processState }: Agent): void {
   }
 }
 
+const listVoterIds = ({ members }: MemberList): string[] =>
+  members.filter((each) => !each.isLearner).map(({ id }) => id);
+
 function compareServing(
   world: World,
   etcds: readonly Etcd[],
@@ -65,17 +70,15 @@ function compareServing(
 }
 
 /** The comparison after a start of etcd, and while the alarm is raised. */
-export function compareOwnKeys(
-  { world, machine, processState }: Agent,
-  voters: readonly string[],
-): void {
+export function compareOwnKeys({ world, machine, processState }: Agent, list: MemberList): void {
   const { etcd } = machine;
   if (etcd === undefined || world.rot.logs.size === 0) return;
-  if (processState.compared === etcd && !world.rot.isAlarmRaised) return;
+  if (processState.compared === etcd && world.rot.alarms.length === 0) return;
+  const voters = listVoterIds(list);
   const keys = compareServing(world, [etcd, ...reachable(world, machine)], voters);
   processState.mismatch.recordComparison(keys, etcd.id);
   if (keys.alike.includes(etcd.id)) processState.compared = etcd;
-  if (keys.alike.length === voters.length) world.rot.isAlarmRaised = false;
+  if (keys.alike.length === voters.length) world.rot.alarms = [];
 }
 
 /** Machines whose agents saw in their last round that the other members differ. */
@@ -83,13 +86,16 @@ const sawOthersDiffer = new WeakMap<Machine, boolean>();
 
 export function compareOthers(
   { world, machine }: Agent,
-  voters: readonly string[] = [],
-): LiveEtcdFacts["othersDiffer"] {
-  if (world.rot.logs.size === 0) return undefined;
-  const { mismatch: reason, different } = compareServing(world, reachable(world, machine), voters);
-  sawOthersDiffer.set(machine, reason !== undefined);
-  const { isAlarmRaised } = world.rot;
-  return reason === undefined ? undefined : { reason, accused: different[0], isAlarmRaised };
+  list: MemberList,
+): Pick<LiveEtcdFacts, "othersAgree" | "othersDiffer"> {
+  const others = reachable(world, machine);
+  const keys = compareServing(world, others, listVoterIds(list));
+  sawOthersDiffer.set(machine, keys.mismatch !== undefined);
+  const answers = others.map((etcd) => ({
+    status: { id: etcd.id, clusterId: etcd.wal.clusterId, leader: leaderOf(world, etcd)?.id },
+    alarms: world.rot.alarms,
+  }));
+  return judgePeerAgreement(list, answers, keys);
 }
 
 function listLogs(world: World): Wal[] {

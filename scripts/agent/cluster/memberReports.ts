@@ -120,3 +120,16 @@ export function isCopyIntact(
 
 /** The log index that a member had reached under an etcd member id. Ids are never reused. */
 export type ReachedLogIndex = NonNullable<MemberReport["reached"]>;
+
+/**
+ * Why a log is an older copy of this member's data; undefined when it is not, or when it has
+ * another member id.
+ */
+export function detectStaleVolume(
+  { memberId, index }: { readonly memberId?: string | undefined; readonly index: bigint },
+  reached: ReachedLogIndex | undefined,
+): string | undefined {
+  return reached !== undefined && reached.id === memberId && index < BigInt(reached.index)
+    ? `the write-ahead log ends at entry ${index}, but this member had reached entry ${reached.index}: this is an older copy of the volume`
+    : undefined;
+}

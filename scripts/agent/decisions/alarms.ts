@@ -6,6 +6,8 @@ import type {
   MemberList,
   MemberStatus,
 } from "../cluster/memberList.ts";
+import { quorumSize } from "../cluster/record.ts";
+import type { LiveEtcdFacts } from "./facts.ts";
 import type { KeyHashComparison } from "./keyHashes.ts";
 
 /** The member id under which etcd raises CORRUPT when it cannot tell which member is wrong. */
@@ -52,14 +54,19 @@ export function mayBeCorrupt(alarms: readonly EtcdAlarm[], id: string | undefine
   );
 }
 
+interface VoterAnswer {
+  readonly status: Pick<MemberStatus, "id" | "clusterId" | "leader">;
+  readonly alarms: readonly EtcdAlarm[];
+}
+
 /**
  * The voters that follow a leader in this cluster, and that no alarm names. An alarm without a
  * member's id excludes none: comparing the keys shows which member is wrong.
  */
-export function selectHealthyVoters(
+function selectHealthyVoters(
   { clusterId, members }: MemberList,
-  answers: readonly { readonly status: MemberStatus; readonly alarms: readonly EtcdAlarm[] }[],
-): MemberStatus[] {
+  answers: readonly VoterAnswer[],
+): VoterAnswer["status"][] {
   const alarms = answers.flatMap((each) => each.alarms);
   return answers
     .map(({ status }) => status)
@@ -70,4 +77,25 @@ export function selectHealthyVoters(
         members.some(({ id, isLearner }) => id === status.id && !isLearner) &&
         !alarms.some(({ memberId }) => memberId === status.id),
     );
+}
+
+/**
+ * The other members agree if a quorum of the list's voters is healthy without this member, and all
+ * healthy ones hold the same keys. Only then does a damaged copy hold nothing that the others lack.
+ */
+export function judgePeerAgreement(
+  list: MemberList,
+  answers: readonly VoterAnswer[],
+  { alike, different, mismatch }: KeyHashComparison,
+): Pick<LiveEtcdFacts, "othersAgree" | "othersDiffer"> {
+  const voters = list.members.filter(({ isLearner }) => !isLearner);
+  const sound = selectHealthyVoters(list, answers);
+  const isAlarmRaised = answers.some(({ alarms }) => alarms.some(({ kind }) => kind === "Corrupt"));
+  return {
+    othersAgree:
+      sound.length >= quorumSize(voters.length) && sound.every(({ id }) => alike.includes(id)),
+    ...(mismatch === undefined
+      ? {}
+      : { othersDiffer: { reason: mismatch, accused: different[0], isAlarmRaised } }),
+  };
 }

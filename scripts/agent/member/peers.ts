@@ -7,7 +7,7 @@ import { withEtcdClient, type ClientTls, type EtcdEndpoint } from "../adapters/e
 import { describeError } from "../adapters/os/log.ts";
 import { findMemberByPeerUrl, type MemberList, type MemberStatus } from "../cluster/memberList.ts";
 import { quorumSize, type RosterMember } from "../cluster/record.ts";
-import { unknownMemberAlarmId, selectHealthyVoters } from "../decisions/alarms.ts";
+import { unknownMemberAlarmId, judgePeerAgreement } from "../decisions/alarms.ts";
 import type { LiveEtcdFacts } from "../decisions/facts.ts";
 import { compareKeyHashes, type KeyHashComparison } from "../decisions/keyHashes.ts";
 
@@ -81,11 +81,7 @@ function resolveVoterAddresses(list: MemberList, among: readonly RosterMember[])
   });
 }
 
-/**
- * Compares the other members with each other. They agree if a quorum of the list's voters is
- * healthy without this member, and all healthy ones hold the same keys. Only then does a damaged
- * copy hold nothing that the others lack.
- */
+/** Compares the other members with each other. */
 export async function comparePeerKeys(
   member: string,
   roster: readonly RosterMember[],
@@ -101,19 +97,7 @@ export async function comparePeerKeys(
       alarms: await endpoint.alarms(),
     }),
   );
-  const sound = selectHealthyVoters(list, [...seen.values()]);
-  const { alike, different, mismatch } = await compareVoterKeys(others, list, tls);
-  const isAlarmRaised = [...seen.values()].some(({ alarms }) =>
-    alarms.some(({ kind }) => kind === "Corrupt"),
-  );
-  return {
-    othersAgree:
-      sound.length >= quorumSize(selectVoters(list).length) &&
-      sound.every(({ id }) => alike.includes(id)),
-    ...(mismatch === undefined
-      ? {}
-      : { othersDiffer: { reason: mismatch, accused: different[0], isAlarmRaised } }),
-  };
+  return judgePeerAgreement(list, [...seen.values()], await compareVoterKeys(others, list, tls));
 }
 
 /**

@@ -23,6 +23,7 @@ export class RollCallObserver {
   readonly #store: ObjectStore;
   readonly #processState: RecoveryCache;
   readonly #backups: (record: ClusterRecord) => Promise<BackupCandidate[]>;
+  readonly #readClockMs: () => number;
   /** The attestations and the longest reported work time when the roll call last made progress. */
   #progress: { readonly seen: string; readonly atWork: number; readonly since: number } | undefined;
 
@@ -31,10 +32,12 @@ export class RollCallObserver {
     store: ObjectStore,
     processState: RecoveryCache,
     backups: (record: ClusterRecord) => Promise<BackupCandidate[]>,
+    readClockMs = () => performance.now(),
   ) {
     this.#store = store;
     this.#processState = processState;
     this.#backups = backups;
+    this.#readClockMs = readClockMs;
   }
 
   async observe(
@@ -95,8 +98,8 @@ export class RollCallObserver {
     const now = reports.filter((report) => report.epoch === epoch);
     const atWork = Math.max(0, ...now.map((report) => report.atWork ?? 0));
     if (this.#progress?.seen !== seen || atWork > this.#progress.atWork) {
-      this.#progress = { seen, atWork, since: performance.now() };
+      this.#progress = { seen, atWork, since: this.#readClockMs() };
     }
-    return (performance.now() - this.#progress.since) / 1000;
+    return (this.#readClockMs() - this.#progress.since) / 1000;
   }
 }

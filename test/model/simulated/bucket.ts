@@ -16,7 +16,9 @@ import type {
   StartingMember,
 } from "../../../scripts/agent/cluster/record.ts";
 import { acting, done, gone, pause } from "../coroutines.ts";
+import { Abandoned } from "../etcd.ts";
 import { configurationAt, positionAt, writesOf } from "../log.ts";
+import { withLog } from "../logArchive.ts";
 import { join as joined, put, putRecord, read } from "../store.ts";
 import { folderAt } from "./disk.ts";
 
@@ -63,6 +65,42 @@ export function markMemberJoined(
 
 // Reports and attestations.
 
+async function reachBucket(purpose: string): Promise<void> {
+  await pause(purpose);
+  if (!acting().machine.member.s3) throw new Abandoned("S3 does not answer");
+}
+
+async function readFromAllMembers(
+  { roster }: ClusterRecord,
+  buildKey: (member: string) => string,
+): Promise<unknown[]> {
+  await reachBucket(`reads what ${roster.length} members say`);
+  return roster.flatMap(({ name }) => acting().world.bucket.get(buildKey(name))?.value ?? []);
+}
+
+export function readMemberReports(_store: Unused, record: ClusterRecord): Promise<unknown[]> {
+  return readFromAllMembers(record, (member) => bucketKeys.report(member));
+}
+
+export function readAttestations(
+  _store: Unused,
+  record: ClusterRecord,
+  epoch: number,
+): Promise<unknown[]> {
+  const takesOlder = !acting().world.rules.order.epochs && record.phase === "rollCall";
+  return readFromAllMembers(record, (member) =>
+    bucketKeys.attestation(takesOlder ? findLastAttestedEpoch(member, epoch) : epoch, member),
+  );
+}
+
+/** Only a broken variant looks at earlier epochs. */
+function findLastAttestedEpoch(member: string, epoch: number): number {
+  for (let each = epoch; each > 0; each -= 1) {
+    if (acting().world.bucket.get(bucketKeys.attestation(each, member)) !== undefined) return each;
+  }
+  return epoch;
+}
+
 export async function readMemberReport(
   _store: Unused,
   member: string,
@@ -89,6 +127,12 @@ export async function putAttestation(
 }
 
 // Sources and backups.
+
+export async function listBackups(): Promise<BackupCandidate[]> {
+  await reachBucket("lists the backups");
+  const { world, processState } = acting();
+  return [...withLog(world, [...processState.unreadable])];
+}
 
 export async function upload(
   key: string,

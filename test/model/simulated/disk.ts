@@ -11,7 +11,7 @@ import type {
   FirstStartIntent,
   VolumeMarker,
 } from "../../../scripts/agent/cluster/volumeMarker.ts";
-import { acting, done, pause } from "../coroutines.ts";
+import { getDecision, acting, done, pause } from "../coroutines.ts";
 import { inspect, type Folder, type Volume } from "../disk.ts";
 import { Abandoned } from "../etcd.ts";
 import { bootstrapLog } from "../firstLog.ts";
@@ -295,7 +295,7 @@ export function restoreSnapshot(restoration: {
 
 /** The generation for which something is done. */
 function generation(): number {
-  const { record } = acting().decision.facts;
+  const { record } = getDecision().facts;
   return record.kind === "present" ? record.record.generation : 0;
 }
 

@@ -15,7 +15,7 @@ interface Endpoint {
   remove(id: string): Promise<void>;
   addLearner(url: string): Promise<string>;
   promote(id: string): Promise<void>;
-  raiseCorrupt(): Promise<void>;
+  raiseCorrupt(memberId: string): Promise<void>;
 }
 
 export const readAgentTls = (): Promise<undefined> => done(undefined);
@@ -37,8 +37,8 @@ export async function withEtcdClient<T>(
     members: () => gone(listed(world, etcd)),
     remove: (id) => change("remove", id),
     promote: (id) => change("promote", id),
-    raiseCorrupt: () => {
-      world.rot.isAlarmRaised = true;
+    raiseCorrupt: (memberId) => {
+      world.rot.alarms.push({ kind: "Corrupt", memberId });
       return done(undefined);
     },
     addLearner: async (url) => {

@@ -3,7 +3,7 @@
  * model.
  */
 
-import { acting, done, pause } from "../coroutines.ts";
+import { acting, done, getDecision, pause } from "../coroutines.ts";
 
 const nothing = (): Promise<void> => done(undefined);
 
@@ -29,8 +29,8 @@ export async function withFailpoints<T>(name: string, effect: () => Promise<T>):
 }
 
 export async function stopEtcd(): Promise<void> {
-  const { world, machine, decision } = acting();
-  if (["hold", "attest"].includes(decision.action.kind) && !world.rules.order.stopToAttest) {
+  const { world, machine } = acting();
+  if (["hold", "attest"].includes(getDecision().action.kind) && !world.rules.order.stopToAttest) {
     return;
   }
   await pause("takes the permit away");

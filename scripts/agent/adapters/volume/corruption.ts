@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { z } from "zod";
 
 import { explainWalBehindDatabase } from "../../cluster/logPosition.ts";
-import type { ReachedLogIndex } from "../../cluster/memberReports.ts";
+import { detectStaleVolume, type ReachedLogIndex } from "../../cluster/memberReports.ts";
 import { checkDatabase, readLastApplied } from "../datadir/database.ts";
 import { readWal, type WalFacts } from "../datadir/wal/log.ts";
 import { readFileIfExists, writeFileDurably } from "../os/files.ts";
@@ -179,17 +179,4 @@ async function readCrashOutput(): Promise<string[]> {
     lines.push(entry.MESSAGE);
   }
   return lines;
-}
-
-/**
- * Why a log is an older copy of this member's data; undefined when it is not, or when it has
- * another member id.
- */
-export function detectStaleVolume(
-  { memberId, index }: Pick<WalFacts, "memberId" | "index">,
-  reached: ReachedLogIndex | undefined,
-): string | undefined {
-  return reached !== undefined && reached.id === memberId && index < BigInt(reached.index)
-    ? `the write-ahead log ends at entry ${index}, but this member had reached entry ${reached.index}: this is an older copy of the volume`
-    : undefined;
 }

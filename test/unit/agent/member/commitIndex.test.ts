@@ -6,9 +6,11 @@ import { join } from "node:path";
 
 import { bucketKeys } from "../../../../components/contract/storage.ts";
 import { readMemberReport } from "../../../../scripts/agent/adapters/aws/reportStore.ts";
-import { detectStaleVolume } from "../../../../scripts/agent/adapters/volume/corruption.ts";
 import type { MemberStatus } from "../../../../scripts/agent/cluster/memberList.ts";
-import type { MemberReport } from "../../../../scripts/agent/cluster/memberReports.ts";
+import {
+  detectStaleVolume,
+  type MemberReport,
+} from "../../../../scripts/agent/cluster/memberReports.ts";
 import { CommitIndexReporter } from "../../../../scripts/agent/member/commitIndex.ts";
 import { RecoveryCache, type ActionContext } from "../../../../scripts/agent/recovery/context.ts";
 import { publishMemberReport } from "../../../../scripts/agent/recovery/rollCall.ts";
