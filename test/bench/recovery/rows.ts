@@ -148,6 +148,9 @@ const nospace: Row = {
   then: "",
   withinSeconds: 180,
   goal: () => ({ gap: 30 }),
+  check: (_, { result }) => {
+    assert.ok(result.silenceSeconds <= 30, `no write for ${result.silenceSeconds} s`);
+  },
   act: async ({ cluster }) => {
     const [through] = (await cluster.roles()).followers;
     assert.ok(through);

@@ -13,6 +13,7 @@ import { S3 } from "@aws-sdk/client-s3";
 import { destroyMachinesAndVolumes } from "../../../lab/cli/fault/actions.ts";
 import { labAdminCredentials, labApiEndpoint } from "../../../lab/paths.ts";
 import { waitFor } from "../../support/poll.ts";
+import { assertOnlyToleratedAlarms } from "../../support/toleratedAlarms.ts";
 import { Cluster, defaultsStack, writeConfig } from "../faults/harness/cluster.ts";
 import { untilAged } from "../faults/harness/volumes.ts";
 import { assertWhole } from "../faults/harness/whole.ts";
@@ -25,8 +26,12 @@ let cluster: Cluster;
 const confirmed = ["--confirm", "etcd-defaults"];
 const place = () => ({ env: cluster.environment, timeoutSeconds: 900 });
 const command = async (...args: string[]) => (await must("etcd-cluster", args, place())).stdout;
-/** Not `command`: `status` exits with 3 under an alarm, and a busy host raises `fsync-slow`. */
-const showStatus = async () => (await run("etcd-cluster", ["status"], place())).stdout;
+async function showStatus(): Promise<string> {
+  const { stdout } = await run("etcd-cluster", ["status"], place());
+  // These tests reboot one member after another.
+  assertOnlyToleratedAlarms(stdout, ["leader-changes", "quorum-at-risk"]);
+  return stdout;
+}
 const etcdctl = async (...args: string[]) => command("etcdctl", "--", ...args);
 
 interface Told {

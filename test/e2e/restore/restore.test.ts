@@ -60,7 +60,7 @@ test("a cluster that serves is not restored without a source, nor without its na
   assert.equal(await generation(), began);
 });
 
-test("going back under a writer takes one command, no machine, and at most 30 s of writes", async (t) => {
+test("going back under a writer takes one command, no machine, and on an idle host at most 30 s of writes", async (t) => {
   const [began, hosts] = [await generation(), await machines()];
   const writer = await cluster.writer(`restore/${Date.now()}/`, 3);
   t.after(async () => writer.end());

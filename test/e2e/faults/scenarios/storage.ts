@@ -9,7 +9,6 @@ import {
 } from "../../../../lab/cli/fault/actions.ts";
 import { listLabMachines } from "../../../../lab/cli/fault/members.ts";
 import { fillDatabaseToQuota } from "../../../../lab/cli/fault/nospace.ts";
-import { scaleDeadline } from "../../../support/deadline.ts";
 import { waitFor } from "../../../support/poll.ts";
 import { scenario, type Scenario } from "../harness/scenario.ts";
 import { announced, memberNow, untilAnnounced, launchSeconds } from "../harness/machine.ts";
@@ -83,8 +82,9 @@ function s3Scenario(name: string, what: string, how: "cut" | "refuse"): Scenario
       return { at, inEffectAt: at };
     },
     check: (_, { result }) => {
+      // Not scaled: a longer gap would hide an election.
       assert.ok(
-        result.silenceSeconds < scaleDeadline(2),
+        result.silenceSeconds < 2,
         `no write was acknowledged for ${result.silenceSeconds} s`,
       );
     },
