@@ -46,7 +46,10 @@ export async function moveIn(stack: ExampleStack, command: string): Promise<Move
         return said;
       });
       await Promise.all([moving, writing]);
-      await assert.rejects(ask(configMaps, { metadata: { name: "too-late" } }));
+      await assert.rejects(
+        ask(configMaps, { metadata: { name: "too-late" } }),
+        /returned error: 500/,
+      );
     });
   } finally {
     await ends.end();
