@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { bringTo, roll, rolls, untilAllWell } from "../harness/roll.ts";
 import type { Settings } from "../harness/stack.ts";
-import { certificateRoll, ofLeaves, shownBy } from "./certificates.ts";
+import { certificateRoll, expiryMarkerChange, ofLeaves, shownBy } from "./certificates.ts";
 import { membersChange } from "./flags.ts";
 
 const setting = "etcd-cluster:certificateAuthorities";
@@ -49,6 +49,7 @@ export function caRolls(): void {
         ofLeaves("create", "locallySignedCert:LocallySignedCert", "@2"),
         ofLeaves("delete", "certRequest:CertRequest", ""),
         ofLeaves("delete", "locallySignedCert:LocallySignedCert", ""),
+        expiryMarkerChange,
         ...membersChange(3),
       ],
       expected: { certificates: "new", keys: "new" },
@@ -102,6 +103,7 @@ export function caRolls(): void {
           ofLeaves("create", type, anySuffix),
           ofLeaves("delete", type, anySuffix),
         ]),
+        expiryMarkerChange,
         ...membersChange(3),
       ],
       act: async (stage) => {

@@ -93,3 +93,10 @@ export function ofLeaves(op: Meant["op"], type: string, suffix: string): Meant {
   const resource = new RegExp(`^tls:index/${type} etcd-tls-${issued}${suffix}$`);
   return { op, resource, count: 10 };
 }
+
+/** The key of this object has the day on which the operator's certificate expires. */
+export const expiryMarkerChange: Meant = {
+  op: "replace",
+  resource: /^aws:s3\/\S+ etcd-backup-expiry-operator$/,
+  count: 1,
+};

@@ -1,7 +1,7 @@
 /** The renewal of certificates under load. */
 
 import { roll } from "../harness/roll.ts";
-import { certificateRoll, ofLeaves } from "./certificates.ts";
+import { certificateRoll, expiryMarkerChange, ofLeaves } from "./certificates.ts";
 import { membersChange } from "./flags.ts";
 
 /** Certificates are renewed by an ordinary `pulumi up`. */
@@ -13,6 +13,7 @@ export function leafRolls(): void {
       change: { "etcd-cluster:certificateRenewalDays": 365 },
       preview: [
         ofLeaves("replace", "locallySignedCert:LocallySignedCert", ""),
+        expiryMarkerChange,
         ...membersChange(3),
       ],
       act: async ({ stack }) => {

@@ -10,12 +10,13 @@ import type { Voters } from "../../faults/writer/lines.ts";
 import { withFrozenMember } from "../harness/freeze.ts";
 import type { Meant } from "../harness/preview.ts";
 import { roll, type Roll, type Stage } from "../harness/roll.ts";
+import { membersChange } from "./flags.ts";
 
 const sizeKey = "etcd-cluster:size";
 
 /**
  * What a resize changes for the members that stay: they are verified again, and clients get the new
- * list. No desired state changes, and no machine.
+ * list. No machine changes, and among several members no desired state.
  */
 function aroundMembers(staying: number): Meant[] {
   return [
@@ -45,6 +46,9 @@ function shrinking(to: number, leavers: RegExp): Meant[] {
 const ofSeveral =
   /^aws:cloudwatch\/metricAlarm:MetricAlarm etcd-monitoring-(quorum-at-risk|m1-member-distrusted)$/;
 
+/** A single member does not reboot for updates by default, so m1's desired state changes. */
+const rebootsChange = membersChange(1);
+
 const fourAndFive = / \S*\bm[45]\b/;
 const twoAndThree = / \S*\bm[23]\b/;
 
@@ -52,6 +56,7 @@ const twoAndThree = / \S*\bm[23]\b/;
 export const growToFive = growing(3, fourAndFive);
 export const shrinkToOne: Meant[] = [
   ...shrinking(1, twoAndThree),
+  ...rebootsChange,
   { op: "delete", resource: ofSeveral, count: 2 },
 ];
 
@@ -229,7 +234,11 @@ const rolls: readonly Roll[] = [
     what: "one member becomes three",
     given: (settings) => ({ [sizeKey]: settings[sizeKey] === 5 ? 3 : 1 }),
     change: { [sizeKey]: 3 },
-    preview: [...growing(1, twoAndThree), { op: "create", resource: ofSeveral, count: 2 }],
+    preview: [
+      ...growing(1, twoAndThree),
+      ...rebootsChange,
+      { op: "create", resource: ofSeveral, count: 2 },
+    ],
     members: 3,
     check: oneAtATime,
   },
