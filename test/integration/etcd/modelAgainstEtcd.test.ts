@@ -15,10 +15,7 @@ import { ensureEtcdPrograms } from "../../support/etcd/etcdPrograms.ts";
 import { anyStep, Sequence, type Step } from "../../support/etcd/etcdSequence.ts";
 import { RealEtcds } from "../../support/etcd/realEtcds.ts";
 
-/** Without a number as many as begin within some seconds: `make test` has no more for this. */
-const wanted = process.env["SEQUENCES"];
-const sequences = Number(wanted ?? 40);
-const beginMs = wanted === undefined ? 15_000 : Infinity;
+const sequences = Number(process.env["SEQUENCES"] ?? 12);
 const seed = Number(process.env["SEED"] ?? 1);
 
 /** So many run at the same time: mostly they wait for connections to become old enough for etcd. */
@@ -36,15 +33,9 @@ after(() => {
 class Runs {
   readonly #version: EtcdVersion;
   readonly #programs: string;
-  readonly #began = performance.now();
   #failedAt = Infinity;
   /** What was done. */
   readonly count = { sequences: 0, steps: 0 };
-  /**
-   * What differed once, and not when it was done again: on a busy host members elect another leader
-   * at any time.
-   */
-  readonly onlyOnce: string[] = [];
 
   constructor(version: EtcdVersion, programs: string) {
     this.#version = version;
@@ -57,16 +48,11 @@ class Runs {
       fc.integer({ min: 1, max: 3 }),
       fc.array(anyStep, { maxLength: 12 }),
       async (size, steps) => {
-        const now = performance.now();
-        if (now > this.#began + beginMs || now > this.#failedAt + shrinkingMs) return;
+        if (performance.now() > this.#failedAt + shrinkingMs) return;
         const difference = await this.#play(number, size, steps);
         if (difference === undefined) return;
-        const again = await this.#play(number, size, steps);
-        if (again !== undefined) {
-          this.#failedAt = Math.min(this.#failedAt, performance.now());
-          throw new Error(again);
-        }
-        this.onlyOnce.push(difference);
+        this.#failedAt = Math.min(this.#failedAt, performance.now());
+        throw new Error(difference);
       },
     );
     await fc.assert(property, { seed: seed + number, numRuns: Math.ceil(sequences / abreast) });
@@ -103,10 +89,7 @@ describe("the model's etcd behaves like a real one", { concurrency: true }, () =
       const tracks = Array.from({ length: abreast }, (_, number) => runs.track(number));
       await Promise.all(tracks);
       const { sequences: done, steps } = runs.count;
-      t.diagnostic(
-        `${done} sequences of ${steps} steps from seed ${seed} on: no difference that repeats, ${runs.onlyOnce.length} that did not`,
-      );
-      for (const difference of runs.onlyOnce) t.diagnostic(`only once: ${difference}`);
+      t.diagnostic(`${done} sequences of ${steps} steps from seed ${seed} on`);
     });
   }
 });
