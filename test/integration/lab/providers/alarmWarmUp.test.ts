@@ -66,7 +66,7 @@ const publish = (cluster: string, MetricName: string, Value: number) =>
     MetricData: [{ MetricName, Value, Dimensions: [{ Name: "Cluster", Value: cluster }] }],
   });
 const runAcceptStep = (cluster: string, signal = new AbortController().signal) =>
-  runQuietAlarmsStep({ region, stack: { cluster }, signal } as AcceptanceStepContext);
+  runQuietAlarmsStep({ region, stack: { cluster }, signal } as unknown as AcceptanceStepContext);
 
 test("a cluster that never sends a metric pages after the warm-up, and fails accept", async () => {
   const setMinute = takeOverClock();
