@@ -64,6 +64,19 @@ async function assertDataIntact(): Promise<void> {
   assert.equal(await mustRunShell("etcd-cluster etcdctl -- get kept --print-value-only"), "yes");
 }
 
+const runbooks = {
+  rotation: "runbooks/certificates.md#rotate-a-certificate-authority",
+  accessControl: "runbooks/access-control.md#access-control",
+  destroy: "runbooks/destroy.md#destroy-a-cluster-and-bring-its-data-back",
+};
+
+// This needs no lab and is never skipped: a file that runs no test counts as failed.
+test("each of these runbooks changes an argument of the program", () => {
+  for (const address of Object.values(runbooks)) {
+    assert.match(buildScript(address, "arguments"), /^sed -i .* index\.ts$/m, address);
+  }
+});
+
 const skip = Boolean(process.env["RUNBOOK"]) && "RUNBOOK selects rehearsals";
 
 describe("in a user's own program", { skip }, () => {
@@ -97,7 +110,7 @@ describe("in a user's own program", { skip }, () => {
   });
 
   test("rotate a certificate authority", async () => {
-    const address = "runbooks/certificates.md#rotate-a-certificate-authority";
+    const address = runbooks.rotation;
     const readAuthorities = () =>
       mustRunShell(`etcd-cluster connect -- sh -c 'cat "$ETCDCTL_CACERT"'`);
     const old = await readAuthorities();
@@ -112,7 +125,7 @@ describe("in a user's own program", { skip }, () => {
   });
 
   test("access control", async () => {
-    const address = "runbooks/access-control.md#access-control";
+    const address = runbooks.accessControl;
     await assertStopsAtCheck(address, /accessControl\.users\.app\[0\]\.access is not set/);
     const output = await mustRunShell(buildScript(address, "arguments"));
     assert.match(output, /^Authentication Status: true$/m);
@@ -120,7 +133,7 @@ describe("in a user's own program", { skip }, () => {
   });
 
   test("destroy, bring the data back, and purge", async () => {
-    const address = "runbooks/destroy.md#destroy-a-cluster-and-bring-its-data-back";
+    const address = runbooks.destroy;
     await assertStopsAtCheck(address, /deletionProtection is false, not true/);
     // A terminal goes on after a failed check, so the line that destroys has its own.
     const destroy = /^.*pulumi destroy.*$/m.exec(buildScript(address, "arguments"))?.[0];
