@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { basename, join } from "node:path";
 import { execaSync } from "execa";
-import { chosen } from "../../test/e2e/lab/chosen.ts";
+import { chosen } from "./chosen.ts";
 import { prepareParallelLabs, planParallelLabs } from "./parallelLabs.ts";
 import { readTestSuites } from "./suites.ts";
 import { selectFailedSteps, type TestStage } from "./testStages.ts";

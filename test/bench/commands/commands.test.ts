@@ -12,6 +12,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
 import { daemonReadyFile } from "../../../lab/paths.ts";
 import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
+import { assertOnlyToleratedAlarms } from "../../support/toleratedAlarms.ts";
 
 assert.ok(process.env["BASELINE"], "set BASELINE to the folder of the other checkout");
 const baseline = resolve(process.env["BASELINE"]);
@@ -31,8 +32,8 @@ async function timeCommand(cwd: string, ...argv: string[]) {
     stdin: "ignore",
     reject: false,
   });
-  // `status` exits with 3 for the alarm that a busy host raises.
-  assert.ok(exitCode === 0 || (exitCode === 3 && argv[1] === "status"), stdout + stderr);
+  if (exitCode === 3) assertOnlyToleratedAlarms(stdout);
+  else assert.equal(exitCode, 0, stdout + stderr);
   const [seconds = NaN, user = NaN, system = NaN] = stderr.split(/\s/).slice(-3).map(Number);
   return { stdout, seconds, processorSeconds: user + system };
 }

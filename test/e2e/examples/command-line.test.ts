@@ -14,6 +14,7 @@ import { example } from "./harness/example.ts";
 import { programFolder } from "./harness/project.ts";
 import type { ExampleStack } from "./harness/stack.ts";
 import { userOf, type AsUser } from "./harness/user.ts";
+import { assertOnlyToleratedAlarms } from "../../support/toleratedAlarms.ts";
 
 let asUser: AsUser;
 
@@ -37,11 +38,9 @@ async function looking(): Promise<void> {
     await ends(1, "status"),
     /several clusters \(s\w+, s\w+\): choose one with --cluster/,
   );
-  // A busy host raises the alarm `fsync-slow`, and `status` then exits with 3.
-  assert.match(
-    (await asUser("etcd-cluster", "--cluster", "shop", "status")).stdout,
-    /^shop (is healthy: |serves \()3 of 3 members are up/,
-  );
+  const status = await asUser("etcd-cluster", "--cluster", "shop", "status");
+  assertOnlyToleratedAlarms(status.stdout);
+  assert.match(status.stdout, /^shop (is healthy: |serves \()3 of 3 members are up/);
   assert.match(
     (await asUser("etcd-cluster", "--cluster", "solo", "status", "--verbose")).stdout,
     /^solo (is healthy|serves).*\nstack .*\n\nMEMBER.*\nm1 .* 10\.43\./,

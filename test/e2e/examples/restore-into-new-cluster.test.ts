@@ -7,6 +7,7 @@ import { waitFor } from "../../support/poll.ts";
 import { control, must, repository, run, type Outcome } from "../lab/support.ts";
 import { example } from "./harness/example.ts";
 import { ExampleStack } from "./harness/stack.ts";
+import { assertOnlyToleratedAlarms } from "../../support/toleratedAlarms.ts";
 
 const [firstRegion, secondRegion] = ["eu-central-1", "eu-west-1"];
 
@@ -78,6 +79,7 @@ example("restore-into-new-cluster", async (first) => {
   await copied(old, copy);
   await waitFor("status to show the copy's age", 180, async () => {
     const { stdout } = await first.shell("npx --no -- etcd-cluster status || [ $? = 3 ]");
+    assertOnlyToleratedAlarms(stdout);
     return /^second region: its newest backup was taken /m.exec(stdout) ?? undefined;
   });
   await control("POST", `region/${secondRegion}`);

@@ -10,9 +10,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { chosen } from "../lab/chosen.ts";
+import { chosen } from "../../../scripts/build/chosen.ts";
 import { labEnvironment, make, repository, run } from "../lab/support.ts";
 import { rehearsals, scriptsOf } from "./rehearsals.ts";
+import { assertOnlyToleratedAlarms } from "../../support/toleratedAlarms.ts";
 
 const config = join(repository, "Pulumi.dev.yaml");
 const tracked = readFileSync(config, "utf8");
@@ -37,6 +38,9 @@ const anchors = chosen(
 const selected = all.filter(({ anchor }, at) => at === 0 || anchors.includes(anchor));
 const scripts = scriptsOf(selected, "etcd-dev");
 
+/** The rehearsals kill, replace, add and remove members in quick succession. */
+const rehearsedAlarms = ["leader-changes", "quorum-at-risk", "members-unexpected"];
+
 let broken: string | undefined;
 for (const [at, { title }] of selected.entries()) {
   test(title, async (t) => {
@@ -51,6 +55,8 @@ for (const [at, { title }] of selected.entries()) {
     const env = at === 0 ? {} : await labEnvironment("dev");
     const outcome = await run("bash", [script], { env, timeoutSeconds: 1200 });
     assert.equal(outcome.code, 0, `${outcome.stdout.slice(-8000)}\n${outcome.stderr.slice(-8000)}`);
+    if (/^etcd-cluster (status|alarms)\b/m.test(scripts[at] ?? ""))
+      assertOnlyToleratedAlarms(outcome.stdout, rehearsedAlarms);
     t.diagnostic(`${title}: ${outcome.seconds.toFixed(0)} s`);
     broken = undefined;
   });

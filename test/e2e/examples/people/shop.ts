@@ -8,6 +8,7 @@ import { listLabMachines } from "../../../../lab/cli/fault/members.ts";
 import { defaultLabEtcdVersion, findBuiltEtcdFolder } from "../../../../lab/toolchain/artifacts.ts";
 import { inside, run, type Outcome } from "../../lab/support.ts";
 import type { ExampleStack } from "../harness/stack.ts";
+import { assertOnlyToleratedAlarms } from "../../../support/toleratedAlarms.ts";
 
 export interface Connection {
   endpoints: string[];
@@ -130,9 +131,9 @@ export function signIn(stack: ExampleStack, outputs: ShopOutputs, role: string, 
   };
   const succeed = async (line: string): Promise<string> => {
     const { code, stdout, stderr } = await attempt(line);
-    // A busy host raises the alarm `fsync-slow`, and these two then exit with 3.
-    const isAlarm = code === 3 && /^(status|alarms)/.test(line);
-    assert.ok(code === 0 || isAlarm, `${line}\n${stdout}\n${stderr}`);
+    // Restores and replaced machines take members away, one after another.
+    if (code === 3) assertOnlyToleratedAlarms(stdout, ["leader-changes", "quorum-at-risk"]);
+    else assert.equal(code, 0, `${line}\n${stdout}\n${stderr}`);
     return stdout;
   };
   return { attempt, succeed };
