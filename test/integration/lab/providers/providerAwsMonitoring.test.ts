@@ -6,8 +6,11 @@ import { after, before, describe, test } from "node:test";
 
 import { SNS } from "@aws-sdk/client-sns";
 
+import { addAlarmWarmUp } from "../../../../lab/providers/aws/alarmWarmUp.ts";
 import { awsProviderDefinition } from "../../../../lab/providers/aws/definition.ts";
 import type { PropertyMap } from "../../../../lab/providers/shared/value.ts";
+import { bridgeTerraformProvider } from "../../../../lab/providers/terraform/bridge.ts";
+import { ensureTerraformProvider } from "../../../../lab/providers/terraform/install.ts";
 import { labAdminCredentials } from "../../../../lab/paths.ts";
 import { orphanFindersByType } from "../../../../scripts/cli/stateRepair/find.ts";
 import { nonIdempotentDeleteTypes } from "../../../../scripts/cli/stateRepair/remove.ts";
@@ -23,7 +26,9 @@ before(async () => {
   process.env["AWS_REGION"] = region;
   process.env["AWS_ACCESS_KEY_ID"] = labAdminCredentials.accessKeyId;
   process.env["AWS_SECRET_ACCESS_KEY"] = labAdminCredentials.secretAccessKey;
-  provider = await ProviderClient.start(awsProviderDefinition, { region });
+  const folder = await ensureTerraformProvider(awsProviderDefinition, () => undefined);
+  const bridge = bridgeTerraformProvider(awsProviderDefinition, folder);
+  provider = await ProviderClient.start(addAlarmWarmUp(bridge), { region });
 });
 after(async () => {
   provider.stop();
