@@ -16,6 +16,8 @@ import { walkWalRecords } from "../adapters/datadir/wal/records.ts";
 export interface LogBatchOptions {
   readonly portionBytes?: number;
   readonly portionEntries?: number;
+  /** Whether the entries before this one are applied first, however few they are. */
+  readonly startsPortion?: (entry: RawRaftEntry) => boolean;
   /** Called after each batch, with the database file and its last applied index. */
   readonly afterPortion?: (database: string, index: number) => Promise<void>;
 }
@@ -71,7 +73,8 @@ export class BatchedLogWriter {
   }
 
   async add(entry: RawRaftEntry): Promise<void> {
-    if (this.#isFull()) await this.#applyAll();
+    const startsPortion = this.#portions.startsPortion?.(entry) === true && this.#entries > 0;
+    if (startsPortion || this.#isFull()) await this.#applyAll();
     await this.#log.add(entry);
     this.#entries += 1;
   }

@@ -21,6 +21,7 @@ import { buildForgeryDetector, findGaplessLog } from "../cluster/logArchive.ts";
 import { buildPeerUrl } from "../cluster/memberList.ts";
 import type { LogArchiveObject } from "../cluster/archiveKey.ts";
 import type { LogPosition } from "../cluster/logPosition.ts";
+import type { RevisionReading } from "../cluster/revisionReadings.ts";
 import { BatchedLogWriter, type ApplyLogFunction, type LogBatchOptions } from "./batchedLog.ts";
 import { listArchiveAfter } from "./list.ts";
 import { fetchBackup, fetchVerifiedSnapshot } from "../backup/store.ts";
@@ -43,6 +44,8 @@ export interface LogReplayRange extends LogBatchOptions {
   readonly acceptsShortLog?: boolean;
   /** Called for every entry; returns the entry to add in its place. */
   readonly each?: (entry: RawRaftEntry) => RawRaftEntry;
+  /** Called with an object's readings, even those after `upTo`, before its entries are added. */
+  readonly onReading?: (reading: RevisionReading) => void;
   /** Asked before each object: whether the rest of the log is not needed. */
   readonly isDone?: () => boolean;
 }
@@ -169,7 +172,7 @@ async function addEntriesUntilDamage(
   objects: readonly LogArchiveObject[],
   log: LogEntrySink,
   file: string,
-  { upTo = Infinity, each = (entry) => entry, isDone }: LogReplayRange,
+  { upTo = Infinity, each = (entry) => entry, isDone, onReading }: LogReplayRange,
 ): Promise<{ readonly object: LogArchiveObject; readonly reason: string } | undefined> {
   const fileOf = (place: number): string => `${file}-${place % downloadLimits.ahead}`;
   const pending: Promise<void>[] = [];
@@ -189,6 +192,7 @@ async function addEntriesUntilDamage(
       }
       const entries = await readObjectEntries(object, fileOf(place), pending.shift());
       if (typeof entries === "string") return { object, reason: entries };
+      for (const { reading } of entries) if (reading !== undefined) onReading?.(reading);
       for (const entry of entries) {
         if (entry.index <= log.index || Number(entry.index) > upTo) continue;
         // Drop version and v2 requests: the replaying etcd may be of another minor version than the

@@ -6,6 +6,7 @@
 import { createHash } from "node:crypto";
 
 import {
+  appendReading,
   parseChunkEntries,
   targetChunkBytes,
   type LogChunk,
@@ -59,8 +60,10 @@ export class LogChunkPacker {
     const endsPack = held !== undefined && (held.term !== term || held.last + 1n !== first);
     if (isLarge || endsPack) await this.#flush();
     if (isLarge) return this.#upload.then(async () => this.#put(chunk));
-    for (const { message } of parseChunkEntries(chunk))
+    for (const { message, reading } of parseChunkEntries(chunk)) {
       this.#frames.add(walRecordTypes.entry, message);
+      if (reading !== undefined) appendReading(this.#frames, reading);
+    }
     this.#held = { term, first: this.#held?.first ?? first, last, committedAt };
     if (this.#frames.length >= targetChunkBytes) await this.#flush();
   }

@@ -4,7 +4,12 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { verboseLinePrefix } from "../../../components/contract/events.ts";
+import {
+  describeReplayMismatch,
+  type ReplayMismatch,
+} from "../../../components/contract/replayMismatch.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
+import { readDatabase } from "../adapters/datadir/database.ts";
 import { pruneDatabase, type PruneState } from "../adapters/datadir/prune.ts";
 import type { ApplyLogFunction } from "./batchedLog.ts";
 import {
@@ -14,6 +19,7 @@ import {
 } from "./download.ts";
 import { sumArchivedLogBytes } from "../cluster/logArchive.ts";
 import { compareLogPositions, type LogPosition } from "../cluster/logPosition.ts";
+import { findReplayMismatch, type RevisionReading } from "../cluster/revisionReadings.ts";
 import type { BackupCandidate } from "../decisions/facts.ts";
 import {
   applyCopiedWal,
@@ -35,20 +41,32 @@ export interface ReplayWorkDir {
   readonly prunes?: boolean;
 }
 
+export interface ArchiveReplayOptions extends LogReplayRange {
+  /** Readings to check the replay against, beside those in the log: later backups have some. */
+  readonly readings?: readonly RevisionReading[];
+}
+
+export interface ArchiveReplayResult extends ArchiveDownloadResult {
+  /** Absent if the log ends too early, because then another copy may be newer. */
+  readonly recovered?: RecoveredSnapshot;
+  /** The first difference from the cluster's revisions, at the end of a batch or of the replay. */
+  readonly mismatch?: ReplayMismatch;
+}
+
 /**
  * Makes one snapshot from a backup and the log after it, as from a surviving member's data: etcd
  * applies the log in a sandbox and never becomes leader, so leases, users, compactions and
  * revisions are right.
  *
- * @returns no file if the log ends before `upTo`, because then another copy may be newer
+ * @returns no file if the log ends before `upTo`
  */
 export async function recoverFromArchive(
   bucket: Bucket,
   backup: BackupCandidate,
   upTo: LogPosition,
   { folder, etcdFolder, log, progress, checkRoom, prunes }: ReplayWorkDir,
-  part: LogReplayRange = {},
-): Promise<ArchiveDownloadResult & { readonly recovered?: RecoveredSnapshot }> {
+  part: ArchiveReplayOptions = {},
+): Promise<ArchiveReplayResult> {
   await checkRoom?.(backup, sumArchivedLogBytes(backup.rank, backup.journal ?? [], part.upTo));
   const dataDirectory = join(folder, "assembled");
   await rm(dataDirectory, { recursive: true, force: true });
@@ -61,7 +79,17 @@ export async function recoverFromArchive(
       progress?.(`${Number(index) - start}${ofAll} entries of the log are replayed`);
     };
     let pruned: PruneState = { bytes: 0, wasPruned: false };
+    const readings = [...(part.readings ?? [])];
+    const onReading = (reading: RevisionReading): void => {
+      readings.push(reading);
+      part.onReading?.(reading);
+    };
+    let mismatch: ReplayMismatch | undefined;
+    const checkRevision = (index: number, revision = 1n): void => {
+      mismatch ??= findReplayMismatch(readings, { index, revision: Number(revision) });
+    };
     const afterPortion = async (database: string, index = Infinity): Promise<void> => {
+      if (index < Infinity) checkRevision(index, (await readDatabase(database)).revision);
       await part.afterPortion?.(database, index);
       if (prunes === true) pruned = await pruneDatabase(database, pruned, index === Infinity);
     };
@@ -69,7 +97,7 @@ export async function recoverFromArchive(
       bucket,
       backup,
       { dataDirectory, etcdFolder, apply },
-      { ...part, afterPortion },
+      { ...part, afterPortion, onReading },
     );
     for (const problem of assembled.problems) log(problem);
     const base = backup.birth === undefined ? backup.key : "the source of this generation";
@@ -85,7 +113,10 @@ export async function recoverFromArchive(
       isCopy: true,
       afterReplay: afterPortion,
     });
-    return { ...assembled, recovered };
+    checkRevision(Number(recovered.index), recovered.revision);
+    if (mismatch === undefined) return { ...assembled, recovered };
+    log(describeReplayMismatch(mismatch));
+    return { ...assembled, recovered, mismatch };
   } finally {
     await rm(dataDirectory, { recursive: true, force: true });
   }

@@ -13,9 +13,15 @@ import { findGaplessLog, type GaplessLog } from "../cluster/logArchive.ts";
 import { buildArchiveKey } from "../cluster/archiveKey.ts";
 import type { LogPosition } from "../cluster/logPosition.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
+import { deriveRevisionReading, type RevisionReading } from "../cluster/revisionReadings.ts";
 import { LogChunkPacker, addHashAndCommitTime, type StampedLogChunk } from "./pack.ts";
 import { findLeaderBackupAndLog, readReportedLeaders, type LogArchiveTier } from "./list.ts";
 import { listBackups, findNewestBackup } from "../backup/store.ts";
+
+type UploaderStatus = Pick<
+  MemberStatus,
+  "id" | "leader" | "raftTerm" | "raftIndex" | "raftAppliedIndex" | "revision"
+>;
 
 export interface ArchiveUploadOptions {
   readonly member: string;
@@ -27,9 +33,7 @@ export interface ArchiveUploadOptions {
   readonly logFolder: string;
   readonly bucket: Bucket;
   /** Queries this machine's etcd; undefined if etcd does not answer. */
-  readonly status: () => Promise<
-    Pick<MemberStatus, "id" | "leader" | "raftTerm" | "raftAppliedIndex"> | undefined
-  >;
+  readonly status: () => Promise<UploaderStatus | undefined>;
   /** Target delay between an entry's commit and its arrival in the bucket. */
   readonly seconds: number;
   readonly say: (line: string) => void;
@@ -68,6 +72,9 @@ const catchUpBytesPerMs = 40_000;
  */
 const uploadStallTimeoutMs = 10_000;
 
+/** A write between two statuses makes a reading inexact, so it is taken up to this many times. */
+const maxReadingAttempts = 3;
+
 /**
  * Uploads both copies of the log while this member leads. Returns when this member no longer leads.
  * After an error, call it again: the keys in the bucket say where to continue.
@@ -76,14 +83,14 @@ export async function uploadLogArchive(task: ArchiveUploadOptions): Promise<void
   const first = await task.status();
   if (first === undefined || first.leader !== first.id) return;
   const term = first.raftTerm;
-  const applied = async (): Promise<bigint | undefined> => {
+  const statusAsLeader = async (): Promise<UploaderStatus | undefined> => {
     const now = await task.status();
-    return now?.leader === first.id && now.raftTerm === term ? now.raftAppliedIndex : undefined;
+    return now?.leader === first.id && now.raftTerm === term ? now : undefined;
   };
   const ends = await findArchiveEnds(task, { term, index: first.raftAppliedIndex });
   const ending = new AbortController();
   const signal = AbortSignal.any([ending.signal, ...(task.signal ? [task.signal] : [])]);
-  const leading = { ...task, signal, term, applied, ends };
+  const leading = { ...task, signal, term, statusAsLeader, ends };
   await awaitBothSettled(
     uploadNewEntries(leading).finally(() => {
       ending.abort();
@@ -99,8 +106,8 @@ export async function uploadLogArchive(task: ArchiveUploadOptions): Promise<void
 interface LeaderUploadState extends ArchiveUploadOptions {
   readonly signal: AbortSignal;
   readonly term: bigint;
-  /** The last applied entry; undefined once this member no longer leads in the term. */
-  readonly applied: () => Promise<bigint | undefined>;
+  /** This member's status; undefined once it no longer leads in the term. */
+  readonly statusAsLeader: () => Promise<UploaderStatus | undefined>;
   /**
    * Where the archive's two copies ended when the upload began, and the backup that they follow.
    */
@@ -120,7 +127,7 @@ interface ArchiveEndPositions extends Record<"start" | LogArchiveTier, LogPositi
 
 /** Uploads what follows the end of the recent copy, into both copies. */
 async function uploadNewEntries(task: LeaderUploadState): Promise<void> {
-  const { term, applied, signal, ends } = task;
+  const { term, signal, ends } = task;
   const lasting = new LogChunkPacker((piece) => putLogChunk("lasting", task, piece));
   let log: LeaderWalReader | undefined;
   let unreadableSince: number | undefined;
@@ -136,15 +143,13 @@ async function uploadNewEntries(task: LeaderUploadState): Promise<void> {
   try {
     while (!signal.aborted) {
       const began = performance.now();
-      const index = await applied();
-      // etcd reads the applied index before the term of the last applied entry. If a second answer
-      // has the same term, no entry up to that index can be of a later term, and the log's entries
-      // are the committed ones.
-      if (index === undefined || (index >= next() && (await applied()) === undefined)) return;
+      const applied = await readAppliedEntry(task, next());
+      if (applied === undefined) return;
+      const { index, reading } = applied;
       const knownAt = Date.now();
       log ??= await openWalAfterArchive("recent", task);
       const from = next();
-      const read = index < from ? undefined : await log?.piece(index);
+      const read = index < from ? undefined : await log?.piece(index, reading);
       if (read !== undefined) {
         if (read.first > from) {
           task.say(`entries ${from} to ${read.first - 1n} are in no log: a backup is due`);
@@ -193,6 +198,30 @@ async function uploadNewEntries(task: LeaderUploadState): Promise<void> {
 }
 
 /**
+ * The last applied entry and, unless it precedes `next`, a reading of the revision after it.
+ * Undefined once this member no longer leads.
+ */
+async function readAppliedEntry(
+  { statusAsLeader }: LeaderUploadState,
+  next: bigint,
+): Promise<{ readonly index: bigint; readonly reading?: RevisionReading } | undefined> {
+  let first = await statusAsLeader();
+  for (let attempt = 1; first !== undefined; attempt += 1) {
+    const index = first.raftAppliedIndex;
+    if (index < next) return { index };
+    // etcd reads the applied index before the term of the last applied entry. If a second answer
+    // has the same term, no entry up to that index can be of a later term, and the log's entries
+    // are the committed ones.
+    const second = await statusAsLeader();
+    if (second === undefined) break;
+    const reading = deriveRevisionReading(first, second);
+    if (reading.min === reading.max || attempt === maxReadingAttempts) return { index, reading };
+    first = second;
+  }
+  return undefined;
+}
+
+/**
  * Brings the long-term copy up to the end of the recent copy. That is usually the last minute of
  * log, which the previous leader had not packed yet.
  */
@@ -203,7 +232,7 @@ async function backfillLongTermArchive(task: LeaderUploadState): Promise<void> {
     while (!task.signal.aborted) {
       // Confirm the term a second time before opening the WAL, as the main upload loop does. That
       // loop also aborts this one when leadership is lost.
-      if (log === undefined && (await task.applied()) !== undefined)
+      if (log === undefined && (await task.statusAsLeader()) !== undefined)
         log = await openWalAfterArchive("lasting", task);
       const piece = await log?.piece(upTo);
       if (piece !== undefined)
@@ -240,7 +269,7 @@ async function openWalAfterArchive(
  */
 async function waitWhileLeader(
   end: number,
-  { signal, applied }: LeaderUploadState,
+  { signal, statusAsLeader }: LeaderUploadState,
 ): Promise<boolean> {
   for (;;) {
     const rest = Math.max(0, end - performance.now());
@@ -248,7 +277,7 @@ async function waitWhileLeader(
       () => undefined,
     );
     if (rest <= leaderCheckIntervalMs || signal.aborted) return true;
-    if ((await applied()) === undefined) return false;
+    if ((await statusAsLeader()) === undefined) return false;
   }
 }
 

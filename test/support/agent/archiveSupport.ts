@@ -33,16 +33,19 @@ export async function queryStatus(etcd: EtcdProcesses, member: Member): Promise<
   // One that is on its way up or down may never answer.
   const late = AbortSignal.timeout(scaleDeadline(1000));
   const answer = (await etcd.call(member, "maintenance/status", {}, late)) as {
-    readonly header: { readonly member_id: string };
+    readonly header: { readonly member_id: string; readonly revision: string };
     readonly leader?: string;
     readonly raftTerm: string;
+    readonly raftIndex: string;
     readonly raftAppliedIndex: string;
   };
   return {
     id: answer.header.member_id,
     leader: answer.leader,
     raftTerm: BigInt(answer.raftTerm),
+    raftIndex: BigInt(answer.raftIndex),
     raftAppliedIndex: BigInt(answer.raftAppliedIndex),
+    revision: BigInt(answer.header.revision),
   };
 }
 

@@ -90,13 +90,15 @@ export async function startArchivedCluster() {
   let archived: Promise<void> | undefined;
 
   const status = async () => {
-    const { header, leader, raftTerm, ...rest } = await client.maintenance.status();
+    const { header, leader, raftTerm, raftIndex, ...rest } = await client.maintenance.status();
     const applied = (rest as unknown as { raftAppliedIndex: string }).raftAppliedIndex;
     return {
       id: header.member_id,
       leader,
       raftTerm: BigInt(raftTerm),
+      raftIndex: BigInt(raftIndex),
       raftAppliedIndex: BigInt(applied),
+      revision: BigInt(header.revision),
     };
   };
   const revision = async (): Promise<number> =>

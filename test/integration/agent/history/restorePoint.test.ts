@@ -384,7 +384,11 @@ await forEachMinor((version, programs) => {
     // A status needs a password now. Five entries have followed: two logins are among them.
     const end = new AbortController();
     const keeping = keep(only, end.signal, 2, () =>
-      Promise.resolve({ ...status, raftAppliedIndex: raftAppliedIndex + 5n }),
+      Promise.resolve({
+        ...status,
+        raftAppliedIndex: raftAppliedIndex + 5n,
+        revision: status.revision + 2n,
+      }),
     );
     await inBucket(raftAppliedIndex + 5n, 2);
     end.abort();

@@ -1,6 +1,9 @@
 /** Tests when the log archive's packs are uploaded. */
 
-import { parseChunkEntries } from "../../../../scripts/agent/adapters/datadir/wal/entries.ts";
+import {
+  appendReading,
+  parseChunkEntries,
+} from "../../../../scripts/agent/adapters/datadir/wal/entries.ts";
 import { WalFrameBuffer } from "../../../../scripts/agent/adapters/datadir/wal/frame.ts";
 import {
   walRecordTypes,
@@ -12,7 +15,9 @@ import {
   type StampedLogChunk,
 } from "../../../../scripts/agent/archive/pack.ts";
 
-/** A piece of one entry, committed at the time of its index. */
+const readingAt = (index: number) => ({ index, min: 2 ** (7 * index), max: 2 ** (7 * index) + 1 });
+
+/** A piece of one entry and its reading, committed at the time of its index. */
 function piece(term: number, index: number, size = 3): StampedLogChunk {
   const frames = new WalFrameBuffer(0);
   const head = Buffer.of(0x10, term, 0x18, index, 0x22);
@@ -20,6 +25,7 @@ function piece(term: number, index: number, size = 3): StampedLogChunk {
     walRecordTypes.entry,
     Buffer.concat([head, encodeVarint(BigInt(size)), Buffer.alloc(size, 0xff)]),
   );
+  appendReading(frames, readingAt(index));
   const at = BigInt(index);
   return addHashAndCommitTime(
     { term: BigInt(term), first: at, last: at, bytes: frames.all.bytes },
@@ -40,7 +46,9 @@ beforeEach(() => {
       sha256: addHashAndCommitTime(object, 0).sha256,
       committedAt: Number(object.last),
     });
-    objects.push([...parseChunkEntries(object)].map(({ index }) => index).join());
+    const entries = [...parseChunkEntries(object)];
+    for (const { index, reading } of entries) expect(reading).toEqual(readingAt(Number(index)));
+    objects.push(entries.map(({ index }) => index).join());
     return Promise.resolve();
   });
 });

@@ -1,12 +1,15 @@
 /** Tests that the log archive's upload stops with etcd, and with its term. */
 
+import assert from "node:assert/strict";
 import { join } from "node:path";
 import timers from "node:timers/promises";
 
+import { parseChunkEntries } from "../../../../scripts/agent/adapters/datadir/wal/entries.ts";
 import { readWal } from "../../../../scripts/agent/adapters/datadir/wal/log.ts";
 import { uploadLogArchive } from "../../../../scripts/agent/archive/upload.ts";
 import { parseArchiveKey } from "../../../../scripts/agent/cluster/archiveKey.ts";
 import { buildLeaderReportKey } from "../../../../scripts/agent/cluster/leaderReports.ts";
+import type { RevisionReading } from "../../../../scripts/agent/cluster/revisionReadings.ts";
 import { listedBucket } from "../listedBucket.ts";
 import { Scratch } from "../walFixture.ts";
 
@@ -15,10 +18,20 @@ afterAll(() => {
   scratch.remove();
 });
 
+/** The status of a leader that has applied all that is committed. */
+const leadingAt = (raftTerm: bigint, index: bigint, revision = 1n) => ({
+  id: "a",
+  leader: "a",
+  raftTerm,
+  raftIndex: index,
+  raftAppliedIndex: index,
+  revision,
+});
+
 it("the upload ends soon after etcd, however rarely it looks: the attestation waits 5 seconds for it", async () => {
   const data = scratch.fixture("3.6", "voter");
   const { term } = await readWal(data);
-  const leading = { id: "a", leader: "a", raftTerm: term, raftAppliedIndex: 0n };
+  const leading = leadingAt(term, 0n);
   const leader = { member: "m1", generation: 1, term: Number(term), leader: "m1" };
   let isStopped = false;
   const sleep = jest.spyOn(timers, "setTimeout");
@@ -65,7 +78,7 @@ describe("entries up to an applied index", () => {
       status: () => {
         left -= 1;
         const raftTerm = left >= 0 ? term : term + 1n;
-        return Promise.resolve({ id: "a", leader: "a", raftTerm, raftAppliedIndex: commit });
+        return Promise.resolve(leadingAt(raftTerm, commit));
       },
       seconds: 0,
       say: () => undefined,
@@ -82,4 +95,39 @@ describe("entries up to an applied index", () => {
   it("are not uploaded if the next answer has another term: a new leader may have replaced them", async () => {
     expect((await uploaded(2)).last).toBe(0);
   });
+});
+
+it.each([
+  ["an idle leader", [7n, 7n], { min: 7, max: 7 }],
+  ["a leader that pauses between writes", [7n, 8n, 8n], { min: 8, max: 8 }],
+  ["a leader that never pauses", [7n, 8n, 9n, 11n], { min: 9, max: 11 }],
+])("the uploaded log has the revision of %s", async (_, revisions, bounds) => {
+  const data = scratch.fixture("3.6", "voter");
+  const { term, commit } = await readWal(data);
+  const bucket = listedBucket([]);
+  const stored: RevisionReading[] = [];
+  let [answers, isUploaded] = [[...revisions], false];
+  jest.spyOn(bucket, "create").mockImplementation((key, bytes) => {
+    const { rank, first, isRecent = false } = parseArchiveKey(key) ?? assert.fail(key);
+    const chunk = { term: BigInt(rank.term), first: BigInt(first), last: BigInt(rank.index) };
+    const entries = [...parseChunkEntries({ ...chunk, bytes })];
+    if (isRecent) {
+      stored.push(...entries.flatMap((each) => each.reading ?? []));
+      // The log has several terms, and the round of each gets the same answers.
+      [answers, isUploaded] = [[...revisions], rank.index === Number(commit)];
+    }
+    return Promise.resolve("done");
+  });
+  await uploadLogArchive({
+    member: "m1",
+    generation: 1,
+    roster: ["m1"],
+    logFolder: join(data, "member", "wal"),
+    bucket,
+    status: () =>
+      Promise.resolve(isUploaded ? undefined : leadingAt(term, commit, answers.shift())),
+    seconds: 0,
+    say: () => undefined,
+  });
+  expect(stored).toEqual([{ index: Number(commit), ...bounds }]);
 });

@@ -1,10 +1,18 @@
 /** Reads a leader's committed entries in chunks, for the log archive. */
 
+import type { RevisionReading } from "../../../cluster/revisionReadings.ts";
 import { BadObjectError } from "../../aws/objectStore.ts";
 import { describeError } from "../../os/log.ts";
 import { WalTailReader } from "./follow.ts";
 import { WalFrameBuffer } from "./frame.ts";
-import { parseRaftEntry, walRecordTypes, type RaftEntry, type WalRecord } from "./protobuf.ts";
+import {
+  encodeVarint,
+  parseRaftEntry,
+  readVarintFields,
+  walRecordTypes,
+  type RaftEntry,
+  type WalRecord,
+} from "./protobuf.ts";
 import { parseFrameSize } from "./reader.ts";
 import { verifyWalRecord } from "./records.ts";
 import { WalSummary } from "./summary.ts";
@@ -20,6 +28,32 @@ export interface LogChunk {
 /** A raft entry, and its encoded bytes in the WAL. */
 export interface RawRaftEntry extends RaftEntry {
   readonly message: Buffer;
+  /** The leader's revision after this entry, if the log archive has a reading of it. */
+  readonly reading?: RevisionReading | undefined;
+}
+
+/**
+ * The fields of a chunk's `walpb.Record` that hold a reading. etcd's own end at 3. Agents that do
+ * not know these skip them, whereas they refuse another key, or another record in a chunk.
+ */
+const readingFields = { min: 14, max: 15 } as const;
+
+/** Stores a reading with the entry that was added last. */
+export function appendReading(frames: WalFrameBuffer, { min, max }: RevisionReading): void {
+  const encode = (field: number, value: number): Buffer =>
+    Buffer.concat([Buffer.of(field << 3), encodeVarint(BigInt(value))]);
+  frames.extendLast(
+    Buffer.concat([encode(readingFields.min, min), encode(readingFields.max, max)]),
+  );
+}
+
+function parseReading(record: Buffer, index: bigint): RevisionReading | undefined {
+  try {
+    const [min = 0n, max = 0n] = readVarintFields(record, readingFields.min, readingFields.max);
+    return max === 0n ? undefined : { index: Number(index), min: Number(min), max: Number(max) };
+  } catch (error) {
+    throw new BadObjectError(`entry ${index}: ${describeError(error)}`);
+  }
 }
 
 /** A chunk is closed once it reaches this size. */
@@ -90,8 +124,10 @@ export class LeaderWalReader {
    * Reads the next committed entries, up to index `commit`; undefined if there are none. If etcd
    * has deleted the next entries, the chunk starts after the gap. The chunk's bytes are valid until
    * the next call.
+   *
+   * @param reading is stored in the chunk if that ends with the reading's entry
    */
-  async piece(commit: bigint): Promise<LogChunk | undefined> {
+  async piece(commit: bigint, reading?: RevisionReading): Promise<LogChunk | undefined> {
     const frames = this.#frames;
     frames.clear();
     let first: RawRaftEntry | undefined;
@@ -109,14 +145,10 @@ export class LeaderWalReader {
       this.#waiting = undefined;
       if (entry.term === this.#term) this.#addLoaded(Number(commit));
     }
-    return first === undefined
-      ? undefined
-      : {
-          term: first.term,
-          first: first.index,
-          last: this.#next - 1n,
-          bytes: frames.all.bytes,
-        };
+    if (first === undefined) return undefined;
+    const last = this.#next - 1n;
+    if (reading?.index === Number(last)) appendReading(frames, reading);
+    return { term: first.term, first: first.index, last, bytes: frames.all.bytes };
   }
 
   async close(): Promise<void> {
@@ -188,7 +220,9 @@ export function* parseChunkEntries({
         `entry ${entry.index} of term ${entry.term} is in the place of ${index}`,
       );
     }
-    yield { type: entry.type, term, index, data: entry.data, message: record.data };
+    const hasMoreFields = record.data.byteOffset + record.data.length < body.byteOffset + length;
+    const reading = hasMoreFields ? parseReading(body, index) : undefined;
+    yield { type: entry.type, term, index, data: entry.data, message: record.data, reading };
     crc = record.crc;
     offset += 8 + length + ((8 - (length % 8)) % 8);
   }

@@ -22,6 +22,9 @@ const maxFrameOverheadBytes = 8 + 3 * 6 + 7;
 export class WalFrameBuffer {
   #buffer = Buffer.alloc(0);
   #length = 0;
+  /** The offsets of the last record's length word, and of its padding. */
+  #lastStart = 0;
+  #lastEnd = 0;
   #crc: number;
 
   /** @param crc the rolling checksum before the first record */
@@ -51,10 +54,7 @@ export class WalFrameBuffer {
    */
   add(type: number, data: Buffer, from = 0, to = data.length): void {
     const start = this.#length;
-    const needed = start + to - from + maxFrameOverheadBytes;
-    if (needed > this.#buffer.length) {
-      this.#buffer = Buffer.concat([this.#buffer], Math.max(needed, 2 * start));
-    }
+    this.#reserve(to - from + maxFrameOverheadBytes);
     const hasData = type !== walRecordTypes.crc;
     if (hasData) this.#crc = crc32c(this.#crc, data, from, to);
     this.#length += 8;
@@ -64,10 +64,31 @@ export class WalFrameBuffer {
       this.#field(0x1a, to - from);
       this.#length += data.copy(this.#buffer, this.#length, from, to);
     }
+    this.#endFrame(start);
+  }
+
+  /** Appends encoded fields to the last record. Its checksum covers only its data, and stays. */
+  extendLast(fields: Buffer): void {
+    this.#reserve(fields.length + maxFrameOverheadBytes);
+    this.#length = this.#lastEnd + fields.copy(this.#buffer, this.#lastEnd);
+    this.#endFrame(this.#lastStart);
+  }
+
+  #reserve(bytes: number): void {
+    const needed = this.#length + bytes;
+    if (needed > this.#buffer.length) {
+      this.#buffer = Buffer.concat([this.#buffer], Math.max(needed, 2 * this.#length));
+    }
+  }
+
+  /** Writes the length word of the record that starts at an offset, and pads the record. */
+  #endFrame(start: number): void {
     const length = this.#length - start - 8;
     const padding = (8 - (length % 8)) % 8;
     this.#buffer.writeUInt32LE(length, start);
-    if (padding > 0) this.#buffer[start + 7] = 0x80 | padding;
+    this.#buffer[start + 7] = padding > 0 ? 0x80 | padding : 0;
+    this.#lastStart = start;
+    this.#lastEnd = this.#length;
     this.#length += padding;
   }
 

@@ -5,16 +5,22 @@ import { join } from "node:path";
 
 import { BadObjectError } from "../../../../../../scripts/agent/adapters/aws/objectStore.ts";
 import {
+  appendReading,
   parseChunkEntries,
   LeaderWalReader,
   type LogChunk,
 } from "../../../../../../scripts/agent/adapters/datadir/wal/entries.ts";
-import { encodeWalFrame } from "../../../../../../scripts/agent/adapters/datadir/wal/frame.ts";
+import {
+  encodeWalFrame,
+  WalFrameBuffer,
+} from "../../../../../../scripts/agent/adapters/datadir/wal/frame.ts";
 import { readWal } from "../../../../../../scripts/agent/adapters/datadir/wal/log.ts";
 import {
   parseRaftEntry,
+  parseWalRecord,
   walRecordTypes,
 } from "../../../../../../scripts/agent/adapters/datadir/wal/protobuf.ts";
+import { parseFrameSize } from "../../../../../../scripts/agent/adapters/datadir/wal/reader.ts";
 import { walkWalRecords } from "../../../../../../scripts/agent/adapters/datadir/wal/records.ts";
 import { cases, minors, Scratch, segmentsOf, withoutReserve } from "../../../walFixture.ts";
 
@@ -152,3 +158,21 @@ describe("a piece of the log", () => {
     expect(() => [...parseChunkEntries(piece)]).toThrow(BadObjectError);
   });
 });
+
+// Earlier releases read a chunk as whole frames with one record each, and skip unknown fields.
+test.each([0, 1, 2, 3, 4, 5, 6, 7])(
+  "a reading leaves one frame with the same record, for data of %i bytes",
+  (length) => {
+    const frames = new WalFrameBuffer(0);
+    const data = Buffer.alloc(length, 0xff);
+    frames.add(walRecordTypes.entry, data);
+    appendReading(frames, { index: 1, min: 300, max: 301 });
+    const { bytes, crc } = frames.all;
+    const frame = parseFrameSize(bytes);
+    if (typeof frame === "string") throw new Error(frame);
+    expect(8 + frame.length + frame.padding).toBe(bytes.length);
+    const record = parseWalRecord(bytes.subarray(8, 8 + frame.length));
+    expect(record).toEqual({ type: walRecordTypes.entry, crc, data });
+    expect(crc).toBe(encodeWalFrame(walRecordTypes.entry, data, 0).crc);
+  },
+);
