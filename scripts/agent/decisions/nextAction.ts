@@ -228,12 +228,15 @@ function planForCurrentGeneration(
     if (live.othersAgree) {
       return { kind: "setAside", generation: marker.generation, because: damage };
     }
-    return live.quorum
-      ? waitAction(
-          "damaged",
-          `a quorum of the other members to be healthy and have the same data, before it sets its damaged copy aside: ${damage}`,
-        )
-      : planWithoutQuorum(facts, record, "damaged");
+    if (!live.quorum) return planWithoutQuorum(facts, record, "damaged");
+    // Members with the same revision can outvote this one, and still differ from each other.
+    return (
+      waitForPeersToAgree(live) ??
+      waitAction(
+        "damaged",
+        `a quorum of the other members to be healthy and have the same data, before it sets its damaged copy aside: ${damage}`,
+      )
+    );
   }
   const unresolved = live.mismatch && resolveMismatch(facts, record, live.mismatch);
   if (unresolved !== undefined) {

@@ -1,7 +1,7 @@
 /**
- * Compares a serving member's keys with the others': after every start of etcd, whose own check
- * only warns when a peer is behind, and while etcd's CORRUPT alarm is raised. The alarm alone
- * proves nothing, because any client can raise it.
+ * Compares a serving member's keys with the others'. Revisions are compared in every round. Hashes
+ * are compared after every start of etcd, whose own check only warns when a peer is behind, and
+ * while etcd's CORRUPT alarm is raised. The alarm alone proves nothing: any client can raise it.
  */
 
 import { readAgentTls, type EtcdEndpoint } from "../adapters/etcd/client.ts";
@@ -9,9 +9,10 @@ import { describeError, logLine } from "../adapters/os/log.ts";
 import type { EtcdServiceStatus } from "../adapters/os/systemd.ts";
 import type { MemberList, MemberStatus } from "../cluster/memberList.ts";
 import type { RosterMember } from "../cluster/record.ts";
-import { findDisarmReason } from "../decisions/alarms.ts";
+import { findDisarmReason, mayBeCorrupt, unknownMemberAlarmId } from "../decisions/alarms.ts";
 import type { KeyHashComparison } from "../decisions/keyHashes.ts";
 import { compareVoterKeys } from "./peers.ts";
+import { RevisionChecker } from "./revisionCheck.ts";
 
 const alarmPollIntervalMs = 10_000;
 
@@ -30,6 +31,7 @@ interface ServingMember {
 /** Schedules the key comparison after each start of etcd, and polls etcd's alarms. */
 export class KeyConsistencyChecker {
   readonly #comparesAfterStart: boolean;
+  readonly #revisions = new RevisionChecker();
   #alarmsSeen = -Infinity;
   /** The etcd process that was seen last, and when to compare its keys next. */
   #start = { pid: 0, dueAt: Infinity, pauseMs: 0 };
@@ -45,9 +47,17 @@ export class KeyConsistencyChecker {
       this.#start = { pid: service.pid, dueAt: 0, pauseMs: 2000 };
     }
     const isDue = performance.now() >= this.#start.dueAt && list.members.length > 1;
-    if (!isDue && performance.now() - this.#alarmsSeen < alarmPollIntervalMs) return undefined;
     let keys: KeyHashComparison | undefined;
     try {
+      const diverged =
+        list.members.length > 1 ? await this.#revisions.findDivergence(serving) : undefined;
+      if (diverged?.isUndecided === false) return diverged;
+      if (diverged !== undefined) {
+        // Equal hashes do not disarm this alarm: they end at the lower of the revisions.
+        await raiseCorruptOnce(own, diverged);
+        return await this.#compare(serving);
+      }
+      if (!isDue && performance.now() - this.#alarmsSeen < alarmPollIntervalMs) return undefined;
       if (isDue) keys = await this.#compare(serving);
       const alarms = await own.alarms();
       if (alarms.some(({ kind }) => kind === "Corrupt")) keys ??= await this.#compare(serving);
@@ -79,4 +89,11 @@ export class KeyConsistencyChecker {
     this.#start = { pid, dueAt, pauseMs: Math.min(2 * pauseMs, maxCompareBackoffMs) };
     return keys;
   }
+}
+
+/** Makes all members refuse reads and writes, because no majority shows which of them is wrong. */
+async function raiseCorruptOnce(own: EtcdEndpoint, { mismatch }: KeyHashComparison): Promise<void> {
+  if (mayBeCorrupt(await own.alarms(), undefined)) return;
+  logLine(`raising CORRUPT: ${mismatch ?? ""}, and no majority agrees`);
+  await own.raiseCorrupt(unknownMemberAlarmId);
 }

@@ -5,7 +5,12 @@ import { connect } from "node:net";
 import { tcpPorts } from "../../../components/contract/ports.ts";
 import { withEtcdClient, type ClientTls, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { describeError } from "../adapters/os/log.ts";
-import { findMemberByPeerUrl, type MemberList, type MemberStatus } from "../cluster/memberList.ts";
+import {
+  findMemberByPeerUrl,
+  type MemberList,
+  type MemberListEntry,
+  type MemberStatus,
+} from "../cluster/memberList.ts";
 import { quorumSize, type RosterMember } from "../cluster/record.ts";
 import { unknownMemberAlarmId, judgePeerAgreement } from "../decisions/alarms.ts";
 import type { LiveEtcdFacts } from "../decisions/facts.ts";
@@ -37,7 +42,7 @@ async function listMembersIfLeaderKnown(endpoint: EtcdEndpoint): Promise<MemberL
   return (await endpoint.status()).leader === undefined ? [] : [await endpoint.memberList()];
 }
 
-interface VoterAddress {
+export interface VoterAddress {
   readonly id: string;
   readonly name: string;
   readonly address: string;
@@ -71,10 +76,14 @@ async function queryVoters<T>(
   return new Map(all.flatMap((each) => (each.status === "fulfilled" ? [each.value] : [])));
 }
 
-const selectVoters = ({ members }: MemberList) => members.filter(({ isLearner }) => !isLearner);
+export const selectVoters = ({ members }: MemberList): MemberListEntry[] =>
+  members.filter(({ isLearner }) => !isLearner);
 
 /** Looks up the voters' addresses in `among`. A voter that is not there counts as not answering. */
-function resolveVoterAddresses(list: MemberList, among: readonly RosterMember[]): VoterAddress[] {
+export function resolveVoterAddresses(
+  list: MemberList,
+  among: readonly RosterMember[],
+): VoterAddress[] {
   return selectVoters(list).flatMap((listed) => {
     const owner = findMemberByPeerUrl(listed, among);
     return owner === undefined ? [] : [{ id: listed.id, name: owner.name, address: owner.address }];

@@ -43,7 +43,7 @@ export class BootedAgent {
     mkdirSync(this.at("bin"));
     writeFileSync(
       this.at("bin/systemctl"),
-      `#!/bin/sh\necho "systemctl $*" >> ${this.at("calls.log")}\ncase $1 in show) cat ${this.at("systemd")};; esac\n`,
+      `#!/bin/sh\necho "systemctl $*" >> ${this.at("calls.log")}\ncase $* in show*) cat ${this.at("systemd")};; "stop etcd.service") sed -i 's/=active/=inactive/; s/PID=.*/PID=0/' ${this.at("systemd")};; esac\n`,
       { mode: 0o755 },
     );
     // The agent spares the other members' connections, which all come from 127.0.0.1 here.

@@ -9,14 +9,18 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
-import { defaultLabEtcdVersion } from "../../../lab/toolchain/artifacts.ts";
+import {
+  defaultLabEtcdVersion,
+  ensureEtcdBuilt,
+  getEtcdBinFolder,
+  type EtcdVersion,
+} from "../../../lab/toolchain/artifacts.ts";
 import { computeCacheKey, ensureCacheEntry } from "../../../lab/toolchain/cacheEntry.ts";
 import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
 import { hasStaleAgent } from "../../../scripts/program/agentSources.ts";
 import { config } from "../../unit/agent/config.ts";
 import { scaleDeadline } from "../deadline.ts";
 import { EtcdProcesses, type Member } from "../etcd/etcdProcesses.ts";
-import { ensureDefaultEtcd } from "../etcd/etcdPrograms.ts";
 import {
   buildServerFlags,
   type TlsFiles,
@@ -28,8 +32,20 @@ import { createTestCa, type TestCa } from "./testCertificates.ts";
 import { UpkeepCloud } from "./upkeepCloud.ts";
 
 const repository = join(dirname(fileURLToPath(import.meta.url)), "../../..");
-const version = defaultLabEtcdVersion;
-const programs = await ensureDefaultEtcd();
+
+/** An etcd version, and the folder of its programs. */
+interface EtcdRelease {
+  readonly version: EtcdVersion;
+  readonly programs: string;
+}
+
+/** Builds a version's programs if they are missing. */
+export async function ensureEtcdRelease(version: EtcdVersion): Promise<EtcdRelease> {
+  const entry = await ensureEtcdBuilt(version, () => undefined);
+  return { version, programs: getEtcdBinFolder(entry, version) };
+}
+
+const defaultRelease = await ensureEtcdRelease(defaultLabEtcdVersion);
 
 /** What `etcd-agent upkeep` prints. */
 export interface Upkeep {
@@ -57,7 +73,8 @@ export class UpkeepCluster {
   readonly members: readonly RosterEntry[];
   readonly clusterUid = randomUUID();
   readonly #base = mkdtempSync(join(tmpdir(), "etcd-upkeep-"));
-  readonly #etcd = new EtcdProcesses(this.#base, programs);
+  readonly #etcd: EtcdProcesses;
+  readonly #version: EtcdVersion;
   readonly #processes: readonly Member[];
   readonly #quotaBytes: number;
   readonly #settings: Record<string, number>;
@@ -65,7 +82,14 @@ export class UpkeepCluster {
   #window: object | undefined;
   #access: Access = { enabled: false, users: [] };
 
-  constructor(size: number, quotaBytes: number, settings: Record<string, number> = {}) {
+  constructor(
+    size: number,
+    quotaBytes: number,
+    settings: Record<string, number> = {},
+    { version, programs } = defaultRelease,
+  ) {
+    this.#etcd = new EtcdProcesses(this.#base, programs);
+    this.#version = version;
     this.#quotaBytes = quotaBytes;
     this.#settings = { everyMinutes: 15, keepLast: 96, drillEveryHours: 24, ...settings };
     this.#processes = Array.from({ length: size }, (_, at) => ({
@@ -181,6 +205,12 @@ export class UpkeepCluster {
   async etcdctl(name: string, ...args: readonly string[]): Promise<string> {
     const flags = buildClientFlags(this.#tlsFiles(name, "agent"));
     return this.#etcd.etcdctl(this.#member(name), ...flags, ...args);
+  }
+
+  /** Sends a transaction in etcdctl's notation. */
+  async transact(name: string, text: string): Promise<string> {
+    const flags = buildClientFlags(this.#tlsFiles(name, "agent"));
+    return this.#etcd.pipeToEtcdctl(text, this.#member(name), ...flags, "txn");
   }
 
   /** Writes a value that may be too long for an argument. */
@@ -331,7 +361,7 @@ export class UpkeepCluster {
       writeFileSync(file, content, { mode: 0o600 });
     }
     mkdirSync(join(this.root(name), "opt/etcd-cluster/etcd"), { recursive: true });
-    symlinkSync(programs, join(this.root(name), "opt/etcd-cluster/etcd/current"));
+    symlinkSync(this.#etcd.programs, join(this.root(name), "opt/etcd-cluster/etcd/current"));
   }
 
   #config({ name, address, volumeId }: RosterEntry, certificate: string): unknown {
@@ -342,7 +372,7 @@ export class UpkeepCluster {
       member: name,
       address,
       volume: { ...usual.volume, id: volumeId, sizeGiB: 1 },
-      artifacts: { ...usual.artifacts, etcd: { ...usual.artifacts.etcd, version } },
+      artifacts: { ...usual.artifacts, etcd: { ...usual.artifacts.etcd, version: this.#version } },
       etcd: {
         environment: { ETCD_NAME: name, ETCD_QUOTA_BACKEND_BYTES: String(this.#quotaBytes) },
       },

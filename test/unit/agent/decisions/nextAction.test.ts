@@ -176,6 +176,11 @@ describe("damaged data", () => {
     expect(decide({ disk, live: { ...live, quorum: true } })).toBe("wait:damaged");
   });
 
+  it("raises CORRUPT if the others differ from each other", () => {
+    const othersDiffer = { reason: "the hashes differ", accused: undefined, isAlarmRaised: false };
+    expect(decide({ disk, live: { ...live, quorum: true, othersDiffer } })).toBe("raiseCorrupt");
+  });
+
   it("without a quorum is reported, and counts in a roll call", () => {
     expect(nextAction(facts({ disk }))).toMatchObject({ kind: "report", holds: "damaged" });
     expect(decide({ disk: { ...disk, held: 2 }, record: rolled() })).toBe("attest");
