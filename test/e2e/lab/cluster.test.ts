@@ -5,6 +5,7 @@
  */
 
 import { after, before } from "node:test";
+import { alarmsTests } from "./cluster/alarms.ts";
 import { clientsTests } from "./cluster/clients.ts";
 import { downTests } from "./cluster/down.ts";
 import { healingTests } from "./cluster/healing.ts";
@@ -26,6 +27,7 @@ after(async () => {
 upTests();
 clientsTests();
 isolationTests();
+alarmsTests();
 healingTests();
 secretsTests();
 longSuitesTests();

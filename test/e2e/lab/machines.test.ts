@@ -29,6 +29,9 @@ const servers: Server[] = [];
 let paths: ConstructorParameters<typeof LabReconciler>[0];
 let lab: LabReconciler;
 
+/** The exit code of curl when its packets are dropped. */
+const curlTimedOut = 28;
+
 const quiet = () => undefined;
 
 function vpc() {
@@ -222,7 +225,7 @@ test("packets with another machine's address are dropped", async () => {
     "10.97.1.99",
     "http://169.254.169.254/latest/meta-data/",
   );
-  assert.notEqual(spoofed.code, 0);
+  assert.equal(spoofed.code, curlTimedOut, spoofed.stderr);
   world.machines.pop();
   vpc().interfaces.pop();
   await until("the neighbour's end", ({ machines }) => machines["i-neighbour"] === undefined);
@@ -449,7 +452,11 @@ test("the balancer forwards to healthy targets, as the groups allow", async () =
   await waitFor("the target's answer", 5, async () =>
     (await get("i-bastion")).stdout === "200" ? true : undefined,
   );
-  assert.notEqual((await get("i-member2")).code, 0, "the balancer's group admits the bastion only");
+  assert.equal(
+    (await get("i-member2")).code,
+    curlTimedOut,
+    "the balancer's group admits the bastion only",
+  );
   assert.equal(await connects("i-bastion", "10.97.1.10", 8000), false, "past the balancer");
   await within("i-member2", "rm", "/srv/ready");
   await until("an unhealthy target", (observed) => health(observed) === "unhealthy");

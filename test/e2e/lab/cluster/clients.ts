@@ -9,6 +9,7 @@ import { EC2 } from "@aws-sdk/client-ec2";
 import { ElasticLoadBalancingV2 } from "@aws-sdk/client-elastic-load-balancing-v2";
 import { labAdminCredentials, labApiEndpoint, labStateFolder } from "../../../../lab/paths.ts";
 import { findBuiltEtcdFolder, ensureEtcdBuilt } from "../../../../lab/toolchain/artifacts.ts";
+import { scaleDeadline } from "../../../support/deadline.ts";
 import { EtcdProcesses } from "../../../support/etcd/etcdProcesses.ts";
 import { waitFor } from "../../../support/poll.ts";
 import { control, inside, make, memberNamed, must } from "../support.ts";
@@ -101,7 +102,6 @@ export function clientsTests(): void {
       inside(pid, [
         "/root/etcdctl",
         `--endpoints=${outputs.loadBalancerEndpoint}`,
-        "--command-timeout=4s",
         "--cacert=/root/ca.crt",
         "--cert=/root/client.crt",
         "--key=/root/client.key",
@@ -123,17 +123,26 @@ export function clientsTests(): void {
     assert.ok(groups.includes(outputs.clientSecurityGroup), groups.join(" "));
     await bear(groups.filter((id) => id !== outputs.clientSecurityGroup));
     try {
-      await waitFor("the balancer to be closed to a machine outside the group", 30, async () =>
-        (await asClient("put", "lab/balanced", "no")).code === 0 ? undefined : true,
-      );
+      await waitFor("the balancer to be closed to a machine outside the group", 30, async () => {
+        const put = await asClient("put", "lab/balanced", "no", "--command-timeout=4s");
+        // A security group drops the packets, so no connection is made.
+        return (
+          /DeadlineExceeded.*(waiting for connections|i\/o timeout|latest balancer error)/.test(
+            put.stderr,
+          ) || undefined
+        );
+      });
     } finally {
       await bear(groups);
     }
     try {
+      const timeout = `--command-timeout=${scaleDeadline(4)}s`;
       await waitFor("a put through the balancer", 30, async () =>
-        (await asClient("put", "lab/balanced", "yes")).stdout.trim() === "OK" ? true : undefined,
+        (await asClient("put", "lab/balanced", "yes", timeout)).stdout.trim() === "OK"
+          ? true
+          : undefined,
       );
-      const get = await asClient("get", "lab/balanced", "--print-value-only");
+      const get = await asClient("get", "lab/balanced", "--print-value-only", timeout);
       assert.equal(get.stdout.trim(), "yes", get.stderr);
     } finally {
       for (const name of ["ca.crt", "client.crt", "client.key"]) rmSync(join(folder, name));
@@ -205,5 +214,6 @@ export function clientsTests(): void {
     // The client authority's certificate opens no peer port.
     const crossed = await probe(member, `https://${address}:2380/version`, ["--insecure", ...ours]);
     assert.notEqual(crossed.code, 0, `2380 answered a client certificate: ${crossed.stdout}`);
+    assert.match(crossed.stderr, /alert|certificate|SSL|TLS/i);
   });
 }

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
+import { scaleDeadline } from "../../../support/deadline.ts";
 import {
   control,
   inside,
@@ -42,7 +43,7 @@ export function probe(member: MemberStatus, url: string, certificate: readonly s
     "--silent",
     "--show-error",
     "--max-time",
-    "5",
+    String(scaleDeadline(5)),
     ...certificate,
     url,
   ]);
