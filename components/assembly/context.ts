@@ -4,7 +4,9 @@ import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "../engine/aws.ts";
 import { type HashedArtifactFile, resolveArtifactSources } from "../plan/machine/artifacts.ts";
+import { selectDefaultEtcdVersion } from "../plan/machine/defaultVersion.ts";
 import { ownerTagKeys } from "../contract/tags.ts";
+import { readArchiveStart } from "../artifacts/archiveStart.ts";
 import { locateAgentBundle, resolveArtifact } from "../artifacts/machineFiles.ts";
 import { buildPhysicalNames } from "../contract/names.ts";
 import { flattenSettings } from "../plan/settings/flatten.ts";
@@ -112,12 +114,15 @@ export function createClusterContext(
  */
 export function startSafetyCheck(context: ClusterContext, network: Promise<object>): void {
   const { component, args, options } = context;
+  const { etcd: archive } = options.artifacts;
+  const archiveStart = archive?.path === undefined ? "" : readArchiveStart(archive.path);
   context.transition.startCheck(
     collectRequestedSettings(options, args),
     { cluster: component, network },
     {
       region: options.region,
       etcdVersion: options.etcdVersion,
+      defaultVersion: selectDefaultEtcdVersion(archive, archiveStart),
       ownProvider: context.providerRegion === undefined,
       tagNames: Object.keys(options.tags),
       ownZone: options.hostedZone === undefined,

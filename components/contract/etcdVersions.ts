@@ -14,8 +14,12 @@ interface MinorVersionRules {
   readonly floor: MinimumPatch;
   /** Oldest version of the previous minor that can be upgraded to this minor, and why. */
   readonly from?: { readonly version: string; readonly reason: string };
+  /** A flaw of every patch that can lose data, and the version to upgrade to next. */
+  readonly flaw?: { readonly consequence: string; readonly next: string };
 }
 
+const divergenceConsequence =
+  "one transaction that etcd refuses can make the members diverge, and lose acknowledged writes in the cluster or in a restore; 3.7 does not have this bug";
 const tlsFlawReason = "older patches can be stopped from outside by an unauthenticated TLS flaw";
 const forceNewClusterBugReason =
   "with older patches, a member that was started alone after the loss of a quorum can be broken for good (--force-new-cluster)";
@@ -27,6 +31,7 @@ const supportedEtcdMinors: Readonly<Record<string, MinorVersionRules>> = {
       reason: `${tlsFlawReason}, and before 3.5.32 an upgrade to 3.6 can revive removed members`,
     },
     floor: { patch: 36, reason: forceNewClusterBugReason },
+    flaw: { consequence: divergenceConsequence, next: "3.6.17" },
   },
   "3.6": {
     oldest: { patch: 14, reason: tlsFlawReason },
@@ -35,11 +40,12 @@ const supportedEtcdMinors: Readonly<Record<string, MinorVersionRules>> = {
       version: "3.5.32",
       reason: "with older ones, 3.6 can bring back removed members, or turn voters into learners",
     },
+    flaw: { consequence: divergenceConsequence, next: "3.7.3" },
   },
   "3.7": {
     oldest: { patch: 1, reason: tlsFlawReason },
-    // 3.7.4 has the --force-new-cluster fix of 3.5.36 and 3.6.17, but its hash is not in
-    // releases.ts yet.
+    // 3.7.3 lacks the fix of 3.5.36 and 3.6.17, which refuses --force-new-cluster on a database
+    // that is ahead of its log. The agent never starts etcd on such a copy (snapshotFromWal.ts).
     floor: {
       patch: 3,
       reason: "older patches lack fixes that a new cluster should have",
@@ -52,7 +58,7 @@ const supportedEtcdMinors: Readonly<Record<string, MinorVersionRules>> = {
 };
 
 /** The etcd version of a new cluster; existing clusters keep theirs. */
-export const defaultEtcdVersion = "3.6.17";
+export const defaultEtcdVersion = "3.7.3";
 
 export type EtcdMinorVersion = "3.5" | "3.6" | "3.7";
 
@@ -102,9 +108,21 @@ export function checkEtcdVersionRecommended(version: string): EtcdVersionProblem
   return compareEtcdVersions(version, `${minor}.${patch}`) < 0
     ? {
         rule: `the oldest recommended patch of ${minor} is ${minor}.${patch}: ${reason}`,
-        remedy: chooseVersionRemedy,
+        remedy: `set etcdVersion to ${minor}.${patch} or newer`,
       }
     : undefined;
+}
+
+/** Reports a supported etcd version whose whole minor has a flaw that can lose data. */
+export function checkEtcdMinorFlaw(version: string): EtcdVersionProblem | undefined {
+  const minor = getEtcdMinorVersion(version);
+  const flaw = supportedEtcdMinors[minor]?.flaw;
+  if (flaw === undefined) return undefined;
+  const steps = [...new Set([flaw.next, defaultEtcdVersion])].join(", run `pulumi up`, then to ");
+  return {
+    rule: `on etcd ${minor}, ${flaw.consequence}`,
+    remedy: `to upgrade, set etcdVersion to ${steps}, and replace or remove artifacts.etcd if it is set (docs/runbooks/changes.md#upgrade)`,
+  };
 }
 
 /** Returns the minor, such as `3.6`, of a validated etcd version. */

@@ -33,7 +33,7 @@ import {
 } from "../plan/changes/placement.ts";
 import {
   resolveEtcdVersion,
-  formatOldEtcdWarning,
+  listEtcdVersionWarnings,
   previousRunSettingsSchema,
   checkClusterTransition,
   type GuardedClusterSettings,
@@ -90,6 +90,8 @@ interface RecordedClusterState extends ExistingCluster {
 export interface PreflightInputs {
   region: string;
   etcdVersion: string | undefined;
+  /** The version of a new cluster, if `etcdVersion` is not set. */
+  defaultVersion: string;
   tagNames: readonly string[];
   /** Whether the cluster creates its hosted zone. */
   ownZone: boolean;
@@ -228,8 +230,7 @@ export class ChangeGuard {
             ? checkLostVolumesAdopted(lost, existing.members.length, accountId)
             : await this.checkForEarlierCluster(settings, accountId, found),
         );
-        const warning = formatOldEtcdWarning(etcdVersion);
-        if (warning !== undefined) await pulumi.log.warn(warning);
+        for (const warning of listEtcdVersionWarnings(etcdVersion)) await pulumi.log.warn(warning);
         const volumes = Object.fromEntries(
           Object.entries(found.volumes).filter(
             ([name, id]) =>
@@ -264,13 +265,13 @@ export class ChangeGuard {
   /** Loads the previous state and runs the checks that do not depend on unknown outputs. */
   private async runPreflight(
     from: PreviousOutputSources,
-    { region, etcdVersion: requested, ownProvider, hostProblems }: PreflightInputs,
+    { region, etcdVersion: requested, defaultVersion, ownProvider, hostProblems }: PreflightInputs,
   ): Promise<{ found: RecordedClusterState; etcdVersion: string }> {
     if (ownProvider) {
       abortOnProblems(checkProviderRegion(region, await this.aws.region()));
     }
     const found = await this.readRecordedState(from);
-    const etcdVersion = resolveEtcdVersion(requested, found.shape);
+    const etcdVersion = resolveEtcdVersion(requested, found.shape, defaultVersion);
     abortOnProblems(await hostProblems(etcdVersion));
     return { found, etcdVersion };
   }

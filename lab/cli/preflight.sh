@@ -194,7 +194,7 @@ main() {
 precompile_etcd() {
   go_scratch=$(mktemp -d)
   GOTMPDIR=$go_scratch GOFLAGS=-mod=readonly GOWORK=off CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=1GiB \
-    setsid go -C tools/etcd-3.6 build -trimpath tool >/dev/null 2>&1 9>&- &
+    setsid go -C tools/etcd-3.7 build -trimpath tool >/dev/null 2>&1 9>&- &
   go_group=$!
   trap '{ kill -- "-$go_group" && wait "$go_group" || true; rm -rf "$go_scratch" || true; } 2>/dev/null' EXIT
 }

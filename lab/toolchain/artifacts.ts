@@ -18,7 +18,7 @@ export const etcdGoModules = {
 export type EtcdVersion = keyof typeof etcdGoModules;
 
 /**
- * The previous default etcd version, which clusters in the lab may still run. Do not edit its Go
+ * An earlier default etcd version, which clusters in the lab may still run. Do not edit its Go
  * module: a different build gives a different archive, which restarts etcd.
  */
 const olderPatchGoModules = { "3.6.14": "etcd-3.6-other" } as const;
@@ -31,7 +31,7 @@ const goModuleByEtcdVersion: Readonly<Record<BuildableEtcdVersion, string>> = {
 };
 
 /** The etcd version for a stack that sets none. It matches the Pulumi program's default. */
-export const defaultLabEtcdVersion: EtcdVersion = "3.6.17";
+export const defaultLabEtcdVersion: EtcdVersion = "3.7.3";
 
 export function isBuildableEtcdVersion(version: string): version is BuildableEtcdVersion {
   return Object.hasOwn(goModuleByEtcdVersion, version);

@@ -36,7 +36,7 @@ export function mockVerify(member: string): string {
     id: hashToHex(member, 16),
     clusterId: "c1",
     role: member === "m1" ? "leader" : "follower",
-    version: "3.6.17",
+    version: "3.7.3",
     revision: 7,
     dbSizeBytes: 20480,
     checkedAt: "2026-11-21T10:00:00Z",

@@ -7,7 +7,7 @@ import { z } from "zod";
 
 import { checkCaRotationStep, initialCaRotation } from "../../contract/authorities.ts";
 import {
-  defaultEtcdVersion,
+  checkEtcdMinorFlaw,
   checkEtcdVersionRecommended,
   classifyVersionChange,
 } from "../../contract/etcdVersions.ts";
@@ -74,8 +74,9 @@ type PreviousRunSettings = z.output<typeof previousRunSettingsSchema>;
 export function resolveEtcdVersion(
   configured: string | undefined,
   before: PreviousRunSettings,
+  byDefault: string,
 ): string {
-  return configured ?? before.etcdVersion ?? defaultEtcdVersion;
+  return configured ?? before.etcdVersion ?? byDefault;
 }
 
 /**
@@ -100,10 +101,11 @@ export function shouldSendAgentMetrics(
   return monitoring.agentMetrics ?? (monitoring.enabled || metricsFollowMonitoring !== true);
 }
 
-/** Returns a warning if the etcd patch release is older than the recommended one. */
-export function formatOldEtcdWarning(version: string): string | undefined {
-  const problem = checkEtcdVersionRecommended(version);
-  return problem && `etcdVersion is ${version}: ${problem.rule}. It is accepted; ${problem.remedy}`;
+/** Warns of a minor that can lose data, and of a patch older than the recommended one. */
+export function listEtcdVersionWarnings(version: string): string[] {
+  return [checkEtcdMinorFlaw(version), checkEtcdVersionRecommended(version)]
+    .filter((problem) => problem !== undefined)
+    .map(({ rule, remedy }) => `etcdVersion is ${version}: ${rule}. It is accepted; ${remedy}`);
 }
 
 /**

@@ -19,7 +19,7 @@ export interface ArtifactSource {
   /**
    * SHA-256 of the file, lower-case hexadecimal. Defaults to the hash of the local file, or to the
    * published one if the download has the name of the publisher's archive, for instance
-   * `etcd-v3.6.17-linux-amd64.tar.gz`. A download without a known hash is refused.
+   * `etcd-v3.7.3-linux-amd64.tar.gz`. A download without a known hash is refused.
    */
   sha256?: string | undefined;
 }
@@ -96,7 +96,7 @@ export function redactUrl(url: string): string {
   return url.replace(/[?#].*$/s, "").replace(/\/\/[^/]*@/, "//");
 }
 
-function getUrlFileName(url: string): string {
+export function getUrlFileName(url: string): string {
   return redactUrl(url).replace(/^.*\//s, "");
 }
 

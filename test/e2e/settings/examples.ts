@@ -123,7 +123,7 @@ export const examples: Readonly<Record<SettingPath, Example>> = {
   "compaction.retentionRevisions": { retention: 50_000, uncompacted: undefined },
   watchProgressSeconds: { restarts: 5 },
   logLevel: { restarts: "warn" },
-  etcdVersion: { version: "3.7.3" },
+  etcdVersion: { version: "3.6.17" },
   "artifacts.node": {
     restarts: rebuiltArchive("node"),
     version: rebuiltArchive("node"),

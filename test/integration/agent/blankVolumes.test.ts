@@ -8,7 +8,6 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
-import { ensureEtcdBuilt, getEtcdBinFolder } from "../../../lab/toolchain/artifacts.ts";
 import { readDatabase } from "../../../scripts/agent/adapters/datadir/database.ts";
 import { uploadLogArchive } from "../../../scripts/agent/archive/upload.ts";
 import {
@@ -25,6 +24,7 @@ import {
 } from "../../support/agent/agentMachine.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
+import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
 import { putBackup, queryStatusWithRetry } from "../../support/agent/archiveSupport.ts";
 import { until } from "../../support/poll.ts";
@@ -42,7 +42,7 @@ describe("all volumes are blank", { timeout: scaleDeadline(600_000) }, () => {
   let machines: AgentMachine[];
 
   before(async () => {
-    etcdFolder = getEtcdBinFolder(await ensureEtcdBuilt("3.6.17", () => undefined), "3.6.17");
+    etcdFolder = await ensureDefaultEtcd();
     const etcd = new EtcdProcesses(join(base, "cluster"), etcdFolder);
     const bucket = new FakeS3();
     await bucket.start();

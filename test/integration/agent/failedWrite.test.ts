@@ -11,9 +11,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { LoopVolumeManager, toNvmeDevicePath } from "../../../lab/machines/disks.ts";
-import { ensureEtcdBuilt, getEtcdBinFolder } from "../../../lab/toolchain/artifacts.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
+import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 
 process.env["ETCD_LAB_NAME"] = "fwrt";
 const base = mkdtempSync(join(tmpdir(), "etcd-failed-write-"));
@@ -63,7 +63,7 @@ describe("etcd after a write that its disk has failed", { timeout: scaleDeadline
     // The journal is not written meanwhile: that would fail too, and stop the file system.
     run("mount", "-o", "noatime,commit=300", device, mount);
     mkdirSync(join(mount, "data"));
-    const programs = getEtcdBinFolder(await ensureEtcdBuilt("3.6.17", () => undefined), "3.6.17");
+    const programs = await ensureDefaultEtcd();
     etcd = new EtcdProcesses(join(base, "logs"), programs);
     member = { ...etcd.member("m1"), data: join(mount, "data") };
   });

@@ -11,7 +11,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
 import { LoopVolumeManager } from "../../../lab/machines/disks.ts";
-import { ensureEtcdBuilt, getEtcdBinFolder } from "../../../lab/toolchain/artifacts.ts";
 import { readDatabase } from "../../../scripts/agent/adapters/datadir/database.ts";
 import { buildBackupKey } from "../../../scripts/agent/cluster/backupKey.ts";
 import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
@@ -22,6 +21,7 @@ import {
 } from "../../support/agent/agentMachine.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
+import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
 
 const base = mkdtempSync(join(tmpdir(), "etcd-lost-"));
@@ -60,7 +60,7 @@ describe("when all volumes are lost", { timeout: scaleDeadline(600_000) }, () =>
   };
 
   before(async () => {
-    etcdFolder = getEtcdBinFolder(await ensureEtcdBuilt("3.6.17", () => undefined), "3.6.17");
+    etcdFolder = await ensureDefaultEtcd();
     const etcds = new EtcdProcesses(join(base, "cluster"), etcdFolder);
     try {
       const [member] = await etcds.form(["a"]);

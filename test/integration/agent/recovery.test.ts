@@ -18,7 +18,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
 import { execa } from "execa";
-import { ensureEtcdBuilt, getEtcdBinFolder } from "../../../lab/toolchain/artifacts.ts";
 import { readDatabase } from "../../../scripts/agent/adapters/datadir/database.ts";
 import { readWal } from "../../../scripts/agent/adapters/datadir/wal/log.ts";
 import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
@@ -30,6 +29,7 @@ import {
 } from "../../support/agent/agentMachine.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
+import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
 
 const base = mkdtempSync(join(tmpdir(), "etcd-recovery-"));
@@ -75,7 +75,7 @@ describe("from a roll call to the next generation", { timeout: scaleDeadline(600
   };
 
   before(async () => {
-    etcdFolder = getEtcdBinFolder(await ensureEtcdBuilt("3.6.17", () => undefined), "3.6.17");
+    etcdFolder = await ensureDefaultEtcd();
     const etcds = new EtcdProcesses(join(base, "cluster"), etcdFolder);
     try {
       const members = await etcds.form(["a", "b", "c"]);

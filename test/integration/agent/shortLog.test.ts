@@ -16,7 +16,6 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
-import { ensureEtcdBuilt, getEtcdBinFolder } from "../../../lab/toolchain/artifacts.ts";
 import { readWal } from "../../../scripts/agent/adapters/datadir/wal/log.ts";
 import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
 import {
@@ -27,6 +26,7 @@ import {
 } from "../../support/agent/agentMachine.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
+import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
 import { until } from "../../support/poll.ts";
 
@@ -55,7 +55,7 @@ describe("a database that is ahead of its log", { timeout: scaleDeadline(600_000
   let m1: AgentMachine, m2: AgentMachine, m3: AgentMachine;
 
   before(async () => {
-    const programs = getEtcdBinFolder(await ensureEtcdBuilt("3.6.17", () => undefined), "3.6.17");
+    const programs = await ensureDefaultEtcd();
     etcd = new EtcdProcesses(join(base, "cluster"), programs);
     const members = await etcd.form(["a", "b", "c"]);
     const first = await etcd.leading(members);

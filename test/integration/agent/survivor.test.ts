@@ -21,7 +21,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, it } from "node:test";
 import { execa } from "execa";
-import type { EtcdVersion } from "../../../lab/toolchain/artifacts.ts";
+import { defaultLabEtcdVersion } from "../../../lab/toolchain/artifacts.ts";
 import { readDatabase, checkDatabase } from "../../../scripts/agent/adapters/datadir/database.ts";
 import { readWal } from "../../../scripts/agent/adapters/datadir/wal/log.ts";
 import {
@@ -38,7 +38,6 @@ after(() => {
   rmSync(base, { recursive: true, force: true });
 });
 
-const defaultVersion: EtcdVersion = "3.6.17";
 const silent = (): void => undefined;
 const trials = Number(process.env["SURVIVOR_TRIALS"] ?? 4);
 const options = ["--strict-reconfig-check=false", "--snapshot-count", "25"];
@@ -276,7 +275,7 @@ await forEachMinor((version, programs) => {
       assert.notEqual(await check(8, 8), undefined, "a kind of page that there is not");
       assert.notEqual(await check(11, 0x10), undefined, "4096 keys more");
       // Takes seconds, of which the processor is busy.
-      if (version !== defaultVersion) return;
+      if (version !== defaultLabEtcdVersion) return;
       assert.equal(await check(15, 0x40), "etcdutl did not reach the end of its pages");
     },
   );

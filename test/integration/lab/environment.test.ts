@@ -102,7 +102,7 @@ describe("the config that pulumi sees", () => {
   const expected = {
     encryptionsalt: "v1:s",
     config: {
-      "etcd-cluster:artifacts": { node, etcd: { path: "/e6" } },
+      "etcd-cluster:artifacts": { node, etcd: { path: "/e7" } },
       "etcd-cluster:size": 3,
     },
   };
@@ -135,7 +135,7 @@ describe("the config that pulumi sees", () => {
   }
 
   for (const [version, etcd] of [
-    ["3.7.3", { etcd: { path: "/e7" } }],
+    ["3.6.17", { etcd: { path: "/e6" } }],
     ["9.9.9", {}],
   ] as const) {
     test(`has the archive of etcd ${version} where there is one`, async () => {
@@ -162,7 +162,7 @@ describe("the config that pulumi sees", () => {
       encryptionsalt: "v1:own",
       config: { "shop:artifacts": { node, etcd: { path } } },
     });
-    assert.deepEqual(await seen(["up"], foreign, "dev"), withEtcd("/e6"));
+    assert.deepEqual(await seen(["up"], foreign, "dev"), withEtcd("/e7"));
     // A cluster that runs keeps its version, whatever the default is; also if its first run did not
     // finish.
     const of = (memory: string, etcdVersion?: string) => ({
@@ -170,11 +170,11 @@ describe("the config that pulumi sees", () => {
       outputs: { etcdVersion },
     });
     for (const resources of [
-      [of("Transition", "3.7.3"), of("Begun", "3.6.17")],
-      [of("Transition"), of("Begun", "3.7.3")],
+      [of("Transition", "3.6.17"), of("Begun", "3.7.3")],
+      [of("Transition"), of("Begun", "3.6.17")],
     ]) {
       writeFileSync(state, JSON.stringify({ checkpoint: { latest: { resources } } }));
-      assert.deepEqual(await seen(["up"], foreign, "dev"), withEtcd("/e7"));
+      assert.deepEqual(await seen(["up"], foreign, "dev"), withEtcd("/e6"));
     }
     assert.deepEqual(await seen(["up"], project, "dev"), expected);
   });

@@ -20,7 +20,7 @@ test("the lab's default etcd is the program's", () => {
     plan,
     new RegExp(`^export const defaultEtcdVersion = "${selectLabEtcdVersion("", "any")}";$`, "m"),
   );
-  assert.equal(selectLabEtcdVersion("config:\n  other:etcdVersion: 3.7.3\n", "other"), "3.7.3");
+  assert.equal(selectLabEtcdVersion("config:\n  other:etcdVersion: 3.6.17\n", "other"), "3.6.17");
 });
 
 describe("atLeast", () => {

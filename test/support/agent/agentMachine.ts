@@ -8,6 +8,7 @@ import { mkdirSync, mkdtempSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { S3 } from "@aws-sdk/client-s3";
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { defaultLabEtcdVersion } from "../../../lab/toolchain/artifacts.ts";
 import { Bucket } from "../../../scripts/agent/adapters/aws/s3.ts";
 import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
 import type { VolumeContents } from "../../../scripts/agent/cluster/volumeMarker.ts";
@@ -145,7 +146,7 @@ export class AgentMachine {
     return config({
       member: this.name,
       address: this.address,
-      artifacts: { ...artifacts, etcd: { ...artifacts.etcd, version: "3.6.17" } },
+      artifacts: { ...artifacts, etcd: { ...artifacts.etcd, version: defaultLabEtcdVersion } },
       etcd: { environment: { ETCD_NAME: this.name } },
     });
   }

@@ -1,7 +1,10 @@
 /** Tests the component against the state of an earlier run. */
 
-import { createHash } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { createHash, randomBytes } from "node:crypto";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 
 import * as pulumi from "@pulumi/pulumi";
 
@@ -199,6 +202,7 @@ describe("a run without a preview", () => {
 });
 
 describe("etcd's version", () => {
+  const divergenceWarning: unknown = expect.stringMatching(/on etcd 3\.6, .* members diverge/);
   const asked = async (
     remembered: Parameters<typeof run>[1],
     args: Partial<EtcdClusterArgs> = {},
@@ -218,6 +222,7 @@ describe("etcd's version", () => {
     expect(refusal).toBe("");
     expect(installed).toEqual(["3.6.14"]);
     expect(warnings).toEqual([
+      divergenceWarning,
       expect.stringMatching(
         /^etcdVersion is 3\.6\.14: the oldest recommended patch of 3\.6 is 3\.6\.17/,
       ),
@@ -226,30 +231,71 @@ describe("etcd's version", () => {
 
   test("it gets another one when that is asked for", async () => {
     const { installed, warnings } = await asked(runs.last, { etcdVersion: "3.6.17" });
-    expect([installed, warnings]).toEqual([["3.6.17"], []]);
+    expect([installed, warnings]).toEqual([["3.6.17"], [divergenceWarning]]);
+    const upgraded = await asked(runs.last, { etcdVersion: "3.7.3" });
+    expect(upgraded).toEqual({ refusal: "", installed: ["3.7.3"], warnings: [] });
   });
 
   // Earlier versions did not remember it then; their default was below today's floor.
   test.each([
-    ["3.7.2", undefined, "3.7.2"],
-    [undefined, undefined, "3.6.14"],
-    [undefined, "3.6.14", "3.6.14"],
+    ["3.7.2", undefined, "3.7.2", 1],
+    [undefined, undefined, "3.6.14", 2],
+    [undefined, "3.6.14", "3.6.14", 2],
+    ["3.6.17", undefined, "3.6.17", 1],
   ])(
     "after a first run that failed with %s, and %s asked for: %s",
-    async (begun, etcdVersion, wanted) => {
+    async (begun, etcdVersion, wanted, count) => {
       const remembered = {
         "etcd-cluster:index:Begun": { run: 1, etcdVersion: begun },
         "etcd-cluster:index:Places": { members },
       };
       const { refusal, installed, warnings } = await asked(remembered, { etcdVersion });
-      expect([refusal, installed, warnings.length]).toEqual(["", [wanted], 1]);
+      expect([refusal, installed, warnings.length]).toEqual(["", [wanted], count]);
     },
   );
 
   test("a new cluster has the default; with the default of an earlier release it gets the warning", async () => {
-    expect(await asked({})).toEqual({ refusal: "", installed: ["3.6.17"], warnings: [] });
+    expect(await asked({})).toEqual({ refusal: "", installed: ["3.7.3"], warnings: [] });
     expect(await asked({}, { etcdVersion: "3.6.14" })).toEqual(await asked(runs.last));
   });
+
+  test.each([
+    [{ sha256: publishedArchiveHashes["etcd-v3.6.17-linux-amd64.tar.gz"] }, "3.6.17"],
+    [{ url: "https://mirror.example/etcd-v3.6.17-linux-amd64.tar.gz" }, "3.6.17"],
+    [
+      { url: "https://mirror.example/etcd.tar.gz", sha256: "0".repeat(64) },
+      "3.6.17, from another archive",
+    ],
+  ])("a new cluster with the archive %j and no version runs %s", async (etcd, installed) => {
+    expect(await asked({}, { artifacts: { etcd } })).toEqual({
+      refusal: "",
+      installed: [installed],
+      warnings: [divergenceWarning],
+    });
+  });
+
+  test.each([
+    ["3.6.17", "-czf", [divergenceWarning]],
+    ["3.7.3", "-czf", []],
+    ["3.7.3", "-cf", []],
+  ])(
+    "a local archive with the folder of %s (tar %s) gives that",
+    async (version, how, warnings) => {
+      const folder = mkdtempSync(join(tmpdir(), "etcd-archive-"));
+      try {
+        const [top, path] = [`etcd-v${version}-linux-amd64`, join(folder, "etcd.tar.gz")];
+        mkdirSync(join(folder, top));
+        writeFileSync(join(folder, top, "etcd"), randomBytes(100_000));
+        execFileSync("tar", [how, path, "-C", folder, top]);
+        const args = { artifacts: { etcd: { path } } };
+        const installed = [`${version}, from another archive`];
+        expect(await asked({}, args)).toEqual({ refusal: "", installed, warnings });
+        expect((await asked(runs.last, args)).installed).toEqual(["3.6.14, from another archive"]);
+      } finally {
+        rmSync(folder, { recursive: true });
+      }
+    },
+  );
 
   test("the hash of another release than the one that runs is refused", async () => {
     const sha256 = publishedArchiveHashes["etcd-v3.6.17-linux-amd64.tar.gz"];

@@ -9,7 +9,7 @@ import {
 } from "../../../components/contract/etcdVersions.ts";
 import {
   resolveEtcdVersion,
-  formatOldEtcdWarning,
+  listEtcdVersionWarnings,
   checkClusterTransition,
   type GuardedClusterSettings,
 } from "../../../components/plan/changes/transition.ts";
@@ -37,9 +37,9 @@ function problems(
 
 describe("the version of etcd", () => {
   test("is the requested one; else the running one; else, for a new cluster, the default", () => {
-    expect(resolveEtcdVersion("3.7.3", { etcdVersion: "3.6.14" })).toBe("3.7.3");
-    expect(resolveEtcdVersion(undefined, { etcdVersion: "3.6.14" })).toBe("3.6.14");
-    expect(resolveEtcdVersion(undefined, {})).toBe("3.6.17");
+    expect(resolveEtcdVersion("3.7.2", { etcdVersion: "3.6.14" }, "3.7.3")).toBe("3.7.2");
+    expect(resolveEtcdVersion(undefined, { etcdVersion: "3.6.14" }, "3.7.3")).toBe("3.6.14");
+    expect(resolveEtcdVersion(undefined, {}, "3.7.3")).toBe("3.7.3");
   });
 
   test.each([
@@ -49,10 +49,24 @@ describe("the version of etcd", () => {
   ])("a new or running cluster may have %s, with a warning", (below, floor) => {
     expect(checkClusterTransition({}, { ...shape, etcdVersion: below })).toEqual([]);
     expect(problems({ etcdVersion: below }, { etcdVersion: below })).toEqual([]);
-    expect(formatOldEtcdWarning(below)).toContain(`is ${floor}: `);
-    expect(formatOldEtcdWarning(floor)).toBeUndefined();
+    const ofPatch = (version: string) =>
+      listEtcdVersionWarnings(version).filter((text) => text.includes("recommended patch"));
+    expect(ofPatch(below)).toEqual([
+      expect.stringMatching(`is ${floor}: .*; set etcdVersion to ${floor} or newer$`),
+    ]);
+    expect(ofPatch(floor)).toEqual([]);
     // The way back after an upgrade.
     expect(problems({ etcdVersion: floor }, { etcdVersion: below })).toEqual([]);
+  });
+
+  test.each([
+    ["3.5.36", "3.5", "3.6.17, run `pulumi up`, then to 3.7.3"],
+    ["3.6.17", "3.6", "3.7.3"],
+    ["3.6.99", "3.6", "3.7.3"],
+  ])("%s gets a warning with the consequence and the remedy", (version, minor, steps) => {
+    expect(listEtcdVersionWarnings(version)).toEqual([
+      `etcdVersion is ${version}: on etcd ${minor}, one transaction that etcd refuses can make the members diverge, and lose acknowledged writes in the cluster or in a restore; 3.7 does not have this bug. It is accepted; to upgrade, set etcdVersion to ${steps}, and replace or remove artifacts.etcd if it is set (docs/runbooks/changes.md#upgrade)`,
+    ]);
   });
 });
 

@@ -13,7 +13,7 @@ const recorded = parseMachineFacts(
   "10.42.0.5",
 );
 const rendered = buildEtcdEnvironment({
-  version: "3.6.17",
+  version: "3.7.3",
   member: "m1",
   address: recorded.address,
   backendQuotaGiB: 2,

@@ -8,9 +8,9 @@ import { test } from "node:test";
 import { EC2 } from "@aws-sdk/client-ec2";
 import { ElasticLoadBalancingV2 } from "@aws-sdk/client-elastic-load-balancing-v2";
 import { labAdminCredentials, labApiEndpoint, labStateFolder } from "../../../../lab/paths.ts";
-import { findBuiltEtcdFolder, ensureEtcdBuilt } from "../../../../lab/toolchain/artifacts.ts";
 import { scaleDeadline } from "../../../support/deadline.ts";
 import { EtcdProcesses } from "../../../support/etcd/etcdProcesses.ts";
+import { ensureDefaultEtcd } from "../../../support/etcd/etcdPrograms.ts";
 import { waitFor } from "../../../support/poll.ts";
 import { control, inside, make, memberNamed, must } from "../support.ts";
 import { environment, etcdctl, type LabMachine, members, pki, probe } from "./shared.ts";
@@ -44,7 +44,7 @@ export function clientsTests(): void {
   });
 
   test("an etcd that serves moves in, and out again", async () => {
-    const programs = findBuiltEtcdFolder("3.6.17") ?? "";
+    const programs = await ensureDefaultEtcd();
     const etcd = new EtcdProcesses(join(labStateFolder, "moving"), programs);
     try {
       const [other] = await etcd.form(["other"]);
@@ -93,7 +93,7 @@ export function clientsTests(): void {
     assert.ok(client);
     const { leaderPid: pid, interfaceIds } = client;
     const folder = join(client.rootFolder, "root");
-    const etcd = join(await ensureEtcdBuilt("3.6.17", () => undefined), "etcd-v3.6.17-linux-amd64");
+    const etcd = await ensureDefaultEtcd();
     copyFileSync(join(etcd, "etcdctl"), join(folder, "etcdctl"));
     writeFileSync(join(folder, "ca.crt"), outputs.caCertificate);
     writeFileSync(join(folder, "client.crt"), outputs.clientCertificate);

@@ -6,7 +6,7 @@ import { waitFor } from "../../../support/poll.ts";
 import { launchSeconds, memberNow } from "../../faults/harness/machine.ts";
 import { roll, untilAllWell, type Stage } from "../harness/roll.ts";
 import { installed, running } from "./trace.ts";
-import { versionChange, versionSettings } from "./versions.ts";
+import { towards, versionChange } from "./versions.ts";
 
 const [old, wanted] = ["3.6.14", "3.6.17"] as const;
 
@@ -34,7 +34,7 @@ export function interruptedRolls(): void {
     ...versionChange(wanted),
     name: "killed",
     what: "`pulumi up` is killed in the middle of m1's turn; machines of m3, which had none, and of m1 die; the next `up` finishes",
-    given: versionSettings(old),
+    given: towards(old),
     act: async (stage) => {
       const { stack, note } = stage;
       const up = stack.start();

@@ -21,7 +21,7 @@ import { roll, type Stage } from "../harness/roll.ts";
 import type { Settings } from "../harness/stack.ts";
 import { afterFailedRun } from "./flags.ts";
 import { installed, traces } from "./trace.ts";
-import { versionChange, versionSettings } from "./versions.ts";
+import { towards, versionChange, versionSettings } from "./versions.ts";
 
 const artifactsKey = "etcd-cluster:artifacts";
 const [old, wanted] = ["3.6.14", "3.6.17"] as const;
@@ -142,7 +142,7 @@ export function repairRolls(): void {
     ...change,
     name: "broken",
     what: "m2's etcd cannot start any more; a roll to another version repairs it, although m1's turn is first",
-    given: versionSettings(old),
+    given: towards(old),
     prepare: breakProgram,
     // One more than a roll's: m2 may lead when its etcd ends.
     leaderChanges: 3,
@@ -154,7 +154,7 @@ export function repairRolls(): void {
     ...change,
     name: "taken-back",
     what: "m1's turn ends half-way, then it is given an etcd that cannot run; each time all is taken back",
-    given: versionSettings(old),
+    given: towards(old),
     prepare: async ({ stack }) => {
       before = await traces(stack);
     },

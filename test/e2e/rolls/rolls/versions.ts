@@ -36,12 +36,12 @@ export function versionChange(
   };
 }
 
-/** One step to a version; between the oldest minor and the newest lies the default's. */
-function towards(version: BuildableEtcdVersion): (now: Settings) => Settings {
+/** One step to a version. Every way leads through 3.6.17, which is one step from all others. */
+export function towards(version: BuildableEtcdVersion): (now: Settings) => Settings {
   return (now) => {
     const present = now["etcd-cluster:etcdVersion"] ?? defaultLabEtcdVersion;
     if (present === version) return {};
-    return versionSettings(present === defaultLabEtcdVersion ? version : defaultLabEtcdVersion);
+    return versionSettings(present === "3.6.17" ? version : "3.6.17");
   };
 }
 
@@ -55,15 +55,15 @@ function versionRoll(
 }
 
 /**
- * A patch upgrade; then down to the oldest minor, up to the newest and back, each one step from
- * where the last roll left the cluster.
+ * Down from the default to the oldest minor and up again, with a patch upgrade on the way.
  */
 export function versionRolls(): void {
+  versionRoll("down-3.6", "back from 3.7 to 3.6: etcd is told first", "3.7.3", "3.6.17");
   roll({
     ...versionChange("3.6.17"),
     name: "patch",
     what: "a newer patch of the same minor",
-    given: versionSettings("3.6.14"),
+    given: towards("3.6.14"),
   });
   versionRoll("down-3.5", "back to the minor before: etcd is told first", "3.6.17", "3.5.36");
   rolls.step("skip", async () => {
@@ -85,5 +85,4 @@ export function versionRolls(): void {
     "3.6.17",
     "3.7.3",
   );
-  versionRoll("down-3.6", "back from 3.7 to 3.6: etcd is told first", "3.7.3", "3.6.17");
 }

@@ -8,10 +8,10 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, it } from "node:test";
-import { ensureEtcdBuilt, getEtcdBinFolder } from "../../../../lab/toolchain/artifacts.ts";
 import { recoverFromArchive } from "../../../../scripts/agent/archive/replay.ts";
 import { scaleDeadline } from "../../../support/deadline.ts";
 import { EtcdProcesses } from "../../../support/etcd/etcdProcesses.ts";
+import { ensureDefaultEtcd } from "../../../support/etcd/etcdPrograms.ts";
 import { FakeS3 } from "../../../support/agent/fakeS3.ts";
 import { generateLongLog, putBackup } from "../../../support/agent/archiveSupport.ts";
 
@@ -41,7 +41,7 @@ function used(): number {
 }
 
 it("a log is applied in portions", { timeout: scaleDeadline(280_000) }, async (t) => {
-  const etcdFolder = getEtcdBinFolder(await ensureEtcdBuilt("3.6.17", () => undefined), "3.6.17");
+  const etcdFolder = await ensureDefaultEtcd();
   const etcd = new EtcdProcesses(folder, etcdFolder);
   const s3 = new FakeS3();
   await s3.start();

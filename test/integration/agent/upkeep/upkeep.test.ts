@@ -7,6 +7,7 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { defaultLabEtcdVersion } from "../../../../lab/toolchain/artifacts.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { scaleDeadline } from "../../../support/deadline.ts";
 import { eventually } from "../../../support/poll.ts";
@@ -101,7 +102,7 @@ describe("upkeep", { timeout: scaleDeadline(600_000) }, () => {
     assert.match(key, /-r0000000000000021-/);
     const metadata = cloud.objectMetadata.get(key) ?? {};
     assert.equal(metadata["reason"], "formed");
-    assert.equal(metadata["etcd-version"], "3.6.17");
+    assert.equal(metadata["etcd-version"], defaultLabEtcdVersion);
     assert.equal(metadata["cluster-uid"], cluster.clusterUid);
     assert.equal(metadata["keys"], "20");
     assert.equal(cloud.tags.get(key), undefined);
