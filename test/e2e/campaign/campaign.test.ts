@@ -4,6 +4,8 @@ import assert from "node:assert/strict";
 import { randomInt } from "node:crypto";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { checkEtcdMinorFlaw } from "../../../components/contract/etcdVersions.ts";
+import { defaultLabEtcdVersion } from "../../../lab/toolchain/artifacts.ts";
 import { formatTable } from "../../../scripts/cli/terminal/table.ts";
 import { waitFor } from "../../support/poll.ts";
 import { faultsStack, Cluster } from "../faults/harness/cluster.ts";
@@ -26,11 +28,13 @@ import {
   type Round,
   type Tally,
 } from "./plan.ts";
+import { expectDivergenceDetected, playWithRefusedPuts } from "./refused.ts";
 
 /**
  * Random faults, one to three at a time, and changes by `pulumi up`, on one cluster, for MINUTES.
  * SEED repeats a campaign, and goes on where it ended: the tallies are in coverage/campaign/.
- * ROUNDS ends it after that round, and FAULT names the only kinds to play.
+ * ROUNDS ends it after that round, and FAULT names the only kinds to play. ETCD names another
+ * version than the default.
  */
 const minutes = Number(process.env["MINUTES"] ?? "") || 90;
 const lastRound = Number(process.env["ROUNDS"] ?? "") || Infinity;
@@ -42,9 +46,13 @@ const withinSeconds = 480;
 // A seed names AWS's weather too.
 process.env["WEATHER"] ||= String(seed);
 
-/** With other kinds, a seed is another campaign. */
+/** With other kinds or another version, a seed is another campaign. */
 const only = process.env["FAULT"] ?? "";
-const tallyName = only === "" ? String(seed) : `${seed}-${only}`;
+const version = process.env["ETCD"] || undefined;
+const tallyName = [seed, only, version].filter(Boolean).join("-");
+
+/** Whether a transaction that etcd refuses makes the members diverge. */
+const diverges = checkEtcdMinorFlaw(version ?? defaultLabEtcdVersion) !== undefined;
 
 const tallies = new Kept<Tally>("campaign", () => tallyName);
 
@@ -151,11 +159,19 @@ function tallyTable({ kinds, verdicts, broken, ...sums }: Tally): string {
 test(`campaign SEED=${seed}`, async (context) => {
   let tally = tallies.read()[tallyName] ?? noTally(seed);
   const plan = rounds(seed, only);
-  const stack = await RollStack.up(faultsStack);
+  const stack = await RollStack.up({
+    ...faultsStack,
+    settings: { ...faultsStack.settings, ...(version && { "etcd-cluster:etcdVersion": version }) },
+  });
   context.after(async () => {
     say(`\n${tallyTable(tally)}`);
     await Cluster.down(faultsStack);
   });
+  if (diverges) {
+    await context.test("a refused transaction: the diverged member stops, and rejoins", () =>
+      expectDivergenceDetected(stack.cluster, seed),
+    );
+  }
   const end = now() + minutes * 60_000;
   for (const round of plan) {
     if (round.number <= tally.rounds) continue;
@@ -169,7 +185,10 @@ test(`campaign SEED=${seed}`, async (context) => {
         what: inWords(round),
         then: "",
         withinSeconds,
-        act: (stage: Stage) => play(stack, round, stage),
+        act: (stage: Stage) =>
+          diverges
+            ? play(stack, round, stage)
+            : playWithRefusedPuts(stage, () => play(stack, round, stage)),
         clusters: round.next ? 2 : 1,
         served: round.served,
       } as const;

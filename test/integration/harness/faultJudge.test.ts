@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { resultTable } from "../../e2e/faults/harness/results.ts";
 import type { Stored } from "../../e2e/faults/writer/endpoint.ts";
-import { judge, redundant, resumption } from "../../e2e/faults/writer/judge.ts";
+import { judge, judgeRejoin, redundant, resumption } from "../../e2e/faults/writer/judge.ts";
 import type { Acknowledged, Health, Line, Unknown } from "../../e2e/faults/writer/lines.ts";
 import { Tail } from "../../e2e/faults/writer/tail.ts";
 import { chosen } from "../../../scripts/build/chosen.ts";
@@ -202,4 +202,29 @@ test("the report has a row per fault, with the longest gap's length and not its 
       "zone   1200          0     0                  1.2 s        -",
     ].join("\n"),
   );
+});
+
+test("a diverged member has rejoined once all are healthy and it has another id", () => {
+  const seen = (since: number, healthy: boolean, ids: Health["ids"]): Health => ({
+    ...look(since, healthy),
+    ids,
+  });
+  const unnoticed = [seen(0, true, { m1: "a", m2: "b" }), seen(200, true, { m1: "a", m2: "b" })];
+  // A check that it misses is not its end.
+  const stopped = [
+    ...unnoticed,
+    seen(300, false, { m2: "b" }),
+    seen(400, true, { m1: "a", m2: "b" }),
+    seen(500, false, { m1: "new", m2: "b" }),
+  ];
+  assert.equal(judgeRejoin(unnoticed, "m1", 100), undefined);
+  assert.equal(judgeRejoin(stopped, "m1", 100), undefined);
+  assert.deepEqual(judgeRejoin([...stopped, seen(600, true, { m1: "new", m2: "b" })], "m1", 100), {
+    servedMs: 300,
+    othersReplaced: [],
+  });
+  const wrongOne = [...unnoticed, seen(600, true, { m1: "a", m2: "new" })];
+  assert.equal(judgeRejoin(wrongOne, "m1", 100), undefined);
+  const both = judgeRejoin([...wrongOne, seen(700, true, { m1: "c", m2: "new" })], "m1", 100);
+  assert.deepEqual(both, { servedMs: 500, othersReplaced: ["m2"] });
 });

@@ -20,7 +20,10 @@ export function damageScenarios(): void {
 }
 
 /** The data that a member has set aside; it is never deleted. */
-export async function setAside({ cluster }: Stage, name: string): Promise<string[]> {
+export async function setAside(
+  { cluster }: Pick<Stage, "cluster">,
+  name: string,
+): Promise<string[]> {
   const member = await memberNow(cluster, name);
   const { stdout } = await on(member, ["sh", "-c", "ls -1 /var/lib/etcd"]);
   return stdout.split("\n").filter((each) => each.startsWith("set-aside-"));

@@ -96,6 +96,32 @@ export class Endpoint {
     return { revision: BigInt(there.mod_revision), clusterId, found: there.value.toString() };
   }
 
+  /**
+   * Sends a put together with a read at a compacted revision. Resolves once etcd has refused that,
+   * and rejects at any other outcome. The key must never be stored.
+   */
+  async sendRefusedPut(key: string): Promise<void> {
+    const isCompacted = (error: unknown): boolean =>
+      reasonOf(error).includes("required revision has been compacted");
+    const target = Buffer.from(key);
+    const read = { key: target, revision: "1" };
+    // Only the first revision goes, because etcd's validators need the rest of the history.
+    await this.#call(async (client, options) => {
+      await client.kv.range(read, options);
+      await client.kv.compact({ revision: "2" }, options);
+    }).catch((error: unknown) => {
+      if (!isCompacted(error)) throw error;
+    });
+    const success = [{ request_put: { key: target, value: target } }, { request_range: read }];
+    try {
+      await this.#call((client, options) => client.kv.txn({ success }, options));
+    } catch (error) {
+      if (isCompacted(error)) return;
+      throw error;
+    }
+    throw new Error(`${key} was accepted, together with a read at a compacted revision`);
+  }
+
   /** A key as a quorum confirms it; undefined when there is none. */
   async get(key: string): Promise<{ revision: bigint; value: string | undefined }> {
     const { header, kvs } = await this.#call((client, options) =>

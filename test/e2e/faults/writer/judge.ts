@@ -141,3 +141,35 @@ export function redundant(
   const from = broken ? looks.findIndex((look) => !look.healthy) : 0;
   return from < 0 ? undefined : looks.slice(from).find((look) => look.healthy);
 }
+
+/** How a diverged member left the cluster and came back. */
+export interface Rejoin {
+  /** Milliseconds from the divergence to the last check that it answered under its old id. */
+  readonly servedMs: number;
+  /** The other members that have a new id too. */
+  readonly othersReplaced: readonly string[];
+}
+
+/**
+ * Follows a member from the moment it diverged. Undefined until all members are healthy, and this
+ * one has another id than before.
+ */
+export function judgeRejoin(
+  lines: readonly Line[],
+  member: string,
+  divergedAt: number,
+): Rejoin | undefined {
+  const looks = lines.filter((line) => line.kind === "health");
+  const before = looks.findLast(({ healthy, at }) => healthy && at <= divergedAt)?.ids;
+  if (before === undefined) throw new Error("no check found the members healthy before");
+  const later = looks.filter(({ since }) => since >= divergedAt);
+  const back = later.find(({ healthy, ids }) => healthy && ids[member] !== before[member]);
+  if (back === undefined) return undefined;
+  const lastServed = later.findLast(({ ids }) => ids[member] === before[member]);
+  return {
+    servedMs: (lastServed?.since ?? divergedAt) - divergedAt,
+    othersReplaced: Object.keys(before).filter(
+      (name) => name !== member && back.ids[name] !== before[name],
+    ),
+  };
+}

@@ -1,5 +1,6 @@
 /** The writer: a process that puts load on the cluster, and records what was acknowledged. */
 
+import { randomUUID } from "node:crypto";
 import { renameSync, writeFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { z } from "zod";
@@ -45,6 +46,8 @@ const orderSchema = z.discriminatedUnion("order", [
   z.strictObject({ order: z.literal("own"), address: z.ipv4() }),
   /** Raises etcd's CORRUPT alarm in the name of an id, hexadecimal. */
   z.strictObject({ order: z.literal("alarm"), address: z.ipv4(), id: z.string() }),
+  /** One transaction that etcd must refuse; if its key is stored, the judge finds a stranger. */
+  z.strictObject({ order: z.literal("refused"), address: z.ipv4() }),
   /** One put through one member, outside of the streams; answered when it is acknowledged. */
   z.strictObject({
     order: z.literal("put"),
@@ -145,6 +148,13 @@ async function obey(order: z.output<typeof orderSchema>): Promise<unknown> {
       await endpoint.raiseCorrupt(order.id);
       endpoint.close();
       return {};
+    }
+    case "refused": {
+      const endpoint = new Endpoint(order.address, start.tls, 5000);
+      const key = `${start.prefix}refused/${randomUUID()}`;
+      await endpoint.sendRefusedPut(key);
+      endpoint.close();
+      return { key };
     }
     case "put": {
       const endpoint = new Endpoint(order.address, start.load, order.seconds * 1000);

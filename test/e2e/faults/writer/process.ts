@@ -115,6 +115,11 @@ export class WriterProcess {
     await this.#ask({ order: "alarm", address, id });
   }
 
+  /** Sends a transaction that etcd must refuse; resolves with its key once etcd has done so. */
+  async sendRefusedPut(address: string): Promise<string> {
+    return (await this.#ask<{ key: string }>({ order: "refused", address })).key;
+  }
+
   /** One put through one member; resolves with its revision at the acknowledgement. */
   async put(address: string, key: string, value: string, seconds: number): Promise<bigint> {
     const order: Order = { order: "put", address, key, value, seconds };
