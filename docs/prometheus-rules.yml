@@ -71,7 +71,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "Backups under this member's name cannot have come from its agent: an attacker may have its machine or its role. The other members ignore them."
-          description: "Run `etcd-cluster logs` for any other member to find the suspicious object. If it was put there by hand, delete it. Otherwise evict the member (docs/runbooks/members.md#evict-a-compromised-member). If all members have this alarm, an old cluster record was put back."
+          description: "Run `etcd-cluster logs` for any other member to find the suspicious object. If it was put there by hand, delete it. Otherwise evict the member (docs/runbooks/members.md#evict-a-compromised-member). If all members have this alarm, an old cluster record was put back: follow docs/runbooks/members.md#put-the-cluster-record-back."
           runbook: "docs/operations.md#member-distrusted"
       - alert: EtcdVolumeHangs
         expr: "max(etcdcluster_volume_hangs_maximum{cluster=\"etcd\",member=\"\"}) > 0"
@@ -113,6 +113,16 @@ groups:
           summary: "etcd has raised its CORRUPT alarm and accepts no writes: the members' data differs."
           description: "After `etcd-cluster migrate out` this alarm is expected: leave it. Otherwise, do not take a backup or move the leader, and follow docs/runbooks/members.md#repair-a-corrupt-member."
           runbook: "docs/operations.md#corrupt"
+      - alert: EtcdPossibleDataLoss
+        expr: "max(etcdcluster_possible_data_loss_maximum{cluster=\"etcd\",member=\"\"}) > 0"
+        for: 1m
+        labels:
+          severity: critical
+          cluster: "etcd"
+        annotations:
+          summary: "Within the last hour the cluster repaired itself in a way that may have lost acknowledged writes: it recovered from a lost majority, or a member gave up data that differed from the others'."
+          description: "The repair needs nothing from you, and the alarm clears after an hour. For a week, `etcd-cluster status` says what happened, from which copy, and what may be missing. Tell the owners of the clients. After a recovery, they should check their last writes; watches have ended, and revisions have jumped. After a member differed, follow docs/runbooks/members.md#find-the-writes-that-a-diverged-member-had."
+          runbook: "docs/operations.md#possible-data-loss"
       - alert: EtcdNoHealthyTarget
         expr: "max(aws_networkelb_healthy_host_count_maximum{load_balancer=~\"net/etcd/.+\"}) < 1"
         for: 5m

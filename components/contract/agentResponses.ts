@@ -67,6 +67,8 @@ export const statusResponseSchema = z.object({
     .optional(),
   /** Text for people: a pending AWS notice, a reboot that is due, or a failed boot script. */
   notice: z.string().optional(),
+  /** Folders on the volume whose keys differed from a majority's; absent if there are none. */
+  divergedCopies: z.array(z.object({ folder: shellSafeWordSchema, at: z.number() })).optional(),
   /** Results of the last periodic maintenance run (backup, drill, defragmentation). */
   upkeep: z
     .object({

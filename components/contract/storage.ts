@@ -38,6 +38,11 @@ export const bucketKeys = {
   source: (digits: string) => `control/sources/${digits}`,
   /** Prefix of the event log of one member, or of CLI commands. */
   events: (writer: string) => `events/${writer}/`,
+  /**
+   * Prefix of a member's notices of possible data loss. The dot sorts before the times in the keys
+   * of events, so that no release lists these as events.
+   */
+  lossNotices: (member: string) => `events/${member}/.losses/`,
   /** Prefix of the marker objects, `<time>/<name>`, that say when client certificates expire. */
   certificates: "certificates/",
   /** Prefix of one member's backups. */

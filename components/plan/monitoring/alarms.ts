@@ -12,12 +12,13 @@ import {
   type AlarmDefinition,
   secondsPerMinute,
 } from "./alarm.ts";
-import { defineDiskAlarms, defineBackupAlarms } from "./dataAlarms.ts";
+import { dataLossAlarm, defineDiskAlarms, defineBackupAlarms } from "./dataAlarms.ts";
 
 export function defineAlarms(settings: AlarmSettings): AlarmDefinition[] {
   return [
     ...defineQuorumAlarms(settings),
     ...defineMemberAlarms(settings),
+    dataLossAlarm,
     ...(settings.loadBalancer ? [defineBalancerAlarm(settings)] : []),
     ...defineDiskAlarms(settings),
     ...defineBackupAlarms(settings),
@@ -152,7 +153,7 @@ function defineMemberAlarms({ size }: AlarmSettings): AlarmDefinition[] {
             meaning:
               "Backups under this member's name cannot have come from its agent: an attacker may have its machine or its role. The other members ignore them.",
             action:
-              "Run `etcd-cluster logs` for any other member to find the suspicious object. If it was put there by hand, delete it. Otherwise evict the member (docs/runbooks/members.md#evict-a-compromised-member). If all members have this alarm, an old cluster record was put back.",
+              "Run `etcd-cluster logs` for any other member to find the suspicious object. If it was put there by hand, delete it. Otherwise evict the member (docs/runbooks/members.md#evict-a-compromised-member). If all members have this alarm, an old cluster record was put back: follow docs/runbooks/members.md#put-the-cluster-record-back.",
             metric: "distrusted",
             scope: "eachMember",
             statistic: "Maximum",

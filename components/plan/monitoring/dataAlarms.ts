@@ -1,4 +1,4 @@
-/** The alarms about disk space and latency, and about backups. Part of the table in alarms.ts. */
+/** The alarms about lost writes, disk space and latency, and backups. Part of the table in alarms.ts. */
 
 import {
   type AlarmSettings,
@@ -10,6 +10,23 @@ import {
 /** The fullest member's database, as a fraction of its quota, in PromQL. */
 const quotaUsed =
   'max(etcd_mvcc_db_total_size_in_bytes{job="etcd"} / etcd_server_quota_backend_bytes{job="etcd"})';
+
+export const dataLossAlarm: AlarmDefinition = {
+  key: "possible-data-loss",
+  severity: AlarmSeverity.critical,
+  meaning:
+    "Within the last hour the cluster repaired itself in a way that may have lost acknowledged writes: it recovered from a lost majority, or a member gave up data that differed from the others'.",
+  action:
+    "The repair needs nothing from you, and the alarm clears after an hour. For a week, `etcd-cluster status` says what happened, from which copy, and what may be missing. Tell the owners of the clients. After a recovery, they should check their last writes; watches have ended, and revisions have jumped. After a member differed, follow docs/runbooks/members.md#find-the-writes-that-a-diverged-member-had.",
+  metric: "possibleDataLoss",
+  scope: "cluster",
+  statistic: "Maximum",
+  comparison: ">",
+  threshold: 0,
+  unit: "no or yes",
+  periodSeconds: secondsPerMinute,
+  periods: 1,
+};
 
 export function defineDiskAlarms({ backendQuotaGiB }: AlarmSettings): AlarmDefinition[] {
   return [

@@ -7,6 +7,7 @@ import type { AgentResponse } from "../../../components/contract/agentApi.ts";
 import { type AgentState, readAgentState } from "../adapters/machine/agentState.ts";
 import { readBootScriptNotice } from "../adapters/machine/bootScript.ts";
 import { readVolumeIdInUse } from "../adapters/volume/device.ts";
+import { listDivergedCopies } from "../adapters/volume/divergedCopies.ts";
 import { withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { readFileIfExists } from "../adapters/os/files.ts";
 import { loadCachedApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
@@ -80,7 +81,9 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
     ...(upkeep === undefined ? {} : { upkeep }),
     quotaBytes: getQuotaBytes(config),
     isCertificateExpired: ((await readEarliestCertificateExpiry()) ?? Infinity) < Date.now(),
-    ...(agent?.wait === "volumeHangs" ? {} : await readVolumeFacts()),
+    ...(agent?.wait === "volumeHangs"
+      ? {}
+      : { ...(await readVolumeFacts()), ...(await readDivergedCopies()) }),
     ...etcd,
     // A hung volume overrides etcd's health, because etcd may still answer reads.
     ...(agent?.wait === "volumeHangs" ? { health: "its volume hangs" } : {}),
@@ -97,6 +100,11 @@ async function readVolumeFacts(): Promise<Pick<StatusAnswer, "freeBytes" | "isDe
   } catch {
     return {};
   }
+}
+
+async function readDivergedCopies(): Promise<Pick<StatusAnswer, "divergedCopies">> {
+  const divergedCopies = (await listDivergedCopies()).map(({ folder, at }) => ({ folder, at }));
+  return divergedCopies.length === 0 ? {} : { divergedCopies };
 }
 
 /** Merges the results of upkeep with those of clearing the NOSPACE alarm. */

@@ -241,7 +241,7 @@ export function judgeRollCall(record: ClusterRecord, roll: AgentFacts["roll"]): 
     // forgery, so an operator must decide.
     return {
       kind: "nothing",
-      needs: `an operator: ${later.key} is of a later generation than the cluster record. If an old record was put back, restore its newest version; if not, delete this backup`,
+      needs: `an operator: ${later.key} is of a later generation than the cluster record. If an old record was put back, follow \`etcd-cluster runbook put-the-cluster-record-back\`; if not, delete this backup`,
     };
   }
   if (best !== undefined) {

@@ -3,7 +3,7 @@
 import type { AgentAction, AgentWaitName } from "./facts.ts";
 
 const restoreRecordHint =
-  "If it was deleted, put its last version back (`aws s3api list-object-versions --bucket <bucket> --prefix control/cluster.json`)";
+  "If it was deleted, follow `etcd-cluster runbook put-the-cluster-record-back`";
 
 const remediesByWait: Partial<Record<AgentWaitName, string>> = {
   record: restoreRecordHint,

@@ -7,12 +7,14 @@ import { withFailpoints } from "../adapters/os/failpoint.ts";
 import { logLine } from "../adapters/os/log.ts";
 import { stopEtcd } from "../adapters/os/systemd.ts";
 import { createReplacementVolume } from "../adapters/volume/create.ts";
+import { listDivergedCopies } from "../adapters/volume/divergedCopies.ts";
 import { getRoster } from "../cluster/record.ts";
 import type { AgentAction } from "../decisions/facts.ts";
 import { describeWait } from "../decisions/waitRemedies.ts";
 import { publishAttestation } from "../recovery/attest.ts";
 import type { ActionContext } from "../recovery/context.ts";
-import { proposeNextGeneration } from "../recovery/newGeneration.ts";
+import { publishDivergenceNotices } from "../recovery/divergenceNotices.ts";
+import { recoverAutomatically } from "../recovery/newGeneration.ts";
 import { restoreMemberData } from "../recovery/restore.ts";
 import {
   openRollCall,
@@ -71,7 +73,10 @@ export async function runAction(action: AgentAction, context: ActionContext): Pr
       return withFailpoints("mismatch:stop", stopEtcd);
     case "markCorrupt":
       logLine(`this member's keys differ from a majority's: ${action.because}`);
-      return markDataCorrupt(action.because);
+      await markDataCorrupt(action.because);
+      // If the bucket is unreachable now, upkeep stores the notice later.
+      await publishDivergenceNotices(context.machine, await listDivergedCopies());
+      return;
     case "raiseCorrupt": {
       logLine(`raising CORRUPT: ${action.because}`);
       const roster = getRoster(context.desired.config, context.facts.record);
@@ -103,7 +108,7 @@ export async function runAction(action: AgentAction, context: ActionContext): Pr
         wait: "rollCall",
         reason: `preparing the data of generation ${action.record.generation + 1}: ${action.source.kind}`,
       });
-      await proposeNextGeneration(context, action.record, action.source);
+      await recoverAutomatically(context, action.record, action.source);
       return;
     case "wait":
       return publishAgentState({

@@ -5,7 +5,9 @@
 
 import { join } from "node:path";
 
+import { putLossNotice } from "../adapters/aws/lossNoticeStore.ts";
 import { BadObjectError } from "../adapters/aws/objectStore.ts";
+import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import { withFailpoints } from "../adapters/os/failpoint.ts";
 import { logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
@@ -15,6 +17,7 @@ import { compareLogPositions, type LogPosition } from "../cluster/logPosition.ts
 import { explainMkfsRefusal, type ClusterRecord } from "../cluster/record.ts";
 import { nextGeneration } from "../cluster/recordChanges.ts";
 import type { GenerationSource } from "../decisions/facts.ts";
+import { describeRecoveryLoss } from "../decisions/lossNotices.ts";
 import { updateClusterRecord, type ActionContext } from "./context.ts";
 import { withProgressReports } from "./rollCall.ts";
 import {
@@ -26,9 +29,8 @@ import {
 import { snapshotSurvivorData, SurvivorRecoveryError } from "../backup/snapshotFromWal.ts";
 
 /**
- * Writes the next generation into the cluster record. If another member does so at the same time,
- * the conditional put decides. A damaged copy is used, as far as it can be read, only if an
- * operator has chosen it.
+ * Begins the next generation for an operator. A damaged copy is used, as far as it can be read, only
+ * if the operator has chosen it.
  *
  * @returns "lost" if another agent changed the record first, so that nothing was begun here;
  * "unusable" if the source cannot be restored, which this process remembers
@@ -39,15 +41,49 @@ export async function proposeNextGeneration(
   source: GenerationSource,
   acceptDamage = false,
 ): Promise<"done" | "lost" | "unusable"> {
-  const named =
-    source.kind === "new"
-      ? "new"
-      : await withProgressReports(context, record, () =>
-          prepareGenerationSource(context, record, source, acceptDamage),
-        );
-  if (named === undefined) {
-    return "unusable";
+  if (source.kind === "new") return writeNextGeneration(context, record, source, "new");
+  const named = await withProgressReports(context, record, () =>
+    prepareGenerationSource(context, record, source, acceptDamage),
+  );
+  return named === undefined ? "unusable" : writeNextGeneration(context, record, source, named);
+}
+
+/** Begins the next generation without an operator, and leaves a notice of what may be missing. */
+export async function recoverAutomatically(
+  context: ActionContext,
+  record: ClusterRecord,
+  source: GenerationSource,
+): Promise<void> {
+  if (source.kind === "new") {
+    // Only a cluster that has never acknowledged a write begins again without data.
+    await writeNextGeneration(context, record, source, "new");
+    return;
   }
+  const named = await withProgressReports(context, record, () =>
+    prepareGenerationSource(context, record, source, false),
+  );
+  if (named === undefined) return;
+  const { bucket } = context.machine;
+  const { member } = context.facts.self;
+  const id = { member, at: Date.now(), generation: record.generation + 1, source: named.key };
+  const notice = describeRecoveryLoss(member, record.generation, source, named);
+  // The notice comes first, because this machine may die as soon as the record has changed.
+  const isStored = await putLossNotice(bucket, id, notice);
+  if ((await writeNextGeneration(context, record, source, named)) === "lost") return;
+  recordEvent("restore", `may be missing in generation ${id.generation}: ${notice.missing}`);
+  if (!isStored) await putLossNotice(bucket, id, notice);
+}
+
+/**
+ * Writes the next generation into the cluster record. If another member does so at the same time,
+ * the conditional put decides.
+ */
+async function writeNextGeneration(
+  context: ActionContext,
+  record: ClusterRecord,
+  source: GenerationSource,
+  named: VerifiedSource | "new",
+): Promise<"done" | "lost"> {
   const { roll } = context.facts;
   const next = nextGeneration(
     record,

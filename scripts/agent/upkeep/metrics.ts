@@ -14,6 +14,7 @@ import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
 import { maxClockSkewMs } from "../decisions/backupSchedule.ts";
 import { hasDrillPassed, type DrillResult } from "../decisions/drill.ts";
 import type { BackupCopyState } from "./backupCopy.ts";
+import { hasRecentDataLoss, type DataLossState } from "./dataLoss.ts";
 import type { UpkeepObservation } from "./observe.ts";
 
 /** The values to send to CloudWatch. Unknown values are omitted, and counted in `unknown`. */
@@ -70,6 +71,8 @@ export interface MemberMetricValues {
    * not judge itself.
    */
   readonly distrusted: Readonly<Record<string, boolean>>;
+  /** Whether an automatic step of the last hour may have lost writes. Absent if not known. */
+  readonly possibleDataLoss?: boolean;
   /** The name of the agent's current wait, if it is waiting. */
   readonly wait: string | undefined;
 }
@@ -131,6 +134,10 @@ export function buildMetricData(facts: MemberMetricValues): MetricDatum[] {
             Value: Number(value),
           },
         ];
+  const withoutMember = (each: MetricDatum): MetricDatum => ({
+    ...each,
+    Dimensions: [{ Name: "Cluster", Value: facts.cluster }],
+  });
   const names: readonly string[] = clusterWideMetricNames;
   const waiting = datum("waiting", "None", facts.wait !== undefined);
   const own = [
@@ -177,9 +184,8 @@ export function buildMetricData(facts: MemberMetricValues): MetricDatum[] {
     ...own,
     ...others,
     buildVolumeHangDatum(facts.cluster, 0),
-    ...own
-      .filter(({ MetricName }) => names.includes(MetricName ?? ""))
-      .map((each) => ({ ...each, Dimensions: [{ Name: "Cluster", Value: facts.cluster }] })),
+    ...datum("possibleDataLoss", "None", facts.possibleDataLoss).map(withoutMember),
+    ...own.filter(({ MetricName }) => names.includes(MetricName ?? "")).map(withoutMember),
     ...(facts.wait === undefined
       ? []
       : waiting.map((each) => ({
@@ -248,6 +254,7 @@ export function computeMetricValues(
     readonly newestAt: number | undefined;
     readonly ownAt: number | undefined;
     readonly copy?: BackupCopyState | undefined;
+    readonly dataLoss?: DataLossState | undefined;
   },
   drills: { readonly drilled: DrillResult | undefined } | undefined,
 ): MemberMetricValues {
@@ -266,13 +273,16 @@ export function computeMetricValues(
     at > now + maxClockSkewMs ? earlier.since : Math.max(at, earlier.since);
   const rates = view.counters && computeEtcdRates(earlier.counters, view.counters);
   const isLeader = status !== undefined && status.leader === status.id;
-  // While the bucket cannot be reached, the last known backup keeps ageing.
+  // While the bucket cannot be reached, the last known backup keeps ageing. A follower that has
+  // never reached it reports no age, because the leader's backups may be current.
   const newestAt =
     newest?.takenAt ??
-    (view.bucketProblem === undefined ? undefined : earlier.newestAt) ??
-    earlier.since;
+    (view.bucketProblem === undefined
+      ? earlier.since
+      : (earlier.newestAt ?? (isLeader ? earlier.since : undefined)));
   const ownAt = lastDone(earlier.ownAt);
   const { drilled } = drills ?? {};
+  const possibleDataLoss = earlier.dataLoss && hasRecentDataLoss(earlier.dataLoss, now);
   return {
     cluster: machine.cluster,
     member: machine.member,
@@ -284,7 +294,7 @@ export function computeMetricValues(
     quotaBytes: getQuotaBytes(config),
     noSpace: raised("Nospace"),
     corrupt: raised("Corrupt"),
-    backupAgeSeconds: since(isLeader ? Math.min(newestAt, ownAt) : newestAt),
+    backupAgeSeconds: since(isLeader ? Math.min(newestAt ?? ownAt, ownAt) : newestAt),
     journalAgeSeconds:
       config.backup.journalSeconds === undefined
         ? undefined
@@ -314,6 +324,7 @@ export function computeMetricValues(
         .filter(({ name }) => name !== machine.member)
         .map(({ name }) => [name, view.distrusted.has(name)]),
     ),
+    ...(possibleDataLoss === undefined ? {} : { possibleDataLoss }),
     wait: getAgentWaitName(view.agent),
   };
 }

@@ -12,6 +12,7 @@ import {
 import { withLock } from "../adapters/os/lock.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
+import { listDivergedCopies } from "../adapters/volume/divergedCopies.ts";
 import { removeWorkFolder } from "../adapters/volume/scratch.ts";
 import { tagArchiveForExpiry } from "../archive/list.ts";
 import { tagBackupsForExpiry } from "../backup/store.ts";
@@ -34,6 +35,7 @@ import { runDefragAction } from "./defragment.ts";
 import { requireSpaceToDefragment } from "./freeSpace.ts";
 import { readUpkeepState, writeUpkeepState, type UpkeepState } from "./upkeepState.ts";
 import { trackBackupCopy } from "./backupCopy.ts";
+import { trackDataLoss } from "./dataLoss.ts";
 import { computeMetricValues, publishMetrics } from "./metrics.ts";
 import { observeForUpkeep, type UpkeepObservation, readTlsIfInstalled } from "./observe.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
@@ -177,10 +179,11 @@ class UpkeepRun {
         // A backup that cannot be asked about counts as not copied, so the alarm reports it.
         this.#machine.bucket.isReplicated(key).catch(() => false),
       ));
-    this.#state = { ...this.#state, copy };
+    const dataLoss = await trackDataLoss(this.#state.dataLoss, view, await listDivergedCopies());
+    this.#state = { ...this.#state, copy, dataLoss };
     if (view.config.metrics === false) return;
     const { since = view.now, counters, newest, own, drilled } = this.#state;
-    const earlier = { since, counters, newestAt: newest?.takenAt, ownAt: own?.at, copy };
+    const earlier = { since, counters, newestAt: newest?.takenAt, ownAt: own?.at, copy, dataLoss };
     const drills = runsRegularDrills(view, this.#state) ? { drilled } : undefined;
     await publishMetrics(this.#machine.clients, computeMetricValues(view, earlier, drills));
     const seen = view.counters === undefined ? {} : { counters: view.counters };

@@ -12,6 +12,7 @@ import { logGrowthSchema } from "../decisions/backupSchedule.ts";
 import { drillResultSchema } from "../decisions/drill.ts";
 import { thinningInputsSchema } from "../decisions/thinning.ts";
 import { backupCopyStateSchema } from "./backupCopy.ts";
+import { dataLossStateSchema } from "./dataLoss.ts";
 
 const epochMsSchema = z.int().min(0);
 const messageSchema = z.string().max(2000);
@@ -37,6 +38,8 @@ const upkeepStateSchema = z.object({
   newest: z.object({ key: z.string(), takenAt: epochMsSchema }).optional(),
   /** How far the copy in the second region has come; absent if there is none. */
   copy: backupCopyStateSchema.optional(),
+  /** The recent steps that may have lost acknowledged writes. */
+  dataLoss: dataLossStateSchema.optional(),
   /** How much raft log was written since the newest backup. */
   logGrowth: logGrowthSchema.optional(),
   /** The last backup that upkeep took on this machine. */

@@ -32,6 +32,7 @@ const recordSummarySchema = z.object({
       .regex(/^control\/sources\/[0-9a-f]{64}$/)
       .optional(),
   }),
+  earlierSources: z.array(z.object({ key: z.string() })).optional(),
 });
 
 /** The fields of the cluster record that the commands read. */

@@ -7,7 +7,11 @@ import { SshSession } from "../remote/sshSession.ts";
 import { callAgentVerify } from "../remote/verification.ts";
 import { resolveMemberNames, readStackOutputs } from "../stack/outputs.ts";
 import { formatCliCommand, addStackFlagsToCommands } from "../stack/pulumi.ts";
-import { queryMemberStatus, type MemberStatusRow } from "../status/members.ts";
+import {
+  listDivergedCopyNotes,
+  queryMemberStatus,
+  type MemberStatusRow,
+} from "../status/members.ts";
 import type { OperatorConfirmation } from "../terminal/confirmation.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { exitCodes, printResult, printProgress } from "../terminal/output.ts";
@@ -70,6 +74,9 @@ export async function runReplaceVolumeCommand(
     );
   }
   printResult(describeDataLossRisk(rows, names));
+  for (const note of listDivergedCopyNotes(rows.filter(({ name }) => names.includes(name)))) {
+    printResult(addStackFlagsToCommands(note));
+  }
   if (!(await confirmation.ask(cluster, "replace the volumes"))) return exitCodes.notConfirmed;
   printProgress(`if this is interrupted now, run: ${formatCliCommand("replace-volume", ...names)}`);
   await fenceMembers(members, seconds);

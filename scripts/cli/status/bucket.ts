@@ -1,4 +1,4 @@
-/** Reads a cluster's generation, lost-quorum reports and restorable period from its bucket. */
+/** Reads a cluster's generation, reports, notices and restorable period from its bucket. */
 
 import { ListObjectsV2Command, S3Client } from "@aws-sdk/client-s3";
 import { z } from "zod";
@@ -13,6 +13,7 @@ import {
 } from "../aws/backups.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";
 import { requireBackupBucket, type ClusterStackOutputs } from "../stack/outputs.ts";
+import { readPossibleDataLoss, type PossibleDataLoss } from "./dataLoss.ts";
 
 /** The period that `restore --at` accepts, in epoch milliseconds. The log archive may have gaps. */
 export interface RestorablePeriod {
@@ -29,6 +30,8 @@ export type BackupBucketStatus =
       readonly withoutQuorum: readonly string[];
       readonly lastBackupAt: number | null;
       readonly restorable: RestorablePeriod | null;
+      /** The last week's automatic steps that may have lost acknowledged writes, newest first. */
+      readonly possibleDataLoss: readonly PossibleDataLoss[];
     }
   | { readonly problem: string };
 
@@ -47,7 +50,8 @@ export async function readBucketStatus(stack: ClusterStackOutputs): Promise<Back
   });
   try {
     const bucket = requireBackupBucket(stack);
-    const { generation, phase, epoch } = await readRecordSummary(client, bucket);
+    const record = await readRecordSummary(client, bucket);
+    const { generation, phase, epoch } = record;
     const reports = stack.members.map(async ({ name }) => {
       const report = await readJsonObject(
         client,
@@ -59,7 +63,10 @@ export async function readBucketStatus(stack: ClusterStackOutputs): Promise<Back
         ? [name]
         : [];
     });
-    const backups = await listBucketBackups(client, bucket, generation);
+    const [backups, possibleDataLoss] = await Promise.all([
+      listBucketBackups(client, bucket, generation),
+      readPossibleDataLoss(client, bucket, record),
+    ]);
     const [newest] = backups;
     const ends = stack.members.map(async ({ name }) =>
       findLogArchiveEnds(client, bucket, name, newest),
@@ -70,6 +77,7 @@ export async function readBucketStatus(stack: ClusterStackOutputs): Promise<Back
       restorable: findRestorablePeriod(backups, (await Promise.all(ends)).flat()),
       withoutQuorum: (await Promise.all(reports)).flat(),
       lastBackupAt: newest === undefined ? null : Date.parse(newest.takenAt),
+      possibleDataLoss,
     };
   } catch (error) {
     return { problem: errorMessage(error) };

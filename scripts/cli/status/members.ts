@@ -3,6 +3,7 @@
 import type { Activity, AutoScalingGroup } from "@aws-sdk/client-auto-scaling";
 import { statusResponseSchema } from "../../../components/contract/agentResponses.ts";
 import type { AgentResponse } from "../../../components/contract/agentApi.ts";
+import { dataVolumeMountPoint } from "../../../components/contract/machinePaths.ts";
 import {
   parseAgentAnswer,
   sshFailureExitCode,
@@ -46,6 +47,8 @@ export interface MemberStatusRow {
   readonly agent: NonNullable<AgentStatusAnswer["agent"]> | null;
   /** A notice about the member's instance, such as a retirement or a failed boot script. */
   readonly notice: string | null;
+  /** Folders on the volume whose keys differed from a majority's; absent if none is known. */
+  readonly divergedCopies?: NonNullable<AgentStatusAnswer["divergedCopies"]>;
   /** Results of the last upkeep: the newest backup, the last drill, and failures. */
   readonly upkeep: NonNullable<AgentStatusAnswer["upkeep"]> | null;
 }
@@ -94,6 +97,7 @@ export function buildMemberStatusRow(
     health: typeof facts === "string" ? `${silent}${facts}` : (facts.health ?? "unknown"),
     agent: known.agent ?? null,
     notice: known.notice ?? null,
+    ...(known.divergedCopies && { divergedCopies: known.divergedCopies }),
     upkeep: known.upkeep === undefined ? null : { ...known.upkeep, ...bothNames },
   };
 }
@@ -146,6 +150,16 @@ function formatUpkeepNotes(rows: readonly MemberStatusRow[], now: number): strin
   ];
 }
 
+/** Names the copies that members gave up for the majority's, until someone removes them. */
+export function listDivergedCopyNotes(rows: readonly MemberStatusRow[]): string[] {
+  return rows.flatMap(({ name, divergedCopies = [] }) =>
+    divergedCopies.map(
+      ({ folder }) =>
+        `${name}: ${dataVolumeMountPoint}/${folder} differed from the majority's data, and may hold acknowledged writes: \`etcd-cluster runbook find-the-writes-that-a-diverged-member-had\``,
+    ),
+  );
+}
+
 /**
  * Lists the notes below the status table: what agents wait for, AWS's notices, the last backup and
  * restore drill, and failed upkeep tasks.
@@ -160,7 +174,7 @@ export function listStatusNotes(rows: readonly MemberStatusRow[], now: number): 
   const notices = rows.flatMap(({ name, notice }) =>
     notice === null ? [] : [`${name}: ${notice}`],
   );
-  return [...waits, ...notices, ...formatUpkeepNotes(rows, now)];
+  return [...waits, ...notices, ...listDivergedCopyNotes(rows), ...formatUpkeepNotes(rows, now)];
 }
 
 const isLaunchProcessSuspended = ({ SuspendedProcesses = [] }: AutoScalingGroup): boolean =>

@@ -13,7 +13,7 @@ import type {
   MemberStatusWithInstance,
   ClusterStatusFacts,
 } from "./diagnosis.ts";
-import { pickNewest, listStatusNotes } from "./members.ts";
+import { pickNewest, listDivergedCopyNotes, listStatusNotes } from "./members.ts";
 import { addStackFlagsToCommands } from "../stack/pulumi.ts";
 import { getTargetCluster } from "../stack/target.ts";
 
@@ -81,10 +81,21 @@ function formatBucketSummary(
   return `the bucket says: generation ${generation}; ${quorum}; ${backup}`;
 }
 
+const formatUtcSecond = (time: number): string => new Date(time).toISOString().replace(/\.\d+/, "");
+
+function describePossibleDataLoss({ bucket }: ClusterStatusFacts, verbose: boolean): string[] {
+  if (bucket === undefined || "problem" in bucket) return [];
+  return bucket.possibleDataLoss
+    .map(
+      ({ at, what, missing }) =>
+        `possible data loss at ${formatUtcSecond(at)}: ${what}. May be missing: ${missing}.`,
+    )
+    .map((note) => (verbose ? note : shortenHashes(note)));
+}
+
 function describeBucketStatus({ members, bucket }: ClusterStatusFacts, now: number): string[] {
   if (bucket === undefined) return [];
   if ("problem" in bucket) return [`the bucket cannot be read: ${bucket.problem}`];
-  const format = (time: number): string => new Date(time).toISOString().replace(/\.\d+/, "");
   const { restorable } = bucket;
   return [
     ...(members.every(({ contact }) => ["noSsh", "metrics", "noMetrics"].includes(contact))
@@ -92,7 +103,7 @@ function describeBucketStatus({ members, bucket }: ClusterStatusFacts, now: numb
       : []),
     restorable === null
       ? "restorable: nothing, there is no backup yet"
-      : `restorable from ${format(restorable.earliest)} to ${format(restorable.latest)}`,
+      : `restorable from ${formatUtcSecond(restorable.earliest)} to ${formatUtcSecond(restorable.latest)}`,
   ];
 }
 
@@ -161,9 +172,13 @@ export function formatStatusDetails(
     ...causes.map(fillCommandPlaceholders),
     ...(!verbose && first && isCutOff ? [first.health.replace("unreachable", "SSH says")] : []),
     ...describeRaisedAlarms(findings),
+    ...describePossibleDataLoss(findings, verbose),
     ...(verbose
       ? listStatusNotes(members, now).map(fillCommandPlaceholders)
-      : formatBackupSummary(members, now)),
+      : [
+          ...listDivergedCopyNotes(members).map(fillCommandPlaceholders),
+          ...formatBackupSummary(members, now),
+        ]),
     ...describeBackupCopy(members, now),
     ...describeBucketStatus(findings, now),
     ...(deletionProtection === undefined ? [] : [`deletion protection is ${protection}`]),

@@ -21,6 +21,7 @@ import { execa } from "execa";
 import { readDatabase } from "../../../scripts/agent/adapters/datadir/database.ts";
 import { readWal } from "../../../scripts/agent/adapters/datadir/wal/log.ts";
 import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
+import { readPossibleDataLoss } from "../../../scripts/cli/status/dataLoss.ts";
 import {
   AgentMachine,
   buildRollCallRecord,
@@ -107,6 +108,39 @@ describe("from a roll call to the next generation", { timeout: scaleDeadline(600
 
   afterEach(async () => s3.stop());
 
+  /** What `status` says about possible data loss. */
+  const readNotices = async () =>
+    (await readPossibleDataLoss(s3.client, "test-bucket", record())).map(
+      ({ cause, member, generation, what, copy, missing }) =>
+        [cause, member, generation, what, copy, missing].join(" | "),
+    );
+
+  const attestAroundSurvivor = async (): Promise<void> => {
+    give(machine("m3"));
+    put(buildRollCallRecord());
+    await rounds("m3", ["hold", "attest"]);
+    await rounds("m1", ["attest"]);
+    await rounds("m2", ["attest"]);
+  };
+
+  it("a notice that the bucket refuses does not hold up the recovery, and is stored after it", async () => {
+    await attestAroundSurvivor();
+    s3.refuse = (key) => key.includes("/.losses/") && record().generation === 1;
+    await rounds("m3", ["propose"]);
+    assert.equal(record().generation, 2);
+    assert.equal((await readNotices()).length, 1);
+  });
+
+  it("an operator's restore leaves no notice", async () => {
+    await attestAroundSurvivor();
+    const m3 = machine("m3");
+    await m3.round({ action: { kind: "idle" } });
+    const source = { kind: "own", rank: { generation: 1, term: 1, index: 1 } } as const;
+    await m3.chooseDamaged({ kind: "propose", record: record(), source });
+    assert.equal(record().generation, 2);
+    assert.deepEqual(await readNotices(), []);
+  });
+
   it("holds, attests what the log says, hands it over, and restores it everywhere", async () => {
     give(machine("m3"));
     put(buildRollCallRecord());
@@ -144,6 +178,11 @@ describe("from a roll call to the next generation", { timeout: scaleDeadline(600
     assert.equal(next.phase, "open");
     assert.equal(next.epoch, 3);
     assert.deepEqual(next.joined, []);
+    assert.deepEqual(await readNotices(), [
+      "recovery | m3 | 2 | the cluster recovered from the copy on m3, as generation 2 | m3 | writes after revision 52",
+    ]);
+    // The notice is there before the record changes, whenever the machine dies.
+    assert.match(s3.puts.slice(-2).join(" "), /^events\/m3\/\.losses\/\S+ control\/cluster\.json$/);
     const source = next.source as { key: string; sha256: string; bump: number; rank: object };
     assert.deepEqual(source.rank, {
       generation: 1,
@@ -365,6 +404,7 @@ describe("from a roll call to the next generation", { timeout: scaleDeadline(600
     };
     await rounds("m3", ["propose"]);
     assert.deepEqual(record(), other);
+    assert.deepEqual(await readNotices(), []);
   });
 
   it("a damaged survivor attests that it is damaged, and is waited for", async () => {

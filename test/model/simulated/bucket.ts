@@ -126,6 +126,9 @@ export async function putAttestation(
   await gone(put(world, machine.member, key, attestation, "absent"));
 }
 
+/** No decision depends on a notice. */
+export const putLossNotice = (): Promise<boolean> => done(true);
+
 // Sources and backups.
 
 export async function listBackups(): Promise<BackupCandidate[]> {

@@ -223,6 +223,9 @@ export class Log {
   readonly facts = undefined;
 }
 
+/** Only notices need these, and no decision depends on a notice. */
+export const listDivergedCopies = (): Promise<never[]> => done([]);
+
 export const findWalDamage = (): Promise<undefined> => done(undefined);
 
 export function recordDataDamage(reason: string): Promise<void> {

@@ -8,6 +8,7 @@ import { acting, done, getDecision, pause } from "../coroutines.ts";
 const nothing = (): Promise<void> => done(undefined);
 
 export const publishAgentState = nothing;
+export const recordEvent = (): undefined => undefined;
 export const approveDesiredState = nothing;
 export const installArtifacts = nothing;
 export const growFileSystem = nothing;

@@ -14,6 +14,7 @@ export const knownFacts: MemberMetricValues = {
   quotaBytes: 2 ** 31,
   noSpace: false,
   corrupt: false,
+  possibleDataLoss: false,
   backupAgeSeconds: 60,
   journalAgeSeconds: 1,
   drillAgeSeconds: 3600,

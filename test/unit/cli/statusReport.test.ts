@@ -1,6 +1,7 @@
 /** Tests the output of `status`, and the plans of the commands that share its diagnosis. */
 
 import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
 import { after, mock, test } from "node:test";
 import { isClusterAlarm } from "../../../scripts/cli/aws/alarms.ts";
 import { parseBootProgress } from "../../../scripts/cli/aws/console.ts";
@@ -13,6 +14,7 @@ import { findRestorablePeriod } from "../../../scripts/cli/status/bucket.ts";
 import { queryMemberStatus } from "../../../scripts/cli/status/members.ts";
 import { confirmByFlag } from "../../../scripts/operator/shared/confirmation.ts";
 import { CommandRefusedError } from "../../../scripts/cli/terminal/errors.ts";
+import { buildLossNoticeKey } from "../../../components/contract/lossNotices.ts";
 import { ownerTagKeys } from "../../../components/contract/tags.ts";
 import { buildStateWithOutputs, hostKey, outputs } from "../../support/operatorStack.ts";
 import { frozen, healthy, noQuorum } from "./agentAnswers.ts";
@@ -142,6 +144,54 @@ test("a raised alarm sets the exit code and leaves `healthy`; one that cannot be
     "etcd-cluster runbook fsync-slow",
   ]);
   assert.deepEqual(await run("denied"), [0, true, "dev is healthy: 1 of 1 members is up."]);
+});
+
+test("possible data loss and a diverged copy are shown, and change neither verdict nor exit code", async () => {
+  const folder = "set-aside-1-2026-12-17T150310.000Z";
+  deploy({ ...healthy, divergedCopies: [{ folder, at: 1 }] });
+  const at = Date.now() - 6 * 86_400_000;
+  const source = `control/sources/${"a".repeat(64)}`;
+  const key = buildLossNoticeKey({ member: "m1", at, generation: 2, source });
+  const notice = { what: "the cluster recovered", copy: "m1", missing: "writes after revision 7" };
+  const record = {
+    clusterUid: randomUUID(),
+    generation: 2,
+    source: { kind: "snapshot", key: source },
+  };
+  shell.results.set("DescribeAlarms", alarm("OK"));
+  shell.replies.set("GET", ({ url = "" }) => {
+    const { pathname, searchParams } = new URL(url, "http://s3");
+    const prefix = searchParams.get("prefix");
+    if (prefix === null) return [200, JSON.stringify(pathname.endsWith(key) ? notice : record)];
+    const contents = key.startsWith(prefix) ? `<Contents><Key>${key}</Key></Contents>` : "";
+    return [200, `<ListBucketResult>${contents}</ListBucketResult>`];
+  });
+  const { result, text } = await capture(async () => runStatusCommand(false, false));
+  assert.equal(result, 0);
+  assert.match(text, /^dev is healthy: 1 of 1 members is up\.$/m);
+  assert.equal(
+    /^possible data loss.*(?=\nrestorable)/ms.exec(text)?.[0],
+    `possible data loss at ${new Date(at).toISOString().slice(0, 19)}Z: the cluster recovered. May be
+  missing: writes after revision 7.
+m1: /var/lib/etcd/${folder} differed from the
+  majority's data, and may hold acknowledged writes:
+  \`etcd-cluster runbook find-the-writes-that-a-diverged-member-had\``,
+  );
+  const json = await capture(async () => runStatusCommand(true, false));
+  const shown = JSON.parse(json.text) as {
+    verdict: string;
+    bucket: { possibleDataLoss: unknown };
+    members: { divergedCopies: unknown }[];
+  };
+  assert.deepEqual(
+    [json.result, shown.verdict, shown.bucket.possibleDataLoss, shown.members[0]?.divergedCopies],
+    [
+      0,
+      "healthy",
+      [{ at, cause: "recovery", member: "m1", generation: 2, ...notice }],
+      [{ folder, at: 1 }],
+    ],
+  );
 });
 
 test("fencing counts the members that serve, not those that have a machine", async () => {

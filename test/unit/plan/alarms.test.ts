@@ -55,6 +55,7 @@ function wellAt(minute: number, member: string, size: number): MemberMetricValue
     quotaBytes: 2 ** 31,
     noSpace: false,
     corrupt: false,
+    possibleDataLoss: false,
     backupAgeSeconds: (minute % 16) * 60,
     drillOk: true,
     drillAgeSeconds: ((minute + 1400) % 1445) * 60,
@@ -304,6 +305,11 @@ describe("raised for its cause only", () => {
       { "etcd-facts-missing": 15 },
     ],
     ["data that differs", only("m2", { corrupt: true }), { "etcd-corrupt": 1 }],
+    [
+      "a repair that may have lost writes",
+      only("m2", { possibleDataLoss: true }),
+      { "etcd-possible-data-loss": 1 },
+    ],
     [
       "a database near its quota",
       only("m2", { dbBytes: Math.ceil(0.8 * 2 ** 31) }),

@@ -29,7 +29,7 @@ export async function readClusterRecord(store: ObjectStore): Promise<RecordReadR
     return (await store.everExisted(bucketKeys.record))
       ? {
           kind: "unreachable",
-          reason: "the cluster record was deleted; restore its last version in the bucket",
+          reason: "the cluster record was deleted",
         }
       : { kind: "absent" };
   } catch (error) {

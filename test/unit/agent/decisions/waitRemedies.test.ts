@@ -3,8 +3,8 @@
 import { describeWait } from "../../../../scripts/agent/decisions/waitRemedies.ts";
 
 it.each([
-  ["record", "aws s3api list-object-versions"],
-  ["etcdWithoutRecord", "aws s3api list-object-versions"],
+  ["record", "etcd-cluster runbook put-the-cluster-record-back"],
+  ["etcdWithoutRecord", "etcd-cluster runbook put-the-cluster-record-back"],
   ["roster", "pulumi up"],
   ["leaving", "pulumi up"],
   ["quorum", "etcd-cluster restore"],

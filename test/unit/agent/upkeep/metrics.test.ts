@@ -176,7 +176,7 @@ test("the journal is as old as its gap, even for a new leader that uploads", () 
   expect(age(now - 3_600_000)).toBe(3600);
 });
 
-test("the backup ages on a machine that has never reached the bucket", () => {
+test("the backup ages on a leader that has never reached the bucket, but not on a follower", () => {
   const now = 10_000_000;
   const earlier = {
     since: now - 60_000,
@@ -187,11 +187,14 @@ test("the backup ages on a machine that has never reached the bucket", () => {
   const view = {
     machine: {},
     config: config(),
-    own: {},
     members: [],
     now,
     bucketProblem: "denied",
   };
-  const values = computeMetricValues(view as unknown as UpkeepObservation, earlier, undefined);
-  expect(values.backupAgeSeconds).toBe(60);
+  const ageUnder = (leader: string) => {
+    const own = { status: { id: "1", leader, errors: [] } };
+    const seen = { ...view, own } as unknown as UpkeepObservation;
+    return computeMetricValues(seen, earlier, undefined).backupAgeSeconds;
+  };
+  expect([ageUnder("1"), ageUnder("2")]).toEqual([60, undefined]);
 });

@@ -1,0 +1,76 @@
+/** Reads the last week's notices of possible data loss from the bucket. */
+
+import { ListObjectsV2Command, type S3Client } from "@aws-sdk/client-s3";
+import { errorMessage } from "../../../components/contract/errorMessage.ts";
+import {
+  buildLossNoticeKey,
+  buildLossNoticePrefix,
+  lossNoticeLifetimeMs,
+  lossNoticeSchema,
+  selectLossNotices,
+  type GenerationSources,
+  type LossNoticeId,
+} from "../../../components/contract/lossNotices.ts";
+import { allMemberNames, bucketKeys } from "../../../components/contract/storage.ts";
+import { readJsonObject } from "../aws/backups.ts";
+
+/** An automatic step that may have lost acknowledged writes, as in `status --json`. */
+export interface PossibleDataLoss {
+  /** In epoch milliseconds. */
+  readonly at: number;
+  readonly cause: "recovery" | "divergence";
+  /** The member that proposed the recovery, or that diverged. */
+  readonly member: string;
+  /** The generation that the recovery began, or in which the member diverged. */
+  readonly generation: number;
+  readonly what: string;
+  /** Null if the notice cannot be read. */
+  readonly copy: string | null;
+  readonly missing: string;
+}
+
+/** The limit is for each member, so that one member's notices cannot hide another's. */
+const maxNoticesPerMember = 10;
+
+/** Newest first. */
+export async function readPossibleDataLoss(
+  client: S3Client,
+  Bucket: string,
+  record: GenerationSources,
+  now = Date.now(),
+): Promise<PossibleDataLoss[]> {
+  const { status: week } = lossNoticeLifetimeMs;
+  const listings = await Promise.all(
+    allMemberNames.map(async (member) => {
+      const Prefix = bucketKeys.lossNotices(member);
+      const StartAfter = buildLossNoticePrefix(member, now - week);
+      const page = await client.send(new ListObjectsV2Command({ Bucket, Prefix, StartAfter }));
+      return (page.Contents ?? []).flatMap(({ Key }) => Key ?? []);
+    }),
+  );
+  const all = selectLossNotices(listings.flat(), record, now, week);
+  const newest = allMemberNames
+    .flatMap((name) => all.filter(({ member }) => member === name).slice(0, maxNoticesPerMember))
+    .sort((a, b) => b.at - a.at);
+  return Promise.all(newest.map(async (id) => readLossNotice(client, Bucket, id)));
+}
+
+/** A notice that cannot be read is still reported, with what its key says. */
+async function readLossNotice(
+  client: S3Client,
+  bucket: string,
+  id: LossNoticeId,
+): Promise<PossibleDataLoss> {
+  const { at, member, generation, source } = id;
+  const cause = source === undefined ? "divergence" : "recovery";
+  const key = buildLossNoticeKey(id);
+  const notice =
+    (await readJsonObject(client, bucket, key, lossNoticeSchema).catch(errorMessage)) ??
+    `${key} is not a valid notice`;
+  if (typeof notice !== "string") return { at, cause, member, generation, ...notice };
+  const what = {
+    divergence: `the data of ${member} differed from the majority's`,
+    recovery: `the cluster recovered as generation ${generation}`,
+  }[cause];
+  return { at, cause, member, generation, what, copy: null, missing: `not known: ${notice}` };
+}
