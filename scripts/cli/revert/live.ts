@@ -133,6 +133,11 @@ export async function applyRevertWrites(
         queue.unshift(...batch.map((write) => [write]));
         continue;
       }
+      const [write] = batch;
+      if (write?.deletesIfLeaseEnds === true && !isTooLargeError(error)) {
+        queue.unshift([{ kind: "delete", key: write.key, seen: write.seen }]);
+        continue;
+      }
       leave(batch, isTooLargeError(error) ? "tooLarge" : "leaseEnded");
     }
     done((count += batch.length));

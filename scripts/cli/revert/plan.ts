@@ -30,6 +30,8 @@ export interface RevertWrite {
   readonly content?: KeyValueAndLease;
   /** Whether the key has a lease, or gets one. */
   readonly isLeased?: boolean;
+  /** Whether the key is deleted instead if the lease in `content` ends before the write. */
+  readonly deletesIfLeaseEnds?: boolean;
 }
 
 /** A key that a revert does not write, and the reason. */
@@ -51,8 +53,9 @@ export function hasSameValueAndLease(
 }
 
 /**
- * Plans the writes that turn the live keys into the past ones. A key whose lease has expired is
- * skipped, because etcd would have deleted it anyway.
+ * Plans the writes that turn the live keys into the past ones. A key whose past lease has ended is
+ * not put back, because etcd would have deleted it. If it has no lease now, it would stay for ever,
+ * so it is deleted; with a lease it may be a new holder's lock, and is left alone.
  */
 export function planRevert(
   past: ReadonlyMap<string, KeyValueAndLease>,
@@ -66,9 +69,13 @@ export function planRevert(
     if (now?.isUnchanged === true) continue;
     const isLeased = [content, now].some((each) => (each?.lease ?? "0") !== "0");
     const write = { key, seen: now?.modRevision ?? "0", isLeased };
-    if (content === undefined) writes.push({ ...write, kind: "delete" });
-    else if (endedLeases.has(content.lease)) leftAlone.push({ key, reason: "leaseEnded" });
-    else writes.push({ ...write, kind: now === undefined ? "create" : "change", content });
+    const deletesIfLeaseEnds = now?.lease === "0";
+    if (content !== undefined && !endedLeases.has(content.lease)) {
+      const kind = now === undefined ? "create" : "change";
+      writes.push({ ...write, kind, content, deletesIfLeaseEnds });
+    } else if (content === undefined || deletesIfLeaseEnds) {
+      writes.push({ ...write, kind: "delete" });
+    } else leftAlone.push({ key, reason: "leaseEnded" });
   }
   return { writes, leftAlone };
 }

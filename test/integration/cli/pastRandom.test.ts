@@ -165,11 +165,12 @@ for (const [round, title] of ["in a new cluster", "after a restore"].entries()) 
     const args = ["--prefix", "/app/", "--before-revision", revision + 1, "--confirm", "dev"];
     const report = await runJson<{ writes: Entries; leftAlone: Entries }>("revert", ...args);
 
-    // Every lease has ended, so keys that had one stay as they are.
+    // Every lease has ended, so keys that had one are gone afterwards.
     const leased = past.filter(({ lease }) => lease !== "0");
-    const isReverted = ({ key: name }: IKeyValue) =>
-      name.toString().startsWith("/app/") && !leased.some((each) => each.key.equals(name));
-    const expected = [...past.filter(isReverted), ...before.filter((each) => !isReverted(each))];
+    const expected = [
+      ...past.filter(({ lease }) => lease === "0"),
+      ...before.filter(({ key: name }) => !name.toString().startsWith("/app/")),
+    ];
     const now = await cluster.read("");
     assert.deepEqual(contents(now), contents(expected.sort((a, b) => a.key.compare(b.key))));
 
@@ -184,7 +185,7 @@ for (const [round, title] of ["in a new cluster", "after a restore"].entries()) 
     );
     assert.deepEqual(
       report.leftAlone.map(({ keyBase64, reason }) => [keyBase64, reason]),
-      leased.map((kv) => [base64(kv.key), "leaseEnded"]),
+      leased.filter((kv) => !was?.has(base64(kv.key))).map((kv) => [base64(kv.key), "leaseEnded"]),
     );
   });
 }

@@ -158,15 +158,17 @@ test("the prefix is as it was, except for ended leases and what clients change m
         // A key that was created and deleted again leaves no trace.
         const isChanged =
           clients.touched.has(name) && (planned.has(name) || clients.keys.has(name));
-        if (!name.startsWith("/app/") || isChanged || clients.ended.has(was?.[1] ?? "")) continue;
-        if (was === undefined) expected.delete(name);
-        else expected.set(name, was);
+        if (!name.startsWith("/app/") || isChanged) continue;
+        if (was !== undefined && !clients.ended.has(was[1])) expected.set(name, was);
+        else if (was === undefined || planned.get(name)?.[1] === "0") expected.delete(name);
       }
       const found = await stored();
       assert.deepEqual(found, expected);
       const reported = [...plan.leftAlone, ...late];
       for (const { key: name } of plan.writes) {
-        const isBack = JSON.stringify(found.get(name)) === JSON.stringify(past.get(name));
+        const isEnded = clients.ended.has(past.get(name)?.[1] ?? "");
+        const goal = isEnded && planned.get(name)?.[1] === "0" ? undefined : past.get(name);
+        const isBack = JSON.stringify(found.get(name)) === JSON.stringify(goal);
         assert.equal(
           reported.some((each) => each.key === name),
           !isBack,
@@ -185,6 +187,30 @@ test("the prefix is as it was, except for ended leases and what clients change m
   await fc.assert(property, { seed: Number(process.env["SEED"] ?? 37), numRuns: 120 });
   assert.ok(Math.min(...Object.values(seen)) > 3, JSON.stringify(seen));
 });
+
+for (const when of ["before", "after"]) {
+  test(`a lock that a plain put overwrote is deleted if its lease ends ${when} the plan`, async () => {
+    await client.kv.deleteRange(all);
+    const grant = async () => (await client.leaseClient.leaseGrant({ TTL: 600 })).ID;
+    const [old, fresh] = [await grant(), await grant()];
+    const put = async (name: string, lease: string) =>
+      client.kv.put({ key: bytes(name), value: bytes("1"), lease });
+    await put("/app/overwritten", old);
+    await put("/app/taken", old);
+    const past = await snapshot();
+    await put("/app/overwritten", "0");
+    await put("/app/taken", fresh);
+    if (when === "before") await client.leaseClient.leaseRevoke({ ID: old });
+    const plan = await planRevertFromLiveKeys(etcd, "/app/", past);
+    if (when === "after") await client.leaseClient.leaseRevoke({ ID: old });
+    const { leftAlone } = await applyRevertWrites(etcd, plan.writes, () => undefined);
+    assert.deepEqual(await stored(), new Map([["/app/taken", ["1", fresh]]]));
+    assert.deepEqual(
+      [...plan.leftAlone, ...leftAlone],
+      [{ key: "/app/taken", reason: "leaseEnded" }],
+    );
+  });
+}
 
 test("the agents' own keys are never reverted, and a key outside of the prefix is refused", async () => {
   await client.put("etcd-cluster/turn").value("m1");
