@@ -10,6 +10,7 @@ import { databaseFileSummarySchema } from "./migrationData.ts";
 
 import { memberNamePattern } from "./memberName.ts";
 import { restorePointBoundarySchema, keyHistoryEntrySchema } from "./pastKeys.ts";
+import { replayMismatchSchema } from "./replayMismatch.ts";
 
 /**
  * A name, id or version reported by a machine. It is safe to paste into a shell: no special
@@ -203,7 +204,15 @@ export const historyResponseSchema = z.object({
    */
   encoding: z.literal("base64").optional(),
   omitted: z.int(),
-  missing: z.array(z.object({ from: z.int(), to: z.int().optional() })).optional(),
+  missing: z
+    .array(
+      z.object({
+        from: z.int(),
+        to: z.int().optional(),
+        mismatch: replayMismatchSchema.optional(),
+      }),
+    )
+    .optional(),
   until: z.int().optional(),
 });
 

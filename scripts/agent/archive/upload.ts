@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { retryWhileThrottled } from "../adapters/aws/throttling.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
-import { LeaderWalReader } from "../adapters/datadir/wal/entries.ts";
+import { LeaderWalReader, targetChunkBytes } from "../adapters/datadir/wal/entries.ts";
 import { findGaplessLog, type GaplessLog } from "../cluster/logArchive.ts";
 import { buildArchiveKey } from "../cluster/archiveKey.ts";
 import type { LogPosition } from "../cluster/logPosition.ts";
@@ -123,6 +123,8 @@ interface ArchiveEndPositions extends Record<"start" | LogArchiveTier, LogPositi
    * 0 without either.
    */
   readonly at: number;
+  /** When the recent copy last had all committed entries, as far as its keys say; or else 0. */
+  readonly completeAt: number;
 }
 
 /** Uploads what follows the end of the recent copy, into both copies. */
@@ -136,20 +138,21 @@ async function uploadNewEntries(task: LeaderUploadState): Promise<void> {
   let missing: bigint | undefined;
   /** Starts as true, because an earlier upload may have reported a gap that must be cleared. */
   let hasGap = true;
-  let uploadedAt = ends.at;
+  let { at: uploadedAt, completeAt } = ends;
   let hasWarned = false;
   const next = (): bigint => log?.next ?? BigInt(ends.recent.index) + 1n;
   const opened = performance.now();
   try {
     while (!signal.aborted) {
       const began = performance.now();
+      const askedAt = Date.now();
       const applied = await readAppliedEntry(task, next());
       if (applied === undefined) return;
       const { index, reading } = applied;
       const knownAt = Date.now();
       log ??= await openWalAfterArchive("recent", task);
       const from = next();
-      const read = index < from ? undefined : await log?.piece(index, reading);
+      const read = index < from ? undefined : await log?.piece(index, reading, completeAt);
       if (read !== undefined) {
         if (read.first > from) {
           task.say(`entries ${from} to ${read.first - 1n} are in no log: a backup is due`);
@@ -176,6 +179,7 @@ async function uploadNewEntries(task: LeaderUploadState): Promise<void> {
         hasGap = false;
       }
       if (isComplete) {
+        completeAt = askedAt;
         counts ||= await isReportedAsLeader(task, term);
         if (counts && missing === undefined) await task.reached?.(knownAt);
         else if (!counts && !hasWarned && performance.now() - opened > uploadStallTimeoutMs) {
@@ -330,8 +334,12 @@ async function findArchiveEnds(
     return findGaplessLog(start, own.filter(isOurs));
   };
   const recent = logOf("recent");
-  const at = recent.objects.at(-1)?.committedAt ?? (byLeader ?? backups[0])?.takenAt ?? 0;
-  return { start, recent: recent.end, lasting: logOf("lasting").end, at };
+  const takenAt = (byLeader ?? backups[0])?.takenAt ?? 0;
+  const at = recent.objects.at(-1)?.committedAt ?? takenAt;
+  // Entries that were committed already may have been waiting behind a full object.
+  const whole = recent.objects.findLast(({ bytes = 0 }) => bytes < targetChunkBytes);
+  const completeAt = whole?.committedAt ?? takenAt;
+  return { start, recent: recent.end, lasting: logOf("lasting").end, at, completeAt };
 }
 
 async function putLogChunk(

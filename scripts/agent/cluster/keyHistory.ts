@@ -36,8 +36,13 @@ export interface RevisionChanges {
 
 /** What a request may do to keys. */
 export type KeyOperation =
-  /** A put without a checksum keeps the key's current value. */
-  | { readonly kind: "put"; readonly key: string; readonly checksum?: number }
+  /** A put without a checksum keeps the key's current value, and one without a lease its lease. */
+  | {
+      readonly kind: "put";
+      readonly key: string;
+      readonly checksum?: number | undefined;
+      readonly lease?: bigint | undefined;
+    }
   /** As in etcd: an empty `end` means one key, and a zero byte all keys from `key` on. */
   | { readonly kind: "delete"; readonly key: string; readonly end: string }
   | { readonly kind: "revoke"; readonly lease: bigint };
@@ -47,6 +52,8 @@ export interface LoggedRequest {
   readonly index: number;
   /** When the entry was known to be committed: ms since 1970, by the leader's clock. */
   readonly at: number;
+  /** When the entry was known not to be committed yet, if that is notably earlier. */
+  readonly earliestAt?: number | undefined;
   /** The user that sent the request; absent for etcd's own requests while auth is disabled. */
   readonly user?: string | undefined;
   /** The version of etcd's users and roles; at most 1 if there never were any. */
@@ -189,13 +196,24 @@ export const canHaveCreatedRevision = (
 ): boolean =>
   changes.every((change) => effects.some((effect) => doesOperationMatchChange(effect, change)));
 
+/** Whether a request has a put whose outcome depends on what its key had before. */
+export const keepsValueOrLease = ({ effects }: LoggedRequest): boolean =>
+  effects.some(
+    (each) => each.kind === "put" && (each.checksum === undefined || each.lease === undefined),
+  );
+
 function doesOperationMatchChange(
   effect: KeyOperation,
   { key, deleted, checksum, lease }: StoredKeyChange,
 ): boolean {
   switch (effect.kind) {
     case "put":
-      return !deleted && key === effect.key && (effect.checksum ?? checksum) === checksum;
+      return (
+        !deleted &&
+        key === effect.key &&
+        (effect.checksum ?? checksum) === checksum &&
+        (effect.lease ?? lease) === lease
+      );
     case "delete":
       return deleted && isKeyInRange(key, effect);
     case "revoke":

@@ -1,6 +1,6 @@
 /**
  * The commands `history`, `moment` and `keys`. They read the log archive on this machine, and ask
- * its etcd for nothing but its status and a snapshot.
+ * its etcd for nothing but its status, a count of keys and a snapshot.
  */
 
 import {
@@ -19,17 +19,16 @@ import { logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { NonRetryableError } from "../adapters/os/retry.ts";
 import { isVolumeMounted, readVolumeIdInUse } from "../adapters/volume/device.ts";
+import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import { assertFreeSpace, withWorkFolder } from "../adapters/volume/scratch.ts";
 import type { ReplayWorkDir } from "../archive/replay.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
 import type { HistoryWorkDir, LiveDatabase } from "../history/laterDatabase.ts";
 import type { ClusterRoster } from "../history/logWindow.ts";
 import { listKeyChanges, type HistoryAnswer, type HistoryRequest } from "../history/keyChanges.ts";
-import {
-  findRestorePoint,
-  type RestorePoint,
-  type RestorePointRequest,
-} from "../history/restorePoint.ts";
+import type { RestorePointRequest } from "../history/pointSearch.ts";
+import { deriveMemberReading } from "../history/replayCheck.ts";
+import { findRestorePoint, type RestorePoint } from "../history/restorePoint.ts";
 import { readPastKeys, type PastKeysRequest } from "../history/pastKeys.ts";
 
 /**
@@ -52,20 +51,24 @@ export async function runHistoryCommand(request: HistoryRequest): Promise<Histor
   const { config } = await loadApprovedState(await loadMachineIdentity());
   // Allow the log archive to lag as much as the alarm journal-old does.
   const dueAt = Date.now() - 1000 * ((config.backup.journalSeconds ?? 0) + 60);
-  const revision = await queryLiveRevision(config);
-  const live = revision === undefined ? undefined : { revision, dueAt };
-  return withLogArchive((bucket, cluster, workDir) =>
-    listKeyChanges(bucket, cluster, { ...request, live }, workDir),
-  );
+  return withLogArchive((bucket, cluster, workDir) => {
+    const live = workDir.liveReading && { revision: workDir.liveReading.min, dueAt };
+    return listKeyChanges(bucket, cluster, { ...request, live }, workDir);
+  });
 }
 
 async function queryLiveStatus({ address }: MemberConfig): Promise<MemberStatus | undefined> {
   return withEtcdClient(address, 2000, (etcd) => etcd.status()).catch(() => undefined);
 }
 
-async function queryLiveRevision(config: MemberConfig): Promise<number | undefined> {
-  const status = await queryLiveStatus(config);
-  return status && Number(status.revision);
+/** Undefined if etcd does not answer, or if a restore replaces its data meanwhile. */
+async function queryLiveReading(config: MemberConfig): Promise<HistoryWorkDir["liveReading"]> {
+  const generation = (await readVolumeMarker())?.generation;
+  const first = await queryLiveStatus(config);
+  const second = first && (await queryLiveStatus(config));
+  if (generation === undefined || first === undefined || second === undefined) return undefined;
+  if (generation !== (await readVolumeMarker())?.generation) return undefined;
+  return { ...deriveMemberReading(first, second), generation };
 }
 
 /** The output of the agent's `moment` command. */
@@ -105,9 +108,8 @@ export function parsePastKeysRequest(given: AgentCommandOptions<"keys">): PastKe
 /** Reads the keys under a prefix as they were at a restore point. */
 export async function runKeysCommand(request: PastKeysRequest): Promise<AgentResponse<"keys">> {
   const { config } = await loadApprovedState(await loadMachineIdentity());
-  const live = await queryLiveRevision(config);
   const past = await withLogArchive((bucket, record, workDir) =>
-    readPastKeys(bucket, record, { ...request, live }, workDir),
+    readPastKeys(bucket, record, request, workDir),
   );
   const limit = config.etcd.environment["ETCD_MAX_REQUEST_BYTES"];
   return request.isPlan && limit !== undefined ? { ...past, maxRequestBytes: Number(limit) } : past;
@@ -126,8 +128,10 @@ async function withLogArchive<T>(
   }
   const { bucket } = machine;
   const { record } = await requireClusterRecord(bucket);
+  // Read before the wait for the lock, so that the upload has had as much time as possible.
+  const liveReading = await queryLiveReading(config);
   return withReplayWorkDir(config, bucket, async (workDir) =>
-    action(bucket, record, { ...workDir, live: await findLiveDatabase(config) }),
+    action(bucket, record, { ...workDir, liveReading, live: await findLiveDatabase(config) }),
   );
 }
 
@@ -139,6 +143,11 @@ async function findLiveDatabase(config: MemberConfig): Promise<LiveDatabase | un
   return {
     index: Number(status.raftAppliedIndex),
     uploadSeconds: (backup.journalSeconds ?? 0) + 5,
+    hasRevision: async (revision) =>
+      withEtcdClient(address, 10_000, (etcd) => etcd.keyCount(BigInt(revision))).then(
+        () => true,
+        () => false,
+      ),
     saveSnapshot: async (file) => {
       await assertFreeSpace({
         dbBytes: status.dbSizeBytes,

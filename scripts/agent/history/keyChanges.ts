@@ -7,14 +7,17 @@ import type {
   RestorePointBoundary,
   KeyHistoryEntry,
 } from "../../../components/contract/pastKeys.ts";
+import type { ReplayMismatch } from "../../../components/contract/replayMismatch.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { listBackups } from "../backup/store.ts";
 import { isBackupTakenBefore, type BackupInfo } from "../cluster/backupKey.ts";
-import { listCommitTimes, findGaplessLog } from "../cluster/logArchive.ts";
+import { findGaplessLog } from "../cluster/logArchive.ts";
 import type { AttributedRevision } from "../cluster/keyHistory.ts";
+import { findEndOfNextUpload, listEntryTimes } from "./commitTimes.ts";
 import { fetchLaterDatabase, type HistoryWorkDir } from "./laterDatabase.ts";
 import { listLogWindow, type ClusterRoster } from "./logWindow.ts";
-import { withNewestUsableBackup, readHistory, type RevisionHistory } from "./readHistory.ts";
+import { withNewestUsableBackup, readHistory } from "./readHistory.ts";
+import type { RevisionHistory } from "./revisionHistory.ts";
 
 /** The period and prefix whose key changes `history` lists. */
 export interface HistoryRequest {
@@ -40,6 +43,8 @@ export interface HistoryRequest {
 export interface MissingPeriod {
   readonly from: number;
   readonly to?: number;
+  /** Set if the bucket has the period's log, but that does not lead to what the cluster had. */
+  readonly mismatch?: ReplayMismatch;
 }
 
 /** The output of the agent's `history` command. */
@@ -49,7 +54,7 @@ export interface HistoryAnswer {
   readonly encoding?: "base64";
   /** Number of older changes that did not fit into the answer. */
   readonly omitted: number;
-  /** Periods for which the bucket lacks the log, or a backup for it to start from. Oldest first. */
+  /** Periods without a usable log, or without a backup for it to start from. Oldest first. */
   readonly missing: readonly MissingPeriod[];
   /**
    * Commit time of the last entry read, or else the newest backup's time; absent without a backup.
@@ -100,7 +105,8 @@ export async function listKeyChanges(
     const revisions = (all: readonly AttributedRevision[]): AttributedRevision[] => {
       for (const each of all) {
         const { revision, at, latestAt = at } = each;
-        if (revision <= start.revision || latestAt < since || at > periodEnd) continue;
+        const { earliestAt = at } = each.first;
+        if (revision <= start.revision || latestAt < since || earliestAt > periodEnd) continue;
         for (const change of listRevisionChanges(each, prefix)) {
           newest.changes.push(change);
           newest.bytes += countChangeBytes(change);
@@ -117,13 +123,12 @@ export async function listKeyChanges(
         const window = await listLogWindow(bucket, cluster, backup, end?.rank.index ?? Infinity);
         const { objects, gap } = findGaplessLog(backup.rank, window.backup.journal);
         if (objects.length > 0) {
-          const later = listCommitTimes(backup.rank, window.backup.journal).find(
-            ({ at }) => at > periodEnd,
-          );
-          const upTo = Math.min(window.upTo, later?.index ?? Infinity);
+          const times = listEntryTimes({ ...window, backups });
+          const { index } = times.findLast(({ at }) => at <= periodEnd) ?? backup.rank;
+          const upTo = Math.min(window.upTo, findEndOfNextUpload(window.backup, index));
           const database = await fetchLaterDatabase(sources, { ...window, upTo });
           const filter = { values: keeps, revisions, restart };
-          return readHistory(bucket, { ...window, upTo }, workDir, filter, database);
+          return readHistory(bucket, { ...window, upTo, backups }, workDir, filter, database);
         }
         const isPartial = window.hasMore || gap !== undefined;
         const { rank, revision } = backup;
@@ -136,7 +141,18 @@ export async function listKeyChanges(
         };
       },
     );
-    until = Math.max(start.takenAt, (history && getLastRaftCommitTime(history)) ?? 0);
+    const findTime = (index: number): number => {
+      const times = history ? listEntryTimes({ backup: history.backup, backups }) : [];
+      return Math.max(start.takenAt, times.findLast((time) => time.index <= index)?.at ?? 0);
+    };
+    until = findTime(history?.end.index ?? 0);
+    const isDiffering =
+      history?.mismatch !== undefined && history.mismatch.agreed.index < history.end.index;
+    if (isDiffering) {
+      const { agreed, ...mismatch } = history.mismatch;
+      const from = Math.max(since, findTime(agreed.index));
+      missing.push({ ...getPeriodUntilBackup(next, from), mismatch });
+    }
     if (until > periodEnd) break;
     const lastRevision = Math.max(history?.lastRevision ?? 0, start.revision);
     const isBehind = live !== undefined && lastRevision < live.revision && until < live.dueAt;
@@ -145,7 +161,7 @@ export async function listKeyChanges(
       next === undefined
         ? history?.isPartial === false && !isBehind && start.rank.generation === cluster.generation
         : lastRevision === end?.revision;
-    if (!isWhole) {
+    if (!isWhole && !isDiffering) {
       missing.push(getPeriodUntilBackup(next, Math.max(since, until)));
     }
   }
@@ -166,24 +182,23 @@ function getPeriodUntilBackup(backup: BackupInfo | undefined, from: number): Mis
 function mergeAdjacentPeriods(periods: readonly MissingPeriod[]): MissingPeriod[] {
   const all: MissingPeriod[] = [];
   for (const period of periods) {
-    const touching = (all.at(-1)?.to ?? -Infinity) >= period.from ? all.pop() : undefined;
+    const last = all.at(-1);
+    const isAlike = (last?.mismatch === undefined) === (period.mismatch === undefined);
+    const touching = isAlike && (last?.to ?? -Infinity) >= period.from ? all.pop() : undefined;
     all.push({ ...period, from: (touching ?? period).from });
   }
   return all;
 }
 
-function getLastRaftCommitTime({ backup, end }: RevisionHistory): number | undefined {
-  return listCommitTimes(backup.rank, backup.journal).findLast(({ index }) => index <= end.index)
-    ?.at;
-}
-
 /** Lists a revision's changes under a prefix. Prefix, users, keys and values are Latin-1. */
 function listRevisionChanges(placed: AttributedRevision, prefix: string): KeyHistoryEntry[] {
   const { revision, at, latestAt, user, cause } = placed;
+  const { earliestAt } = placed.first;
   const changes = placed.changes.filter(({ key }) => key.startsWith(prefix));
   return changes.map(({ key, deleted, value }) => {
     // Spreads would take several times as long, for each of millions of changes.
     const change: KeyHistoryEntry = { revision, at, kind: deleted ? "delete" : "put", key };
+    if (earliestAt !== undefined) change.earliestAt = earliestAt;
     if (latestAt !== undefined) change.latestAt = latestAt;
     if (cause !== undefined) change.cause = cause;
     if (user !== undefined) change.user = user;

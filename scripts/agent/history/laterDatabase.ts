@@ -15,6 +15,7 @@ import { retryUntilTimeout } from "../adapters/os/retry.ts";
 import type { ReplayWorkDir } from "../archive/replay.ts";
 import type { BackupInfo } from "../cluster/backupKey.ts";
 import { findGaplessLog, sumArchivedLogBytes } from "../cluster/logArchive.ts";
+import type { RevisionReading } from "../cluster/revisionReadings.ts";
 import { listLogWindow, type ClusterRoster, type LogWindow } from "./logWindow.ts";
 
 /** The running etcd of a follower. */
@@ -23,12 +24,16 @@ export interface LiveDatabase {
   readonly index: number;
   /** How long the log archive may need to catch up with a snapshot. */
   readonly uploadSeconds: number;
+  /** Whether it is known to have a revision, which is then not compacted. */
+  readonly hasRevision?: (revision: number) => Promise<boolean>;
   /** Saves a snapshot with every entry that was committed before the call. */
   readonly saveSnapshot: (file: string) => Promise<void>;
 }
 
 export interface HistoryWorkDir extends ReplayWorkDir {
   readonly live?: LiveDatabase | undefined;
+  /** The revision of this machine's etcd when the command began, and its data's generation. */
+  readonly liveReading?: (RevisionReading & { readonly generation: number }) | undefined;
   /** A shorter log is replayed, which is as fast as getting another database. */
   readonly minLogBytes?: number;
 }
@@ -57,10 +62,15 @@ const defaultMinLogBytes = 2 * 2 ** 20;
 /** Replaying an entry takes about as long as matching this many with a database's revisions. */
 const replayCostInEntries = 3;
 
-/** Fetches the oldest database that covers a window; undefined if a replay is the better way. */
+/**
+ * Fetches the oldest database that covers a window; undefined if a replay is the better way.
+ *
+ * @param needsAllRevisions rejects a database that has compacted any revision since the backup
+ */
 export async function fetchLaterDatabase(
   { bucket, cluster, backups, workDir }: HistorySources,
   { backup, upTo }: LogWindow,
+  needsAllRevisions = false,
 ): Promise<LaterDatabase | undefined> {
   const { folder, minLogBytes = defaultMinLogBytes } = workDir;
   const { generation, index: start } = backup.rank;
@@ -72,6 +82,7 @@ export async function fetchLaterDatabase(
   const entries = (next?.rank.index ?? live?.index ?? Infinity) - start;
   const isShort = sumArchivedLogBytes(backup.rank, backup.journal, end) < minLogBytes;
   if (isShort || entries > replayCostInEntries * (end - start)) return undefined;
+  if (needsAllRevisions && (await live?.hasRevision?.(backup.revision)) === false) return undefined;
   try {
     workDir.progress?.(next === undefined ? "taking a snapshot" : "fetching the next backup");
     if (next === undefined) await live?.saveSnapshot(file);
@@ -88,7 +99,8 @@ export async function fetchLaterDatabase(
     }
     const { compactRevision } = await BboltReader.with(file, readCompaction);
     // An entry makes at most one revision.
-    if (compactRevision >= backup.revision + end - start) throw new Error("it is compacted");
+    const useless = backup.revision + (needsAllRevisions ? 1 : end - start);
+    if (compactRevision >= useless) throw new Error("it is compacted");
     // etcd may not have saved the index of its last entries, if they changed nothing.
     const last = Math.max(end, Number(consistentIndex));
     const listWholeLog = async (): Promise<LogWindow> => {
@@ -116,11 +128,11 @@ export async function discardLaterDatabase(
   await removeLaterDatabase(file);
 }
 
-/** Where the result of replaying a later database's compacted part is kept. */
-export const getReplayedPartPath = (file: string): string => `${file}.replayed`;
+/** Where the backup is kept that a later database continues. */
+export const getEarlierBackupPath = (file: string): string => `${file}.earlier`;
 
 /** Also removes what an interrupted snapshot or download has left. */
 export async function removeLaterDatabase(file: string): Promise<void> {
-  for (const each of [file, getReplayedPartPath(file), `${file}.part`, `${file}.new`])
+  for (const each of [file, getEarlierBackupPath(file), `${file}.part`, `${file}.new`])
     await rm(each, { force: true });
 }

@@ -4,7 +4,7 @@ import type { Bucket } from "../adapters/aws/s3.ts";
 import { readReportedLeaders, listArchive, type ArchiveListing } from "../archive/list.ts";
 import type { LogArchiveObject } from "../cluster/archiveKey.ts";
 import type { BackupInfo } from "../cluster/backupKey.ts";
-import { selectLeaderUploads } from "../cluster/logArchive.ts";
+import { findGaplessLog, selectLeaderUploads } from "../cluster/logArchive.ts";
 import type { LogPosition } from "../cluster/logPosition.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
 
@@ -47,6 +47,26 @@ export interface LogWindow {
   readonly upTo: number;
   /** Whether objects after `backup.journal` were left unlisted. */
   readonly hasMore: boolean;
+  /** All backups. The later ones say which revisions the cluster had, and by when. */
+  readonly backups?: readonly BackupInfo[];
+}
+
+/**
+ * The later backups whose last entry is in a window's log. Any other may be another cluster's: an
+ * import is stored as a backup of generation 1.
+ */
+export function listBackupsInLog({
+  backup: { rank, journal },
+  backups = [],
+}: Pick<LogWindow, "backup" | "backups">): BackupInfo[] {
+  const { objects, end } = findGaplessLog(rank, journal);
+  return backups.filter(
+    ({ rank: { generation, term, index } }) =>
+      generation === rank.generation &&
+      index > rank.index &&
+      index <= end.index &&
+      objects.find((object) => object.rank.index >= index)?.rank.term === term,
+  );
 }
 
 export async function listLogWindow(

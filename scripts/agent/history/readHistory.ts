@@ -3,66 +3,42 @@
  * That comes from a later database, or, for what is compacted there, from a replay.
  */
 
-import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { BboltReader } from "../adapters/datadir/bbolt.ts";
-import { readRevisionsAfter, streamRevisionsAfter } from "../adapters/datadir/revisions.ts";
+import { readKeysUnderPrefix, streamRevisionsAfter } from "../adapters/datadir/revisions.ts";
 import type { RawRaftEntry } from "../adapters/datadir/wal/entries.ts";
-import {
-  toCompactionEntry,
-  parseEntryRequest,
-  type RaftEntryRequest,
-} from "../adapters/datadir/wal/request.ts";
 import { addArchivedEntries } from "../archive/download.ts";
-import { recoverFromArchive, type ReplayWorkDir } from "../archive/replay.ts";
-import { findNewestRestorableBackup } from "../backup/store.ts";
+import type { ReplayWorkDir } from "../archive/replay.ts";
+import { fetchBackup, findNewestRestorableBackup } from "../backup/store.ts";
 import type { BackupInfo } from "../cluster/backupKey.ts";
 import {
-  matchRevisionsToRequests,
+  keepsValueOrLease,
   type AttributedRevision,
-  type LoggedRequest,
+  type RevisionChanges,
 } from "../cluster/keyHistory.ts";
-import { listCommitTimes, findGaplessLog } from "../cluster/logArchive.ts";
-import type { LogPosition } from "../cluster/logPosition.ts";
+import { findGaplessLog } from "../cluster/logArchive.ts";
 import { RevisionMatcher } from "../cluster/revisionMatcher.ts";
+import { listBackupReadings, type RevisionReading } from "../cluster/revisionReadings.ts";
+import { confirmDeletions, readDeletedKeyLeases, type DeletedKeyLeases } from "./deletedKeys.ts";
 import {
   discardLaterDatabase,
-  getReplayedPartPath,
+  getEarlierBackupPath,
   removeLaterDatabase,
+  type HistoryWorkDir,
   type LaterDatabase,
 } from "./laterDatabase.ts";
-import type { LogWindow } from "./logWindow.ts";
-
-/** The revisions that the log archive adds to a backup. */
-export interface RevisionHistory {
-  readonly backup: LogWindow["backup"];
-  /** The revisions that passed the filter, in log order. */
-  readonly revisions: readonly AttributedRevision[];
-  /** The revision after the last entry that was read. */
-  readonly lastRevision: number;
-  /** Position of the last log entry that was read. */
-  readonly end: LogPosition;
-  /** Whether the bucket is known to have later entries, or objects that were not listed. */
-  readonly isPartial: boolean;
-  /** The later database's file, and the revision after which the log has confirmed its changes. */
-  readonly confirmed?: { readonly file: string; readonly after: number };
-}
-
-/** Selects which revisions and values are kept in memory while the history is read. */
-export interface HistoryFilter {
-  /** Whether to keep the values of a key. */
-  readonly values?: (key: string) => boolean;
-  /** Filters the revisions kept so far together with the next batch's. By default all are kept. */
-  readonly revisions?: (all: readonly AttributedRevision[]) => readonly AttributedRevision[];
-  /** Called when the revisions that were passed so far are void, and the reading starts again. */
-  readonly restart?: () => void;
-  readonly portionEntries?: number;
-}
-
-/** Only one batch's requests and revisions are in memory at a time. */
-const historyBatchLimits = { portionBytes: 32 * 2 ** 20, portionEntries: 100_000 } as const;
+import { listBackupsInLog, type LogWindow } from "./logWindow.ts";
+import { ReplayCheck } from "./replayCheck.ts";
+import { replayHistory } from "./replayHistory.ts";
+import {
+  createRequestParser,
+  findRevisionAtPoint,
+  hasLogAfter,
+  type HistoryFilter,
+  type RevisionHistory,
+} from "./revisionHistory.ts";
 
 /** A batch that is matched with a later database is small, so that its objects die young. */
 const matchBatchLimits = { bytes: 2 ** 20, entries: 1000 } as const;
@@ -72,20 +48,55 @@ const maxAmbiguousBatches = 32;
 
 const progressIntervalMs = 2000;
 
-/** Reads the key changes in a window of the log archive. */
+/**
+ * Reads the key changes in a window of the log archive, and checks them against the revisions that
+ * the cluster had. For a filter with a point, `later` must have every revision since the backup.
+ */
 export async function readHistory(
   bucket: Bucket,
   window: LogWindow,
-  workDir: ReplayWorkDir,
+  workDir: HistoryWorkDir,
   filter: HistoryFilter = {},
   later?: LaterDatabase,
 ): Promise<RevisionHistory> {
-  if (later === undefined) return replayHistory(bucket, window, workDir, filter);
+  const found = later && (await readWithLaterDatabase(bucket, window, workDir, filter, later));
+  if (found !== undefined) return found;
+  const check = createReplayCheck(window, workDir);
+  const history = await replayHistory(bucket, window, workDir, filter, { check });
+  return { ...history, mismatch: check.findMismatch(history.end.index) };
+}
+
+/** Starts a check with the readings that are not in the log: the backups', and the live one. */
+function createReplayCheck(window: LogWindow, { liveReading }: HistoryWorkDir): ReplayCheck {
+  const { rank, revision } = window.backup;
+  const backups = listBackupsInLog(window);
+  const check = new ReplayCheck({ index: rank.index, revision });
+  for (const reading of listBackupReadings(backups, rank.generation)) check.addReading(reading);
+  if (liveReading?.generation === rank.generation) check.addReading(liveReading);
+  return check;
+}
+
+/**
+ * Undefined if the log does not confirm the database. Of the keys at a point, it supplies only the
+ * changes: an older value may have gone wrong on that one member, and a revert would write it to
+ * all.
+ */
+async function readWithLaterDatabase(
+  bucket: Bucket,
+  window: LogWindow,
+  workDir: HistoryWorkDir,
+  filter: HistoryFilter,
+  later: LaterDatabase,
+): Promise<RevisionHistory | undefined> {
   const { backup } = window;
-  try {
+  const { point, prefix } = filter;
+  const earlier = getEarlierBackupPath(later.file);
+  const check = createReplayCheck(window, workDir);
+  const read = async (): Promise<RevisionHistory> => {
+    const untilRevision = later.compactRevision;
     const replayed =
-      later.compactRevision > backup.revision
-        ? await replayHistory(bucket, window, workDir, filter, later)
+      untilRevision > backup.revision
+        ? await replayHistory(bucket, window, workDir, filter, { check, untilRevision })
         : {
             backup,
             revisions: [],
@@ -93,65 +104,48 @@ export async function readHistory(
             end: backup.rank,
             isPartial: true,
           };
-    if (replayed.lastRevision < later.compactRevision) {
-      await removeLaterDatabase(later.file);
-      return replayed;
+    if (replayed.lastRevision < untilRevision) return replayed;
+    const history = await BboltReader.with(later.file, async (bolt) => {
+      const deleted =
+        prefix === undefined
+          ? undefined
+          : await readDeletedKeyLeases(earlier, bolt, backup.revision);
+      const source = { window, later, bolt, check, deleted };
+      return continueFromDatabase(bucket, replayed, workDir, filter, source);
+    });
+    const revision = findRevisionAtPoint(history, history.end.index, point);
+    return revision === undefined ? history : { ...history, state: { revision, keys: [] } };
+  };
+  try {
+    if (prefix !== undefined) {
+      await workDir.checkRoom?.(backup, 0);
+      await fetchBackup(bucket, backup, earlier, workDir.etcdFolder);
     }
-    return await BboltReader.with(later.file, async (bolt) =>
-      continueFromDatabase(bucket, replayed, workDir, filter, { window, later, bolt }),
-    );
-  } catch (error) {
-    await discardLaterDatabase(later.file, workDir, error);
-    filter.restart?.();
-    return replayHistory(bucket, window, workDir, filter);
+    const history = await read().catch(async (error: unknown) => {
+      await discardLaterDatabase(later.file, workDir, error);
+      filter.restart?.();
+      return undefined;
+    });
+    if (history === undefined) return undefined;
+    const checked = { ...history, mismatch: check.findMismatch(history.end.index) };
+    if (prefix === undefined || history.state === undefined) return checked;
+    const { revision } = history.state;
+    const overlay = { file: later.file, after: backup.revision };
+    const keys = await readKeysUnderPrefix(earlier, prefix, revision, overlay);
+    return { ...checked, state: { revision, keys } };
+  } finally {
+    await removeLaterDatabase(later.file);
   }
 }
 
-/**
- * Has a sandboxed etcd apply the log, or only the batches that a later database lacks. Revisions
- * are read after each batch, and compactions are capped at the last revision read, so that none is
- * compacted unread.
- */
-async function replayHistory(
-  bucket: Bucket,
-  window: LogWindow,
-  workDir: ReplayWorkDir,
-  {
-    values,
-    revisions: keep = (all) => all,
-    portionEntries = historyBatchLimits.portionEntries,
-  }: HistoryFilter,
-  later?: LaterDatabase,
-): Promise<RevisionHistory> {
-  const { backup, upTo } = window;
-  const requests: LoggedRequest[] = [];
-  let revisions: readonly AttributedRevision[] = [];
-  let lastRevision = backup.revision;
-  const afterPortion = async (database: string, index: number): Promise<void> => {
-    const changed = await readRevisionsAfter(database, lastRevision, values);
-    const applied = requests.splice(0, requests.findLastIndex((each) => each.index <= index) + 1);
-    revisions = keep(revisions.concat(matchRevisionsToRequests(changed, applied)));
-    lastRevision = changed.at(-1)?.revision ?? lastRevision;
-  };
-  const parseRequest = createRequestParser(backup);
-  const pruning = { ...workDir, prunes: true };
-  const { end, recovered } = await recoverFromArchive(bucket, backup, backup.rank, pruning, {
-    ...historyBatchLimits,
-    portionEntries,
-    afterPortion,
-    upTo: Math.min(upTo, findGaplessLog(backup.rank, backup.journal).end.index),
-    acceptsShortLog: true,
-    isDone: () => lastRevision >= (later?.compactRevision ?? Infinity),
-    each: (entry) => {
-      const request = parseRequest(entry);
-      if (request.effects.length > 0) requests.push(request);
-      const isCapped = request.compacts !== undefined && request.compacts > lastRevision;
-      return isCapped ? toCompactionEntry(entry, BigInt(lastRevision)) : entry;
-    },
-  });
-  if (recovered === undefined) throw new Error(`${backup.key} was not read`);
-  await (later ? rename(recovered.file, getReplayedPartPath(later.file)) : rm(recovered.file));
-  return { backup, revisions, lastRevision, end, isPartial: hasLogAfter(window, end) };
+/** An open later database, and what its revisions are checked with. */
+interface DatabaseSource {
+  readonly window: LogWindow;
+  readonly later: LaterDatabase;
+  readonly bolt: BboltReader;
+  readonly check: ReplayCheck;
+  /** Set if the deletions are confirmed too. */
+  readonly deleted: DeletedKeyLeases | undefined;
 }
 
 /**
@@ -168,7 +162,7 @@ async function continueFromDatabase(
     revisions: keep = (all) => all,
     portionEntries = matchBatchLimits.entries,
   }: HistoryFilter,
-  { window, later, bolt }: Readonly<{ window: LogWindow; later: LaterDatabase; bolt: BboltReader }>,
+  { window, later, bolt, check, deleted }: DatabaseSource,
 ): Promise<RevisionHistory> {
   const { backup, upTo } = later.window;
   const listed = findGaplessLog(backup.rank, window.backup.journal).end;
@@ -180,13 +174,19 @@ async function continueFromDatabase(
     if (newest === undefined) return;
     if (newest.last.index > end.index)
       throw new Error(`revision ${newest.revision} may be from after the period`);
+    if (inWindow.some(({ first, last }) => keepsValueOrLease(first) || keepsValueOrLease(last)))
+      throw new Error("the log lacks the value or the lease of a put");
+    check.addRevisions(inWindow);
     revisions = keep(revisions.concat(inWindow));
     lastRevision = newest.revision;
   };
   let matched = lastRevision;
   const stored = streamRevisionsAfter(bolt, lastRevision, values);
-  let next = (await stored.next()).value;
-  const [matcher, parseRequest] = [new RevisionMatcher(), createRequestParser(backup)];
+  const confirm = (changes: RevisionChanges | undefined): RevisionChanges | undefined =>
+    changes && deleted ? confirmDeletions(changes, deleted) : changes;
+  let next = confirm((await stored.next()).value);
+  const matcher = new RevisionMatcher();
+  const parseRequest = createRequestParser({ ...window, backup });
   let [entries, bytes, batches, reportedAt] = [0, 0, 1, 0];
   const sink = {
     index: BigInt(before.end.index),
@@ -197,7 +197,7 @@ async function continueFromDatabase(
       if (matcher.addRequest(request, next)) {
         matched += 1;
         if (next?.revision !== matched) throw new Error(`it lacks revision ${matched}`);
-        next = (await stored.next()).value;
+        next = confirm((await stored.next()).value);
       }
       entries += 1;
       bytes += entry.data.length;
@@ -214,50 +214,18 @@ async function continueFromDatabase(
     },
   };
   const known = { start: { ...backup.rank, index: before.end.index }, objects: backup.journal };
-  const read = await addArchivedEntries(bucket, known, sink, join(folder, "piece"), { upTo });
+  const onReading = (reading: RevisionReading): void => {
+    check.addReading(reading);
+  };
+  const part = { upTo, onReading };
+  const read = await addArchivedEntries(bucket, known, sink, join(folder, "piece"), part);
   if (read.end.index < upTo || matched !== later.revision) {
     throw new Error(`the log accounts for its revisions only up to ${matched}`);
   }
   addBatch(matcher.takeBatch(true));
   for (const problem of read.problems) log(problem);
-  const confirmed = { file: later.file, after: before.lastRevision };
   const isPartial = hasLogAfter(window, end);
-  return { backup: window.backup, revisions, lastRevision, end, isPartial, confirmed };
-}
-
-/** Returns a parser that adds each request's commit time. It has to get the entries in order. */
-function createRequestParser({
-  rank,
-  journal,
-}: LogWindow["backup"]): (
-  entry: RawRaftEntry,
-) => LoggedRequest & Pick<RaftEntryRequest, "compacts"> {
-  const times = listCommitTimes(rank, journal);
-  let place = 0;
-  return (entry) => {
-    const index = Number(entry.index);
-    while ((times[place]?.index ?? Infinity) < index) place += 1;
-    const at = times[place]?.at;
-    if (at === undefined) throw new Error(`entry ${index} is beyond the listed log`);
-    // The fields are named one by one, because a spread takes longer than parsing the request.
-    const { user, authRevision, isTransaction, effects, compacts } = parseEntryRequest(entry);
-    return { index, at, user, authRevision, isTransaction, effects, compacts };
-  };
-}
-
-function hasLogAfter({ backup, hasMore }: LogWindow, { index }: LogPosition): boolean {
-  const { gap, end } = findGaplessLog(backup.rank, backup.journal);
-  return hasMore || gap !== undefined || end.index > index;
-}
-
-/** The revision after an entry, from the revisions around it; undefined if that is ambiguous. */
-export function findRevisionAtEntry(
-  { backup, revisions }: RevisionHistory,
-  index: number,
-): number | undefined {
-  if (revisions.some(({ first, last }) => first.index <= index && index < last.index))
-    return undefined;
-  return revisions.findLast(({ last }) => last.index <= index)?.revision ?? backup.revision;
+  return { backup: window.backup, revisions, lastRevision, end, isPartial };
 }
 
 /** Runs `read` with the newest undamaged backup; undefined if all backups are damaged. */

@@ -2,6 +2,7 @@
 
 import type { AgentResponse } from "../../../components/contract/agentApi.ts";
 import type { KeyHistoryEntry } from "../../../components/contract/pastKeys.ts";
+import { describeReplayMismatch } from "../../../components/contract/replayMismatch.ts";
 import { assertUtf8Prefix, formatKeyChangeRow } from "../recovery/restorePoint.ts";
 import { callAgentAtLowPriority } from "../remote/agentCalls.ts";
 import { pickFollowerOrAny } from "../status/members.ts";
@@ -37,10 +38,12 @@ export function formatHistoryTable(
 /** Formats the gaps in the log archive and the time where it ends, which the table cannot show. */
 export function describeArchiveGaps({ missing = [], until }: KeyHistoryAnswer): string[] {
   return [
-    ...missing.map(
-      ({ from, to }) =>
-        `INCOMPLETE: changes from ${formatIsoTime(from)} ${to === undefined ? "on" : `to ${formatIsoTime(to)}`} cannot be listed: the bucket lacks their log, or a backup from before it`,
-    ),
+    ...missing.map(({ from, to, mismatch }) => {
+      const period = `${formatIsoTime(from)} ${to === undefined ? "on" : `to ${formatIsoTime(to)}`}`;
+      return mismatch === undefined
+        ? `INCOMPLETE: changes from ${period} cannot be listed: the bucket lacks their log, or a backup from before it`
+        : `INCOMPLETE: changes from ${period} may be missing or wrong, because ${describeReplayMismatch(mismatch)}`;
+    }),
     ...(until === undefined ? [] : [`the log was read up to ${formatIsoTime(until)}`]),
   ];
 }

@@ -3,10 +3,12 @@
 import { isUtf8 } from "node:buffer";
 import { constants } from "node:os";
 import type { AgentResponse, AgentCommandOptions } from "../../../components/contract/agentApi.ts";
+import { describePointMismatch } from "../../../components/contract/pastKeys.ts";
 import { FailoverEtcdClient } from "../migration/failoverClient.ts";
 import {
   assertUtf8Prefix,
   describeRestoreBoundary,
+  describeUncertainTime,
   parseRestorePointOptions,
 } from "../recovery/restorePoint.ts";
 import { callAgentAtLowPriority } from "../remote/agentCalls.ts";
@@ -73,6 +75,8 @@ export async function runGetCommand(options: GetOrRevertOptions): Promise<number
   printProgress(
     `${past.keys.length} keys at revision ${past.revision} of generation ${past.generation}`,
   );
+  for (const line of describeUncertainTime(past.boundary, wanted.at)) printProgress(line);
+  if (past.mismatch) printProgress(`WARNING: ${describePointMismatch(past.mismatch)}`);
   if (options.json === true) {
     const keys = past.keys.map(({ key, value, lease }) => ({
       key,
@@ -80,7 +84,8 @@ export async function runGetCommand(options: GetOrRevertOptions): Promise<number
       lease,
       ...(options.keysOnly ? {} : { value, valueBase64: value }),
     }));
-    printJson({ ...past, keys });
+    const { generation, revision, mismatch } = past;
+    printJson({ generation, revision, keys, mismatch });
     return exitCodes.ok;
   }
   for (const { key, value } of past.keys) {

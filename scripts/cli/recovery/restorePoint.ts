@@ -19,18 +19,29 @@ const leaseEndLabels = { leaseExpired: "expired", leaseRevoked: "revoked" } as c
 export function formatKeyChangeRow(
   change: KeyHistoryEntry,
 ): [string, string, string, string, string] {
-  const { revision, at, latestAt, user = "-", kind, cause, key, keyCount } = change;
+  const { revision, at, earliestAt = at, latestAt = at } = change;
+  const { user = "-", kind, cause, key, keyCount } = change;
   const name = formatKeyOrValue(Buffer.from(key, "base64"));
   return [
     String(revision),
-    formatIsoTime(at) + (latestAt === undefined ? "" : `..${formatIsoTime(latestAt)}`),
+    formatIsoTime(earliestAt) + (latestAt === earliestAt ? "" : `..${formatIsoTime(latestAt)}`),
     formatKeyOrValue(Buffer.from(user)),
     cause === undefined ? kind : leaseEndLabels[cause],
     keyCount === undefined ? name : `${keyCount} keys: ${name}, …`,
   ];
 }
 
-/** Names the last change kept and the first undone. Warns if a change at exactly `at` is kept. */
+/** Warns if `at` lies inside the range of time of the first change after a restore point. */
+export function describeUncertainTime(boundary?: RestorePointBoundary, at?: string): string[] {
+  const next = boundary?.firstUndone;
+  if (next?.earliestAt === undefined || at === undefined || Number(at) < next.earliestAt) return [];
+  const [revision, range] = formatKeyChangeRow(next);
+  return [
+    `WARNING: --at lies inside the time of revision ${revision}, ${range}. That change and later ones count as after --at, but may be older. --before-revision is exact`,
+  ];
+}
+
+/** Names the last change kept and the first undone. Warns if `at` may not mean what was meant. */
 export function describeRestoreBoundary(
   boundary?: RestorePointBoundary,
   at?: string,
@@ -52,6 +63,7 @@ export function describeRestoreBoundary(
           `WARNING: changes at exactly this time are kept. To undo them too: --at ${formatIsoTime(lastKept.at - 1)}`,
         ]
       : []),
+    ...describeUncertainTime(boundary, at),
   ];
 }
 

@@ -55,6 +55,8 @@ async function expireLease(key: string): Promise<void> {
   );
 }
 
+/** Two `TIME` cells. On a busy host an upload may be late, and then a cell is a range. */
+let [putCell, deletionCell] = ["", ""];
 let [putTime, deletionTime] = ["", ""];
 
 test("a deletion has its own time, not that of a retry, and is one row with its count", async () => {
@@ -66,10 +68,13 @@ test("a deletion has its own time, not that of a retry, and is one row with its 
   const retried = Date.now();
   await cluster.client.kv.deleteRange(prefixRange("/shop/"));
   const rows = await listRows("--prefix", "/shop/");
-  [putTime = "", deletionTime = ""] = rows.slice(-2).map((row) => row[1]);
+  [putCell = "", deletionCell = ""] = rows.slice(-2).map((row) => row[1]);
+  [putTime = "", deletionTime = ""] = [putCell, deletionCell].map((cell) =>
+    cell.split("..").at(-1),
+  );
   assert.deepEqual(rows.slice(-2), [
-    ["14", putTime, "operator", "put", "/shop/1500"],
-    ["15", deletionTime, "operator", "delete", "1501 keys: /shop/0000, …"],
+    ["14", putCell, "operator", "put", "/shop/1500"],
+    ["15", deletionCell, "operator", "delete", "1501 keys: /shop/0000, …"],
   ]);
   assert.ok(sent <= Date.parse(deletionTime) && Date.parse(deletionTime) <= retried, deletionTime);
   const period = ["--since", deletionTime, "--until", deletionTime];
@@ -87,7 +92,7 @@ test("an agent of an earlier release still answers, and --until holds", async (t
 
 test("the plan says that a change at exactly --at is kept, and its remedy undoes it", async () => {
   const args = ["revert", "--prefix", "/shop/", ...confirmed, "--at"];
-  const deletion = `revision 15 at ${deletionTime} by operator: delete 1501 keys: /shop/0000, …`;
+  const deletion = `revision 15 at ${deletionCell} by operator: delete 1501 keys: /shop/0000, …`;
   const earlier = new Date(Date.parse(deletionTime) - 1).toISOString();
   assert.deepEqual((await cluster.run([...args, deletionTime])).stdout.split("\n").slice(1), [
     `last change kept: ${deletion}`,
@@ -96,8 +101,10 @@ test("the plan says that a change at exactly --at is kept, and its remedy undoes
     "nothing to revert",
   ]);
   const { stdout, stderr } = await cluster.run([...args, earlier]);
-  assert.deepEqual(stdout.split("\n").slice(1, 4), [
-    `last change kept: revision 14 at ${putTime} by operator: put /shop/1500`,
+  const lines = stdout.split("\n");
+  if (deletionCell !== deletionTime) assert.match(lines.splice(3, 1).join(), /--at lies inside/);
+  assert.deepEqual(lines.slice(1, 4), [
+    `last change kept: revision 14 at ${putCell} by operator: put /shop/1500`,
     `first change undone: ${deletion}`,
     "create: 1501",
   ]);

@@ -8,10 +8,12 @@ import type { IEvent, IKeyValue, IRequestOp } from "etcd3";
 import fc from "fast-check";
 import { scaleDeadline } from "../../support/deadline.ts";
 import { bytes, startArchivedCluster, prefixRange } from "../../support/etcd/archivedCluster.ts";
+import { allMinors } from "../../support/etcd/etcdPrograms.ts";
 import { until } from "../../support/poll.ts";
 
 const seed = Number(process.env["SEED"] ?? 1);
-const cluster = await startArchivedCluster();
+/** The first version that refuses a transaction in a replay too. */
+const cluster = await startArchivedCluster("3.7.3");
 after(async () => cluster.stop());
 
 const utf8 = (text: string) => Buffer.from(text).toString("latin1");
@@ -34,6 +36,7 @@ const step = fc.oneof(
   { weight: 3, arbitrary: fc.record({ ifExists: key, then: writes, otherwise: writes }) },
   { weight: 1, arbitrary: fc.record({ prefix: fc.constantFrom("/app/", "/app/b/", "/none/") }) },
   { weight: 1, arbitrary: fc.record({ leased: key, isRevoked: fc.boolean() }) },
+  { weight: 1, arbitrary: fc.record({ refused: writes, reads: fc.constantFrom(1, 2 ** 50) }) },
 );
 
 function toOperation(each: { key: string; value: string | null }): IRequestOp {
@@ -42,8 +45,25 @@ function toOperation(each: { key: string; value: string | null }): IRequestOp {
     : { request_put: { key: bytes(each.key), value: bytes(each.value) } };
 }
 
-/** Sends random requests, waits until their leases have expired, and returns what a watch saw. */
-async function runWorkload(round: number): Promise<IEvent[]> {
+type Cluster = typeof cluster;
+
+/** Makes revision 1 one that etcd refuses to read, before the backup that the tests start from. */
+async function compactAndBackUp(cluster: Cluster): Promise<void> {
+  await cluster.client.kv.compact({ revision: await cluster.put("/start", "") });
+  await cluster.uploaded();
+  await cluster.backUp();
+}
+
+/**
+ * Sends random requests, waits until their leases have expired, and returns what a watch saw.
+ *
+ * @param afterRefusal is called after each refused transaction that would have put a key
+ */
+async function runWorkload(
+  cluster: Cluster,
+  round: number,
+  afterRefusal?: () => Promise<void>,
+): Promise<IEvent[]> {
   const { client } = cluster;
   const events: IEvent[] = [];
   const { key: start, range_end: end } = prefixRange("");
@@ -59,6 +79,11 @@ async function runWorkload(round: number): Promise<IEvent[]> {
         success: each.then.map(toOperation),
         failure: each.otherwise.map(toOperation),
       });
+    } else if ("refused" in each) {
+      const read = { request_range: { key: bytes("/app"), revision: each.reads } };
+      const refused = client.kv.txn({ success: [...each.refused.map(toOperation), read] });
+      await assert.rejects(refused, /has been compacted|future revision/);
+      if (each.refused.some(({ value }) => value !== null)) await afterRefusal?.();
     } else if ("leased" in each) {
       const { ID } = await client.leaseClient.leaseGrant({
         TTL: each.isRevoked ? 600 : scaleDeadline(2),
@@ -110,10 +135,10 @@ for (const [round, title] of ["in a new cluster", "after a restore"].entries()) 
   };
 
   test(`${title}, history --json equals what a watch saw`, async () => {
-    if (round > 0) await cluster.restore();
+    await (round > 0 ? cluster.restore() : compactAndBackUp(cluster));
     const since = new Date().toISOString();
     start = await cluster.revision();
-    events = await runWorkload(round);
+    events = await runWorkload(cluster, round);
     const { changes } = await readBothWays<{ changes: Entries }>(
       "history",
       "--values",
@@ -187,5 +212,31 @@ for (const [round, title] of ["in a new cluster", "after a restore"].entries()) 
       report.leftAlone.map(({ keyBase64, reason }) => [keyBase64, reason]),
       leased.filter((kv) => !was?.has(base64(kv.key))).map((kv) => [base64(kv.key), "leaseEnded"]),
     );
+  });
+}
+
+for (const version of ["3.5.36", "3.6.17"] as const) {
+  const skip = version === "3.5.36" && !allMinors && "in make test-etcd";
+  test(`on ${version}, the first refused put is detected`, { skip }, async (t) => {
+    const older = await startArchivedCluster(version);
+    t.after(async () => older.stop());
+    await compactAndBackUp(older);
+    const since = new Date().toISOString();
+    let revision = 0;
+    await runWorkload(older, 0, async () => {
+      if (revision > 0) return;
+      revision = await older.revision();
+      await older.uploaded();
+    });
+    const { stdout } = await older.run(["history", "--since", since, "--json"]);
+    const { missing } = JSON.parse(stdout) as { missing: { mismatch?: { live: number } }[] };
+    assert.deepEqual(
+      missing.map(({ mismatch }) => mismatch?.live),
+      [revision],
+    );
+    const args = ["--prefix", "/app/", "--before-revision", revision + 2, "--confirm", "dev"];
+    const { stderr, exitCode } = await older.run(["revert", ...args]);
+    assert.match(stderr, /the replay differs from what the cluster had/);
+    assert.equal(exitCode, 1);
   });
 }

@@ -13,6 +13,7 @@ import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Etcd3, type IKeyValue } from "etcd3";
 import { execa } from "execa";
+import type { EtcdVersion } from "../../../lab/toolchain/artifacts.ts";
 import { uploadLogArchive } from "../../../scripts/agent/archive/upload.ts";
 import { parseArchiveKey } from "../../../scripts/agent/cluster/archiveKey.ts";
 import { buildLeaderReportKey } from "../../../scripts/agent/cluster/leaderReports.ts";
@@ -23,6 +24,9 @@ import {
 import { parseCommandOptions } from "../../../scripts/agent/commands/options.ts";
 import { listKeyChanges } from "../../../scripts/agent/history/keyChanges.ts";
 import { readPastKeys } from "../../../scripts/agent/history/pastKeys.ts";
+import type { RestorePointRequest } from "../../../scripts/agent/history/pointSearch.ts";
+import { deriveMemberReading } from "../../../scripts/agent/history/replayCheck.ts";
+import { findRestorePoint } from "../../../scripts/agent/history/restorePoint.ts";
 import { createTestCa } from "../agent/testCertificates.ts";
 import { putBackup } from "../agent/archiveSupport.ts";
 import { FakeS3 } from "../agent/fakeS3.ts";
@@ -30,7 +34,7 @@ import { buildStateWithOutputs, outputs } from "../operatorStack.ts";
 import { until } from "../poll.ts";
 import { allocateAddress, allocateRoster } from "./addresses.ts";
 import { EtcdProcesses } from "./etcdProcesses.ts";
-import { ensureDefaultEtcd } from "./etcdPrograms.ts";
+import { ensureDefaultEtcd, ensureEtcdVersion } from "./etcdPrograms.ts";
 import { prepareTlsListener } from "./tlsFlags.ts";
 
 const main = join(import.meta.dirname, "../../../scripts/cli/main/main.ts");
@@ -47,9 +51,9 @@ export const prefixRange = (prefix: string) => ({
   range_end: bytes(prefix.replace(/\/$/, "0") || "\0"),
 });
 
-export async function startArchivedCluster() {
+export async function startArchivedCluster(version?: EtcdVersion) {
   const address = allocateAddress();
-  const programs = await ensureDefaultEtcd();
+  const programs = await (version ? ensureEtcdVersion(version) : ensureDefaultEtcd());
   const folder = mkdtempSync(join(tmpdir(), "etcd-archived-"));
   const file = (name: string, content: string): string => {
     writeFileSync(join(folder, name), content, { mode: 0o700 });
@@ -88,6 +92,14 @@ export async function startArchivedCluster() {
   let client: Etcd3;
   let archiving = new AbortController();
   let archived: Promise<void> | undefined;
+  const uploader = {
+    /** While set, the upload gets no answer from etcd. */
+    pause: undefined as Promise<unknown> | undefined,
+    /** Without readings of the revision, the log is as that of an earlier release. */
+    storesReadings: true,
+    /** How often the upload has caught up with etcd. */
+    rounds: 0,
+  };
 
   const status = async () => {
     const { header, leader, raftTerm, raftIndex, ...rest } = await client.maintenance.status();
@@ -110,12 +122,19 @@ export async function startArchivedCluster() {
   };
   const archive = async (signal: AbortSignal): Promise<void> => {
     const own = { member: "m1", generation: record.generation };
-    const task = { ...own, roster: ["m1"], seconds: 1, status, signal, say: () => undefined };
+    const ask = async () => {
+      await uploader.pause;
+      const now = await status();
+      // A reading of revision 0 is parsed as none.
+      return uploader.storesReadings ? now : { ...now, raftIndex: 0n, revision: 0n };
+    };
+    const task = { ...own, roster: ["m1"], seconds: 1, status: ask, signal, say: () => undefined };
+    const reached = () => Promise.resolve(void (uploader.rounds += 1));
     const logFolder = join(member.data, "member", "wal");
     while (!signal.aborted) {
       const term = Number((await status()).raftTerm);
       s3.objects.set(buildLeaderReportKey({ ...own, term, leader: "m1" }), Buffer.alloc(0));
-      await uploadLogArchive({ ...task, bucket, logFolder }).catch(() => undefined);
+      await uploadLogArchive({ ...task, bucket, logFolder, reached }).catch(() => undefined);
       await sleep(100);
     }
   };
@@ -134,6 +153,11 @@ export async function startArchivedCluster() {
   };
   await beginGeneration();
 
+  const queryLiveReading = async () => {
+    const reading = deriveMemberReading(await status(), await status());
+    return hasLiveReading() ? { ...reading, generation: record.generation } : undefined;
+  };
+  const hasLiveReading = (): boolean => cluster.hasLiveReading;
   const answer = async (argv: string[]): Promise<[number, string]> => {
     const start = argv.findIndex((word) => ["status", "history", "keys"].includes(word));
     const [name = "", ...args] = argv.slice(start).map((word) => word.replaceAll("$$", "$"));
@@ -143,7 +167,9 @@ export async function startArchivedCluster() {
     const live = {
       index: 0,
       uploadSeconds: 60,
+      hasRevision: async (at: number) => cluster.read("none/", at).then(Boolean, () => false),
       saveSnapshot: async (to: string) => {
+        cluster.snapshots += 1;
         await etcd.etcdctl(member, "snapshot", "save", to);
       },
     };
@@ -151,17 +177,19 @@ export async function startArchivedCluster() {
       folder: work,
       etcdFolder: programs,
       log: () => undefined,
-      checkRoom: () => Promise.resolve(void (cluster.backupReads += 1)),
+      checkRoom: (_: unknown, logBytes: number) => {
+        cluster.backupReads += 1;
+        cluster.replays += Number(logBytes > 0);
+        return Promise.resolve();
+      },
+      liveReading: await queryLiveReading(),
       ...(cluster.usesSnapshot ? { live, minLogBytes: 0 } : {}),
     };
     if (name === "history") {
       const request = parseHistoryRequest(parseCommandOptions(name, args));
       return [0, JSON.stringify(await listKeyChanges(bucket, record, request, workDir))];
     }
-    const request = {
-      ...parsePastKeysRequest(parseCommandOptions("keys", args)),
-      live: await revision(),
-    };
+    const request = parsePastKeysRequest(parseCommandOptions("keys", args));
     return [0, JSON.stringify(await readPastKeys(bucket, record, request, workDir))];
   };
   const machine = createServer((request, response) => {
@@ -203,10 +231,27 @@ sys.exit(code)
     etcd,
     member,
     hasEarlierAgent: false,
+    /** Whether the agent's own etcd answers it. */
+    hasLiveReading: true,
     /** Whether the agent takes revisions from a snapshot, however short the log is. */
     usesSnapshot: false,
     /** How often the agent has fetched a backup, as it does for every replay and every `get`. */
     backupReads: 0,
+    replays: 0,
+    snapshots: 0,
+    uploader,
+    /** Finds a restore point as the agent's `moment` does, and returns its messages too. */
+    async findRestorePoint(request: RestorePointRequest) {
+      const lines: string[] = [];
+      const workDir = {
+        folder: mkdtempSync(join(folder, "work-")),
+        etcdFolder: programs,
+        log: (line: string) => lines.push(line),
+        liveReading: await queryLiveReading(),
+      };
+      const found = await findRestorePoint(bucket, record, request, workDir);
+      return { ...found, cluster: "dev", lines };
+    },
     /** The operator's client. */
     get client(): Etcd3 {
       return client;
@@ -233,6 +278,11 @@ sys.exit(code)
         return isOwn && rank.index >= raftAppliedIndex;
       };
       await until("the log is in the bucket", () => [...s3.objects.keys()].some(isEnd), 60, 50);
+    },
+    /** Waits until the upload has caught up so many more times. */
+    async uploaderRounds(count: number): Promise<void> {
+      const goal = uploader.rounds + count;
+      await until("the upload has caught up", () => uploader.rounds >= goal, 60, 50);
     },
     /** Starts the next generation from a snapshot, with raised revisions. */
     async restore(): Promise<void> {

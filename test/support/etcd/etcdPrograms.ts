@@ -29,6 +29,11 @@ export async function ensureDefaultEtcd(): Promise<string> {
   return getEtcdBinFolder(entry, defaultLabEtcdVersion);
 }
 
+/** Where a version's programs are, for a test that needs this version in every suite. */
+export async function ensureEtcdVersion(version: EtcdVersion): Promise<string> {
+  return getEtcdBinFolder(await ensureEtcdBuilt(version, () => undefined), version);
+}
+
 /** The next minor after a version, if there is one, and its programs if it is tested now. */
 export async function findNextMinor(
   version: EtcdVersion,

@@ -21,8 +21,17 @@ export interface Seen {
 
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
 
-/** `act` sends one request; `look` reads everything into `seen`, and returns the revision. */
-export function createRandomClient(etcd: EtcdProcesses, pick: (below: number) => number) {
+/**
+ * `act` sends one request; `look` reads everything into `seen`, and returns the revision.
+ *
+ * @param version the oldest etcd that gets the requests. Before 3.7, only a nested read makes every
+ * member and every replay refuse its transaction
+ */
+export function createRandomClient(
+  etcd: EtcdProcesses,
+  pick: (below: number) => number,
+  version = "3.5",
+) {
   /** By revision; the last thing that clients saw at each. */
   const seen = new Map<number, Seen>();
 
@@ -61,7 +70,7 @@ export function createRandomClient(etcd: EtcdProcesses, pick: (below: number) =>
     const lease = leases[pick(leases.length + 1)];
     const request_put = { key, value, ...(lease === undefined ? {} : { lease }) };
     const compare = [{ key, target: "VALUE", result: "EQUAL", value: base64(`${pick(2)}`) }];
-    switch (pick(9)) {
+    switch (pick(10)) {
       case 0:
       case 1:
         await etcd.call(member, "kv/put", request_put);
@@ -84,6 +93,15 @@ export function createRandomClient(etcd: EtcdProcesses, pick: (below: number) =>
       case 6:
         await etcd.call(member, "kv/compaction", { revision: String(await look(member)) });
         return;
+      case 7: {
+        // etcd refuses it if the revision is compacted, or lies in the future.
+        const revision = Math.max(1, (await look(member)) + 1 - pick(8));
+        const read = { request_range: { key, revision } };
+        const isNested = /^3\.[56]\b/.test(version);
+        const success = [isNested ? { request_txn: { success: [read] } } : read, { request_put }];
+        await etcd.call(member, "kv/txn", { success });
+        return;
+      }
       default:
         await etcd.call(member, "kv/txn", {
           compare,

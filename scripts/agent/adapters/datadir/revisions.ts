@@ -61,27 +61,23 @@ export function encodeRevisionKey(revision: bigint): Buffer {
   return key;
 }
 
-/** Consecutive revisions in a database file. */
-export interface RevisionRange {
-  readonly file: string;
-  readonly after: number;
-  readonly upTo: number;
-}
-
 /**
- * Reads the keys under a prefix (a Latin-1 byte string) at the database's last revision, or after
- * the revisions of an overlay that continues it. Refuses if they do not fit into one answer.
+ * Reads the keys under a prefix (a Latin-1 byte string) at a revision that is not compacted.
+ * Refuses if they do not fit into one answer.
+ *
+ * @param overlay another database, with the revisions that follow this one's
  */
 export async function readKeysUnderPrefix(
   file: string,
   prefix: string,
-  overlay: RevisionRange = { file, after: 0, upTo: 0 },
+  upTo = Infinity,
+  overlay?: { readonly file: string; readonly after: number },
 ): Promise<AgentResponse<"keys">["keys"]> {
   return BboltReader.with(file, async (base) =>
-    BboltReader.with(overlay.file, async (later) =>
-      collectNewestValues(prefix, [
-        { bucket: await base.bucket("key"), after: 0, upTo: Infinity },
-        { bucket: await later.bucket("key"), ...overlay },
+    BboltReader.with(overlay?.file ?? file, async (later) =>
+      collectNewestValues(prefix, upTo, [
+        { bucket: await base.bucket("key"), after: 0 },
+        ...(overlay ? [{ bucket: await later.bucket("key"), after: overlay.after }] : []),
       ]),
     ),
   );
@@ -89,12 +85,13 @@ export async function readKeysUnderPrefix(
 
 async function collectNewestValues(
   prefix: string,
-  ranges: readonly (Omit<RevisionRange, "file"> & { readonly bucket: BboltBucket | undefined })[],
+  upTo: number,
+  ranges: readonly { readonly bucket: BboltBucket | undefined; readonly after: number }[],
 ): Promise<AgentResponse<"keys">["keys"]> {
   /** Where each key's last change is. Values are read afterwards, because most are overwritten. */
   const newest = new Map<string, Readonly<{ bucket: BboltBucket; place: string; bytes: number }>>();
   let bytes = 0;
-  for (const { bucket, after, upTo } of ranges) {
+  for (const { bucket, after } of ranges) {
     if (bucket === undefined) continue;
     for await (const item of bucket.from(encodeRevisionKey(BigInt(after) + 1n))) {
       if (Number(parseRevisionKey(item.key)) > upTo) break;

@@ -58,7 +58,7 @@ export async function replayWalInSandbox(options: WalReplayOptions): Promise<voi
         if (ended !== undefined) {
           throw new NonRetryableError(ended.message);
         }
-        const index = await queryAppliedIndex(join(options.folder, "metrics.sock"));
+        const index = await queryMetric(options.folder, "etcd_server_proposals_applied_total");
         if (index < options.index) {
           throw new Error(`etcd has applied ${index} of ${options.index} entries`);
         }
@@ -74,15 +74,24 @@ export async function replayWalInSandbox(options: WalReplayOptions): Promise<voi
 /**
  * Waits until etcd has saved the applied entries: it commits to its database with a delay, and
  * without a leader it exits without committing. The index of no-op entries is saved only with
- * --force-new-cluster, so otherwise this waits one second. Callers check what was saved.
+ * --force-new-cluster, so otherwise this waits one second for it. Callers check which index was
+ * saved, and may rely on all revisions being saved.
  */
 async function waitUntilEntriesSaved({
   dataDirectory,
+  folder,
   index,
   isForced,
 }: WalReplayOptions): Promise<void> {
+  const database = join(dataDirectory, "member", "snap", "db");
+  const applied = await queryMetric(folder, "etcd_debugging_mvcc_current_revision");
+  const hasRevision = async (): Promise<void> => {
+    const { revision = 1n } = await readDatabase(database);
+    if (revision < applied) throw new Error(`etcd has saved ${revision} of ${applied} revisions`);
+  };
+  await retryUntilTimeout(60, hasRevision, { pauseMs: 50 });
   const isSaved = async (): Promise<void> => {
-    const { consistentIndex } = await readDatabase(join(dataDirectory, "member", "snap", "db"));
+    const { consistentIndex } = await readDatabase(database);
     if (consistentIndex < index) throw new Error("not saved yet");
   };
   await retryUntilTimeout(isForced === true ? 60 : 1, isSaved, { pauseMs: 50 }).catch(
@@ -167,8 +176,9 @@ async function stopReplayEtcd(child: ChildProcess): Promise<void> {
   clearTimeout(late);
 }
 
-/** Index of the last entry that etcd has applied, from its metrics. */
-async function queryAppliedIndex(socketPath: string): Promise<bigint> {
+/** An integer among the replaying etcd's metrics; 0 if it is absent. */
+async function queryMetric(folder: string, name: string): Promise<bigint> {
+  const socketPath = join(folder, "metrics.sock");
   const text = await new Promise<string>((resolve, reject) => {
     const call = request({ socketPath, path: "/metrics", timeout: 5000 }, (answer) => {
       let body = "";
@@ -182,7 +192,6 @@ async function queryAppliedIndex(socketPath: string): Promise<bigint> {
     call.on("error", reject);
     call.end();
   });
-  const value = /^etcd_server_proposals_applied_total (\S+)$/m.exec(text)?.[1];
-  const index = Number(value);
-  return Number.isFinite(index) ? BigInt(Math.trunc(index)) : 0n;
+  const value = Number(new RegExp(`^${name} (\\S+)$`, "m").exec(text)?.[1]);
+  return Number.isFinite(value) ? BigInt(Math.trunc(value)) : 0n;
 }

@@ -148,7 +148,7 @@ await forEachMinor((version, etcdFolder) => {
     ["stale", 32, () => ({ beforeRevision: 33 }), 0],
     ["stale", 32, () => ({ at: times[2] ?? NaN }), 0],
     ["compacted", 32, () => ({ at: times[2] ?? NaN }), 1],
-    ["compacted", compactRevision - 1, () => ({ beforeRevision: compactRevision }), 2],
+    ["compacted", compactRevision - 1, () => ({ beforeRevision: compactRevision }), 1],
   ] as const) {
     it(`reads the keys by ${Object.keys(moment()).join()} with a ${snapshot} snapshot`, async () => {
       const workDir = createWorkDir(snapshot);

@@ -61,7 +61,7 @@ await forEachMinor((version, programs) => {
   const workshop = { folder, etcdFolder: programs, log: () => undefined };
   const cluster = { generation: 1, roster: allocateRoster("m1", "m2", "m3") };
   const pick = createSeededRandom(seed);
-  const { seen, look, act } = createRandomClient(etcd, pick);
+  const { seen, look, act } = createRandomClient(etcd, pick, version);
   /** By revision: when the request that made it was sent, and when it was answered. */
   const times = new Map<number, { readonly sent: number; readonly answered: number }>();
   const backups: BackupInfo[] = [];
@@ -255,8 +255,11 @@ await forEachMinor((version, programs) => {
 
   it("refuses to read the keys at a time that the upload has not reached", async () => {
     const newest = Math.max(...seen.keys());
-    const ask = async (live: number) =>
-      readPastKeys(bucket, cluster, { prefix: "", moment: { at: Date.now() }, live }, workshop);
+    const ask = async (live: number) => {
+      const index = Math.max(...journal().map(({ rank }) => rank.index)) + live - newest;
+      const workDir = { ...workshop, liveReading: { generation: 1, index, min: live, max: live } };
+      return readPastKeys(bucket, cluster, { prefix: "", moment: { at: Date.now() } }, workDir);
+    };
     await assert.rejects(
       ask(newest + 1),
       new RegExp(`ends with revision ${newest}, and the cluster`),

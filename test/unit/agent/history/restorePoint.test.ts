@@ -2,7 +2,7 @@
 
 import type { BackupInfo } from "../../../../scripts/agent/cluster/backupKey.ts";
 import type { LogArchiveObject } from "../../../../scripts/agent/cluster/archiveKey.ts";
-import { findLastEntryAtTime } from "../../../../scripts/agent/history/restorePoint.ts";
+import { findLastEntryAtTime } from "../../../../scripts/agent/history/pointSearch.ts";
 
 const at = (term: number, index: number) => ({ generation: 1, term, index });
 
@@ -60,6 +60,21 @@ describe("the last entry at a time", () => {
     it("ignores a time that the old leader claims for entries of the new one", () => {
       expect(findLastEntryAtTime(backup([...both, piece(1, 13, 18, 150)]), 199, [])).toBe(12);
     });
+  });
+
+  it.each([
+    [1099, 12],
+    [1100, 13],
+  ])("at %i it is %i, if a backup had that entry before its upload", (time, entry) => {
+    const late = backup([piece(1, 11, 12, 100), piece(1, 13, 14, 30_000)]);
+    const next = { ...backup([]), rank: at(1, 13), takenAt: 100 };
+    expect(findLastEntryAtTime(late, time, [next])).toBe(entry);
+  });
+
+  it("ignores an imported backup, whose last entry is not in the log", () => {
+    const late = backup([piece(1, 11, 12, 100), piece(1, 13, 14, 30_000)]);
+    const imported = [at(7, 13), at(1, 500)].map((rank) => ({ ...backup([]), rank }));
+    expect(findLastEntryAtTime(late, 2000, imported)).toBe(12);
   });
 
   it("ignores the times of objects after a gap", () => {

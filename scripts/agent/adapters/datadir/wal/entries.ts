@@ -30,6 +30,8 @@ export interface RawRaftEntry extends RaftEntry {
   readonly message: Buffer;
   /** The leader's revision after this entry, if the log archive has a reading of it. */
   readonly reading?: RevisionReading | undefined;
+  /** When the entry was not committed yet, in milliseconds since 1970, if its chunk says so. */
+  readonly committedAfter?: number | undefined;
 }
 
 /**
@@ -38,19 +40,33 @@ export interface RawRaftEntry extends RaftEntry {
  */
 const readingFields = { min: 14, max: 15 } as const;
 
+/** The field of a chunk's first record that holds `committedAfter` for all its entries. */
+const committedAfterField = 13;
+
+const encodeRecordField = (field: number, value: number): Buffer =>
+  Buffer.concat([Buffer.of(field << 3), encodeVarint(BigInt(value))]);
+
 /** Stores a reading with the entry that was added last. */
 export function appendReading(frames: WalFrameBuffer, { min, max }: RevisionReading): void {
-  const encode = (field: number, value: number): Buffer =>
-    Buffer.concat([Buffer.of(field << 3), encodeVarint(BigInt(value))]);
   frames.extendLast(
-    Buffer.concat([encode(readingFields.min, min), encode(readingFields.max, max)]),
+    Buffer.concat([
+      encodeRecordField(readingFields.min, min),
+      encodeRecordField(readingFields.max, max),
+    ]),
   );
 }
 
-function parseReading(record: Buffer, index: bigint): RevisionReading | undefined {
+function parseAddedFields(
+  record: Buffer,
+  index: bigint,
+): Pick<RawRaftEntry, "reading" | "committedAfter"> {
   try {
-    const [min = 0n, max = 0n] = readVarintFields(record, readingFields.min, readingFields.max);
-    return max === 0n ? undefined : { index: Number(index), min: Number(min), max: Number(max) };
+    const fields = [readingFields.min, readingFields.max, committedAfterField];
+    const [min = 0, max = 0, after = 0] = readVarintFields(record, ...fields).map(Number);
+    return {
+      reading: max === 0 ? undefined : { index: Number(index), min, max },
+      committedAfter: after === 0 ? undefined : after,
+    };
   } catch (error) {
     throw new BadObjectError(`entry ${index}: ${describeError(error)}`);
   }
@@ -126,8 +142,13 @@ export class LeaderWalReader {
    * the next call.
    *
    * @param reading is stored in the chunk if that ends with the reading's entry
+   * @param committedAfter is stored in the chunk, unless it is 0
    */
-  async piece(commit: bigint, reading?: RevisionReading): Promise<LogChunk | undefined> {
+  async piece(
+    commit: bigint,
+    reading?: RevisionReading,
+    committedAfter = 0,
+  ): Promise<LogChunk | undefined> {
     const frames = this.#frames;
     frames.clear();
     let first: RawRaftEntry | undefined;
@@ -140,6 +161,8 @@ export class LeaderWalReader {
         if (!goesOn || frames.length >= targetChunkBytes) break;
       }
       frames.add(walRecordTypes.entry, entry.message);
+      if (first === undefined && committedAfter > 0)
+        frames.extendLast(encodeRecordField(committedAfterField, committedAfter));
       first ??= entry;
       this.#next = entry.index + 1n;
       this.#waiting = undefined;
@@ -207,6 +230,7 @@ export function* parseChunkEntries({
 }: LogChunk): Generator<RawRaftEntry> {
   let crc = 0;
   let offset = 0;
+  let committedAfter: number | undefined;
   for (let index = first; index <= last; index += 1n) {
     const frame = bytes.length - offset < 8 ? "none" : parseFrameSize(bytes, offset);
     const length = typeof frame === "string" ? Infinity : frame.length;
@@ -221,8 +245,18 @@ export function* parseChunkEntries({
       );
     }
     const hasMoreFields = record.data.byteOffset + record.data.length < body.byteOffset + length;
-    const reading = hasMoreFields ? parseReading(body, index) : undefined;
-    yield { type: entry.type, term, index, data: entry.data, message: record.data, reading };
+    const added = hasMoreFields ? parseAddedFields(body, index) : undefined;
+    committedAfter ??= added?.committedAfter;
+    const { type, data } = entry;
+    yield {
+      type,
+      term,
+      index,
+      data,
+      message: record.data,
+      reading: added?.reading,
+      committedAfter,
+    };
     crc = record.crc;
     offset += 8 + length + ((8 - (length % 8)) % 8);
   }

@@ -70,19 +70,6 @@ export function toEmptyEntry({ term, index }: RawRaftEntry): RawRaftEntry {
   return { type: raftEntryTypes.normal, term, index, data: Buffer.alloc(0), message };
 }
 
-/** Replaces an entry's request with a compaction up to a revision. */
-export function toCompactionEntry(entry: RawRaftEntry, revision: bigint): RawRaftEntry {
-  // Both nested messages are shorter than 128 bytes, so each length fits into one byte.
-  const field = (number: number, value: Buffer): Buffer =>
-    Buffer.concat([Buffer.of((number << 3) | 2, value.length), value]);
-  const data = Buffer.concat([
-    encodeVarintFields(entry.index),
-    field(7, encodeVarintFields(revision)),
-  ]);
-  const empty = toEmptyEntry(entry);
-  return { ...empty, data, message: Buffer.concat([empty.message, field(4, data)]) };
-}
-
 /** Reads an `etcdserverpb.InternalRaftRequest`. */
 export function parseEntryRequest({ type, data }: RaftEntry): RaftEntryRequest {
   if (type !== raftEntryTypes.normal) return emptyRequest;
@@ -126,15 +113,24 @@ function parseInternalRaftRequest(data: Buffer): RaftEntryRequest {
 function parsePutRequest(bytes: Buffer): KeyOperation {
   let key = "";
   let checksum = 0;
+  let lease = 0n;
   let keepsValue = false;
+  let keepsLease = false;
   const reader = new ProtobufReader(bytes);
   for (let tag = reader.next(); tag !== undefined; tag = reader.next()) {
     if (tag.field === 1) key = reader.latin1();
     else if (tag.field === 2) checksum = crc32c(0, reader.bytes());
+    else if (tag.field === 3) lease = reader.uint64();
     else if (tag.field === 5) keepsValue = reader.uint64() !== 0n;
+    else if (tag.field === 6) keepsLease = reader.uint64() !== 0n;
     else reader.skip(tag.wire);
   }
-  return keepsValue ? { kind: "put", key } : { kind: "put", key, checksum };
+  return {
+    kind: "put",
+    key,
+    checksum: keepsValue ? undefined : checksum,
+    lease: keepsLease ? undefined : lease,
+  };
 }
 
 const parseDeleteRequest = (bytes: Buffer): KeyOperation => ({

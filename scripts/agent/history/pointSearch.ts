@@ -1,0 +1,260 @@
+/** Reads the history around a time or a revision, and the state at that point. */
+
+import type { AgentResponse } from "../../../components/contract/agentApi.ts";
+import {
+  describePointMismatch,
+  type PointMismatch,
+} from "../../../components/contract/pastKeys.ts";
+import type { Bucket } from "../adapters/aws/s3.ts";
+import { NonRetryableError } from "../adapters/os/retry.ts";
+import { listBackups } from "../backup/store.ts";
+import type { LogArchiveObject } from "../cluster/archiveKey.ts";
+import { isBackupTakenBefore, type BackupInfo } from "../cluster/backupKey.ts";
+import type { AttributedRevision } from "../cluster/keyHistory.ts";
+import { findLastIndexWithinLimits, findGaplessLog } from "../cluster/logArchive.ts";
+import { compareLogPositions, type LogPosition } from "../cluster/logPosition.ts";
+import { findEndOfNextUpload, listEntryTimes } from "./commitTimes.ts";
+import { fetchLaterDatabase, type HistorySources, type HistoryWorkDir } from "./laterDatabase.ts";
+import {
+  listLeaderObjects,
+  listLeaderArchive,
+  type ClusterRoster,
+  type LogWindow,
+} from "./logWindow.ts";
+import { readHistory, withNewestUsableBackup } from "./readHistory.ts";
+import { isAtOrBeforePoint, type HistoryPoint, type RevisionHistory } from "./revisionHistory.ts";
+
+/**
+ * The target of a point-in-time restore: the state just before a revision, or the last state known
+ * to be committed at a time (milliseconds since 1970).
+ */
+export type RestorePointRequest = { readonly beforeRevision: number } | { readonly at: number };
+
+/**
+ * How much log is read past the restore point to report the loss: ten minutes of a quiet cluster.
+ */
+const lookAheadLimits = { objects: 600, bytes: 8 * 2 ** 20 } as const;
+
+/** Lost keys are counted in at most this many revisions after the restore point. */
+const maxCountedRevisions = 50_000;
+
+interface PointSearch extends HistorySources {
+  /** The keys under this prefix are read, and its changes next to the point are kept. */
+  readonly prefix?: string | undefined;
+}
+
+/** A point in the log archive, the state at it, and the history around it. */
+export interface FoundPoint extends Pick<AgentResponse<"keys">, "revision" | "keys"> {
+  readonly point: HistoryPoint;
+  readonly history: RevisionHistory;
+  /** Set if the state may not be what the cluster had. */
+  readonly mismatch: PointMismatch | undefined;
+}
+
+export async function createPointSearch(
+  bucket: Bucket,
+  cluster: ClusterRoster,
+  workDir: HistoryWorkDir,
+): Promise<PointSearch> {
+  return { bucket, cluster, workDir, backups: await listBackups(bucket, cluster.generation) };
+}
+
+/** Reads the log from the backup before a point, in any generation, to a little past the point. */
+export async function searchPoint(
+  search: PointSearch,
+  request: RestorePointRequest,
+): Promise<FoundPoint> {
+  const usable = search.backups.filter((backup) =>
+    "at" in request
+      ? isBackupTakenBefore(backup, request.at)
+      : backup.revision < request.beforeRevision,
+  );
+  const found = await withNewestUsableBackup(usable, search.workDir, (backup) =>
+    "at" in request
+      ? searchByTime(search, backup, request.at)
+      : searchByRevision(search, backup, request.beforeRevision - 1),
+  );
+  if (found === undefined)
+    throw new NonRetryableError("the bucket has no usable backup from before that");
+  return found;
+}
+
+/** Says so if a time lies after the end of the log, and the live cluster has later writes. */
+export function describeUploadLag(
+  { point, revision, mismatch, history: { backup } }: FoundPoint,
+  live: Pick<NonNullable<HistoryWorkDir["liveReading"]>, "generation" | "min"> | undefined,
+): string | undefined {
+  const isAtEnd =
+    "index" in point && point.index === findGaplessLog(backup.rank, backup.journal).end.index;
+  const isBehind = live?.generation === backup.rank.generation && revision < live.min;
+  return isAtEnd && isBehind && mismatch === undefined
+    ? `the log in the bucket ends with revision ${revision}, and the cluster is at ${live.min}, so writes from before that time may be missing`
+    : undefined;
+}
+
+/** The replay's difference from the cluster, unless they were the same at or after the point. */
+function findPointMismatch(
+  { mismatch }: RevisionHistory,
+  point: HistoryPoint,
+): PointMismatch | undefined {
+  if (mismatch === undefined) return undefined;
+  const { agreed, ...found } = mismatch;
+  const isAgreed =
+    "index" in point ? point.index <= agreed.index : point.revision <= agreed.revision;
+  return isAgreed ? undefined : { ...found, agreedRevision: agreed.revision };
+}
+
+async function searchByTime(
+  search: PointSearch,
+  named: BackupInfo,
+  at: number,
+): Promise<FoundPoint> {
+  const window = await listLogWindowAtTime(search, named, at);
+  const point = { index: window.upTo };
+  const history = await readNearbyHistory(search, window, point);
+  if (history.state === undefined) throw createMissingLogError(history.end, at);
+  return { ...history.state, point, history, mismatch: findPointMismatch(history, point) };
+}
+
+/** Finds the last entry at a time from the log archive's object keys, without a download. */
+async function listLogWindowAtTime(
+  search: PointSearch,
+  named: BackupInfo,
+  at: number,
+): Promise<LogWindow> {
+  const { bucket, cluster, backups } = search;
+  if (cluster.generation > named.rank.generation) {
+    await refuseLaterGeneration(bucket, cluster, named, at);
+  }
+  const isPast = ({ committedAt }: LogArchiveObject): boolean =>
+    committedAt > at + 1000 * lookAheadLimits.objects;
+  const { objects, isTruncated, hasMore } = await listLeaderArchive(
+    bucket,
+    cluster,
+    named.rank,
+    isPast,
+  );
+  const backup = { ...named, journal: objects };
+  return { backup, upTo: findLastEntryAtTime(backup, at, backups, isTruncated), hasMore };
+}
+
+/**
+ * An entry makes at most one revision, and most make exactly one. So the search reads a little more
+ * than one entry per revision, and doubles that until the next revision is found.
+ */
+async function searchByRevision(
+  search: PointSearch,
+  backup: BackupInfo,
+  revision: number,
+): Promise<FoundPoint> {
+  const { bucket, cluster, backups } = search;
+  const { generation, index } = backup.rank;
+  const point = { revision };
+  const after = backups.findLast(
+    (each) => each.rank.generation === generation && each.revision > revision,
+  );
+  const limit = after?.rank.index ?? Infinity;
+  for (let entries = Math.ceil(1.25 * (revision + 1 - backup.revision)); ; entries *= 2) {
+    const upTo = Math.min(index + entries, limit);
+    const isPast = ({ first }: LogArchiveObject): boolean => first > upTo + lookAheadLimits.objects;
+    const { objects, hasMore } = await listLeaderArchive(bucket, cluster, backup.rank, isPast);
+    const window = { backup: { ...backup, journal: objects }, upTo, hasMore };
+    const history = await readNearbyHistory(search, window, point);
+    const { lastRevision, isPartial, end, state } = history;
+    if (lastRevision <= revision && isPartial && end.index >= upTo && upTo < limit) continue;
+    const mismatch = findPointMismatch(history, point);
+    if (state !== undefined) return { ...state, point, history, mismatch };
+    if (mismatch !== undefined) throw new NonRetryableError(describePointMismatch(mismatch));
+    throw new NonRetryableError(
+      isPartial || hasNewerBackup(end, backups)
+        ? `the bucket lacks the log after revision ${lastRevision} of generation ${generation}: choose an earlier revision, or a backup`
+        : `the log in the bucket ends with revision ${lastRevision} of generation ${generation}`,
+    );
+  }
+}
+
+/** Reads the history to a little past a window, and keeps the revisions around a point. */
+async function readNearbyHistory(
+  search: PointSearch,
+  { backup, upTo, hasMore }: LogWindow,
+  point: HistoryPoint,
+): Promise<RevisionHistory> {
+  const { bucket, backups, workDir, prefix } = search;
+  const { objects } = findGaplessLog(backup.rank, backup.journal);
+  const ahead = findLastIndexWithinLimits(objects, upTo, lookAheadLimits);
+  // All of the next upload is read, because any of its changes may be older than the time.
+  const last = "index" in point ? Math.max(ahead, findEndOfNextUpload(backup, upTo)) : ahead;
+  const window = { backup, backups, hasMore, upTo: last };
+  const revisions = (all: readonly AttributedRevision[]): AttributedRevision[] =>
+    selectNearbyRevisions(all, point, prefix);
+  // A database that needs a replay of its compacted part saves little, and may cost a second one.
+  const later = await fetchLaterDatabase(search, window, true);
+  return readHistory(bucket, window, workDir, { revisions, point, prefix }, later);
+}
+
+/** The last revision up to a point and some later ones, and the two next to it under a prefix. */
+function selectNearbyRevisions(
+  all: readonly AttributedRevision[],
+  point: HistoryPoint,
+  prefix = "",
+): AttributedRevision[] {
+  const isUnderPrefix = ({ changes }: AttributedRevision): boolean =>
+    changes.some(({ key }) => key.startsWith(prefix));
+  const start = all.findLastIndex((each) => isAtOrBeforePoint(each, point));
+  const kept = all.findLastIndex((each, place) => place <= start && isUnderPrefix(each));
+  const undone = all.findIndex((each, place) => place > start && isUnderPrefix(each));
+  const isCounted = (place: number): boolean =>
+    place >= start && place < start + maxCountedRevisions;
+  return all.filter((_, place) => isCounted(place) || place === kept || place === undone);
+}
+
+/**
+ * Refuses a time between a new generation's first write and its first backup, which comes slightly
+ * later.
+ */
+async function refuseLaterGeneration(
+  bucket: Bucket,
+  cluster: ClusterRoster,
+  { rank }: BackupInfo,
+  at: number,
+): Promise<void> {
+  const next = { generation: rank.generation + 1, term: 0, index: 0 };
+  if (
+    (await listLeaderObjects(bucket, cluster, next, 0)).some(({ committedAt }) => committedAt <= at)
+  ) {
+    throw new NonRetryableError(
+      `generation ${next.generation} had begun by then, but its first backup is newer: choose a time after that backup, or before the generation`,
+    );
+  }
+}
+
+/**
+ * The last entry that was known to be committed at a time. Throws if entries are missing that may
+ * be older.
+ */
+export function findLastEntryAtTime(
+  backup: RevisionHistory["backup"],
+  at: number,
+  later: readonly BackupInfo[],
+  isTruncated = false,
+): number {
+  const { end, gap } = findGaplessLog(backup.rank, backup.journal);
+  const times = listEntryTimes({ backup, backups: later });
+  const { index } = times.findLast((time) => time.at <= at) ?? backup.rank;
+  const isWhole = gap === undefined && !isTruncated && !hasNewerBackup(end, later);
+  if (index === end.index && !isWhole) throw createMissingLogError(end, at);
+  return index;
+}
+
+function createMissingLogError(end: LogPosition, at: number): NonRetryableError {
+  return new NonRetryableError(
+    `the bucket lacks the log from entry ${end.index + 1} on, which may be older than ${new Date(at).toISOString()}: choose an earlier time, or a backup`,
+  );
+}
+
+/** Whether a backup of the same generation is newer than the end of the log. */
+export function hasNewerBackup(end: LogPosition, backups: readonly BackupInfo[]): boolean {
+  return backups.some(
+    ({ rank }) => rank.generation === end.generation && compareLogPositions(rank, end) > 0,
+  );
+}
