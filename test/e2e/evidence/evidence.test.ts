@@ -14,7 +14,7 @@ import {
 } from "../../../lab/cli/fault/actions.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 import { waitFor } from "../../support/poll.ts";
-import { Cluster, defaultsStack } from "../faults/harness/cluster.ts";
+import { Cluster, defaultsStack, type TestStack } from "../faults/harness/cluster.ts";
 import { launchSeconds, memberNow, untilAnnounced } from "../faults/harness/machine.ts";
 import { resultTable, type Result } from "../faults/harness/results.ts";
 import { underWriter, type Scenario } from "../faults/harness/scenario.ts";
@@ -24,6 +24,13 @@ import { now } from "../faults/writer/clock.ts";
 import { Kept } from "../lab/kept.ts";
 import { Suite } from "../lab/suite.ts";
 import { must, run } from "../lab/support.ts";
+import { RollStack } from "../rolls/harness/stack.ts";
+import {
+  keepsWritesAfterRefusals,
+  stopsDivergedMember,
+  stopsNoHealthyMember,
+} from "./divergence.ts";
+import { shopAccess } from "./refusedTransaction.ts";
 import { rotAndKill, rotUnderWriter } from "./rot.ts";
 import { noDevice, stallAll, stallZone, stuck } from "./stalls.ts";
 import { frozen, noSpaceWithLease } from "./upkeep.ts";
@@ -168,12 +175,34 @@ addScenario(inCalmWeather(noDevice(), 360));
 addScenario(inCalmWeather(stallZone()));
 addScenario(inCalmWeather(noSpaceWithLease()));
 
-// Last, because it replaces the lab.
-const single = {
-  ...defaultsStack,
-  settings: { ...defaultsStack.settings, "etcd-cluster:size": 1 },
-};
+// These come last, because they replace the lab.
+function buildStack(settings: TestStack["settings"]): TestStack {
+  return { ...defaultsStack, settings: { ...defaultsStack.settings, ...settings } };
+}
+
+evidence.step("refused-transaction", async () => {
+  await keepsWritesAfterRefusals(await evidence.replaceLab(Cluster.up(buildStack(shopAccess))));
+});
+
+let stackOn36: Promise<RollStack> | undefined;
+
+async function bringUpOn36(): Promise<RollStack> {
+  stackOn36 ??= RollStack.up(buildStack({ "etcd-cluster:etcdVersion": "3.6.17" }));
+  await evidence.replaceLab(stackOn36.then(({ cluster }) => cluster));
+  await setApiFaultSeed(undefined);
+  return stackOn36;
+}
+
+for (const load of ["idle", "busy"]) {
+  evidence.step(`diverged-${load}`, async (context) => {
+    await stopsDivergedMember((await bringUpOn36()).cluster, context, load === "busy");
+  });
+}
+evidence.step("no-false-alarm", async (context) => {
+  await stopsNoHealthyMember(await bringUpOn36(), context);
+});
+
 addScenario(inCalmWeather(stallAll("stall-single")), async () =>
-  evidence.replaceLab(Cluster.up(single)),
+  evidence.replaceLab(Cluster.up(buildStack({ "etcd-cluster:size": 1 }))),
 );
 evidence.run();

@@ -1,0 +1,167 @@
+/** Members that diverge after a refused transaction are found, and members that agree are not. */
+
+import assert from "node:assert/strict";
+import type { TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { findEtcdPid, killEtcd } from "../../../lab/cli/fault/actions.ts";
+import type { LabMember } from "../../../lab/cli/fault/members.ts";
+import { eventually, waitFor } from "../../support/poll.ts";
+import { assertOnlyToleratedAlarms } from "../../support/toleratedAlarms.ts";
+import type { Cluster } from "../faults/harness/cluster.ts";
+import { makeFault } from "../faults/harness/kind.ts";
+import { etcdctl, memberNow, on } from "../faults/harness/machine.ts";
+import { assertWhole } from "../faults/harness/whole.ts";
+import { now } from "../faults/writer/clock.ts";
+import { judge } from "../faults/writer/judge.ts";
+import type { WriterProcess } from "../faults/writer/process.ts";
+import { must, run } from "../lab/support.ts";
+import type { RollStack } from "../rolls/harness/stack.ts";
+import {
+  compactNow,
+  putFiveKeys,
+  readKeys,
+  sendCompactedRead,
+  sendForbiddenRead,
+  updateKeys,
+} from "./refusedTransaction.ts";
+
+/** At full load, a stream puts up to 50 keys a second. */
+const busyStreams = 12;
+
+function buildPlace({ environment }: Cluster) {
+  return { env: environment, timeoutSeconds: 900 };
+}
+
+async function untilHealthy(cluster: Cluster): Promise<void> {
+  await eventually(async () => cluster.verify(), 120, 5000);
+}
+
+function formatWriteRate(writer: WriterProcess, since: number): string {
+  const acks = writer.journal.read().filter((line) => line.kind === "ack" && line.at >= since);
+  return `${Math.round((1000 * acks.length) / (now() - since))} writes a second`;
+}
+
+/** On the default version, a refused transaction leaves no trace on any member. */
+export async function keepsWritesAfterRefusals(cluster: Cluster): Promise<void> {
+  const m1 = await memberNow(cluster, "m1");
+  await eventually(
+    async () => assert.match(await etcdctl(m1, "auth", "status"), /Status: true/),
+    90,
+    2000,
+  );
+  const updates: [string, string][] = [];
+  for (const [prefix, send] of [
+    ["/shop/compacted/", async (under: string) => sendCompactedRead(m1, under)],
+    ["/shop/forbidden/", async (under: string) => sendForbiddenRead(cluster, under)],
+  ] as const) {
+    await putFiveKeys(m1, prefix);
+    await send(prefix);
+    updates.push(...(await updateKeys(m1, prefix)));
+  }
+  assert.equal(updates.length, 60);
+  const assertAllKept = async () => {
+    await untilHealthy(cluster);
+    for (const member of await cluster.members()) {
+      assert.deepEqual(await readKeys(member, "/shop/"), Object.fromEntries(updates), member.name);
+    }
+  };
+  await assertAllKept();
+  await killEtcd(await cluster.members());
+  await assertAllKept();
+  const { header } = JSON.parse(await etcdctl(m1, "put", "/shop/after", "1", "-w", "json"));
+  const restore = ["restore", "--before-revision", String(header.revision)];
+  await must("etcd-cluster", [...restore, "--confirm", "etcd-defaults"], buildPlace(cluster));
+  await assertAllKept();
+}
+
+/** On etcd 3.6, the member that refused the transaction stops, and its writes can be found. */
+export async function stopsDivergedMember(
+  cluster: Cluster,
+  context: TestContext,
+  isBusy: boolean,
+): Promise<void> {
+  const prefix = `/diverged/${Date.now()}/`;
+  const [m1, ...others] = await cluster.members();
+  assert.ok(m1);
+  const pids = (await cluster.members()).map(findEtcdPid);
+  const writer = isBusy ? await cluster.writer(`load${prefix}`, busyStreams) : undefined;
+  let updates: [string, string][];
+  try {
+    await putFiveKeys(m1, prefix);
+    if (writer) await waitFor("the load", 60, async () => writer.journal.read()[3000]);
+    const loadedSince = now();
+    await sleep(5000);
+    if (writer) context.diagnostic(formatWriteRate(writer, loadedSince));
+    await sendCompactedRead(m1, prefix);
+    const hasStopped = async () => findEtcdPid(m1) !== pids[0] || undefined;
+    const [{ seconds }, acknowledged] = await Promise.all([
+      waitFor("m1 to stop", 30, hasStopped, 100),
+      updateKeys(m1, prefix),
+    ]);
+    updates = acknowledged;
+    context.diagnostic(`m1 stopped after ${seconds.toFixed(1)} s and ${updates.length} updates`);
+  } finally {
+    await writer?.end();
+  }
+  await untilHealthy(cluster);
+  assert.deepEqual(others.map(findEtcdPid), pids.slice(1), "the majority kept running");
+  const status = await eventually(
+    async () => {
+      const { stdout } = await run("etcd-cluster", ["status"], buildPlace(cluster));
+      assert.match(stdout, /^alarms raised: .*possible-data-loss/m);
+      return stdout;
+    },
+    120,
+    10_000,
+  );
+  context.diagnostic(status);
+  assertOnlyToleratedAlarms(status, ["possible-data-loss", "member-down", "quorum-at-risk"]);
+}
+
+async function readAgentLog(member: LabMember): Promise<string> {
+  const journal = ["journalctl", "--unit=agent-boot.service", "--output=cat", "--no-pager"];
+  return (await on(member, journal)).stdout;
+}
+
+/** Compactions, leader changes, a slow member, a learner and an upgrade, under load. */
+export async function stopsNoHealthyMember(stack: RollStack, context: TestContext): Promise<void> {
+  const { cluster } = stack;
+  const countVerdicts = async () =>
+    (await Promise.all((await cluster.members()).map(readAgentLog))).map(
+      (log) => log.match(/differ|CORRUPT/g)?.length ?? 0,
+    );
+  const before = await countVerdicts();
+  const writer = await cluster.writer(`quiet/${Date.now()}/`, 6, { retrying: 2, changing: true });
+  const since = now();
+  const disturbUntil = async (minutes: number) => {
+    for (let round = 0; now() < since + minutes * 60_000; round += 1) {
+      await compactNow((await cluster.roles()).leader);
+      await stack.leadBy(`m${(round % 3) + 1}`);
+      const member = round % 2 === 0 ? "follower" : "leader";
+      await makeFault(cluster, { kind: "slow", how: "100,5", member, seconds: 20 }, () => {});
+      await sleep(20_000);
+    }
+  };
+  try {
+    await disturbUntil(5);
+    // A member that is removed with plain etcdctl comes back as a learner.
+    const [removed = assert.fail("no follower")] = (await cluster.roles()).followers;
+    const list = (await etcdctl(removed, "member", "list")).split("\n");
+    const [id = ""] = list.find((line) => line.includes(` ${removed.name},`))?.split(",") ?? [];
+    const { leader } = await cluster.roles();
+    await eventually(async () => etcdctl(leader, "member", "remove", id));
+    await untilHealthy(cluster);
+    await disturbUntil(9);
+    stack.set({ "etcd-cluster:etcdVersion": "3.7.3" });
+    await stack.apply();
+    await disturbUntil(15);
+    context.diagnostic(formatWriteRate(writer, since));
+    await writer.stop();
+    assertWhole(judge(writer.journal.read(), (await writer.read()).stored), 1);
+  } finally {
+    await writer.end();
+    await cluster.heal();
+  }
+  assert.deepEqual(await countVerdicts(), before);
+  await cluster.verify();
+}
