@@ -18,6 +18,8 @@ import { must, run } from "../lab/support.ts";
 import type { RollStack } from "../rolls/harness/stack.ts";
 import {
   compactNow,
+  findMissingPuts,
+  listAppliedPuts,
   putFiveKeys,
   readKeys,
   sendCompactedRead,
@@ -85,9 +87,9 @@ export async function stopsDivergedMember(
   assert.ok(m1);
   const pids = (await cluster.members()).map(findEtcdPid);
   const writer = isBusy ? await cluster.writer(`load${prefix}`, busyStreams) : undefined;
+  const compacted = await putFiveKeys(m1, prefix);
   let updates: [string, string][];
   try {
-    await putFiveKeys(m1, prefix);
     if (writer) await waitFor("the load", 60, async () => writer.journal.read()[3000]);
     const loadedSince = now();
     await sleep(5000);
@@ -116,6 +118,16 @@ export async function stopsDivergedMember(
   );
   context.diagnostic(status);
   assertOnlyToleratedAlarms(status, ["possible-data-loss", "member-down", "quorum-at-risk"]);
+
+  const applied = await listAppliedPuts(await memberNow(cluster, "m2"), prefix, compacted);
+  const missing = updates.map((each) => each.join(" ")).filter((put) => !applied.includes(put));
+  const [folder = assert.fail("status names no copy")] =
+    status.match(/\/\S+set-aside-[\w.-]+Z/) ?? [];
+  assert.deepEqual((await findMissingPuts(m1, folder, prefix)).sort(), missing.sort());
+  context.diagnostic(`the runbook found all ${missing.length} missing updates`);
+  await on(m1, ["rm", "-r", folder]);
+  const after = await run("etcd-cluster", ["status"], buildPlace(cluster));
+  assert.doesNotMatch(after.stdout, /set-aside/);
 }
 
 async function readAgentLog(member: LabMember): Promise<string> {

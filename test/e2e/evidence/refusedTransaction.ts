@@ -5,9 +5,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { requireMachine, type LabMember } from "../../../lab/cli/fault/members.ts";
 import { runOnMember } from "../../../lab/cli/fault/processes.ts";
+import { readPage } from "../../support/markdown.ts";
 import type { Cluster } from "../faults/harness/cluster.ts";
 import { etcdctl, memberNow } from "../faults/harness/machine.ts";
-import { must } from "../lab/support.ts";
+import { must, repository } from "../lab/support.ts";
 
 /** The stack's setting that gives the user `shop` only its own prefix. */
 export const shopAccess = {
@@ -34,15 +35,16 @@ async function runScript(member: LabMember, script: string, ...args: string[]): 
   return runOnMember(member, ["bash", "-c", script, "-", ...args], { timeoutSeconds: 120 });
 }
 
-/** Puts five keys under a prefix, and compacts. */
-export async function putFiveKeys(member: LabMember, prefix: string): Promise<void> {
+/** Puts five keys under a prefix, and compacts. Returns the compacted revision. */
+export async function putFiveKeys(member: LabMember, prefix: string): Promise<number> {
   for (const key of [0, 1, 2, 3, 4]) await etcdctl(member, "put", `${prefix}${key}`, "0");
-  await compactNow(member);
+  return compactNow(member);
 }
 
-export async function compactNow(member: LabMember): Promise<void> {
+export async function compactNow(member: LabMember): Promise<number> {
   const { header } = JSON.parse(await etcdctl(member, "get", "none", "-w", "json"));
   await etcdctl(member, "compact", String(header.revision));
+  return header.revision;
 }
 
 export async function sendCompactedRead(member: LabMember, prefix: string): Promise<void> {
@@ -77,4 +79,35 @@ export async function readKeys(member: LabMember, prefix: string): Promise<Recor
   return Object.fromEntries(
     kvs.map(({ key, value }: { key: string; value: string }) => [decode(key), decode(value)]),
   );
+}
+
+/** The puts among the lines of `etcdctl -w fields`, each as its key and its value. */
+function parsePuts(fields: string): string[] {
+  const puts = fields.matchAll(/"Key" : "(.*?)".*?"Value" : "(.*?)"/gs);
+  return [...puts].map(([, key, value]) => `${key} ${value}`);
+}
+
+/** The puts that a member has applied under a prefix since a revision. */
+export async function listAppliedPuts(
+  member: LabMember,
+  prefix: string,
+  after: number,
+): Promise<string[]> {
+  const watch = 'timeout 10 etcdctl watch --prefix "$1" --rev "$2" -w fields || true';
+  return parsePuts(await runScript(member, watch, prefix, String(after + 1)));
+}
+
+/** Follows the runbook in a set-aside folder, and returns the puts that only that copy has. */
+export async function findMissingPuts(
+  member: LabMember,
+  folder: string,
+  prefix: string,
+): Promise<string[]> {
+  const [start = "", , compareWrites = ""] = readPage(repository, "docs/runbooks/members.md")
+    .blocks.filter(({ comment }) => comment?.endsWith("divergedCopy.test.ts"))
+    .map(({ text }) => text);
+  // The runbook's commands are for a login, which has none of these variables.
+  const login = `unset \${!ETCDCTL_*}; cd "$1"; trap 'kill $server; wait' EXIT`;
+  const script = [login, start.replace("prefix= ", "prefix=$2 "), compareWrites].join("\n");
+  return parsePuts(await runScript(member, script, folder, prefix));
 }
