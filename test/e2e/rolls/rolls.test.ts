@@ -21,9 +21,10 @@ leafRolls();
 caRolls();
 accessRolls();
 machineRolls();
-versionRolls();
 repairRolls();
 interruptedRolls();
+// The two above leave an older etcd; these end with the default, for the rolls that follow.
+versionRolls();
 releaseRolls();
 sizeRolls();
 quotaRolls();

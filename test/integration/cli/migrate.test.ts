@@ -82,6 +82,7 @@ describe("a move", () => {
         { from: "3.4.16", to: "3.7.3", keys },
         { from: "3.5.36", to: "3.6.17", keys },
         { from: "3.6.17", to: "3.5.36", keys },
+        { from: "3.6.17", to: "3.7.3", keys },
       ] as const)
     : [{ from: defaultLabEtcdVersion, to: defaultLabEtcdVersion, keys }];
   for (const { from, to, keys } of pairs) {

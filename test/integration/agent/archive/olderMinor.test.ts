@@ -88,5 +88,31 @@ for (const version of ["3.5.36", "3.6.17"] as const) {
       assert.deepEqual([recovered.problems, recovered.revision], [[], revision]);
       assert.deepEqual(await readRestored(recovered.file, "replayed", revision), expected);
     });
+
+    it("has applied a transaction that a follower refused: the default etcd's replay says that it differs", async () => {
+      const members = await old.fresh(["m2", "m3", "m4"]);
+      const leader = await etcd.leading(members);
+      const follower = members.find((member) => member !== leader);
+      assert.ok(follower !== undefined);
+      const compacted = await etcd.put(leader, "key", "1");
+      await etcd.etcdctl(leader, "compact", String(compacted));
+      const backup = await old.backUp(leader, 2);
+      const key = encode("refused");
+      const success = [{ request_put: { key } }, { request_range: { key, revision: "1" } }];
+      await assert.rejects(etcd.call(follower, "kv/txn", { success }), /compacted/);
+      const revision = await swap(leader, "key", compacted);
+      const { raftAppliedIndex } = await queryStatusWithRetry(etcd, leader);
+      old.keep(leader, 2);
+      await old.inBucket(2, raftAppliedIndex);
+      await etcd.end();
+
+      const { mismatch } = await old.recover(backup, defaultPrograms);
+      assert.deepEqual(
+        [mismatch?.replayed, mismatch?.live],
+        [Number(revision) - 1, Number(revision)],
+      );
+      const bySameMinor = await old.recover(backup);
+      assert.deepEqual([bySameMinor.mismatch, bySameMinor.revision], [undefined, revision]);
+    });
   });
 }
