@@ -1,5 +1,6 @@
 /** Downloads a backup and the log archive after it. */
 
+import { existsSync } from "node:fs";
 import { mkdir, readFile, rename, rm, stat, truncate } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -7,6 +8,7 @@ import { retryWhileThrottled } from "../adapters/aws/throttling.ts";
 import { BadObjectError } from "../adapters/aws/objectStore.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { snapshotHashBytes } from "../adapters/datadir/snapshotFile.ts";
+import { downgradeDatabaseVersions } from "../adapters/datadir/versions.ts";
 import {
   parseChunkEntries,
   maxChunkBytes,
@@ -60,7 +62,7 @@ const downloadLimits = { atOnce: 8, ahead: 32 } as const;
 
 /**
  * Builds a data directory from a backup and the log archive after it. The result resembles that of
- * a killed etcd: a database, and a WAL whose end is not applied yet. The WAL ends before the first
+ * a killed etcd: a database, and a WAL whose end may be unapplied. The WAL ends before the first
  * entry that no intact object has. Only the objects in `backup.journal` are used; without that
  * list, every member's are.
  */
@@ -85,11 +87,14 @@ export async function buildDataDirFromArchive(
   } else if (backup.birth.source.kind === "snapshot") {
     await restoreInitialDatabase(bucket, backup.birth, database, etcdFolder);
   }
+  if (existsSync(database)) await downgradeDatabaseVersions(database, etcdFolder);
   const log = await BatchedLogWriter.behind(dataDirectory, apply, part);
   try {
     const objects = backup.journal ?? (await listArchiveAfter(bucket, backup.rank));
     const known = { start: backup.rank, objects };
-    return await addArchivedEntries(bucket, known, log, join(dataDirectory, "piece"), part);
+    const result = await addArchivedEntries(bucket, known, log, join(dataDirectory, "piece"), part);
+    await log.finish();
+    return result;
   } finally {
     await log.close();
   }
@@ -205,6 +210,17 @@ async function addEntriesUntilDamage(
   } finally {
     await Promise.allSettled(pending);
   }
+}
+
+/** Downloads one object for its readings. A damaged object has none. */
+export async function fetchObjectReadings(
+  bucket: Bucket,
+  object: LogArchiveObject,
+  file: string,
+): Promise<RevisionReading[]> {
+  const downloaded = bucket.download(object.key, object.sha256, file, maxChunkBytes);
+  const entries = await readObjectEntries(object, file, downloaded);
+  return typeof entries === "string" ? [] : entries.flatMap(({ reading }) => reading ?? []);
 }
 
 /**

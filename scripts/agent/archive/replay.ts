@@ -50,7 +50,9 @@ export interface ArchiveReplayResult extends ArchiveDownloadResult {
   /** Absent if the log ends too early, because then another copy may be newer. */
   readonly recovered?: RecoveredSnapshot;
   /** The first difference from the cluster's revisions, at the end of a batch or of the replay. */
-  readonly mismatch?: ReplayMismatch;
+  readonly mismatch?: ReplayMismatch | undefined;
+  /** Whether old revisions were dropped from the snapshot. */
+  readonly wasPruned?: boolean;
 }
 
 /**
@@ -73,8 +75,8 @@ export async function recoverFromArchive(
   try {
     const start = backup.rank.index;
     const last = part.upTo ?? upTo.index;
-    const apply: ApplyLogFunction = async (data, index) => {
-      await applyCopiedWal({ dataDirectory: data, folder, etcdFolder, index });
+    const apply: ApplyLogFunction = async (data, index, isLight) => {
+      await applyCopiedWal({ dataDirectory: data, folder, etcdFolder, index, isLight });
       const ofAll = last >= index ? ` of ${last - start}` : "";
       progress?.(`${Number(index) - start}${ofAll} entries of the log are replayed`);
     };
@@ -114,9 +116,8 @@ export async function recoverFromArchive(
       afterReplay: afterPortion,
     });
     checkRevision(Number(recovered.index), recovered.revision);
-    if (mismatch === undefined) return { ...assembled, recovered };
-    log(describeReplayMismatch(mismatch));
-    return { ...assembled, recovered, mismatch };
+    if (mismatch !== undefined) log(describeReplayMismatch(mismatch));
+    return { ...assembled, recovered, mismatch, wasPruned: pruned.wasPruned };
   } finally {
     await rm(dataDirectory, { recursive: true, force: true });
   }

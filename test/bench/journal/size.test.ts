@@ -1,7 +1,8 @@
 /**
  * Measures how long a machine with 2 GiB of memory needs to recover from a small backup and a long
  * log, compared with copying the same bytes. `GIB=0.1,1,4` are the log's sizes. The log overwrites
- * `KEYS=1000` keys; with `KEYS=Infinity` all are distinct.
+ * `KEYS=1000` keys; with `KEYS=Infinity` all are distinct. `WORKLOAD=puts` writes values of 8,000
+ * bytes, and `WORKLOAD=swaps` values of 250 bytes by compare-and-swap, as Patroni does.
  */
 
 import assert from "node:assert/strict";
@@ -23,7 +24,11 @@ import { buildLeaderReportKey } from "../../../scripts/agent/cluster/leaderRepor
 import { buildRollCallRecord } from "../../support/agent/agentMachine.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
-import { generateLongLog, putBackup } from "../../support/agent/archiveSupport.ts";
+import {
+  generateLongLog,
+  putBackup,
+  swapOverheadBytes,
+} from "../../support/agent/archiveSupport.ts";
 import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 import type { Done } from "./harness/machine.ts";
 
@@ -32,7 +37,11 @@ process.env["ETCD_LAB_NAME"] = "jrnl";
 const sizes = (process.env["GIB"] ?? "0.1,1,4").split(",").map(Number);
 const keys = Number(process.env["KEYS"] ?? 1000);
 const memoryMiB = 2048;
-const valueBytes = 8000;
+const workload = process.env["WORKLOAD"] ?? "puts";
+assert.ok(["puts", "swaps"].includes(workload), `WORKLOAD=${workload}: expected puts or swaps`);
+const swaps = workload === "swaps";
+const valueBytes = swaps ? 250 : 8000;
+const entryBytes = valueBytes + (swaps ? swapOverheadBytes : 0);
 
 /**
  * Objects of 4 MiB between two compactions. A cluster cannot write more than its quota without one.
@@ -56,7 +65,7 @@ function usedMiB(folder: string): number {
 }
 
 for (const gibibytes of sizes) {
-  it(`${gibibytes} GiB of log`, { timeout: 3_600_000 }, async (t) => {
+  it(`${gibibytes} GiB of ${workload}`, { timeout: 3_600_000 }, async (t) => {
     const base = mkdtempSync(join(tmpdir(), "etcd-journal-size-"));
     const group = `size-${gibibytes}`;
     const etcdFolder = await ensureDefaultEtcd();
@@ -85,8 +94,9 @@ for (const gibibytes of sizes) {
     const roster = buildRollCallRecord().roster.slice(0, 1);
     const record = buildRollCallRecord({ initial: ["m1"], joined: ["m1"], roster });
     s3.objects.set("control/cluster.json", Buffer.from(JSON.stringify(record)));
-    const puts = Math.ceil((gibibytes * 2 ** 30) / valueBytes);
-    for (const { key, bytes } of generateLongLog(backup, puts, valueBytes, compactEvery, keys)) {
+    const puts = Math.ceil((gibibytes * 2 ** 30) / entryBytes);
+    const log = generateLongLog(backup, puts, valueBytes, compactEvery, keys, swaps);
+    for (const { key, bytes } of log) {
       const file = join(s3.folder, String(s3.files.size));
       writeFileSync(file, bytes);
       s3.files.set(key, file);
@@ -103,13 +113,15 @@ for (const gibibytes of sizes) {
     });
     const answer = once(machine, "message") as Promise<[Done]>;
     machine.send({ base, endpoint: s3.endpoint, etcdFolder, keys: [...s3.files.keys()] });
-    const [{ seconds, clientUrl }] = await Promise.race([answer, ended]).finally(() => {
-      clearInterval(look);
-    });
+    const [{ seconds, processorSeconds, clientUrl }] = await Promise.race([answer, ended]).finally(
+      () => {
+        clearInterval(look);
+      },
+    );
     const { copy = 0, ...parts } = seconds;
     const toService = Object.values(parts).reduce((a, b) => a + b, 0);
     t.diagnostic(
-      `in service after ${toService.toFixed(1)} s (${JSON.stringify(parts)}), ${(toService / copy).toFixed(2)} times the copy of ${copy.toFixed(1)} s; ${Math.round(most)} MiB of memory`,
+      `in service after ${toService.toFixed(1)} s (${JSON.stringify(parts)}), ${(toService / copy).toFixed(2)} times the copy of ${copy.toFixed(1)} s; ${processorSeconds.toFixed(1)} s of processor time for ${puts} writes; ${Math.round(most)} MiB of memory`,
     );
     const found = await etcd.call({ ...only, clientUrl }, "kv/range", {
       key: "AA==",

@@ -8,6 +8,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { LogBatchOptions } from "../../../scripts/agent/archive/batchedLog.ts";
 import { recoverFromArchive } from "../../../scripts/agent/archive/replay.ts";
 import { uploadLogArchive } from "../../../scripts/agent/archive/upload.ts";
 import {
@@ -90,12 +91,19 @@ export function setUpArchiveCluster(folder: string, programs: string) {
     return { ...backup, key, rank: { ...backup.rank, generation } };
   };
 
-  const recover = async (backup: BackupCandidate, etcdFolder = programs) => {
-    const { recovered, ...found } = await recoverFromArchive(bucket, backup, backup.rank, {
-      folder,
-      etcdFolder,
-      log: () => undefined,
-    });
+  const recover = async (
+    backup: BackupCandidate,
+    etcdFolder = programs,
+    batches: LogBatchOptions = {},
+  ) => {
+    const workDir = { folder, etcdFolder, log: () => undefined };
+    const { recovered, ...found } = await recoverFromArchive(
+      bucket,
+      backup,
+      backup.rank,
+      workDir,
+      batches,
+    );
     assert.ok(recovered !== undefined);
     return { ...found, ...recovered };
   };

@@ -97,6 +97,29 @@ function encodePutEntry(term: number, index: number, value: Buffer, keys = 1000)
   return Buffer.concat([encodeVarintFields(0n, BigInt(term), BigInt(index)), field(4, request)]);
 }
 
+/**
+ * An entry as Patroni and Kubernetes write them: it puts a key if that still has a revision, and
+ * otherwise reads it.
+ */
+function encodeSwapEntry(
+  term: number,
+  index: number,
+  { key, value, revision }: { key: string; value: Buffer; revision: number },
+): Buffer {
+  const name = Buffer.from(key);
+  const modRevisionEquals = [Buffer.of(0x10, 2), field(3, name), Buffer.of(0x30)];
+  const txn = Buffer.concat([
+    field(1, Buffer.concat([...modRevisionEquals, encodeVarint(BigInt(revision))])),
+    field(2, field(2, Buffer.concat([field(1, name), field(2, value)]))),
+    field(3, field(1, field(1, name))),
+  ]);
+  const request = Buffer.concat([encodeVarintFields(BigInt(index)), field(6, txn)]);
+  return Buffer.concat([encodeVarintFields(0n, BigInt(term), BigInt(index)), field(4, request)]);
+}
+
+/** What a swap adds to its value in the log, on average. */
+export const swapOverheadBytes = 126;
+
 /** An object of the log with some puts. */
 export function puts(term: number, first: number, count: number, value: Buffer): Buffer {
   let crc = 0;
@@ -123,7 +146,7 @@ function encodeCompactionEntry(term: number, index: number, revision: number): B
 
 /**
  * A log after a backup, as m1 would have uploaded it: this many puts, in objects of 4 MiB, of which
- * every `compactEvery`th ends with a compaction.
+ * every `compactEvery`th ends with a compaction. With `swaps`, each put is a compare-and-swap.
  */
 export function* generateLongLog(
   { rank: { generation, term, index: before }, revision }: BackupInfo,
@@ -131,15 +154,24 @@ export function* generateLongLog(
   valueBytes: number,
   compactEvery = Infinity,
   keys = 1000,
+  swaps = false,
 ): Generator<Omit<LogArchiveObject, "bytes"> & { readonly bytes: Buffer }> {
   const value = Buffer.alloc(valueBytes, "value");
-  const perPiece = Math.ceil((4 * 2 ** 20) / valueBytes);
+  const perPiece = Math.ceil((4 * 2 ** 20) / (valueBytes + (swaps ? swapOverheadBytes : 0)));
+  const encodeSwap = (index: number, count: number): Buffer =>
+    encodeSwapEntry(term, index, {
+      key: `/service/c${count % keys}/status`,
+      value,
+      revision: count < keys ? 0 : revision + count + 1 - keys,
+    });
   let last = before;
   for (let done = 0; done < puts; done += perPiece) {
     const first = last + 1;
     const count = Math.min(perPiece, puts - done);
     const entries = Array.from({ length: count }, (_, place) =>
-      encodePutEntry(term, first + place, value, keys),
+      swaps
+        ? encodeSwap(first + place, done + place)
+        : encodePutEntry(term, first + place, value, keys),
     );
     if ((done / perPiece + 1) % compactEvery === 0) {
       entries.push(encodeCompactionEntry(term, first + count, revision + done));

@@ -9,6 +9,7 @@ import { BboltReader, type BboltBucket } from "./bbolt.ts";
 import { writeBboltDatabase, type BboltKeyValue, type SortedKeyValues } from "./bboltWriter.ts";
 import { readDatabase } from "./database.ts";
 import { encodeRevisionKey, parseKeyValue, tombstoneKeyBytes } from "./revisions.ts";
+import { ProtobufCursor } from "./wal/protobuf.ts";
 
 /** Limits the memory for keys whose old revisions are dropped. Further keys keep theirs. */
 const maxSupersededBytes = 32 * 2 ** 20;
@@ -85,8 +86,9 @@ async function selectLiveRevisions(
   for await (const page of keys.backwards()) {
     for (const item of page) {
       count += 1;
-      const { key, version } = parseKeyValue(item.value);
+      const key = parseKeyName(item.value);
       if (superseded.has(key)) continue;
+      const { version } = parseKeyValue(item.value);
       const isTombstone = item.key.length === tombstoneKeyBytes;
       // The last item stays even if it is a tombstone: etcd takes the current revision from it.
       if ((isTombstone ? count > 1 : version > 1n) && supersededBytes < maxSupersededBytes) {
@@ -101,6 +103,16 @@ async function selectLiveRevisions(
     if (bytes > maxBytes) return undefined;
   }
   return { places, oldest };
+}
+
+/** Reads only the key of an `mvccpb.KeyValue`, which is all that most revisions are needed for. */
+function parseKeyName(bytes: Buffer): string {
+  const cursor = new ProtobufCursor(bytes);
+  const length = cursor.after(0x0a);
+  const isFirstField = length >= 0 && cursor.at + length <= bytes.length;
+  return isFirstField
+    ? bytes.toString("latin1", cursor.at, cursor.at + length)
+    : parseKeyValue(bytes).key;
 }
 
 async function* readSelectedRevisions(

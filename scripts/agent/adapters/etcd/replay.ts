@@ -7,6 +7,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { request } from "node:http";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { readDatabase } from "../datadir/database.ts";
 import { NonRetryableError, retryUntilTimeout } from "../os/retry.ts";
@@ -15,6 +16,9 @@ import { NonRetryableError, retryUntilTimeout } from "../os/retry.ts";
  * Seconds for reading the log and applying its entries; etcd applies tens of thousands a second.
  */
 const walReplayTimeoutSeconds = 900;
+
+/** More than etcd applies on any machine. */
+const maxEntriesPerMs = 100;
 
 export interface WalReplayOptions {
   /** Data directory of the copy. */
@@ -31,6 +35,8 @@ export interface WalReplayOptions {
    * etcd raises a lease's TTL to 1.5 election timeouts, so apply the log without this first.
    */
   readonly isForced?: boolean;
+  /** Set if etcd needs so little memory that it may take more, and collect garbage less often. */
+  readonly isLight?: boolean;
 }
 
 /**
@@ -60,6 +66,9 @@ export async function replayWalInSandbox(options: WalReplayOptions): Promise<voi
         }
         const index = await queryMetric(options.folder, "etcd_server_proposals_applied_total");
         if (index < options.index) {
+          // Each look at the metrics costs etcd milliseconds, so wait for the entries that are left.
+          const left = index === 0n ? 0 : Number(options.index - index);
+          await sleep(Math.min(left / maxEntriesPerMs, 2000));
           throw new Error(`etcd has applied ${index} of ${options.index} entries`);
         }
       },
@@ -159,7 +168,7 @@ function spawnReplayEtcd(options: WalReplayOptions): ChildProcess {
     ],
     {
       cwd: options.folder,
-      env: { PATH: process.env["PATH"] },
+      env: { PATH: process.env["PATH"], ...(options.isLight === true ? { GOGC: "400" } : {}) },
       stdio: ["ignore", "ignore", "pipe"],
     },
   );

@@ -4,7 +4,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { createWriteStream } from "node:fs";
+import { createWriteStream, readFileSync } from "node:fs";
 import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
@@ -26,7 +26,15 @@ export interface Order {
 /** Its answer: seconds per step, and where its etcd serves. */
 export interface Done {
   readonly seconds: Readonly<Record<string, number>>;
+  /** What the agent and its programs used from the attestation until the data was restored. */
+  readonly processorSeconds: number;
   readonly clientUrl: string;
+}
+
+/** The processor time of this process, and of its children that have ended. */
+function readProcessorSeconds(): number {
+  const fields = readFileSync("/proc/self/stat", "utf8").split(") ").at(-1)?.split(" ") ?? [];
+  return fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) / 100;
 }
 
 /** Copies objects from the bucket into a file, and waits for the disk. */
@@ -67,10 +75,12 @@ async function recover(order: Order): Promise<Done> {
     createS3Client(order.endpoint),
     order.etcdFolder,
   );
+  const usedBefore = readProcessorSeconds();
   for (const kind of ["attest", "propose", "restore"]) {
     const action = await timed(kind, async () => machine.round());
     if (action.kind !== kind) throw new Error(`${JSON.stringify(action)} in place of ${kind}`);
   }
+  const processorSeconds = readProcessorSeconds() - usedBefore;
   const etcd = new EtcdProcesses(join(order.base, "logs"), order.etcdFolder);
   const member = { ...etcd.member("m1"), data: machine.at("var/lib/etcd/data") };
   await timed("start", async () => {
@@ -78,7 +88,7 @@ async function recover(order: Order): Promise<Done> {
     await etcd.serving(member);
     await etcd.put(member, "after", "1");
   });
-  return { seconds, clientUrl: member.clientUrl };
+  return { seconds, processorSeconds, clientUrl: member.clientUrl };
 }
 
 // The test has ended, whatever happened to it.

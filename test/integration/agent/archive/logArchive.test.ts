@@ -476,6 +476,7 @@ await forEachMinor((version, programs) => {
       const copies = {
         older: async () => recover(older),
         newest: async () => recover(newest),
+        batched: async () => recover(newest, programs, { portionEntries: 3 }),
         survivor: async () =>
           snapshotSurvivorData({
             dataDirectory: only.data,

@@ -5,9 +5,11 @@ import { BadObjectError } from "../../aws/objectStore.ts";
 import { describeError } from "../../os/log.ts";
 import { WalTailReader } from "./follow.ts";
 import { WalFrameBuffer } from "./frame.ts";
+import { PlainEntry } from "./plainEntry.ts";
 import {
   encodeVarint,
   parseRaftEntry,
+  ProtobufCursor,
   readVarintFields,
   walRecordTypes,
   type RaftEntry,
@@ -228,6 +230,7 @@ export function* parseChunkEntries({
   last,
   bytes,
 }: LogChunk): Generator<RawRaftEntry> {
+  const cursor = new ProtobufCursor(bytes);
   let crc = 0;
   let offset = 0;
   let committedAfter: number | undefined;
@@ -235,7 +238,16 @@ export function* parseChunkEntries({
     const frame = bytes.length - offset < 8 ? "none" : parseFrameSize(bytes, offset);
     const length = typeof frame === "string" ? Infinity : frame.length;
     if (length > bytes.length - offset - 8) throw new BadObjectError(`entry ${index} is missing`);
-    const body = bytes.subarray(offset + 8, offset + 8 + length);
+    const start = (cursor.at = offset + 8);
+    offset = start + length + ((8 - (length % 8)) % 8);
+    const plain = PlainEntry.read(cursor, start + length, crc, term, index);
+    if (plain !== undefined) {
+      plain.committedAfter = committedAfter;
+      yield plain;
+      crc = plain.crc;
+      continue;
+    }
+    const body = bytes.subarray(start, start + length);
     const record = verifyWalRecord(body, crc, { first: false, start: false });
     if (typeof record === "string") throw new BadObjectError(`entry ${index}: ${record}`);
     const entry = parseArchivedEntry(record.data, index);
@@ -258,7 +270,6 @@ export function* parseChunkEntries({
       committedAfter,
     };
     crc = record.crc;
-    offset += 8 + length + ((8 - (length % 8)) % 8);
   }
   if (offset !== bytes.length) throw new BadObjectError(`something follows entry ${last}`);
 }
