@@ -52,7 +52,7 @@ export default {
         "^@swc/helpers/_/_async_to_generator$": "<rootDir>/test/model/coroutines.ts",
         "^(\\.\\./)+cluster/recordChanges\\.ts$": `${simulated}/recordChanges.ts`,
         "/adapters/aws/|/backup/store\\.ts$|/snapshotFromWal\\.ts$": `${simulated}/bucket.ts`,
-        "(^\\.|/archive)/download\\.ts$": `${simulated}/logArchive.ts`,
+        "(^\\.|/archive)/download\\.ts$|/survivorCheck\\.ts$|/backup/readings\\.ts$": `${simulated}/logArchive.ts`,
         "/adapters/etcd/client\\.ts$": `${simulated}/etcd.ts`,
         "/adapters/os/(failpoint|lock|log|process|systemd)\\.ts$": `${simulated}/machine.ts`,
         "/adapters/machine/(?!etcdEnvironment\\.ts$)|/adapters/volume/grow\\.ts$": `${simulated}/machine.ts`,

@@ -164,6 +164,8 @@ export const prepareResponseSchema = z.object({
   source: z
     .object({ key: shellSafeWordSchema, sha256: z.string().regex(/^[0-9a-f]{64}$/) })
     .optional(),
+  /** Says how the source differs from what the cluster had, if it is known to. */
+  replayMismatch: z.string().optional(),
 });
 
 /**
@@ -195,6 +197,7 @@ export const restorePointResponseSchema = z.object({
     entries: z.int().optional(),
   }),
   boundary: restorePointBoundarySchema.optional(),
+  mismatch: replayMismatchSchema.optional(),
 });
 
 export const historyResponseSchema = z.object({

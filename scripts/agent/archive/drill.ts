@@ -3,8 +3,12 @@
  * lost.
  */
 
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 
+import { describeReplayMismatch } from "../../../components/contract/replayMismatch.ts";
+import { hashKeys } from "../adapters/datadir/keyHashes.ts";
 import { inspectRestoredData } from "../adapters/etcd/restoredEtcd.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
@@ -16,9 +20,12 @@ import {
   restoreForDrill,
   type RestoreDrillContext,
 } from "../backup/drill.ts";
+import type { RecoveredSnapshot } from "../backup/snapshotFromWal.ts";
 import { listArchiveAfter, readReportedLeaders } from "./list.ts";
 import { parseBackupKey, type BackupInfo } from "../cluster/backupKey.ts";
 import { findGaplessLog, selectLeaderUploads } from "../cluster/logArchive.ts";
+import type { KeyCountAndHash } from "../cluster/memberList.ts";
+import type { RevisionRangeHash } from "../cluster/memberReports.ts";
 import {
   compareRestoredKeys,
   hasDrillPassed,
@@ -26,12 +33,12 @@ import {
   type DrillResult,
   type LogDrillResult,
 } from "../decisions/drill.ts";
-import { recoverFromArchive } from "./replay.ts";
+import { recoverFromArchive, type ArchiveReplayResult } from "./replay.ts";
 
 /** Half the batch size of a real recovery, because the live etcd needs memory too. */
 const drillReplayBatchBytes = 64 * 2 ** 20;
 
-/** Time limit for the replay: backups and routine defragmentation here wait for the drill. */
+/** Time limit for the replays: backups and routine defragmentation here wait for the drill. */
 const maxLogDrillMinutes = 15;
 
 /**
@@ -97,24 +104,19 @@ async function drillArchivedLog(
     (await etcd.status()).dbSizeBytes,
   );
   await assertFreeSpace({ dbBytes, quotaBytes: getQuotaBytes(config), copies: 3 });
-  const workDir = { folder, etcdFolder: paths.etcdFolder, log: logLine };
-  const source = { ...backup, journal };
   const deadline = performance.now() + maxLogDrillMinutes * 60_000;
-  const { problems, recovered } = await recoverFromArchive(bucket, source, end, workDir, {
-    portionBytes: drillReplayBatchBytes,
-    each: (entry) => {
-      if (performance.now() > deadline)
-        throw new Error(`it takes more than ${maxLogDrillMinutes} minutes to apply`);
-      return entry;
-    },
-  });
-  if (problems.length > 0 || recovered === undefined) return failLogDrill(problems.join("; "));
-  const result = await compareWithLiveCluster(
-    drill,
-    recovered.file,
-    Number(recovered.revision),
-    folder,
-  );
+  const replay: LogReplay = (prunes) => {
+    const workDir = { folder, etcdFolder: paths.etcdFolder, log: logLine, prunes };
+    return recoverFromArchive(bucket, { ...backup, journal }, end, workDir, {
+      portionBytes: drillReplayBatchBytes,
+      each: (entry) => {
+        if (performance.now() > deadline)
+          throw new Error(`it takes more than ${maxLogDrillMinutes} minutes to apply`);
+        return entry;
+      },
+    });
+  };
+  const result = await restoreAndCompare(drill, replay, folder);
   // The replay proves only a backup by this member or the leader: a compromised follower could
   // forge values that the log later overwrites.
   const isTrusted = [machine.member, leaders.get(backup.rank.term)].includes(backup.member);
@@ -123,25 +125,66 @@ async function drillArchivedLog(
     : result;
 }
 
+/** Replays the drill's log into a snapshot, with or without dropping old revisions. */
+type LogReplay = (prunes: boolean) => Promise<ArchiveReplayResult>;
+
 /**
+ * Restores the log as a real restore does, and compares the result with the live cluster. etcd's
+ * hash covers old revisions too. So if the restore has dropped those, a second replay keeps them:
+ * that one is compared with the live cluster, and its keys with those of the first.
+ *
  * Compactions are replayed from the log, so the hashes are comparable unless the live member has
  * compacted during the drill, or up to this revision.
  */
-async function compareWithLiveCluster(
+async function restoreAndCompare(
   { etcd }: RestoreDrillContext,
-  file: string,
-  revision: number,
+  replay: LogReplay,
   folder: string,
 ): Promise<LogDrillResult> {
+  const { problems, recovered, mismatch, wasPruned } = await replay(true);
+  if (problems.length > 0 || recovered === undefined) return failLogDrill(problems.join("; "));
+  if (mismatch !== undefined) return failLogDrill(describeReplayMismatch(mismatch));
+  const revision = Number(recovered.revision);
   const now = await etcd.linearizableRead();
   if (now < revision)
     return failLogDrill(`it leads to revision ${revision}, but the cluster is only at ${now}`);
-  const copy = { key: "the log", revision };
-  const live = await queryLiveKeyHash(etcd, copy);
-  const dataDirectory = join(folder, "data");
-  await restoreForDrill(copy, file, dataDirectory);
-  const answer = await inspectRestoredData(folder, dataDirectory, paths.etcdFolder, revision);
-  const { against, problem } = compareRestoredKeys(answer, [["live", live]]);
+  const live = await queryLiveKeyHash(etcd, { key: "the log", revision });
+  let restored: KeyCountAndHash | undefined;
+  if (wasPruned === true) {
+    const pruned = await hashCurrentKeys(recovered);
+    const { keys } = await startEtcdOnSnapshot(recovered, folder);
+    const whole = await replay(false);
+    if (whole.recovered === undefined) return failLogDrill(whole.problems.join("; "));
+    const expected = await hashCurrentKeys(whole.recovered);
+    restored = await startEtcdOnSnapshot(whole.recovered, folder);
+    if (!isDeepStrictEqual([pruned, keys], [expected, restored.keys])) {
+      return failLogDrill(`dropping old revisions changes its keys at revision ${revision}`);
+    }
+  }
+  restored ??= await startEtcdOnSnapshot(recovered, folder);
+  const { against, problem } = compareRestoredKeys(restored, [["live", live]]);
   if (problem !== undefined) return failLogDrill(`${problem} at revision ${revision}`);
   return { kind: "restored", revision, isCompared: against === "live" };
+}
+
+/** Hashes each key's value, revisions, version and lease, without the keys' history. */
+async function hashCurrentKeys({
+  file,
+  revision,
+}: RecoveredSnapshot): Promise<RevisionRangeHash[]> {
+  return hashKeys(file, [{ compacted: Number(revision), revision: Number(revision) }]);
+}
+
+/** Asks an etcd that is restored from a snapshot for its keys. Removes the snapshot. */
+async function startEtcdOnSnapshot(
+  { file, ...snapshot }: RecoveredSnapshot,
+  folder: string,
+): Promise<KeyCountAndHash> {
+  const revision = Number(snapshot.revision);
+  const dataDirectory = join(folder, "data");
+  await restoreForDrill({ key: "the log", revision }, file, dataDirectory);
+  await rm(file);
+  const answer = await inspectRestoredData(folder, dataDirectory, paths.etcdFolder, revision);
+  await rm(dataDirectory, { recursive: true });
+  return answer;
 }

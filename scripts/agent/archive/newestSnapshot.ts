@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 
+import type { ReplayMismatch } from "../../../components/contract/replayMismatch.ts";
 import { bucketKeys } from "../../../components/contract/storage.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { BadObjectError } from "../adapters/aws/objectStore.ts";
@@ -19,6 +20,8 @@ import { recoverFromArchive, type ReplayWorkDir } from "./replay.ts";
 export interface SnapshotFile {
   readonly file: string;
   readonly sha256: string;
+  /** Set if a replay has made the file, and is known to differ from what the cluster had. */
+  readonly mismatch?: ReplayMismatch | undefined;
 }
 
 /**
@@ -120,7 +123,7 @@ async function fetchCopyAsSnapshot(
     if (source.kind === "backup" && source.upTo !== undefined) {
       const result = await recoverFromArchive(bucket, source.backup, source.upTo, workDir);
       for (const each of result.unreadable) unreadable.add(each);
-      return result.recovered;
+      return result.recovered && { ...result.recovered, mismatch: result.mismatch };
     }
     await workDir.checkRoom?.(copy, 0);
     await (source.kind === "backup"

@@ -15,9 +15,10 @@ export interface RevisionReading {
 }
 
 /**
- * Bounds the revision at the applied index of the first of two successive statuses. etcd reads the
- * revision before the indexes, and an entry raises the revision before it counts as applied. So the
- * first revision may include one more entry, if one was committed, and the second lacks none.
+ * Bounds the revision at the applied index of the first of a leader's two successive statuses. etcd
+ * reads the revision before the indexes, and an entry raises the revision before it counts as
+ * applied. So the first revision may include one more entry, if one was committed, and the second
+ * lacks none. A follower's may include more, because it can install a snapshot.
  */
 export function deriveRevisionReading(
   first: Pick<MemberStatus, "revision" | "raftIndex" | "raftAppliedIndex">,

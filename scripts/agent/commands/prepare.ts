@@ -46,11 +46,13 @@ export type PrepareRestoreRequest = { readonly again: boolean } & (
  */
 export interface PrepareRestoreAnswer {
   readonly source?: Pick<VerifiedSource, "key" | "sha256">;
+  readonly replayMismatch?: string;
 }
 
 const verifiedSourceSchema = storedSourceSchema.extend({
   revision: z.int(),
   above: z.int().optional(),
+  replayMismatch: z.string().optional(),
 });
 
 /**
@@ -96,7 +98,8 @@ export async function prepareRestoreSource(
  */
 export async function savePreparedSource(source: VerifiedSource): Promise<PrepareRestoreAnswer> {
   await writeFileDurably(`${paths.prepared}.${source.sha256}`, `${JSON.stringify(source)}\n`);
-  return { source: { key: source.key, sha256: source.sha256 } };
+  const { key, sha256, replayMismatch } = source;
+  return { source: { key, sha256 }, ...(replayMismatch === undefined ? {} : { replayMismatch }) };
 }
 
 /** Reads the source with this hash that `prepare` saved on this machine. */

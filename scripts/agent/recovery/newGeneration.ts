@@ -13,6 +13,7 @@ import { logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { stopEtcd } from "../adapters/os/systemd.ts";
 import { withScratchFolder } from "../adapters/volume/scratch.ts";
+import { checkSurvivorAgainstArchive } from "../archive/survivorCheck.ts";
 import { compareLogPositions, type LogPosition } from "../cluster/logPosition.ts";
 import { explainMkfsRefusal, type ClusterRecord } from "../cluster/record.ts";
 import { nextGeneration } from "../cluster/recordChanges.ts";
@@ -166,5 +167,11 @@ async function makeSourceFromOwnData(
       `the copy ends at ${term}/${index}, but ${rank.term}/${rank.index} was attested`,
     );
   }
-  return uploadAndVerifySource(context, recovered, rank, folder);
+  const mismatch = await checkSurvivorAgainstArchive(
+    context.machine.bucket,
+    context.facts.roll.backups,
+    { ...reached, revision: Number(recovered.revision) },
+    folder,
+  );
+  return uploadAndVerifySource(context, { ...recovered, mismatch }, rank, folder);
 }

@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import { rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 
+import { describeReplayMismatch } from "../../../components/contract/replayMismatch.ts";
 import { bucketKeys } from "../../../components/contract/storage.ts";
 import { retryWhileThrottled } from "../adapters/aws/throttling.ts";
 import { readLastKeyRevision } from "../adapters/datadir/database.ts";
@@ -11,6 +12,7 @@ import { restoreSnapshot } from "../adapters/etcd/snapshot.ts";
 import { withFailpoints } from "../adapters/os/failpoint.ts";
 import { logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
+import { readNearbyBackupReadings } from "../backup/readings.ts";
 import { fetchBackup, fetchVerifiedSnapshot } from "../backup/store.ts";
 import type { LogPosition } from "../cluster/logPosition.ts";
 import { buildPeerUrl } from "../cluster/memberList.ts";
@@ -19,6 +21,7 @@ import type { NextGenerationSource } from "../cluster/recordChanges.ts";
 import type { GenerationSource } from "../decisions/facts.ts";
 import { computeRevisionBump, type RevisionEvidence } from "../decisions/revisionBump.ts";
 import type { ActionContext } from "./context.ts";
+import type { SnapshotFile } from "../archive/newestSnapshot.ts";
 import { recoverFromArchive } from "../archive/replay.ts";
 
 /**
@@ -31,17 +34,21 @@ export type VerifiedSource = StoredGenerationSource & {
    * seen it.
    */
   readonly above?: number | undefined;
+  /** Says how the source's revision differs from what the cluster had, if it is known to. */
+  readonly replayMismatch?: string | undefined;
 };
 
 /** Adds the revision bump to a verified source, as the cluster record stores it. */
 export function addRevisionBump(
-  { revision, above = 0, ...named }: VerifiedSource,
+  { key, sha256, rank, revision, above = 0 }: VerifiedSource,
   record: ClusterRecord,
   evidence: RevisionEvidence,
 ): NextGenerationSource {
   const seen = Math.max(revision, above);
   return {
-    ...named,
+    key,
+    sha256,
+    rank,
     bump: seen - revision + computeRevisionBump(seen, record, evidence, Date.now()),
   };
 }
@@ -82,13 +89,15 @@ async function makeSourceFromArchive(
   { backup, upTo = backup.rank, cut }: Extract<GenerationSource, { kind: "backup" }>,
   folder: string,
 ): Promise<VerifiedSource | undefined> {
-  const { end, unreadable, recovered } = await withFailpoints("propose:recover", () =>
+  const { bucket } = context.machine;
+  const readings = await readNearbyBackupReadings(bucket, { ...upTo, index: (cut ?? upTo).index });
+  const { end, unreadable, recovered, mismatch } = await withFailpoints("propose:recover", () =>
     recoverFromArchive(
-      context.machine.bucket,
+      bucket,
       backup,
       upTo,
       { folder, etcdFolder: paths.etcdFolder, log: logLine, prunes: true },
-      cut === undefined ? {} : { upTo: cut.index },
+      cut === undefined ? { readings } : { readings, upTo: cut.index },
     ),
   );
   for (const sha256 of unreadable) context.processState.unreadable.add(sha256);
@@ -99,13 +108,13 @@ async function makeSourceFromArchive(
   }
   return recovered === undefined
     ? undefined
-    : uploadAndVerifySource(context, recovered, end, folder);
+    : uploadAndVerifySource(context, { ...recovered, mismatch }, end, folder);
 }
 
 /** Uploads a file as a source, fetches it back, and test-restores it. */
 export async function uploadAndVerifySource(
   context: Pick<ActionContext, "machine">,
-  { file, sha256 }: { readonly file: string; readonly sha256: string },
+  { file, sha256, mismatch }: SnapshotFile,
   rank: LogPosition,
   folder: string,
 ): Promise<VerifiedSource> {
@@ -117,7 +126,8 @@ export async function uploadAndVerifySource(
   // Remove the uploaded file first: the verification download needs its space.
   await rm(file);
   // Retry while S3 throttles, because a failure here would repeat the whole replay and upload.
-  return retryWhileThrottled(() => verifyUploadedSource(context, named, folder));
+  const source = await retryWhileThrottled(() => verifyUploadedSource(context, named, folder));
+  return mismatch ? { ...source, replayMismatch: describeReplayMismatch(mismatch) } : source;
 }
 
 /**

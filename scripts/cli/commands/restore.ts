@@ -85,7 +85,7 @@ async function executeRestorePlan(run: RestoreContext, plan: ClusterRestorePlan)
   const { present } = plan;
   const worker = await pickFollowerOrAny(session, resolveMemberNames(stack, present));
   printProgress(`finding the data, on ${worker}`);
-  const { description, prepare } = await findRestoreSource(
+  const { description, prepare, ...found } = await findRestoreSource(
     session,
     stack,
     { worker, present },
@@ -93,7 +93,8 @@ async function executeRestorePlan(run: RestoreContext, plan: ClusterRestorePlan)
   );
   const isPrepared = prepare !== undefined && confirmation.isPossible;
   if (isPrepared) printProgress("preparing the data; the cluster is not disturbed");
-  const source = isPrepared ? (await prepare()).source : undefined;
+  const prepared = isPrepared ? await prepare() : {};
+  const { source, replayMismatch = found.replayMismatch } = prepared;
   if (isPrepared && source === undefined) {
     return resumeRestore(run, plan, `generation ${plan.generation} began with this very data`);
   }
@@ -101,7 +102,8 @@ async function executeRestorePlan(run: RestoreContext, plan: ClusterRestorePlan)
     show(`${formatRollCallReport(await callAgentRestore(session, worker, {}, 60))}\n`);
   }
   const steps = describeRestoreSteps(plan).map((each, at) => `  ${at + 1}. ${each}`);
-  show([`${cluster} ${description}`, "", ...steps].join("\n"));
+  const warning = replayMismatch === undefined ? [] : [formatMismatchWarning(replayMismatch)];
+  show([`${cluster} ${description}`, ...warning, "", ...steps].join("\n"));
   if (plan.obstacles.length > 0) throw new Error(plan.obstacles.join("\n"));
   if (plan.proposed.length > 0 && !confirmation.isInteractive) {
     printProgress(
@@ -119,6 +121,10 @@ async function executeRestorePlan(run: RestoreContext, plan: ClusterRestorePlan)
   const generation = await switchGeneration(session, request);
   printProgress(`generation ${generation} has begun; the members restore its data`);
   return unfenceAndVerify(run, plan, generation);
+}
+
+function formatMismatchWarning(mismatch: string): string {
+  return `WARNING: ${mismatch}. Acknowledged writes may be missing, and refused ones present. A backup alone (--copy) is not replayed`;
 }
 
 /**

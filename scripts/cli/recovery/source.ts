@@ -2,6 +2,7 @@
 
 import { S3 } from "@aws-sdk/client-s3";
 import type { AgentResponse, AgentCommandOptions } from "../../../components/contract/agentApi.ts";
+import { describeReplayMismatch } from "../../../components/contract/replayMismatch.ts";
 import { memberNamePattern } from "../../../components/contract/memberName.ts";
 import { dataVolumeMountPoint } from "../../../components/contract/machinePaths.ts";
 import { parseListedBackup } from "../aws/backups.ts";
@@ -27,6 +28,8 @@ export interface RestoreSourceOptions {
 export interface RestoreSourceChoice {
   /** Tells the operator which data is restored, and what is lost. */
   readonly description: string;
+  /** Says how the data differs from what the cluster had, if that is known before `prepare`. */
+  readonly replayMismatch?: string | undefined;
   /** Prepares the data while the cluster serves; absent if it is chosen after the members stop. */
   readonly prepare?: () => Promise<AgentResponse<"prepare">>;
 }
@@ -68,9 +71,10 @@ export async function findRestoreSource(
   const wanted = parseRestorePointOptions(options);
   if (wanted !== undefined) {
     const restorePoint = await callAgentAtLowPriority(session, worker, "moment", wanted);
-    const { upTo, revision } = restorePoint;
+    const { upTo, revision, mismatch } = restorePoint;
     return {
       description: `${describeRestorePoint(restorePoint, wanted.at)}\nlost: everything that is written until the switch`,
+      replayMismatch: mismatch && describeReplayMismatch(mismatch),
       prepare: prepare({ copy: restorePoint.copy, "up-to": upTo, revision }),
     };
   }

@@ -2,7 +2,7 @@
 
 import type { BackupCandidate } from "../../../scripts/agent/decisions/facts.ts";
 import type { LogPosition } from "../../../scripts/agent/cluster/logPosition.ts";
-import { acting, gone } from "../coroutines.ts";
+import { acting, done, gone } from "../coroutines.ts";
 import { assembled } from "../logArchive.ts";
 import { read } from "../store.ts";
 import { BadObjectError } from "./bucket.ts";
@@ -31,3 +31,7 @@ export async function buildDataDirFromArchive(
   machine.files.set(dataDirectory, sha256);
   return { end, problems: [], unreadable: [] };
 }
+
+// The model has no revisions. test/integration/agent/archive/replayMismatch.test.ts compares them.
+export const readNearbyBackupReadings = (): Promise<never[]> => done([]);
+export const checkSurvivorAgainstArchive = (): Promise<undefined> => done(undefined);

@@ -1,9 +1,17 @@
 /** Tests the restore drill of the log archive, with the bundled agent and a real etcd. */
 
 import assert from "node:assert/strict";
-import { readdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, realpathSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import {
+  appendReading,
+  parseChunkEntries,
+} from "../../../../scripts/agent/adapters/datadir/wal/entries.ts";
+import { WalFrameBuffer } from "../../../../scripts/agent/adapters/datadir/wal/frame.ts";
+import { walRecordTypes } from "../../../../scripts/agent/adapters/datadir/wal/protobuf.ts";
+import { buildArchiveKey } from "../../../../scripts/agent/cluster/archiveKey.ts";
 import { parseBackupKey } from "../../../../scripts/agent/cluster/backupKey.ts";
 import { buildLeaderReportKey } from "../../../../scripts/agent/cluster/leaderReports.ts";
 import { generateLongLog } from "../../../support/agent/archiveSupport.ts";
@@ -24,23 +32,39 @@ interface State {
 
 const state = (): State => cluster.remembered("m1") as unknown as State;
 
-/** Puts a log of one write after the backup, in place of any other; returns its key. */
-function putLog(valueBytes: number): string {
-  const backup = parseBackupKey(cloud.backups()[0] ?? "");
+/**
+ * Puts a log after the backup, in place of any other; returns its key. All its writes are of one
+ * key, and the leader is said to have had `revision` after them.
+ */
+function putLog(valueBytes: number, writes = 1, revision?: number): string {
+  const backup = parseBackupKey(cloud.backups().at(-1) ?? "");
   assert.ok(backup !== undefined);
   for (const key of cloud.objects.keys()) if (key.endsWith(".log")) cloud.objects.delete(key);
   cloud.put(buildLeaderReportKey({ ...backup.rank, member: "m1", leader: "m1" }), "");
-  const [object] = generateLongLog(backup, 1, valueBytes);
+  const [object] = generateLongLog(backup, writes, valueBytes, Infinity, 1);
   assert.ok(object !== undefined);
-  cloud.put(object.key, object.bytes);
-  return object.key;
+  const { term, index } = object.rank;
+  const chunk = { ...object, term: BigInt(term), first: BigInt(object.first), last: BigInt(index) };
+  const frames = new WalFrameBuffer(0);
+  for (const { message } of parseChunkEntries(chunk)) frames.add(walRecordTypes.entry, message);
+  if (revision !== undefined) appendReading(frames, { index, min: revision, max: revision });
+  const { bytes } = frames.all;
+  const key = buildArchiveKey({
+    ...object,
+    sha256: createHash("sha256").update(bytes).digest("hex"),
+  });
+  cloud.put(key, bytes);
+  return key;
 }
 
 /** Runs a drill, which has to prove the backup whatever the log is like. */
 async function drill(): Promise<State["drill"]> {
   cluster.forget("m1");
   assert.deepEqual((await cluster.upkeep("m1")).problems, {});
-  assert.partialDeepStrictEqual(state().drilled, { proven: cloud.backups()[0], against: "live" });
+  assert.partialDeepStrictEqual(state().drilled, {
+    proven: cloud.backups().at(-1),
+    against: "live",
+  });
   assert.deepEqual(readdirSync(join(cluster.root("m1"), "var/lib/etcd/upkeep")), []);
   return state().drill;
 }
@@ -49,10 +73,8 @@ describe("the log after a backup", { timeout: scaleDeadline(300_000) }, () => {
   before(async () => {
     await cluster.start();
     await cluster.etcdctl("m1", "put", "before", "the backup");
-    const { stdout } = await cluster.agent("m1", "backup", "--reason", "asked");
-    const { key } = JSON.parse(stdout) as { key: string };
-    const index = parseBackupKey(key)?.rank.index ?? 0;
-    await cluster.etcdctl("m1", "put", `key-${index + 1}`, "value");
+    await cluster.agent("m1", "backup", "--reason", "asked");
+    await cluster.etcdctl("m1", "put", "key-0", "value");
   });
   after(async () => cluster.stop());
 
@@ -80,6 +102,16 @@ describe("the log after a backup", { timeout: scaleDeadline(300_000) }, () => {
     assert.ok(!ok && said.includes(key), said);
   });
 
+  it("fails the drill if the leader had another revision", async () => {
+    putLog("value".length, 1, 2);
+    const { ok, said } = await drill();
+    assert.match(
+      said,
+      /not good: the replay differs .* revision 3, and the cluster was at most at 2$/,
+    );
+    assert.ok(!ok);
+  });
+
   it("is measured, and makes a backup due when it is long", async () => {
     await cluster.write("m1", "large", "x".repeat(100_000));
     assert.equal(await cluster.look("m1"), false);
@@ -92,5 +124,37 @@ describe("the log after a backup", { timeout: scaleDeadline(300_000) }, () => {
     assert.deepEqual((await cluster.upkeep("m1")).problems, {});
     assert.equal(cloud.objectMetadata.get(cloud.backups().at(-1) ?? "")?.["reason"], "grown");
     assert.equal(state().logGrowth.bytes, 0);
+  });
+
+  describe("that overwrites a key so often that a restore drops its old revisions", () => {
+    const [valueBytes, writes] = [50_000, 20];
+    before(async () => {
+      const value = Buffer.alloc(valueBytes, "value").toString();
+      for (let n = 0; n < writes; n += 1) await cluster.write("m1", "key-0", value);
+      putLog(valueBytes, writes);
+    });
+
+    it("is still compared with the live member", async () => {
+      const { ok, said } = await drill();
+      assert.match(said, /the log after it was restored up to revision 24, and matches the live/);
+      assert.ok(ok);
+    });
+
+    it("fails the drill if a value has changed in the pruned database", async () => {
+      const current = join(cluster.root("m1"), "opt/etcd-cluster/etcd/current");
+      const programs = realpathSync(current);
+      rmSync(current);
+      mkdirSync(current);
+      for (const name of ["etcd", "etcdctl"])
+        symlinkSync(join(programs, name), join(current, name));
+      // A replayed database is checked after it is pruned, and only a pruned one has this mark.
+      const script = `#!/bin/sh
+        case "$3" in */survivor/*) ! grep -q scheduledCompactRev "$3" || sed -i s/valuevalue/VALUEvalue/ "$3";; esac
+        exec ${join(programs, "etcdutl")} "$@"`;
+      writeFileSync(join(current, "etcdutl"), script, { mode: 0o755 });
+      const { ok, said } = await drill();
+      assert.match(said, /not good: dropping old revisions changes its keys at revision 24$/);
+      assert.ok(!ok);
+    });
   });
 });
