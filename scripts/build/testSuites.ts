@@ -26,6 +26,7 @@ const etcdVersionSensitiveTests = [
   "cli/migratePreflight",
   "cli/migrateFile",
   "cli/migrateRandom",
+  "cli/pastRandom",
   "etcd/balancerCheck",
   "etcd/certificates",
   "etcd/modelAgainstEtcd",
