@@ -104,8 +104,8 @@ async function drillArchivedLog(
     (await etcd.status()).dbSizeBytes,
   );
   await assertFreeSpace({ dbBytes, quotaBytes: getQuotaBytes(config), copies: 3 });
-  const deadline = performance.now() + maxLogDrillMinutes * 60_000;
   const replay: LogReplay = (prunes) => {
+    const deadline = performance.now() + maxLogDrillMinutes * 60_000;
     const workDir = { folder, etcdFolder: paths.etcdFolder, log: logLine, prunes };
     return recoverFromArchive(bucket, { ...backup, journal }, end, workDir, {
       portionBytes: drillReplayBatchBytes,
