@@ -41,7 +41,8 @@ export async function replayHistory(
     untilRevision = Infinity,
   }: { readonly check: ReplayCheck; readonly untilRevision?: number },
 ): Promise<RevisionHistory> {
-  const { values, revisions: keep = (all) => all, point, prefix } = filter;
+  const { values, point, prefix } = filter;
+  const keep: NonNullable<HistoryFilter["revisions"]> = filter.revisions ?? ((all) => all);
   const { backup } = window;
   const upTo = Math.min(window.upTo, findGaplessLog(backup.rank, backup.journal).end.index);
   const requests: LoggedRequest[] = [];

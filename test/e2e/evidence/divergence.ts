@@ -5,7 +5,7 @@ import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { findEtcdPid, killEtcd } from "../../../lab/cli/fault/actions.ts";
 import type { LabMember } from "../../../lab/cli/fault/members.ts";
-import { eventually, waitFor } from "../../support/poll.ts";
+import { eventually, until, waitFor } from "../../support/poll.ts";
 import { assertOnlyToleratedAlarms } from "../../support/toleratedAlarms.ts";
 import type { Cluster } from "../faults/harness/cluster.ts";
 import { makeFault } from "../faults/harness/kind.ts";
@@ -22,6 +22,7 @@ import {
   listAppliedPuts,
   putFiveKeys,
   readKeys,
+  readRevision,
   sendCompactedRead,
   sendForbiddenRead,
   updateKeys,
@@ -47,7 +48,9 @@ function formatWriteRate(writer: WriterProcess, since: number): string {
 export async function keepsWritesAfterRefusals(cluster: Cluster): Promise<void> {
   const m1 = await memberNow(cluster, "m1");
   await eventually(
-    async () => assert.match(await etcdctl(m1, "auth", "status"), /Status: true/),
+    async () => {
+      assert.match(await etcdctl(m1, "auth", "status"), /Status: true/);
+    },
     90,
     2000,
   );
@@ -70,8 +73,8 @@ export async function keepsWritesAfterRefusals(cluster: Cluster): Promise<void> 
   await assertAllKept();
   await killEtcd(await cluster.members());
   await assertAllKept();
-  const { header } = JSON.parse(await etcdctl(m1, "put", "/shop/after", "1", "-w", "json"));
-  const restore = ["restore", "--before-revision", String(header.revision)];
+  await etcdctl(m1, "put", "/shop/after", "1");
+  const restore = ["restore", "--before-revision", String(await readRevision(m1))];
   await must("etcd-cluster", [...restore, "--confirm", "etcd-defaults"], buildPlace(cluster));
   await assertAllKept();
 }
@@ -90,12 +93,12 @@ export async function stopsDivergedMember(
   const compacted = await putFiveKeys(m1, prefix);
   let updates: [string, string][];
   try {
-    if (writer) await waitFor("the load", 60, async () => writer.journal.read()[3000]);
+    if (writer) await until("the load runs", () => writer.journal.read().length > 3000, 60, 500);
     const loadedSince = now();
     await sleep(5000);
     if (writer) context.diagnostic(formatWriteRate(writer, loadedSince));
     await sendCompactedRead(m1, prefix);
-    const hasStopped = async () => findEtcdPid(m1) !== pids[0] || undefined;
+    const hasStopped = () => Promise.resolve(findEtcdPid(m1) !== pids[0] || undefined);
     const [{ seconds }, acknowledged] = await Promise.all([
       waitFor("m1 to stop", 30, hasStopped, 100),
       updateKeys(m1, prefix),

@@ -42,9 +42,14 @@ export async function putFiveKeys(member: LabMember, prefix: string): Promise<nu
 }
 
 export async function compactNow(member: LabMember): Promise<number> {
-  const { header } = JSON.parse(await etcdctl(member, "get", "none", "-w", "json"));
-  await etcdctl(member, "compact", String(header.revision));
-  return header.revision;
+  const revision = await readRevision(member);
+  await etcdctl(member, "compact", String(revision));
+  return revision;
+}
+
+export async function readRevision(member: LabMember): Promise<number> {
+  const json = await etcdctl(member, "get", "none", "-w", "json");
+  return (JSON.parse(json) as { header: { revision: number } }).header.revision;
 }
 
 export async function sendCompactedRead(member: LabMember, prefix: string): Promise<void> {
@@ -57,7 +62,9 @@ export async function sendForbiddenRead(cluster: Cluster, prefix: string): Promi
   const member = await memberNow(cluster, "m1");
   const output = ["stack", "output", "userCertificates", "--json", "--show-secrets"];
   const place = { env: cluster.environment, timeoutSeconds: 60 };
-  const { shop } = JSON.parse((await must("pulumi", output, place)).stdout);
+  const { shop } = JSON.parse((await must("pulumi", output, place)).stdout) as {
+    shop: { certificate: string; key: string };
+  };
   const { root = assert.fail("m1 does not run") } = requireMachine(member);
   writeFileSync(join(root, "root/shop.crt"), shop.certificate);
   writeFileSync(join(root, "root/shop.key"), shop.key, { mode: 0o600 });
@@ -74,11 +81,8 @@ export async function updateKeys(member: LabMember, prefix: string): Promise<[st
 
 /** The keys and values that one member has under a prefix. */
 export async function readKeys(member: LabMember, prefix: string): Promise<Record<string, string>> {
-  const { kvs = [] } = JSON.parse(await etcdctl(member, "get", "--prefix", prefix, "-w", "json"));
-  const decode = (text: string) => Buffer.from(text, "base64").toString();
-  return Object.fromEntries(
-    kvs.map(({ key, value }: { key: string; value: string }) => [decode(key), decode(value)]),
-  );
+  const lines = parsePuts(await etcdctl(member, "get", "--prefix", prefix, "-w", "fields"));
+  return Object.fromEntries(lines.map((line) => line.split(" ") as [string, string]));
 }
 
 /** The puts among the lines of `etcdctl -w fields`, each as its key and its value. */

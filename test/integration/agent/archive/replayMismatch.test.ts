@@ -47,7 +47,8 @@ describe("a cluster of one that refuses a transaction", { timeout: scaleDeadline
   let later: BackupInfo;
   let laterBytes: Buffer;
   /** The live member's position: after the load, after the refusal, and after the last update. */
-  let [loaded, refused, updated] = Array.from({ length: 3 }, () => ({ index: 0, revision: 0 }));
+  let loaded = { index: 0, revision: 0 };
+  let [refused, updated] = [loaded, loaded];
   /** The member's data as a crash would have left it just after the refusal. */
   const crashed = join(folder, "crashed");
 

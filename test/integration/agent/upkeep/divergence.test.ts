@@ -70,8 +70,8 @@ describe("a refused transaction", { timeout: scaleDeadline(240_000), concurrency
       [true, false],
     );
     assert.equal(await isAlarmRaised(), false);
-    const { header } = JSON.parse(await cluster.etcdctl("m2", "get", "key", "-w", "json"));
-    assert.equal(header.revision, 5, "the agents have written nothing");
+    const fields = await cluster.etcdctl("m2", "get", "key", "-w", "fields");
+    assert.match(fields, /^"Revision" : 5$/m, "the agents have written nothing");
   });
 
   it("keeps CORRUPT raised while no majority agrees", async (t) => {

@@ -75,9 +75,9 @@ it("finds no difference between members with one log, however their statuses are
           const committed = Math.ceil((tick += toCommit) / 2) + unapplied;
           return buildStatus(revision, committed, Math.floor((tick += toApplied) / 2));
         });
-        const readings = statuses
-          .slice(1)
-          .map((second, before) => deriveRevisionBounds(statuses[before]!, second));
+        const readings = statuses.flatMap((first, place) =>
+          statuses.slice(place + 1, place + 2).map((second) => deriveRevisionBounds(first, second)),
+        );
         return { id: `m${at}`, name: `m${at}`, readings };
       });
       expect(compareRevisions(read.length, read).mismatch).toBeUndefined();
