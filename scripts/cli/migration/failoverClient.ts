@@ -180,9 +180,9 @@ export class FailoverEtcdClient {
     return Number(lease.grantedTTL);
   }
 
-  /** The keys under the agents' prefix, without their values. */
+  /** The keys under the agents' prefix, with their values: `keys_only` omits leases on etcd 3.7. */
   async ownKeys(): Promise<IKeyValue[]> {
-    const range = { key: agentKeyRange.first, range_end: agentKeyRange.behind, keys_only: true };
+    const range = { key: agentKeyRange.first, range_end: agentKeyRange.behind };
     return (await this.ask(async (client) => client.kv.range(range))).kvs;
   }
 
