@@ -9,10 +9,9 @@ import { EC2 } from "@aws-sdk/client-ec2";
 import { ElasticLoadBalancingV2 } from "@aws-sdk/client-elastic-load-balancing-v2";
 import { labAdminCredentials, labApiEndpoint, labStateFolder } from "../../../../lab/paths.ts";
 import { scaleDeadline } from "../../../support/deadline.ts";
-import { EtcdProcesses } from "../../../support/etcd/etcdProcesses.ts";
 import { ensureDefaultEtcd } from "../../../support/etcd/etcdPrograms.ts";
 import { waitFor } from "../../../support/poll.ts";
-import { control, inside, make, memberNamed, must } from "../support.ts";
+import { control, inside, memberNamed, must } from "../support.ts";
 import { environment, etcdctl, type LabMachine, members, pki, probe } from "./shared.ts";
 
 /** Adds these tests, in their order. */
@@ -41,36 +40,6 @@ export function clientsTests(): void {
     assert.deepEqual(bytes.subarray(-32), hash);
     assert.equal(statSync(file).mode & 0o777, 0o600);
     rmSync(file);
-  });
-
-  test("an etcd that serves moves in, and out again", async () => {
-    const programs = await ensureDefaultEtcd();
-    const etcd = new EtcdProcesses(join(labStateFolder, "moving"), programs);
-    try {
-      const [other] = await etcd.form(["other"]);
-      assert.ok(other);
-      await etcd.put(other, "lab/moved", "in");
-      // The README's. The new etcd has to be empty.
-      assert.equal((await etcdctl("del", "greeting")).stdout.trim(), "1");
-      // Raising the revisions would begin another generation; the Kubernetes example tests that.
-      const ARGS = "--switch --revisions-go-back";
-      const moved = await make("import", { FROM: other.clientUrl, ARGS }, 120);
-      assert.equal(moved.code, 0, moved.stderr);
-      assert.equal((await etcdctl("get", "lab/moved", "--print-value-only")).stdout.trim(), "in");
-
-      await etcdctl("put", "lab/moved", "out");
-      await etcd.etcdctl(other, "alarm", "disarm");
-      await etcd.etcdctl(other, "del", "lab/moved");
-      const back = await make("export", { TO: other.clientUrl, ARGS: "--switch" }, 120);
-      assert.equal(back.code, 0, back.stderr);
-      assert.equal(await etcd.etcdctl(other, "get", "lab/moved", "--print-value-only"), "out");
-      assert.match((await etcdctl("put", "lab/moved", "late")).stderr, /corrupt cluster/);
-      await etcdctl("alarm", "disarm");
-      assert.equal((await etcdctl("del", "lab/moved")).stdout.trim(), "1");
-    } finally {
-      await etcd.end();
-      rmSync(etcd.folder, { recursive: true, force: true });
-    }
   });
 
   test("put and get work through the load balancer, for machines in the clients' security group", async () => {

@@ -1,0 +1,44 @@
+/** Tests `make import` and `make export`. */
+
+import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { labStateFolder } from "../../../../lab/paths.ts";
+import { EtcdProcesses } from "../../../support/etcd/etcdProcesses.ts";
+import { ensureDefaultEtcd } from "../../../support/etcd/etcdPrograms.ts";
+import { make } from "../support.ts";
+import { etcdctl } from "./shared.ts";
+
+/** Adds this test. A move out raises etcd's CORRUPT alarm, and with it the alarm `corrupt`. */
+export function movesTests(): void {
+  test("an etcd that serves moves in, and out again", async () => {
+    const programs = await ensureDefaultEtcd();
+    const etcd = new EtcdProcesses(join(labStateFolder, "moving"), programs);
+    try {
+      const [other] = await etcd.form(["other"]);
+      assert.ok(other);
+      await etcd.put(other, "lab/moved", "in");
+      // The README's. The new etcd has to be empty.
+      assert.equal((await etcdctl("del", "greeting")).stdout.trim(), "1");
+      // Raising the revisions would begin another generation; the Kubernetes example tests that.
+      const ARGS = "--switch --revisions-go-back";
+      const moved = await make("import", { FROM: other.clientUrl, ARGS }, 120);
+      assert.equal(moved.code, 0, moved.stderr);
+      assert.equal((await etcdctl("get", "lab/moved", "--print-value-only")).stdout.trim(), "in");
+
+      await etcdctl("put", "lab/moved", "out");
+      await etcd.etcdctl(other, "alarm", "disarm");
+      await etcd.etcdctl(other, "del", "lab/moved");
+      const back = await make("export", { TO: other.clientUrl, ARGS: "--switch" }, 120);
+      assert.equal(back.code, 0, back.stderr);
+      assert.equal(await etcd.etcdctl(other, "get", "lab/moved", "--print-value-only"), "out");
+      assert.match((await etcdctl("put", "lab/moved", "late")).stderr, /corrupt cluster/);
+      await etcdctl("alarm", "disarm");
+      assert.equal((await etcdctl("del", "lab/moved")).stdout.trim(), "1");
+    } finally {
+      await etcd.end();
+      rmSync(etcd.folder, { recursive: true, force: true });
+    }
+  });
+}
