@@ -50,6 +50,8 @@ export interface BackupScheduleFacts {
   readonly log?: { readonly bytes: number; readonly dbBytes: number } | undefined;
   /** Whether the log in the bucket has a gap that no backup covers. */
   readonly hasLogGap?: boolean;
+  /** When the recent steps that may have lost acknowledged writes took place. */
+  readonly lossTimes?: readonly number[] | undefined;
   readonly everyMinutes: number;
   /** Milliseconds since 1970. */
   readonly now: number;
@@ -80,12 +82,22 @@ function isLogLongEnoughForBackup({ log, own, now }: BackupScheduleFacts): boole
 }
 
 /**
+ * If the diverged member was the leader, the log archive and the newest backup may have its
+ * revisions, so that every replay from there on differs. A recovery begins a new generation instead.
+ */
+function hasDivergedSinceBackup(facts: BackupScheduleFacts): boolean {
+  const { lossTimes = [], newest, own, generation, now } = facts;
+  if (newest === undefined || newest.rank.generation !== generation) return false;
+  return lossTimes.some((at) => at > Math.max(newest.takenAt, own?.at ?? 0) && at <= now);
+}
+
+/**
  * Why a backup is due now; undefined when none is. A compromised member can upload a backup with a
  * false name, so another member's backup delays the leader's own by one interval at most.
  */
 export function findBackupDueReason(
   situation: BackupScheduleFacts,
-): "formed" | "scheduled" | "grown" | "gap" | undefined {
+): "formed" | "scheduled" | "grown" | "gap" | "diverged" | undefined {
   const { status, generation, corrupt, newest, own, since, everyMinutes, now } = situation;
   if (status?.leader === undefined || status.isLearner || generation === undefined || corrupt) {
     return undefined;
@@ -93,6 +105,9 @@ export function findBackupDueReason(
   const leads = status.leader === status.id;
   if (leads && situation.hasLogGap === true) {
     return "gap";
+  }
+  if (leads && hasDivergedSinceBackup(situation)) {
+    return "diverged";
   }
   if (leads && isLogLongEnoughForBackup(situation)) {
     return "grown";

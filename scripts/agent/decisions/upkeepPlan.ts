@@ -49,6 +49,7 @@ export interface UpkeepHistory {
   readonly own?: BackupScheduleFacts["own"];
   readonly logGrowth?: LogGrowth | undefined;
   readonly drilled?: DrillResult | undefined;
+  readonly dataLoss?: { readonly times: readonly number[] } | undefined;
   readonly defragmentedAt: Readonly<Record<string, number>>;
 }
 
@@ -84,6 +85,7 @@ export function planBackup(facts: UpkeepFacts, history: UpkeepHistory): string |
     generation: confirmedGeneration(facts),
     log: archivesLog ? log : undefined,
     hasLogGap: archivesLog && facts.archiveGapSince !== undefined,
+    lossTimes: history.dataLoss?.times,
     corrupt: mayBeCorrupt(alarms ?? [], status?.id),
   });
 }

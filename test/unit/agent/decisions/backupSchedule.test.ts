@@ -21,13 +21,35 @@ describe("a backup is due", () => {
     now: noon + 15 * minute,
   };
 
-  it.each<[string, Partial<BackupScheduleFacts>, "formed" | "scheduled" | "gap" | undefined]>([
+  it.each<[string, Partial<BackupScheduleFacts>, ReturnType<typeof findBackupDueReason>]>([
     [
       "at once when the log has a gap",
       { hasLogGap: true, now: noon, own: { at: noon, generation: 1 } },
       "gap",
     ],
     ["not for a gap on a follower", { hasLogGap: true, now: noon, status: follower }, undefined],
+    [
+      "at once after a member has diverged",
+      { lossTimes: [noon - 1, noon + 1], now: noon + 1 },
+      "diverged",
+    ],
+    ["not for a divergence before the last one", { lossTimes: [noon], now: noon + 1 }, undefined],
+    ["not for a divergence in the future", { lossTimes: [noon + 2], now: noon + 1 }, undefined],
+    [
+      "not twice for one divergence, whatever the bucket has",
+      { lossTimes: [noon + 1], now: noon + 2, own: { at: noon + 1, generation: 1 } },
+      undefined,
+    ],
+    [
+      "not for a divergence on a follower",
+      { lossTimes: [noon + 1], now: noon + 1, status: follower },
+      undefined,
+    ],
+    [
+      "as formed after a recovery",
+      { lossTimes: [noon + 1], now: noon + 1, generation: 2 },
+      "formed",
+    ],
     ["when the last one is old enough", {}, "scheduled"],
     ["half a minute early rather than late", { now: noon + 14.5 * minute }, "scheduled"],
     ["not a moment before", { now: noon + 14.5 * minute - 1 }, undefined],
