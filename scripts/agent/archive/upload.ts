@@ -218,7 +218,7 @@ async function readAppliedEntry(
     // are the committed ones.
     const second = await statusAsLeader();
     if (second === undefined) break;
-    const reading = deriveRevisionReading(first, second);
+    const reading = deriveRevisionReading(first, second, "leader");
     if (reading.min === reading.max || attempt === maxReadingAttempts) return { index, reading };
     first = second;
   }

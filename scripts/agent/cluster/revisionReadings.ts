@@ -15,18 +15,21 @@ export interface RevisionReading {
 }
 
 /**
- * Bounds the revision at the applied index of the first of a leader's two successive statuses. etcd
+ * Bounds the revision at the applied index of the first of a member's two successive statuses. etcd
  * reads the revision before the indexes, and an entry raises the revision before it counts as
- * applied. So the first revision may include one more entry, if one was committed, and the second
- * lacks none. A follower's may include more, because it can install a snapshot.
+ * applied. So a leader's first revision may include one more entry, if one was committed, and the
+ * second lacks none. Any other member's may include every committed entry, because it can install a
+ * snapshot.
  */
 export function deriveRevisionReading(
   first: Pick<MemberStatus, "revision" | "raftIndex" | "raftAppliedIndex">,
   second: Pick<MemberStatus, "revision">,
+  role: "leader" | "any",
 ): RevisionReading {
+  const unapplied = Math.max(0, Number(first.raftIndex - first.raftAppliedIndex));
   return {
     index: Number(first.raftAppliedIndex),
-    min: Number(first.revision) - (first.raftIndex > first.raftAppliedIndex ? 1 : 0),
+    min: Number(first.revision) - (role === "leader" ? Math.min(1, unapplied) : unapplied),
     max: Number(second.revision),
   };
 }

@@ -27,7 +27,7 @@ import type { HistoryWorkDir, LiveDatabase } from "../history/laterDatabase.ts";
 import type { ClusterRoster } from "../history/logWindow.ts";
 import { listKeyChanges, type HistoryAnswer, type HistoryRequest } from "../history/keyChanges.ts";
 import type { RestorePointRequest } from "../history/pointSearch.ts";
-import { deriveMemberReading } from "../history/replayCheck.ts";
+import { deriveRevisionReading } from "../cluster/revisionReadings.ts";
 import { findRestorePoint, type RestorePoint } from "../history/restorePoint.ts";
 import { readPastKeys, type PastKeysRequest } from "../history/pastKeys.ts";
 
@@ -68,7 +68,7 @@ async function queryLiveReading(config: MemberConfig): Promise<HistoryWorkDir["l
   const second = first && (await queryLiveStatus(config));
   if (generation === undefined || first === undefined || second === undefined) return undefined;
   if (generation !== (await readVolumeMarker())?.generation) return undefined;
-  return { ...deriveMemberReading(first, second), generation };
+  return { ...deriveRevisionReading(first, second, "any"), generation };
 }
 
 /** The output of the agent's `moment` command. */

@@ -2,7 +2,6 @@
 
 import type { ReplayMismatch } from "../../../components/contract/replayMismatch.ts";
 import type { AttributedRevision } from "../cluster/keyHistory.ts";
-import type { MemberStatus } from "../cluster/memberList.ts";
 import { findReplayMismatch, type RevisionReading } from "../cluster/revisionReadings.ts";
 
 /** The revision after a log entry. */
@@ -14,27 +13,6 @@ export interface EntryRevision {
 /** The first difference, and the last entry before it at which the revisions were the same. */
 export interface HistoryMismatch extends ReplayMismatch {
   readonly agreed: EntryRevision;
-}
-
-/**
- * Bounds any member's revision at the applied index of the first of two successive statuses. The
- * first revision may include every committed entry: a follower that installs a snapshot has its
- * revision before its index.
- */
-export function deriveMemberReading(
-  {
-    revision,
-    raftIndex,
-    raftAppliedIndex,
-  }: Pick<MemberStatus, "revision" | "raftIndex" | "raftAppliedIndex">,
-  second: Pick<MemberStatus, "revision">,
-): RevisionReading {
-  const unapplied = Math.max(0, Number(raftIndex - raftAppliedIndex));
-  return {
-    index: Number(raftAppliedIndex),
-    min: Number(revision) - unapplied,
-    max: Number(second.revision),
-  };
 }
 
 interface PendingReading {

@@ -25,7 +25,7 @@ import { parseCommandOptions } from "../../../scripts/agent/commands/options.ts"
 import { listKeyChanges } from "../../../scripts/agent/history/keyChanges.ts";
 import { readPastKeys } from "../../../scripts/agent/history/pastKeys.ts";
 import type { RestorePointRequest } from "../../../scripts/agent/history/pointSearch.ts";
-import { deriveMemberReading } from "../../../scripts/agent/history/replayCheck.ts";
+import { deriveRevisionReading } from "../../../scripts/agent/cluster/revisionReadings.ts";
 import { findRestorePoint } from "../../../scripts/agent/history/restorePoint.ts";
 import { createTestCa } from "../agent/testCertificates.ts";
 import { putBackup } from "../agent/archiveSupport.ts";
@@ -154,7 +154,7 @@ export async function startArchivedCluster(version?: EtcdVersion) {
   await beginGeneration();
 
   const queryLiveReading = async () => {
-    const reading = deriveMemberReading(await status(), await status());
+    const reading = deriveRevisionReading(await status(), await status(), "any");
     return hasLiveReading() ? { ...reading, generation: record.generation } : undefined;
   };
   const hasLiveReading = (): boolean => cluster.hasLiveReading;

@@ -57,7 +57,7 @@ test("a true replay fits every reading, however etcd's steps fall between the re
     raftAppliedIndex: read(() => applied),
   });
   const readings = Array.from({ length: 1000 }, () =>
-    deriveRevisionReading(readStatus(), readStatus()),
+    deriveRevisionReading(readStatus(), readStatus(), "leader"),
   );
   const mismatches = revisionAfter.flatMap(
     (each, index) => findReplayMismatch(readings, { index, revision: each }) ?? [],

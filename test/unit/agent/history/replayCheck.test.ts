@@ -2,8 +2,11 @@
 
 import fc from "fast-check";
 import type { AttributedRevision } from "../../../../scripts/agent/cluster/keyHistory.ts";
-import type { RevisionReading } from "../../../../scripts/agent/cluster/revisionReadings.ts";
-import { deriveMemberReading, ReplayCheck } from "../../../../scripts/agent/history/replayCheck.ts";
+import {
+  deriveRevisionReading,
+  type RevisionReading,
+} from "../../../../scripts/agent/cluster/revisionReadings.ts";
+import { ReplayCheck } from "../../../../scripts/agent/history/replayCheck.ts";
 
 const start = { index: 10, revision: 5 };
 const exact = (index: number, revision: number): RevisionReading => ({
@@ -66,7 +69,7 @@ it("allows one revision for each entry between the end and a later reading", () 
 
 it("does not report a follower that is installing a snapshot", () => {
   const status = { revision: 8n, raftIndex: 16n, raftAppliedIndex: 11n };
-  expect(findMismatch(made, [deriveMemberReading(status, status)], 16)).toBeUndefined();
+  expect(findMismatch(made, [deriveRevisionReading(status, status, "any")], 16)).toBeUndefined();
 });
 
 it("never reports true readings, however loose or ambiguous", () => {
