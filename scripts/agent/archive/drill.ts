@@ -38,7 +38,7 @@ import { recoverFromArchive, type ArchiveReplayResult } from "./replay.ts";
 /** Half the batch size of a real recovery, because the live etcd needs memory too. */
 const drillReplayBatchBytes = 64 * 2 ** 20;
 
-/** Time limit for the replays: backups and routine defragmentation here wait for the drill. */
+/** Time limit for each replay: backups and routine defragmentation here wait for the drill. */
 const maxLogDrillMinutes = 15;
 
 /**
