@@ -71,8 +71,8 @@ export interface MemberMetricValues {
    * not judge itself.
    */
   readonly distrusted: Readonly<Record<string, boolean>>;
-  /** Whether an automatic step of the last hour may have lost writes. Absent if not known. */
-  readonly possibleDataLoss?: boolean;
+  /** Whether an automatic step of the last hour may have lost writes. */
+  readonly possibleDataLoss?: boolean | undefined;
   /** The name of the agent's current wait, if it is waiting. */
   readonly wait: string | undefined;
 }
@@ -282,7 +282,6 @@ export function computeMetricValues(
       : (earlier.newestAt ?? (isLeader ? earlier.since : undefined)));
   const ownAt = lastDone(earlier.ownAt);
   const { drilled } = drills ?? {};
-  const possibleDataLoss = earlier.dataLoss && hasRecentDataLoss(earlier.dataLoss, now);
   return {
     cluster: machine.cluster,
     member: machine.member,
@@ -324,7 +323,7 @@ export function computeMetricValues(
         .filter(({ name }) => name !== machine.member)
         .map(({ name }) => [name, view.distrusted.has(name)]),
     ),
-    ...(possibleDataLoss === undefined ? {} : { possibleDataLoss }),
+    ...(earlier.dataLoss && { possibleDataLoss: hasRecentDataLoss(earlier.dataLoss, now) }),
     wait: getAgentWaitName(view.agent),
   };
 }

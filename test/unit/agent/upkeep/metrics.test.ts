@@ -198,3 +198,14 @@ test("the backup ages on a leader that has never reached the bucket, but not on 
   };
   expect([ageUnder("1"), ageUnder("2")]).toEqual([60, undefined]);
 });
+
+test("notices of possible data loss that cannot be listed count as an unknown value", () => {
+  const view = { machine: {}, config: config(), members: [], now: 0, own: { healthy: true } };
+  const countUnknown = (listedFor: string | undefined) => {
+    const dataLoss = { listedFor, times: [] };
+    const earlier = { since: 0, counters: undefined, newestAt: 0, ownAt: 0, dataLoss };
+    const values = computeMetricValues(view as unknown as UpkeepObservation, earlier, undefined);
+    return buildMetricData(values).find(({ MetricName }) => MetricName === "unknown")?.Value ?? NaN;
+  };
+  expect(countUnknown(undefined) - countUnknown("this generation")).toBe(1);
+});
