@@ -19,8 +19,10 @@ export function movesTests(): void {
       const [other] = await etcd.form(["other"]);
       assert.ok(other);
       await etcd.put(other, "lab/moved", "in");
-      // The README's. The new etcd has to be empty.
-      assert.equal((await etcdctl("del", "greeting")).stdout.trim(), "1");
+      // A move needs an empty cluster, and earlier tests have written these keys.
+      for (const key of ["greeting", "lab/balanced"]) {
+        assert.equal((await etcdctl("del", key)).stdout.trim(), "1");
+      }
       // Raising the revisions would begin another generation; the Kubernetes example tests that.
       const ARGS = "--switch --revisions-go-back";
       const moved = await make("import", { FROM: other.clientUrl, ARGS }, 120);
