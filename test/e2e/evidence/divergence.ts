@@ -5,6 +5,7 @@ import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { findEtcdPid, killEtcd } from "../../../lab/cli/fault/actions.ts";
 import type { LabMember } from "../../../lab/cli/fault/members.ts";
+import type { PossibleDataLoss } from "../../../scripts/cli/status/dataLoss.ts";
 import { eventually, until, waitFor } from "../../support/poll.ts";
 import { assertOnlyToleratedAlarms } from "../../support/toleratedAlarms.ts";
 import type { Cluster } from "../faults/harness/cluster.ts";
@@ -85,7 +86,8 @@ export async function stopsDivergedMember(
   context: TestContext,
   isBusy: boolean,
 ): Promise<void> {
-  const prefix = `/diverged/${Date.now()}/`;
+  const startedAt = Date.now();
+  const prefix = `/diverged/${startedAt}/`;
   const [m1, ...others] = await cluster.members();
   assert.ok(m1);
   const pids = (await cluster.members()).map(findEtcdPid);
@@ -120,7 +122,17 @@ export async function stopsDivergedMember(
     10_000,
   );
   context.diagnostic(status);
-  assertOnlyToleratedAlarms(status, ["possible-data-loss", "member-down", "quorum-at-risk"]);
+  assertOnlyToleratedAlarms(status, ["possible-data-loss", "quorum-at-risk"]);
+  // The alarm may still be raised by an earlier scenario, so look for this scenario's own notice.
+  const report = await run("etcd-cluster", ["status", "--json"], buildPlace(cluster));
+  const { bucket } = JSON.parse(report.stdout) as {
+    bucket: { possibleDataLoss: PossibleDataLoss[] };
+  };
+  const notices = bucket.possibleDataLoss.filter(({ at }) => at >= startedAt);
+  assert.deepEqual(
+    notices.map(({ cause, member }) => [cause, member]),
+    [["divergence", "m1"]],
+  );
 
   const applied = await listAppliedPuts(await memberNow(cluster, "m2"), prefix, compacted);
   const missing = updates.map((each) => each.join(" ")).filter((put) => !applied.includes(put));

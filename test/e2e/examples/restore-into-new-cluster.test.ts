@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { S3 } from "@aws-sdk/client-s3";
-import { waitFor } from "../../support/poll.ts";
+import { until, waitFor } from "../../support/poll.ts";
 import { control, must, repository, run, type Outcome } from "../lab/support.ts";
 import { example } from "./harness/example.ts";
 import { ExampleStack } from "./harness/stack.ts";
@@ -77,11 +77,12 @@ example("restore-into-new-cluster", async (first) => {
   const [old = "", copy = ""] = [backupBucket, backupCopy];
   const before = await recordOf(old);
   await copied(old, copy);
-  await waitFor("status to show the copy's age", 180, async () => {
+  const showsCopyAge = async () => {
     const { stdout } = await first.shell("npx --no -- etcd-cluster status || [ $? = 3 ]");
     assertOnlyToleratedAlarms(stdout);
-    return /^second region: its newest backup was taken /m.exec(stdout) ?? undefined;
-  });
+    return /^second region: its newest backup was taken /m.test(stdout);
+  };
+  await until("status shows the copy's age", showsCopyAge, 180, 300);
   await control("POST", `region/${secondRegion}`);
   await assert.rejects(recordOf(old), { message: `The region ${firstRegion} is down.` });
 

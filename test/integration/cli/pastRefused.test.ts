@@ -50,6 +50,8 @@ describe("etcd 3.6, whose replay applies the transaction", async () => {
       cluster.hasLiveReading = evidence === "live cluster";
       const since = now();
       await sendRefusedPut(cluster, `${prefix}refused`, good - 1);
+      // After the fourth swap the revisions agree for a moment, so a reading must come before it.
+      await cluster.uploaded();
       await swapInTurn(cluster, prefix, 30);
       await cluster.uploaded();
       const at = now();
