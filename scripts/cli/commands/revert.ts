@@ -20,7 +20,7 @@ import {
   type RevertWriteResult,
 } from "../revert/live.ts";
 import { explainIrreversibleRevert, type RevertWrite } from "../revert/plan.ts";
-import { describeSkippedKeys, describeRevertPlan } from "../revert/report.ts";
+import { describeLateDeletes, describeSkippedKeys, describeRevertPlan } from "../revert/report.ts";
 import { getClusterName, readStackOutputs, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { formatCliCommand } from "../stack/pulumi.ts";
 import { pickFollowerOrAny } from "../status/members.ts";
@@ -143,7 +143,10 @@ export async function runRevertCommand(options: GetOrRevertOptions): Promise<num
     if (isConfirmed && hasWrites && undo) printProgress(`to undo this: ${undo}`);
     const late = await applyUntilInterrupted(etcd, isConfirmed ? plan.writes : [], interruption);
     const skipped = new Set(late.leftAlone.map(({ key }) => key));
-    const writes = plan.writes.filter(({ key }) => !skipped.has(key));
+    const deleted = new Set(late.deleted);
+    const writes = plan.writes
+      .filter(({ key }) => !skipped.has(key))
+      .map(({ kind, key }) => ({ kind: deleted.has(key) ? "delete" : kind, key }));
     const isFinished = late.leftAlone.every(
       ({ reason }) => reason === "changedMeanwhile" || reason === "leaseEnded",
     );
@@ -164,7 +167,11 @@ export async function runRevertCommand(options: GetOrRevertOptions): Promise<num
     } else if (isConfirmed) {
       const ofAll = isFinished ? "" : ` of ${plan.writes.length}`;
       const result = hasWrites ? `reverted ${writes.length}${ofAll} keys` : "nothing to revert";
-      printResult([...describeSkippedKeys(late.leftAlone), result].join("\n"));
+      const unplanned = [
+        ...describeLateDeletes(late.deleted),
+        ...describeSkippedKeys(late.leftAlone),
+      ];
+      printResult([...unplanned, result].join("\n"));
     }
     if (isFinished) return isConfirmed ? exitCodes.ok : exitCodes.notConfirmed;
     const signal = interruption.signal.reason as NodeJS.Signals | undefined;

@@ -101,6 +101,8 @@ async function readLiveKeys(
 /** The keys that were not written, and the error that ended the writes early, if any. */
 export interface RevertWriteResult {
   readonly leftAlone: readonly SkippedKey[];
+  /** Keys that were deleted instead of changed, because their leases ended after the plan. */
+  readonly deleted: readonly string[];
   readonly failure?: string;
 }
 
@@ -115,18 +117,23 @@ export async function applyRevertWrites(
   const leave = (some: readonly RevertWrite[], reason: SkippedKey["reason"]): void => {
     for (const { key } of some) leftAlone.push({ key, reason });
   };
+  const deleted: string[] = [];
   const queue = batchRevertWrites(writes);
   let count = 0;
+  let lateDelete: RevertWrite | undefined;
   while (queue.length > 0 && signal?.aborted !== true) {
     const batch = queue.shift() ?? [];
     try {
-      leftAlone.push(...(await applyRevertBatch(etcd, batch)));
+      const skipped = await applyRevertBatch(etcd, batch);
+      leftAlone.push(...skipped);
+      if (lateDelete && batch[0] === lateDelete && skipped.length === 0)
+        deleted.push(lateDelete.key);
     } catch (error) {
       if (!isTooLargeError(error) && !errorMatches(error, /lease not found/)) {
         // etcd may have applied the batch, even if it answered that the database is full.
         leave(batch, "unconfirmed");
         leave(queue.flat(), "notReached");
-        return { leftAlone, failure: errorMessage(error) };
+        return { leftAlone, deleted, failure: errorMessage(error) };
       }
       // etcd refuses the whole batch because of one write.
       if (batch.length > 1) {
@@ -135,7 +142,8 @@ export async function applyRevertWrites(
       }
       const [write] = batch;
       if (write?.deletesIfLeaseEnds === true && !isTooLargeError(error)) {
-        queue.unshift([{ kind: "delete", key: write.key, seen: write.seen }]);
+        lateDelete = { kind: "delete", key: write.key, seen: write.seen };
+        queue.unshift([lateDelete]);
         continue;
       }
       leave(batch, isTooLargeError(error) ? "tooLarge" : "leaseEnded");
@@ -143,7 +151,7 @@ export async function applyRevertWrites(
     done((count += batch.length));
   }
   leave(queue.flat(), "notReached");
-  return { leftAlone };
+  return { leftAlone, deleted };
 }
 
 /** Wraps a write in its own nested transaction, so that one changed key does not fail the batch. */

@@ -33,6 +33,11 @@ export function describeSkippedKeys(leftAlone: readonly SkippedKey[]): string[] 
   );
 }
 
+export function describeLateDeletes(keys: readonly string[]): string[] {
+  const all = keys.map((key) => ({ key }));
+  return formatKeyList("deleted, because their leases have ended since the plan", all);
+}
+
 const revertWriteKinds: readonly RevertWrite["kind"][] = ["create", "change", "delete"];
 
 export function describeRevertPlan({ writes, leftAlone }: RevertPlan): string[] {

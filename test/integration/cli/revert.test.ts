@@ -150,7 +150,11 @@ test("the prefix is as it was, except for ended leases and what clients change m
       const plan = await planRevertFromLiveKeys(etcd, "/app/", keys);
       clients.touched.clear();
       await clients.act(meanwhile.slice(0, 3));
-      const { leftAlone: late } = await applyRevertWrites(etcd, plan.writes, () => undefined);
+      const { leftAlone: late, deleted } = await applyRevertWrites(
+        etcd,
+        plan.writes,
+        () => undefined,
+      );
 
       const expected = new Map(clients.keys);
       for (const name of new Set([...past.keys(), ...planned.keys()])) {
@@ -178,6 +182,7 @@ test("the prefix is as it was, except for ended leases and what clients change m
       // As after an answer that was lost.
       assert.deepEqual(await applyRevertWrites(etcd, plan.writes, () => undefined), {
         leftAlone: late,
+        deleted,
       });
       assert.deepEqual(await stored(), expected);
       seen.writes += plan.writes.length;
@@ -203,7 +208,11 @@ for (const when of ["before", "after"]) {
     if (when === "before") await client.leaseClient.leaseRevoke({ ID: old });
     const plan = await planRevertFromLiveKeys(etcd, "/app/", past);
     if (when === "after") await client.leaseClient.leaseRevoke({ ID: old });
-    const { leftAlone } = await applyRevertWrites(etcd, plan.writes, () => undefined);
+    const { leftAlone, deleted } = await applyRevertWrites(etcd, plan.writes, () => undefined);
+    assert.deepEqual(
+      [...plan.writes.filter(({ kind }) => kind === "delete").map((each) => each.key), ...deleted],
+      ["/app/overwritten"],
+    );
     assert.deepEqual(await stored(), new Map([["/app/taken", ["1", fresh]]]));
     assert.deepEqual(
       [...plan.leftAlone, ...leftAlone],
@@ -249,7 +258,7 @@ test("after an error, every key is either written or named", async (t) => {
   const leftAlone = writes
     .slice(100)
     .map(({ key: name }, at) => ({ key: name, reason: at < 100 ? "unconfirmed" : "notReached" }));
-  assert.deepEqual(applied, { leftAlone, failure });
+  assert.deepEqual(applied, { leftAlone, deleted: [], failure });
   assert.equal(await client.getAll().prefix("/full/").count(), 100);
 });
 
@@ -265,7 +274,10 @@ test("the keys of an election come back in their order, so that it has the same 
   const past = await snapshot();
   await client.delete().prefix("/app/vote/");
   const { writes } = await planRevertFromLiveKeys(etcd, "/app/", past, true);
-  assert.deepEqual(await applyRevertWrites(etcd, writes, () => undefined), { leftAlone: [] });
+  assert.deepEqual(await applyRevertWrites(etcd, writes, () => undefined), {
+    leftAlone: [],
+    deleted: [],
+  });
   for (const name of keys) {
     const request = { method: "POST", body: JSON.stringify({ name: btoa("/app/vote") }) };
     const answer = await fetch(`${member.clientUrl}/v3/election/leader`, request);
