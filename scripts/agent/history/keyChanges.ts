@@ -84,13 +84,18 @@ export async function listKeyChanges(
     backups: await listBackups(bucket, cluster.generation),
   };
   const backups = sources.backups.toReversed();
-  const first = backups.findLastIndex((backup) => isBackupTakenBefore(backup, since));
-  const missing: MissingPeriod[] = first < 0 ? [getPeriodUntilBackup(backups[0], since)] : [];
+  // A change can have the very time of the backup that contains it.
+  const first = backups.findLastIndex((backup) => isBackupTakenBefore(backup, since - 1));
+  const hasStart = backups.some((backup) => isBackupTakenBefore(backup, since));
+  const missing: MissingPeriod[] = hasStart ? [] : [getPeriodUntilBackup(backups[0], since)];
   let newest: NewestChanges = { changes: [], bytes: 0, omitted: 0 };
   let until: number | undefined;
   for (let place = Math.max(first, 0); place < backups.length; place += 1) {
     const [start, next] = [backups[place], backups[place + 1]];
-    if (start === undefined || start.takenAt > periodEnd) break;
+    if (start === undefined) break;
+    // A backup gets its time when it is saved, so the log after it can begin before that time.
+    const continuesLog = backups[place - 1]?.rank.generation === start.rank.generation;
+    if (start.takenAt > periodEnd && !continuesLog) break;
     const end = next?.rank.generation === start.rank.generation ? next : undefined;
     if (end?.revision === start.revision) continue;
     // If a backup is damaged, the log is read from an older one.
@@ -143,7 +148,8 @@ export async function listKeyChanges(
     );
     const findTime = (index: number): number => {
       const times = history ? listEntryTimes({ backup: history.backup, backups }) : [];
-      return Math.max(start.takenAt, times.findLast((time) => time.index <= index)?.at ?? 0);
+      const at = times.findLast((time) => time.index <= index)?.at ?? start.takenAt;
+      return start.takenAt > periodEnd ? at : Math.max(start.takenAt, at);
     };
     until = findTime(history?.end.index ?? 0);
     const isDiffering =

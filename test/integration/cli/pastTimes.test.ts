@@ -1,10 +1,12 @@
 /** Tests what the commands say about the time of a write whose upload was late. */
 
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { KeyHistoryEntry } from "../../../components/contract/pastKeys.ts";
 import { describeRestorePoint } from "../../../scripts/cli/recovery/restorePoint.ts";
+import { putBackupFile } from "../../support/agent/archiveSupport.ts";
 import { startArchivedCluster } from "../../support/etcd/archivedCluster.ts";
 
 const cluster = await startArchivedCluster();
@@ -73,6 +75,7 @@ test("a write is no later than a backup that has it, so history and --at agree",
   const get = async (time: number) =>
     (await cluster.run(["get", "--prefix", "/b/", "--at", iso(time)])).stdout;
   assert.deepEqual([await get(change.at - 1), await get(change.at)], ["", "/b/key\nnew"]);
+  assert.deepEqual(await listChanges("--prefix", "/b/", "--since", iso(change.at)), [change]);
 });
 
 test("the range of a write after an idle period starts with the last check for writes", async () => {
@@ -83,4 +86,22 @@ test("the range of a write after an idle period starts with the last check for w
   await cluster.uploaded();
   const [{ at, earliestAt = at } = assert.fail()] = await listChanges("--prefix", "/c/");
   assert.ok(earliestAt >= idleSince);
+});
+
+test("--until lists the writes that came while backups were being saved", async () => {
+  const files = ["first", "second"].map((name) => join(cluster.etcd.folder, `${name}.db`));
+  for (const file of files) {
+    await cluster.etcd.etcdctl(cluster.member, "snapshot", "save", file);
+    await cluster.put("/d/key", file);
+  }
+  await cluster.uploaded();
+  const until = Date.now();
+  for (const file of files) {
+    await putBackupFile(file, { member: "m1", generation: 1, takenAt: until + 2000 }, cluster.s3);
+  }
+  const changes = await listChanges("--prefix", "/d/", "--until", iso(until));
+  assert.deepEqual(
+    changes.map(({ value }) => value),
+    files,
+  );
 });

@@ -230,6 +230,7 @@ sys.exit(code)
   const cluster = {
     etcd,
     member,
+    s3,
     hasEarlierAgent: false,
     /** Whether the agent's own etcd answers it. */
     hasLiveReading: true,
