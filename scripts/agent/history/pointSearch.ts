@@ -1,12 +1,16 @@
 /** Reads the history around a time or a revision, and the state at that point. */
 
+import { join } from "node:path";
+
 import type { AgentResponse } from "../../../components/contract/agentApi.ts";
 import {
   describePointMismatch,
   type PointMismatch,
 } from "../../../components/contract/pastKeys.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
+import { retryWhileThrottled } from "../adapters/aws/throttling.ts";
 import { NonRetryableError } from "../adapters/os/retry.ts";
+import { fetchObjectReadings } from "../archive/download.ts";
 import { listBackups } from "../backup/store.ts";
 import type { LogArchiveObject } from "../cluster/archiveKey.ts";
 import { isBackupTakenBefore, type BackupInfo } from "../cluster/backupKey.ts";
@@ -18,6 +22,7 @@ import { fetchLaterDatabase, type HistorySources, type HistoryWorkDir } from "./
 import {
   listLeaderObjects,
   listLeaderArchive,
+  listLogWindow,
   type ClusterRoster,
   type LogWindow,
 } from "./logWindow.ts";
@@ -184,12 +189,43 @@ async function readNearbyHistory(
   const ahead = findLastIndexWithinLimits(objects, upTo, lookAheadLimits);
   // All of the next upload is read, because any of its changes may be older than the time.
   const last = "index" in point ? Math.max(ahead, findEndOfNextUpload(backup, upTo)) : ahead;
-  const window = { backup, backups, hasMore, upTo: last };
+  const nearby = { backup, hasMore, upTo: last };
+  const window = { ...(await extendUncheckedWindow(search, nearby, upTo)), backups };
   const revisions = (all: readonly AttributedRevision[]): AttributedRevision[] =>
     selectNearbyRevisions(all, point, prefix);
   // A database that needs a replay of its compacted part saves little, and may cost a second one.
   const later = await fetchLaterDatabase(search, window, true);
   return readHistory(bucket, window, workDir, { revisions, point, prefix }, later);
+}
+
+/**
+ * The log of release 01ceb958 and earlier has no readings of the revision, so only the next backup
+ * or the live cluster can confirm a point in it. A restore only warns, because it may be urgent.
+ */
+async function extendUncheckedWindow(
+  { bucket, cluster, backups, workDir, prefix }: PointSearch,
+  window: LogWindow,
+  pointIndex: number,
+): Promise<LogWindow> {
+  const { backup, upTo, hasMore } = window;
+  const { objects, end } = findGaplessLog(backup.rank, backup.journal);
+  const next = backups.findLast(
+    ({ rank }) => rank.generation === end.generation && rank.index >= pointIndex,
+  );
+  const checkedAt = next?.rank.index ?? (hasMore ? Infinity : end.index);
+  // Only the last object of an upload has a reading.
+  const uploadEnd = findEndOfNextUpload(backup, pointIndex - 1);
+  const object = objects.find(({ rank }) => rank.index === uploadEnd);
+  if (checkedAt <= upTo || object === undefined) return window;
+  const readings = await retryWhileThrottled(() =>
+    fetchObjectReadings(bucket, object, join(workDir.folder, "piece")),
+  );
+  if (readings.length > 0) return window;
+  if (prefix !== undefined) return listLogWindow(bucket, cluster, backup, checkedAt);
+  workDir.log(
+    "WARNING: this part of the log lacks the cluster's revisions, so this restore point is not fully checked: `etcd-cluster get` for the same point checks it",
+  );
+  return window;
 }
 
 /** The last revision up to a point and some later ones, and the two next to it under a prefix. */

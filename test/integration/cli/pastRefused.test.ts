@@ -85,6 +85,38 @@ describe("etcd 3.6, whose replay applies the transaction", async () => {
     });
   }
 
+  test("a long log of an earlier release is checked against the live cluster or the next backup", async () => {
+    const good = await cluster.put("/long/key", "good");
+    await cluster.client.kv.compact({ revision: good });
+    await cluster.uploaded();
+    await cluster.backUp();
+    cluster.uploader.storesReadings = false;
+    cluster.hasLiveReading = true;
+    await sendRefusedPut(cluster, "/long/refused", good - 1);
+    await swapInTurn(cluster, "/long/", 30);
+    await cluster.uploaded();
+    const [at, stored] = [now(), await readKeys(cluster, "/long/")];
+    await cluster.put("/filler", "");
+    await cluster.uploaded();
+    // More log than is read ahead, then entries without a revision, each of which hides a lost one.
+    for (let n = 0; n < 14; n += 1) await cluster.put("/filler", "x".repeat(2 ** 20));
+    for (let n = 0; n < 30; n += 1) await cluster.client.leaseClient.leaseGrant({ TTL: 3600 });
+    await cluster.client.kv.compact({ revision: await cluster.revision() });
+    await cluster.uploaded();
+    const assertRefused = async () => {
+      const revert = ["revert", "--prefix", "/long/", "--at", at, "--confirm", "dev"];
+      const { stderr, exitCode } = await cluster.run(revert);
+      assert.deepEqual([exitCode, await readKeys(cluster, "/long/")], [1, stored]);
+      assert.match(stderr, differs);
+    };
+    await assertRefused();
+    await cluster.backUp();
+    cluster.hasLiveReading = false;
+    await assertRefused();
+    const { lines } = await cluster.findRestorePoint({ at: Date.parse(at) });
+    assert.match(lines.join("\n"), /WARNING: .* this restore point is not fully checked/);
+  });
+
   test("no difference is reported while clients write without a pause", async () => {
     cluster.uploader.storesReadings = true;
     cluster.hasLiveReading = true;
