@@ -25,7 +25,7 @@ const olderPatchGoModules = { "3.6.14": "etcd-3.6-other" } as const;
 
 export type BuildableEtcdVersion = EtcdVersion | keyof typeof olderPatchGoModules;
 
-const goModuleByEtcdVersion: Readonly<Record<BuildableEtcdVersion, string>> = {
+export const goModuleByEtcdVersion: Readonly<Record<BuildableEtcdVersion, string>> = {
   ...etcdGoModules,
   ...olderPatchGoModules,
 };
