@@ -1,8 +1,12 @@
 /** The instance metadata service, version 2 only. */
 
+import type { RequestOptions } from "node:http";
+import { text as readText } from "node:stream/consumers";
+
 import { z } from "zod";
 
 import type { InstanceNotices } from "../../cluster/notices.ts";
+import { sendHttpRequest } from "../os/http.ts";
 
 const imdsEndpoint =
   process.env["AWS_EC2_METADATA_SERVICE_ENDPOINT"]?.replace(/\/$/, "") ?? "http://169.254.169.254";
@@ -27,16 +31,18 @@ export interface MachineCredentials {
 /** The instance metadata service answered 404. */
 class MetadataNotFound extends Error {}
 
-async function requestImds(path: string, init: RequestInit): Promise<string> {
-  const response = await fetch(`${imdsEndpoint}/latest/${path}`, {
+async function requestImds(path: string, init: RequestOptions): Promise<string> {
+  const response = await sendHttpRequest(`${imdsEndpoint}/latest/${path}`, {
     ...init,
     signal: AbortSignal.timeout(5000),
   });
-  if (!response.ok) {
-    const message = `the metadata service answered ${response.status} to ${path}`;
-    throw response.status === 404 ? new MetadataNotFound(message) : new Error(message);
+  const { statusCode = 0 } = response;
+  const body = await readText(response);
+  if (statusCode !== 200) {
+    const message = `the metadata service answered ${statusCode} to ${path}`;
+    throw statusCode === 404 ? new MetadataNotFound(message) : new Error(message);
   }
-  return response.text();
+  return body;
 }
 
 async function readInstanceMetadata(path: string): Promise<string> {

@@ -10,6 +10,7 @@ import { get } from "node:https";
 import { z } from "zod";
 
 import { tcpPorts } from "../../../../components/contract/ports.ts";
+import { sendHttpRequest } from "../os/http.ts";
 import type { ClientTls } from "./client.ts";
 
 /** Limit on the metrics response; etcd's extensive metrics are a tenth of this. */
@@ -134,13 +135,14 @@ function estimatePercentileMs(share: number, buckets: Histogram): number {
 
 /** Reads the metrics of this machine's etcd. */
 export async function readEtcdCounters(address: string): Promise<EtcdCounters> {
-  const response = await fetch(`http://${address}:${tcpPorts.metrics}/metrics`, {
+  const response = await sendHttpRequest(`http://${address}:${tcpPorts.metrics}/metrics`, {
     signal: AbortSignal.timeout(metricsTimeoutMs),
   });
-  if (!response.ok || response.body === null) {
-    throw new Error(`etcd's metrics listener answered ${response.status}`);
+  const body = await readLimitedBody(response);
+  if (response.statusCode !== 200) {
+    throw new Error(`etcd's metrics listener answered ${response.statusCode ?? 0}`);
   }
-  return parseEtcdCounters(await readLimitedBody(response.body as AsyncIterable<Uint8Array>));
+  return parseEtcdCounters(body);
 }
 
 /**
@@ -182,7 +184,8 @@ export async function readBackendQuota(
 export async function isEtcdUnresponsive(address: string): Promise<boolean> {
   const signal = AbortSignal.timeout(metricsTimeoutMs);
   try {
-    await (await fetch(`http://${address}:${tcpPorts.metrics}/livez`, { signal })).text();
+    const url = `http://${address}:${tcpPorts.metrics}/livez`;
+    await readLimitedBody(await sendHttpRequest(url, { signal }));
     return false;
   } catch {
     return signal.aborted;
