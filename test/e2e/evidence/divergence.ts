@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { findEtcdPid, killEtcd } from "../../../lab/cli/fault/actions.ts";
 import type { LabMember } from "../../../lab/cli/fault/members.ts";
 import type { PossibleDataLoss } from "../../../scripts/cli/status/dataLoss.ts";
+import { Benchmark } from "../../bench/cost/harness/benchmark.ts";
 import { eventually, until, waitFor } from "../../support/poll.ts";
 import { assertOnlyToleratedAlarms } from "../../support/toleratedAlarms.ts";
 import type { Cluster } from "../faults/harness/cluster.ts";
@@ -29,8 +30,8 @@ import {
   updateKeys,
 } from "./refusedTransaction.ts";
 
-/** At full load, a stream puts up to 50 keys a second. */
-const busyStreams = 12;
+/** Above 500, because etcd's benchmark does not make up for the writes that it sends late. */
+const busyWritesPerSecond = 800;
 
 function buildPlace({ environment }: Cluster) {
   return { env: environment, timeoutSeconds: 900 };
@@ -91,14 +92,17 @@ export async function stopsDivergedMember(
   const [m1, ...others] = await cluster.members();
   assert.ok(m1);
   const pids = (await cluster.members()).map(findEtcdPid);
-  const writer = isBusy ? await cluster.writer(`load${prefix}`, busyStreams) : undefined;
+  const load = isBusy ? await Benchmark.of(cluster) : undefined;
   const compacted = await putFiveKeys(m1, prefix);
   let updates: [string, string][];
   try {
-    if (writer) await until("the load runs", () => writer.journal.read().length > 3000, 60, 500);
-    const loadedSince = now();
+    load?.startWriting(busyWritesPerSecond);
+    const isLoaded = async () => (await readRevision(m1)) > compacted + 3000;
+    if (load) await until("the load runs", isLoaded, 60, 1000);
+    const [revision, since] = [await readRevision(m1), now()];
     await sleep(5000);
-    if (writer) context.diagnostic(formatWriteRate(writer, loadedSince));
+    const writes = (await readRevision(m1)) - revision;
+    context.diagnostic(`${Math.round((1000 * writes) / (now() - since))} writes a second`);
     await sendCompactedRead(m1, prefix);
     const hasStopped = () => Promise.resolve(findEtcdPid(m1) !== pids[0] || undefined);
     const [{ seconds }, acknowledged] = await Promise.all([
@@ -108,7 +112,7 @@ export async function stopsDivergedMember(
     updates = acknowledged;
     context.diagnostic(`m1 stopped after ${seconds.toFixed(1)} s and ${updates.length} updates`);
   } finally {
-    await writer?.end();
+    load?.end();
   }
   await untilHealthy(cluster);
   assert.deepEqual(others.map(findEtcdPid), pids.slice(1), "the majority kept running");

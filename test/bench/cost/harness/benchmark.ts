@@ -1,5 +1,6 @@
 /** Measures etcd's throughput. */
 
+import { spawn, type ChildProcess } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,7 +12,7 @@ import { must } from "../../../e2e/lab/support.ts";
 import { requestsPerSecond } from "./figures.ts";
 
 /** Closed loops: each client writes as soon as its last write was acknowledged. */
-const load = ["--conns=8", "--clients=32", "--target-leader"];
+const load = ["--conns=8", "--clients=32"];
 const put = ["--key-space-size=10000", "--key-size=16", "--val-size=256"];
 
 /** etcd's own benchmark program, in the network of the lab's clients. */
@@ -21,6 +22,7 @@ export class Benchmark {
   readonly #cluster: Cluster;
   /** Holds the client's key; removed at the end. */
   readonly #folder = mkdtempSync(join(tmpdir(), "etcd-cost-"));
+  #writer: ChildProcess | undefined;
 
   private constructor(program: string, namespace: string, cluster: Cluster) {
     this.#program = program;
@@ -45,29 +47,36 @@ export class Benchmark {
 
   /** Makes this many writes as fast as possible; returns writes per second. */
   async writes(total: number): Promise<number> {
-    const endpoints = this.#cluster.declared.map(({ address }) => `https://${address}:2379`);
-    const file = (name: string): string => join(this.#folder, name);
-    const { stdout } = await must(
-      "nsenter",
-      [
-        `--net=${this.#namespace}`,
-        this.#program,
-        `--endpoints=${endpoints.join(",")}`,
-        `--cacert=${file("ca")}`,
-        `--cert=${file("certificate")}`,
-        `--key=${file("key")}`,
-        ...load,
-        "put",
-        `--total=${total}`,
-        ...put,
-      ],
-      { timeoutSeconds: 300 },
-    );
-    return requestsPerSecond(stdout);
+    const args = this.#buildArguments("--target-leader", `--total=${total}`);
+    return requestsPerSecond((await must("nsenter", args, { timeoutSeconds: 300 })).stdout);
   }
 
-  /** Removes the key. */
+  /** Writes through all members at a steady rate, until `end` or for an hour. */
+  startWriting(perSecond: number): void {
+    const args = this.#buildArguments(`--rate=${perSecond}`, `--total=${3600 * perSecond}`);
+    this.#writer = spawn("nsenter", args, { stdio: "ignore" });
+  }
+
+  #buildArguments(...options: string[]): string[] {
+    const endpoints = this.#cluster.declared.map(({ address }) => `https://${address}:2379`);
+    const file = (name: string): string => join(this.#folder, name);
+    return [
+      `--net=${this.#namespace}`,
+      this.#program,
+      `--endpoints=${endpoints.join(",")}`,
+      `--cacert=${file("ca")}`,
+      `--cert=${file("certificate")}`,
+      `--key=${file("key")}`,
+      ...load,
+      "put",
+      ...options,
+      ...put,
+    ];
+  }
+
+  /** Stops writing, and removes the key. */
   end(): void {
+    this.#writer?.kill("SIGKILL");
     rmSync(this.#folder, { recursive: true, force: true });
   }
 }
