@@ -27,22 +27,37 @@ interface ComparedCluster {
   readonly list: MemberList;
 }
 
-/** Compares this member's revision with the other voters', whenever its log has grown. */
+/** Compares this member's revision with the other voters'. */
 export class RevisionChecker {
   /** Connections by address. They stay open, because a TLS handshake costs more than the readings. */
   readonly #endpoints = new Map<string, EtcdEndpoint>();
-  #agreedAtIndex: bigint | undefined;
+  #agreedRevision: bigint | undefined;
 
   /** Returns the comparison if this member is outvoted, or if members differ without a majority. */
   async findDivergence(cluster: ComparedCluster): Promise<KeyHashComparison | undefined> {
-    const { id, raftAppliedIndex } = cluster.status;
-    if (this.#agreedAtIndex === raftAppliedIndex) return undefined;
+    const { id, revision } = cluster.status;
+    // The log's index does not show that a cluster is idle: each read of etcd's alarms is an entry.
+    if (this.#agreedRevision === revision && (await this.#arePeersLevel(cluster))) return undefined;
     for (let count = 1; ; count += 1) {
       const compared = await this.#compare(cluster, count > 1);
-      if (compared.alike.includes(id)) this.#agreedAtIndex = raftAppliedIndex;
+      if (compared.alike.includes(id)) this.#agreedRevision = revision;
       if (!compared.different.includes(id) && !compared.isUndecided) return undefined;
       if (count === comparisonsBeforeActing) return compared;
     }
+  }
+
+  /** Whether every other voter answers with this member's revision. */
+  async #arePeersLevel({ roster, list, status }: ComparedCluster): Promise<boolean> {
+    const peers = resolveVoterAddresses(list, roster).filter(({ id }) => id !== status.id);
+    const answers = await Promise.all(
+      peers.map(async ({ address }) =>
+        this.#endpoints
+          .get(address)
+          ?.status()
+          .catch(() => undefined),
+      ),
+    );
+    return answers.every((answer) => answer?.revision === status.revision);
   }
 
   /** Reads until this member is known to agree or to be outvoted, or the batches are used up. */
