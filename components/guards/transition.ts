@@ -38,13 +38,13 @@ import {
   checkClusterTransition,
   type GuardedClusterSettings,
 } from "../plan/changes/transition.ts";
-import { checkLostVolumesAdopted, type LostMemberVolume } from "../plan/changes/lostVolumes.ts";
+import { approveMemberVolumes, noApprovedVolumes, type ApprovedVolumes } from "./memberVolumes.ts";
 import { checkHostedZoneTagLimit } from "../plan/settings/zoneTags.ts";
 import { checkProviderRegion } from "./providerRegion.ts";
 import { abortOnProblems } from "../engine/refusal.ts";
 
 /** The result of the safety check: what this run may build, and what earlier runs left. */
-export interface ApprovedDeployment {
+export interface ApprovedDeployment extends ApprovedVolumes {
   shape: GuardedClusterSettings;
   /** Zones of the members and CIDR blocks of the subnets. */
   places: ZonePlacement;
@@ -53,8 +53,6 @@ export interface ApprovedDeployment {
   defaultTags: Readonly<Record<string, string>>;
   /** Names of the members at the end of the last completed run. */
   lastCompletedMemberNames: string[];
-  /** Volume ids by member name after the last completed run, except volumes lost since then. */
-  volumes: Readonly<Record<string, string>>;
   /** Members that existed before this run, including those from an interrupted run. */
   previousMembers: MemberSummary[];
   /** Sequence number of this `pulumi up`, starting at 1. */
@@ -171,7 +169,8 @@ export class ChangeGuard {
     const { tagNames, ownZone } = preflight;
     const all = pulumi.output(first.then(() => undefined)).apply(() => requested);
     this.resolveAllowed(
-      all.apply(async ({ shape: wanted, settings }) => {
+      all.apply(async (request) => {
+        const { shape: wanted, settings } = request;
         const { found, etcdVersion } = await first;
         const isNew = found.memberNames.length === 0;
         const { rebootsByDefault = isNew, metricsFollowMonitoring = isNew } = found.shape;
@@ -201,7 +200,7 @@ export class ChangeGuard {
             ...allowed,
             places: planZonePlacement(found, settings),
             accountId: "",
-            volumes: {},
+            ...noApprovedVolumes,
           };
         }
         const existing = await this.dropMembersIfNeverFormed(found, settings, accountId);
@@ -219,27 +218,19 @@ export class ChangeGuard {
             found,
           )),
         ]);
-        // Look for lost volumes only now: with a wrong cluster name or region, all would seem
-        // lost.
-        const lost =
-          found.members.length > 0
-            ? await this.findLostVolumes(settings.clusterName, existing.members)
-            : [];
-        abortOnProblems(
-          found.members.length > 0
-            ? checkLostVolumesAdopted(lost, existing.members.length, accountId)
-            : await this.checkForEarlierCluster(settings, accountId, found),
-        );
+        if (found.members.length === 0) {
+          abortOnProblems(await this.checkForEarlierCluster(settings, accountId, found));
+        }
+        const volumes = await approveMemberVolumes({
+          inventory: this.aws,
+          requested: request,
+          accountId,
+          members: existing.members,
+          lastCompletedVolumes: found.volumes,
+        });
         for (const warning of listEtcdVersionWarnings(etcdVersion)) await pulumi.log.warn(warning);
-        const volumes = Object.fromEntries(
-          Object.entries(found.volumes).filter(
-            ([name, id]) =>
-              // An interrupted run may already have replaced a lost volume.
-              existing.members.some(({ volumeId }) => volumeId === id) &&
-              lost.every(({ member }) => member !== name),
-          ),
-        );
-        return { ...allowed, previousMembers: [...existing.members], places, accountId, volumes };
+        const previousMembers = [...existing.members];
+        return { ...allowed, ...volumes, previousMembers, places, accountId };
       }),
     );
   }
@@ -429,21 +420,5 @@ export class ChangeGuard {
           wanted,
           await this.aws.listOfferings(wanted.map(({ type }) => type)),
         );
-  }
-
-  private async findLostVolumes(
-    cluster: string,
-    members: readonly MemberSummary[],
-  ): Promise<LostMemberVolume[]> {
-    const there = await this.aws.filterExistingVolumes(members.map(({ volumeId }) => volumeId));
-    return Promise.all(
-      members
-        .filter(({ volumeId }) => !there.includes(volumeId))
-        .map(async ({ name, volumeId }) => ({
-          member: name,
-          lost: volumeId,
-          made: await this.aws.listTaggedVolumes(cluster, { member: name }),
-        })),
-    );
   }
 }
