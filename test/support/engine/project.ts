@@ -1,0 +1,52 @@
+/** Bundles a checkout's `EtcdCluster` into a Pulumi project that starts quickly. */
+
+import { cpSync, existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+import { buildSync } from "esbuild";
+
+import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
+
+const program = `
+import { Topic } from "@pulumi/aws/sns/topic.js";
+import { runtime } from "@pulumi/pulumi";
+import { EtcdCluster } from "./components/index.ts";
+
+const { SETTINGS, TRANSFORM } = process.env;
+if (TRANSFORM) runtime.registerResourceTransform((0, eval)(TRANSFORM));
+new Topic("unrelated", { name: "unrelated" });
+export const { members, caCertificate } = new EtcdCluster("etcd", JSON.parse(SETTINGS));
+`;
+
+/** Fills `folder`, and returns the project's folder in it. The SDK is the checkout's, if it has one. */
+export function buildProject(checkout: string, folder: string): string {
+  const [project, dist] = [join(folder, "project"), join(folder, "dist")];
+  mkdirSync(project, { recursive: true });
+  // The language host would search all of node_modules for plugins if it were in the project.
+  const modules = join(
+    existsSync(join(checkout, "node_modules")) ? checkout : repositoryRoot,
+    "node_modules",
+  );
+  symlinkSync(modules, join(folder, "node_modules"));
+  cpSync(join(checkout, "scripts/machine"), dist, { recursive: true });
+  writeFileSync(join(dist, "agent.tar.gz"), "agent");
+  const runtime = { name: "nodejs", options: { typescript: false } };
+  writeFileSync(
+    join(project, "Pulumi.yaml"),
+    JSON.stringify({ name: "runs", runtime, stackConfigDir: "../.." }),
+  );
+  writeFileSync(join(project, "package.json"), JSON.stringify({ main: "index.js" }));
+  buildSync({
+    stdin: { contents: program, resolveDir: checkout },
+    bundle: true,
+    external: ["@pulumi/*"],
+    nodePaths: [modules],
+    platform: "node",
+    define: {
+      "import.meta.dirname": JSON.stringify(join(dist, "artifacts")),
+      "import.meta.filename": "__filename",
+    },
+    outfile: join(project, "index.js"),
+  });
+  return project;
+}

@@ -1,0 +1,197 @@
+/** Runs the whole `EtcdCluster` with the real Pulumi CLI, against stand-ins in this process. */
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+
+import type { ResourceTransform } from "@pulumi/pulumi";
+import { execa } from "execa";
+
+import { errorMessage } from "../../../components/contract/errorMessage.ts";
+import type { EtcdClusterArgs } from "../../../components/index.ts";
+import { ProviderUserError } from "../../../lab/providers/shared/errors.ts";
+import { serveProvider } from "../../../lab/providers/shared/main.ts";
+import {
+  ensurePulumiCli,
+  readProviderVersions,
+  repositoryRoot,
+} from "../../../lab/toolchain/engine.ts";
+import type { PulumiCheckpoint } from "../../../scripts/cli/stack/deployment.ts";
+import { buildProject } from "./project.ts";
+import { createStandIn, type Operation, type Perform } from "./providers.ts";
+import type { World } from "./world.ts";
+
+export type Settings = Partial<EtcdClusterArgs>;
+
+/** A string selects the creation or update of the resource with that name: `etcd-m2-converge`. */
+type OperationSelector = string | ((operation: Operation) => boolean);
+
+export interface RunOptions {
+  /** By default `up --yes --skip-preview`. */
+  readonly command?: readonly string[];
+  readonly args?: readonly string[];
+  /** These operations fail without an effect. */
+  readonly failAt?: OperationSelector;
+  /** Pulumi gets Ctrl-C during this operation, which takes effect. A command then fails. */
+  readonly cancelAt?: OperationSelector;
+  /** A stack transform. The program gets its text, so it can use nothing around it. */
+  readonly transform?: ResourceTransform;
+  /** Called right after each operation has taken effect. */
+  readonly observe?: (operation: Operation) => void;
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+export interface RunResult {
+  readonly failed: boolean;
+  readonly said: string;
+  readonly operations: readonly Operation[];
+}
+
+/** A resource of the program that has nothing to do with the cluster. */
+export const unrelatedUrn = "urn:pulumi:dev::runs::aws:sns/topic:Topic::unrelated";
+
+const region = "eu-central-1";
+
+function isSelected(selector: OperationSelector | undefined, operation: Operation): boolean {
+  return typeof selector === "function"
+    ? selector(operation)
+    : operation.name === selector && operation.kind !== "delete";
+}
+
+export class StandInStack {
+  /** The checkout whose component runs. It may change between runs. */
+  product = resolve(process.env["PRODUCT"] ?? repositoryRoot);
+  world: World = { resources: new Map(), applied: new Map(), voters: [] };
+  readonly folder = mkdtempSync(join(tmpdir(), "etcd-cluster-runs-"));
+
+  private readonly projects = new Map<string, string>();
+  private readonly engine: string;
+
+  private constructor(engine: string) {
+    this.engine = engine;
+  }
+
+  static async create(): Promise<StandInStack> {
+    const stack = new StandInStack(await ensurePulumiCli(() => undefined));
+    for (const name of ["node", "etcd"]) writeFileSync(join(stack.folder, name), name);
+    await stack.pulumi("stack", "init", "dev");
+    return stack;
+  }
+
+  /** Runs the program, with `settings` on top of those of a cluster with few resources. */
+  async run(settings: Settings, options: RunOptions = {}): Promise<RunResult> {
+    const { command = ["up", "--yes", "--skip-preview"], args = [] } = options;
+    const operations: Operation[] = [];
+    const perform: Perform = async (operation, apply, cancelled) => {
+      operations.push(operation);
+      try {
+        if (isSelected(options.failAt, operation)) throw new Error("the stand-in fails");
+        apply();
+        options.observe?.(operation);
+        if (child.killed || !isSelected(options.cancelAt, operation)) return;
+        child.kill("SIGINT");
+        await once(cancelled, "abort");
+        if (operation.command !== undefined) throw new Error("interrupted");
+      } catch (error) {
+        operation.failed = true;
+        throw new ProviderUserError(errorMessage(error));
+      }
+    };
+    const servers = await Promise.all(
+      Object.entries(readProviderVersions()).map(async ([name, version]) => ({
+        name,
+        ...(await serveProvider(createStandIn(name, version, this.world, perform), undefined)),
+      })),
+    );
+    const child = this.start([...command, ...args], {
+      PULUMI_DEBUG_PROVIDERS: servers.map(({ name, port }) => `${name}:${port}`).join(),
+      TRANSFORM: options.transform?.toString() ?? "",
+      SETTINGS: JSON.stringify({
+        region,
+        adminCidrs: ["198.51.100.0/24"],
+        bastion: { create: false },
+        egress: "nat",
+        loadBalancer: false,
+        etcdVersion: "3.7.3",
+        monitoring: { enabled: false },
+        artifacts: {
+          node: { path: join(this.folder, "node") },
+          etcd: { path: join(this.folder, "etcd") },
+        },
+        ...settings,
+      } satisfies Settings),
+      ...options.env,
+    });
+    const { failed, all, timedOut } = await child;
+    for (const { stop } of servers) stop();
+    assert.ok(!timedOut, `Pulumi hangs:\n${all}`);
+    return { failed, said: all, operations };
+  }
+
+  /** Runs a command that needs neither the program nor a provider, and returns its output. */
+  async pulumi(...args: string[]): Promise<string> {
+    const { failed, all, stdout } = await this.start(args);
+    assert.ok(!failed, all);
+    return stdout;
+  }
+
+  async exportState(): Promise<PulumiCheckpoint> {
+    return JSON.parse(await this.pulumi("stack", "export", "--show-secrets")) as PulumiCheckpoint;
+  }
+
+  async importState(state: PulumiCheckpoint): Promise<void> {
+    const file = join(this.folder, "import.json");
+    writeFileSync(file, JSON.stringify(state));
+    await this.pulumi("stack", "import", "--file", file);
+  }
+
+  /** Saves the state and the world. The result restores both, any number of times. */
+  save(): () => void {
+    const file = join(this.folder, ".pulumi/stacks/runs/dev.json");
+    const [state, world] = [readFileSync(file), structuredClone(this.world)];
+    return () => {
+      writeFileSync(file, state);
+      this.world = structuredClone(world);
+    };
+  }
+
+  remove(): void {
+    rmSync(this.folder, { recursive: true });
+  }
+
+  private start(args: readonly string[], env: Readonly<Record<string, string>> = {}) {
+    const { folder, product, projects } = this;
+    const cwd = projects.get(product) ?? buildProject(product, join(folder, `${projects.size}`));
+    projects.set(product, cwd);
+    const preloads = ["../lab/noTsNode.cjs", "quickStart.cjs"];
+    return execa("pulumi", [...args, "--non-interactive"], {
+      cwd,
+      env: {
+        PATH: `${this.engine}:${process.env["PATH"] ?? ""}`,
+        HOME: folder,
+        PULUMI_HOME: join(folder, "home"),
+        PULUMI_BACKEND_URL: `file://${folder}`,
+        PULUMI_STACK: "dev",
+        PULUMI_CONFIG_PASSPHRASE: "test",
+        PULUMI_DISABLE_AUTOMATIC_PLUGIN_ACQUISITION: "true",
+        PULUMI_SKIP_UPDATE_CHECK: "true",
+        // The state is written once, at the end of a run, even of a failed or cancelled one.
+        PULUMI_SKIP_CHECKPOINTS: "true",
+        PULUMI_DIY_BACKEND_DISABLE_CHECKPOINT_BACKUPS: "true",
+        NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"] ?? join(folder, "compiled"),
+        NODE_OPTIONS: preloads
+          .map((file) => `--require "${join(import.meta.dirname, file)}"`)
+          .join(" "),
+        GOGC: "400",
+        AWS_REGION: region,
+        ...env,
+      },
+      extendEnv: false,
+      all: true,
+      reject: false,
+      timeout: 600_000,
+    });
+  }
+}
