@@ -1,7 +1,5 @@
 /** Implements the command provider's local.Command resource. */
 
-import { randomBytes } from "node:crypto";
-
 import { execa } from "execa";
 
 import type { ResourceCallContext } from "../shared/provider.ts";
@@ -13,7 +11,7 @@ import {
   stringField,
   type TypedInputs,
 } from "../shared/schema.ts";
-import { defineResourceType, type CommandResourceType } from "./resource.ts";
+import { defineResourceType, generateCommandId, type CommandResourceType } from "./resource.ts";
 
 const localCommandFields = {
   interpreter: listField(stringField()),
@@ -33,9 +31,10 @@ export const localCommandResource: CommandResourceType = defineResourceType({
   type: "command:local:Command",
   fields: localCommandFields,
   computed: ["stdout", "stderr"],
+  previewId: generateCommandId,
   defaults: { addPreviousOutputInEnv: true },
   create: async (inputs, context) => ({
-    id: `${context.name}${randomBytes(4).toString("hex")}`,
+    id: generateCommandId(context),
     outputs: await runLocalCommand(inputs, inputs.create, context),
   }),
   update: ({ news }, context) => runLocalCommand(news, news.update ?? news.create, context),

@@ -57,7 +57,7 @@ export const commandProvider: LabProvider = {
     const resource = findResourceType(context);
     const plain = unwrapSecretsInMap(inputs);
     const { id, outputs } = preview
-      ? { id: "", outputs: buildUnknownOutputs(resource) }
+      ? { id: resource.previewId?.(context) ?? "", outputs: buildUnknownOutputs(resource) }
       : await resource.create(plain, context);
     return { id, inputs, outputs: markSecretsInMap({ ...plain, ...outputs }, inputs) };
   },

@@ -1,12 +1,10 @@
 /** Implements the command provider's remote.Command resource. */
 
-import { randomBytes } from "node:crypto";
-
 import type { ResourceCallContext } from "../shared/provider.ts";
 import type { InputProblem } from "../shared/schema.ts";
 import type { PropertyMap } from "../shared/value.ts";
 import { remoteCommandFields, type RemoteCommandInputs } from "./arguments.ts";
-import { defineResourceType, type CommandResourceType } from "./resource.ts";
+import { defineResourceType, generateCommandId, type CommandResourceType } from "./resource.ts";
 import { runRemoteCommand, type RemoteCommandOutput, type CommandReporter } from "./run.ts";
 
 const loggingModes = ["stdout", "stderr", "stdoutAndStderr", "none"];
@@ -16,11 +14,12 @@ export const remoteCommandResource: CommandResourceType = defineResourceType({
   type: "command:remote:Command",
   fields: remoteCommandFields,
   computed: ["stdout", "stderr"],
+  previewId: generateCommandId,
   defaults: { addPreviousOutputInEnv: true },
   validate: validateLoggingMode,
   create: async (inputs, context) => {
     const outputs = await runCommandIfSet(inputs, inputs.create, undefined, context);
-    return { id: `${context.name}${randomBytes(4).toString("hex")}`, outputs: { ...outputs } };
+    return { id: generateCommandId(context), outputs: { ...outputs } };
   },
   update: async ({ news, state }, context) => {
     const previous = readStoredOutput(state);

@@ -1,5 +1,7 @@
 /** The interface for defining the command provider's resource types. */
 
+import { randomBytes } from "node:crypto";
+
 import type { ResourceCallContext } from "../shared/provider.ts";
 import type { FieldsByName, TypedInputs, InputProblem } from "../shared/schema.ts";
 import type { PropertyMap } from "../shared/value.ts";
@@ -19,6 +21,8 @@ export interface CommandResourceType<F extends FieldsByName = FieldsByName> {
   readonly fields: F;
   /** The outputs that are unknown during a preview. */
   readonly computed: readonly string[];
+  /** The id in a preview of a create, where the official provider returns one. */
+  previewId?(context: ResourceCallContext): string;
   /** Default values for arguments that the program omits. */
   readonly defaults?: PropertyMap;
   /** Checks rules beyond the arguments' types. Any value may still be unknown. */
@@ -29,6 +33,10 @@ export interface CommandResourceType<F extends FieldsByName = FieldsByName> {
   ): Promise<{ id: string; outputs: PropertyMap }>;
   update(update: ResourceUpdateArgs<F>, context: ResourceCallContext): Promise<PropertyMap>;
   delete?(state: PropertyMap, context: ResourceCallContext): Promise<void>;
+}
+
+export function generateCommandId({ name }: ResourceCallContext): string {
+  return `${name}${randomBytes(4).toString("hex")}`;
 }
 
 /** Erasing the field types is safe: inputs are checked against the fields before a handler runs. */

@@ -406,11 +406,25 @@ void describe("remote.Command: through a jump host", () => {
 void describe("remote.Command: previews and state", () => {
   void test("a preview runs nothing, and accepts an unknown connection", async () => {
     const args = { connection: unknownValue, create: "false" };
-    const { id, state } = await provider.create(type, args, { preview: true });
-    assert.equal(id, "");
+    const { state } = await provider.create(type, args, { preview: true });
     assert.ok(
       state["stdout"] instanceof UnknownValue && state["connection"] instanceof UnknownValue,
     );
+  });
+
+  void test("a preview gives a command a new id each time, and a copy none", async () => {
+    const previewId = async (resourceType: string, args: Record<string, UnknownValue | string>) =>
+      (await provider.create(resourceType, args, { preview: true })).id;
+    for (const [commandType, args] of [
+      [type, { connection: unknownValue }],
+      ["command:local:Command", {}],
+    ] as const) {
+      const id = await previewId(commandType, args);
+      assert.match(id, /^\w+[0-9a-f]{8}$/);
+      assert.notEqual(await previewId(commandType, args), id);
+    }
+    const copy = { connection: unknownValue, source: unknownValue, remotePath: "/copy" };
+    assert.equal(await previewId("command:remote:CopyToRemote", copy), "");
   });
 
   void test("a preview of an update shows unknown outputs", async () => {
