@@ -13,7 +13,7 @@ import { runtime } from "@pulumi/pulumi";
 import { EtcdCluster } from "./components/index.ts";
 
 const { SETTINGS, TRANSFORM } = process.env;
-if (TRANSFORM) runtime.registerResourceTransform((0, eval)(TRANSFORM));
+if (TRANSFORM) runtime.registerStackTransformation((0, eval)(TRANSFORM));
 new Topic("unrelated", { name: "unrelated" });
 export const { members, caCertificate } = new EtcdCluster("etcd", JSON.parse(SETTINGS));
 `;

@@ -6,7 +6,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 
-import type { ResourceTransform } from "@pulumi/pulumi";
+import type { ResourceTransformation } from "@pulumi/pulumi";
 import { execa } from "execa";
 
 import { errorMessage } from "../../../components/contract/errorMessage.ts";
@@ -36,8 +36,11 @@ export interface RunOptions {
   readonly failAt?: OperationSelector;
   /** Pulumi gets Ctrl-C during this operation, which takes effect. A command then fails. */
   readonly cancelAt?: OperationSelector;
-  /** A stack transform. The program gets its text, so it can use nothing around it. */
-  readonly transform?: ResourceTransform;
+  /**
+   * The program gets its text, so it can use nothing around it. It is a transformation, because the
+   * compiled language host cannot register a transform.
+   */
+  readonly transform?: ResourceTransformation;
   /** Called right after each operation has taken effect. */
   readonly observe?: (operation: Operation) => void;
   readonly env?: Readonly<Record<string, string>>;
