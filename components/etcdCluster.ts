@@ -5,7 +5,7 @@ import * as pulumi from "@pulumi/pulumi";
 import { validateClusterArgs } from "./assembly/checks.ts";
 import { startSafetyCheck, createClusterContext, type ClusterContext } from "./assembly/context.ts";
 import { createBucketReplica, createFirewall, createKmsKey } from "./assembly/foundation.ts";
-import { readPreviousOutputs } from "./engine/lastRun.ts";
+import { keepKnownOutputs, preserveOutputs, readPreviousOutputs } from "./engine/lastRun.ts";
 import { skipPromiseTraces, withoutSourceMaps } from "./engine/stackTraces.ts";
 import type { ClientCertificateOptions, EtcdClusterArgs } from "./etcdClusterArgs.ts";
 import { getDefaultProviderRegion } from "./guards/providerRegion.ts";
@@ -142,7 +142,7 @@ export class EtcdCluster extends pulumi.ComponentResource {
   ) {
     skipPromiseTraces();
     const replacements = new ReplacementGuard();
-    super("etcd-cluster:index:EtcdCluster", name, {}, replacements.attachTo(opts));
+    super("etcd-cluster:index:EtcdCluster", name, {}, preserveOutputs(replacements.attachTo(opts)));
     const { group, backupCopy } = withoutSourceMaps(() => {
       const checked = validateClusterArgs(name, args, getDefaultProviderRegion(this));
       return createClusterParts(
@@ -156,7 +156,9 @@ export class EtcdCluster extends pulumi.ComponentResource {
       backupCopy,
     } satisfies EtcdClusterOutputs);
     const { clientEndpoints, loadBalancerEndpoint, members, health } = this;
-    this.registerOutputs({ clientEndpoints, loadBalancerEndpoint, members, health });
+    this.registerOutputs(
+      keepKnownOutputs(this, { clientEndpoints, loadBalancerEndpoint, members, health }),
+    );
   }
 
   /**

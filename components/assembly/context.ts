@@ -13,6 +13,7 @@ import { flattenSettings } from "../plan/settings/flatten.ts";
 import { listUnusedSettingWarnings } from "../plan/settings/unused.ts";
 import { watchIgnoredConfig } from "../guards/ignoredConfig.ts";
 import { getDefaultProviderRegion } from "../guards/providerRegion.ts";
+import { ClusterRunRecords } from "../guards/runRecords.ts";
 import { ChangeGuard } from "../guards/transition.ts";
 import { collectRequestedSettings } from "../guards/requestedSettings.ts";
 import { checkDeployHost, type ValidatedArgs } from "./checks.ts";
@@ -52,6 +53,7 @@ export interface ClusterContext extends PartContext, AwsAccountInfo {
   /** The AWS provider's region, if it is known without a lookup. */
   readonly providerRegion: string | undefined;
   readonly transition: ChangeGuard;
+  readonly records: ClusterRunRecords;
   /** Resource options for children: they and their own children wait for the safety check. */
   readonly inside: pulumi.ComponentResourceOptions;
   readonly etcdVersion: pulumi.Output<string>;
@@ -75,7 +77,8 @@ export function createClusterContext(
   const { options } = checked;
   const agent = locateAgentBundle();
   for (const text of listUnusedSettingWarnings(checked.args)) void pulumi.log.warn(text, component);
-  const transition = new ChangeGuard(name, component);
+  const records = new ClusterRunRecords(name, component);
+  const transition = new ChangeGuard(component, (approved) => records.recordBegunRun(approved));
   const allowed = transition.allowed.apply((): pulumi.Resource[] => []);
   const listIgnored = watchIgnoredConfig(name, flattenSettings(checked.args, options));
   // Wait for the URN: by then the program has constructed its other clusters, which may use the
@@ -94,6 +97,7 @@ export function createClusterContext(
     ...buildNamesAndTags(checked),
     providerRegion: getDefaultProviderRegion(component),
     transition,
+    records,
     allowed,
     inside,
     accountId: transition.allowed.accountId,
@@ -113,12 +117,12 @@ export function createClusterContext(
  * the previous run.
  */
 export function startSafetyCheck(context: ClusterContext, network: Promise<object>): void {
-  const { component, args, options } = context;
+  const { records, args, options } = context;
   const { etcd: archive } = options.artifacts;
   const archiveStart = archive?.path === undefined ? "" : readArchiveStart(archive.path);
   context.transition.startCheck(
     collectRequestedSettings(options, args),
-    { cluster: component, network },
+    records.readState(network),
     {
       region: options.region,
       etcdVersion: options.etcdVersion,

@@ -56,7 +56,7 @@ export function createMachines(
   );
   // Record no dependency on the key pair. Otherwise, before replacing it, the engine would delete
   // every instance that uses its name, the user's own included.
-  const keyName = waitForResources([keyPair]).apply(() => names.keyPair);
+  const keyName = pulumi.output(waitForResources([keyPair]).then(() => names.keyPair));
   const machines = {
     options,
     allowed: transition.allowed,

@@ -13,16 +13,17 @@ import type { ClusterInfrastructure } from "./foundation.ts";
 
 /** Call this only after all parts are constructed, so that the protection covers every resource. */
 export function protectCluster(
-  { args, options, transition }: ClusterContext,
+  { args, options, transition, records }: ClusterContext,
   { network, bucket }: ClusterInfrastructure,
   nodes: ClusterMembers,
   replacements: ReplacementGuard,
 ): void {
   const { deletionProtection } = options;
   const { lastCompletedMemberNames } = transition.allowed;
-  transition.recordCompletedRun(
-    nodes.members,
-    nodes.health,
+  records.recordCompletedRun(
+    transition.allowed,
+    nodes,
+    replacements.listRegistrationsAfter(network.subnets),
     omitSecrets(flattenSettings(args, options)),
   );
   // Check replacements in an `apply` of their own: replaced resources have unknown ids in a
@@ -30,7 +31,7 @@ export function protectCluster(
   const checkReplacements = replacements.createCheck();
   const intact = lastCompletedMemberNames.apply(checkReplacements);
   new DeletionProtection(
-    transition.innermost,
+    records.innermost,
     {
       enabled: deletionProtection,
       foundation: pulumi
@@ -38,6 +39,6 @@ export function protectCluster(
         .apply(([vpcId, keyArn, bucketArn]) => ({ vpcId, keyArn, bucketArn })),
       everything: replacements.listResourcesAfter(network.subnets),
     },
-    transition.places,
+    records.places,
   );
 }

@@ -5,6 +5,7 @@ import * as pulumi from "@pulumi/pulumi";
 import type { SettingProblem } from "../contract/problems.ts";
 import { readResourceId, resolveUrn } from "../engine/lastRun.ts";
 import { abortOnProblems, abortProgram } from "../engine/refusal.ts";
+import type { Registration } from "../engine/runOutcome.ts";
 
 /**
  * Resources that hold the whole cluster's data or identity, by type and name suffix. They must
@@ -49,7 +50,7 @@ interface StatefulResource {
  * more than one member.
  */
 export class ReplacementGuard {
-  private readonly seen: pulumi.Resource[] = [];
+  private readonly seen: Registration[] = [];
   private readonly parents = new Set<pulumi.Resource | undefined>();
   private readonly statefulResources: StatefulResource[] = [];
   private readonly parts: ReplacementGuard[] = [];
@@ -75,7 +76,7 @@ export class ReplacementGuard {
     const { resource, type, name } = args;
     this.parents.add(args.opts.parent);
     if (!name.endsWith(deletionProtectionSuffix)) {
-      this.seen.push(resource);
+      this.seen.push(args);
     }
     const member = protectedMemberResourceTypes.includes(type)
       ? /-(m\d+)$/.exec(name)?.[1]
@@ -94,11 +95,18 @@ export class ReplacementGuard {
    * are constructed late, exist. Returns a promise, not an output: the SDK searches an output's
    * whole value for unknowns, and resources refer to each other.
    */
-  async listResourcesAfter(zones: pulumi.Output<unknown>): Promise<pulumi.Resource[]> {
+  async listRegistrationsAfter(zones: pulumi.Output<unknown>): Promise<Registration[]> {
     await pulumi.runtime.serializeProperties("everything", { zones });
-    const resources = [this, ...this.parts].flatMap(({ seen, parents }) =>
-      seen.filter((each) => pulumi.CustomResource.isInstance(each) || !parents.has(each)),
+    return [this, ...this.parts].flatMap(({ seen, parents }) =>
+      seen.filter(
+        ({ resource }) => pulumi.CustomResource.isInstance(resource) || !parents.has(resource),
+      ),
     );
+  }
+
+  /** The resources of `listRegistrationsAfter`, as a `dependsOn` value. */
+  async listResourcesAfter(zones: pulumi.Output<unknown>): Promise<pulumi.Resource[]> {
+    const resources = (await this.listRegistrationsAfter(zones)).map(({ resource }) => resource);
     // The SDK replaces a dependency on a component with its children. A refused `pulumi destroy`
     // would then delete those that have none, such as the ledger of revoked certificates.
     const toDependency = async (each: pulumi.Resource): Promise<pulumi.Resource> =>

@@ -1,16 +1,13 @@
 /** Compares the configuration with the existing cluster, and refuses forbidden changes. */
 
 import * as pulumi from "@pulumi/pulumi";
-import { z } from "zod";
 
 import type { RequestedSettings } from "./requestedSettings.ts";
 import { AwsInventory } from "./inventory.ts";
-import { readPreviousOutputs, RunStateStore } from "../engine/lastRun.ts";
 import type { CpuArchitecture } from "../plan/machine/artifacts.ts";
 import { checkImmutableSettings } from "../plan/changes/immutableSettings.ts";
 import { checkProviderDefaultTags } from "../plan/settings/defaultTags.ts";
 import { checkClusterNameUnused } from "../plan/changes/earlierCluster.ts";
-import type { FlatSettings } from "../plan/settings/flatten.ts";
 import type { SettingProblem } from "../contract/problems.ts";
 import type { MemberSummary, ZonePlacement } from "../plan/network/layout.ts";
 import { buildPhysicalNames } from "../contract/names.ts";
@@ -25,8 +22,6 @@ import {
   getConfiguredImmutableValues,
   checkMemberPlacement,
   planZonePlacement,
-  previousMemberOutputsSchema,
-  previousNetworkOutputsSchema,
   getExistingImmutableValues,
   type ExistingCluster,
   type PlacementSettings,
@@ -34,10 +29,13 @@ import {
 import {
   resolveEtcdVersion,
   listEtcdVersionWarnings,
-  previousRunSettingsSchema,
+  keySettingsSchema,
   checkClusterTransition,
   type GuardedClusterSettings,
+  type KeySettings,
 } from "../plan/changes/transition.ts";
+import type { RecordedClusterState } from "../plan/changes/runRecords.ts";
+import { appendKeys, checkUnfinishedKeys } from "../plan/changes/unfinishedKeys.ts";
 import { approveMemberVolumes, noApprovedVolumes, type ApprovedVolumes } from "./memberVolumes.ts";
 import { checkHostedZoneTagLimit } from "../plan/settings/zoneTags.ts";
 import { checkProviderRegion } from "./providerRegion.ts";
@@ -59,26 +57,12 @@ export interface ApprovedDeployment extends ApprovedVolumes {
   run: number;
   /** Changes only after an interrupted run, so that the remote commands it triggers run again. */
   attempt: number;
-}
-
-/** Run counters stored in the state. Versions up to 0.1 stored none. */
-const runCountersSchema = z.object({ run: z.number().optional(), attempt: z.number().optional() });
-
-/** What earlier runs stored about the cluster in the stack's state. */
-interface RecordedClusterState extends ExistingCluster {
-  /**
-   * Settings of the last completed run. The etcd version may also come from an interrupted run that
-   * has already created members.
-   */
-  readonly shape: z.output<typeof previousRunSettingsSchema>;
-  /** Names of the members at the end of the last completed run. */
-  readonly memberNames: string[];
-  /** Volume ids by member name at the end of the last completed run. */
-  readonly volumes: Readonly<Record<string, string>>;
-  /** Sequence number of the last run that started; 0 before the first. */
-  readonly run: number;
-  /** The attempt number that the current run will use. */
-  readonly attempt: number;
+  /** Sequence number of the last completed run. */
+  completedRun: number | undefined;
+  /** The keys of this run, after those of the unfinished runs before it. */
+  begunKeys: KeySettings[];
+  /** Whether a completed run has stored the ledger of client certificates. */
+  hasLedger: boolean;
 }
 
 /**
@@ -99,17 +83,9 @@ export interface PreflightInputs {
   hostProblems: (etcdVersion: string) => Promise<SettingProblem[]>;
 }
 
-/** Where the safety check reads the previous run's outputs. */
-export interface PreviousOutputSources {
-  cluster: pulumi.ComponentResource;
-  /** The `Network` component's outputs from the previous run. */
-  network: Promise<object>;
-}
-
 /**
- * Records the cluster's layout in the state and refuses forbidden changes, starting in the preview.
- * The engine creates resources while the program is still running, so every AWS resource must wait
- * for `allowed`.
+ * Refuses forbidden changes, starting in the preview. The engine creates resources while the
+ * program is still running, so every AWS resource must wait for `allowed`.
  */
 export class ChangeGuard {
   /** Resolves once the requested change has passed the safety check; rejects otherwise. */
@@ -117,43 +93,16 @@ export class ChangeGuard {
 
   private readonly resolveAllowed: (answer: pulumi.Output<ApprovedDeployment>) => void;
   private readonly aws: AwsInventory;
-  /**
-   * Records that a run has started, and with which members. Members that the run removes may still
-   * exist until it completes.
-   */
-  private readonly begun: RunStateStore;
-  /**
-   * Records each member's zone, address and volume as soon as they exist. This is the innermost of
-   * the three records, so its children keep all three from being deleted first.
-   */
-  readonly places: RunStateStore;
-  /** Logical name of the innermost record. Its children's names must start with this name. */
-  readonly innermost: string;
-  /**
-   * Records the result of the last completed run, which stays the baseline after an interrupted
-   * run.
-   */
-  private readonly complete: RunStateStore;
 
-  constructor(name: string, parent: pulumi.Resource) {
+  /** @param recordBegunRun stores an approval, which nothing may see before that */
+  constructor(
+    parent: pulumi.Resource,
+    recordBegunRun: (approved: ChangeGuard["allowed"]) => ChangeGuard["allowed"],
+  ) {
     this.aws = new AwsInventory(parent);
-    this.complete = new RunStateStore("Transition", `${name}-transition`, { parent });
-    // Prefix each child's name with its parent's: only then do aliases carry over when the
-    // cluster component is renamed.
-    this.begun = new RunStateStore("Begun", `${name}-transition-begun`, { parent: this.complete });
-    this.innermost = `${name}-transition-begun-places`;
-    this.places = new RunStateStore("Places", this.innermost, { parent: this.begun });
-    [this.allowed, this.resolveAllowed] = pulumi.deferredOutput<ApprovedDeployment>();
-    // Register a pending value right away: the SDK registers nothing for a component that has no
-    // outputs at construction.
-    this.begun.saveForNextRun(
-      this.allowed.apply(({ run, attempt, previousMembers, shape: { etcdVersion } }) => ({
-        run,
-        attempt,
-        etcdVersion,
-        members: previousMembers,
-      })),
-    );
+    const [approved, resolveApproved] = pulumi.deferredOutput<ApprovedDeployment>();
+    this.resolveAllowed = resolveApproved;
+    this.allowed = recordBegunRun(approved);
   }
 
   /**
@@ -162,10 +111,10 @@ export class ChangeGuard {
    */
   startCheck(
     requested: pulumi.Output<RequestedSettings>,
-    from: PreviousOutputSources,
+    recorded: Promise<RecordedClusterState>,
     preflight: PreflightInputs,
   ): void {
-    const first = this.runPreflight(from, preflight);
+    const first = this.runPreflight(recorded, preflight);
     const { tagNames, ownZone } = preflight;
     const all = pulumi.output(first.then(() => undefined)).apply(() => requested);
     this.resolveAllowed(
@@ -186,12 +135,17 @@ export class ChangeGuard {
           ...checkProviderDefaultTags(defaultTags, tagNames),
           ...(isNewZone ? checkHostedZoneTagLimit(Object.keys(defaultTags)) : []),
         ]);
+        const keys = keySettingsSchema.parse(shape);
+        abortOnProblems(checkUnfinishedKeys(found, keys));
         const allowed = {
           defaultTags,
           shape,
           lastCompletedMemberNames: found.memberNames,
           run: found.run + 1,
           attempt: found.attempt,
+          completedRun: found.completedRun,
+          begunKeys: appendKeys(found.unfinishedKeys, keys),
+          hasLedger: found.hasLedger,
           previousMembers: [...found.members],
         };
         const accountId = await this.aws.accountId();
@@ -255,107 +209,20 @@ export class ChangeGuard {
 
   /** Loads the previous state and runs the checks that do not depend on unknown outputs. */
   private async runPreflight(
-    from: PreviousOutputSources,
+    recorded: Promise<RecordedClusterState>,
     { region, etcdVersion: requested, defaultVersion, ownProvider, hostProblems }: PreflightInputs,
   ): Promise<{ found: RecordedClusterState; etcdVersion: string }> {
+    const state = await recorded;
     if (ownProvider) {
       abortOnProblems(checkProviderRegion(region, await this.aws.region()));
     }
-    const found = await this.readRecordedState(from);
+    const { vpcId } = state.network;
+    // Look up the CIDR if an older release or an interrupted run did not record it.
+    const vpcCidr = state.vpcCidr ?? (vpcId && (await this.aws.vpcCidr(vpcId)));
+    const found = { ...state, vpcCidr };
     const etcdVersion = resolveEtcdVersion(requested, found.shape, defaultVersion);
     abortOnProblems(await hostProblems(etcdVersion));
     return { found, etcdVersion };
-  }
-
-  /**
-   * Records the members' placement; call it once each has a volume and an address. Pass `network`
-   * for a standalone network, whose own outputs do not wait for the safety check.
-   */
-  recordPlacement(members: pulumi.Output<MemberSummary[]>, network?: pulumi.Output<object>): void {
-    this.places.saveForNextRun(
-      pulumi.all([this.allowed, members]).apply(
-        ([
-          {
-            shape: { vpcCidr, kmsKey, iamPath },
-          },
-          list,
-        ]) => ({
-          members: list,
-          vpcCidr,
-          kmsKey,
-          ...(iamPath && { iamPath }),
-          ...(network && { network }),
-        }),
-      ),
-    );
-  }
-
-  /**
-   * Records the completed run when `done` resolves, including the settings that `etcd-cluster
-   * settings` shows. Call this last.
-   */
-  recordCompletedRun(
-    members: pulumi.Output<MemberSummary[]>,
-    done: pulumi.Output<unknown>,
-    settings: FlatSettings,
-  ): void {
-    this.complete.saveForNextRun(
-      pulumi.all([this.allowed, members, done]).apply(([{ shape, run }, list]) => ({
-        ...shape,
-        run,
-        members: list,
-        anyProcessor: true,
-        settings: { ...settings, etcdVersion: shape.etcdVersion },
-      })),
-    );
-  }
-
-  private async readRecordedState({
-    cluster,
-    network,
-  }: PreviousOutputSources): Promise<RecordedClusterState> {
-    const [first, complete, begun, places, built] = await Promise.all([
-      readPreviousOutputs(cluster),
-      this.complete.readPrevious(),
-      this.begun.readPrevious(),
-      this.places.readPrevious(),
-      network,
-    ]);
-    const parseMembers = (outputs: object) => previousMemberOutputsSchema.parse(outputs).members;
-    const finished = [...parseMembers(first), ...parseMembers(complete)];
-    const { run = 0, attempt = 0 } = runCountersSchema.parse(begun);
-    const isFinished = run === runCountersSchema.parse(complete).run;
-    const remembered = [
-      ...finished,
-      ...(isFinished ? [] : parseMembers(begun)),
-      ...parseMembers(places),
-    ];
-    const members = new Map(remembered.map((member) => [member.name, member]));
-    const {
-      vpcCidr,
-      kmsKey,
-      iamPath = "/",
-    } = previousRunSettingsSchema.parse({ ...complete, ...places });
-    const there = previousNetworkOutputsSchema.parse("network" in places ? places.network : built);
-    const shape = previousRunSettingsSchema.parse(complete);
-    if (members.size > 0) {
-      // Older releases did not record the etcd version, and 3.6.14 was their only default.
-      shape.etcdVersion ??= previousRunSettingsSchema.parse(begun).etcdVersion ?? "3.6.14";
-    }
-    return {
-      shape,
-      memberNames: [...new Set(finished.map(({ name }) => name))],
-      volumes: Object.fromEntries(finished.map(({ name, volumeId }) => [name, volumeId])),
-      run,
-      attempt: isFinished ? attempt : run + 1,
-      members: [...members.values()],
-      network: there,
-      isOwnVpc: vpcCidr === undefined ? undefined : vpcCidr !== "",
-      // Look up the CIDR if an older release or an interrupted run did not record it.
-      vpcCidr: vpcCidr ?? (there.vpcId && (await this.aws.vpcCidr(there.vpcId))),
-      kmsKeyArn: kmsKey ?? ("etcdVersion" in complete ? "" : undefined),
-      iamPath,
-    };
   }
 
   /**

@@ -4,7 +4,7 @@
  */
 
 import * as pulumi from "@pulumi/pulumi";
-import { z } from "zod";
+import type { z } from "zod";
 
 import { throwOnInvalidArgs, type ValidatedArgs } from "../assembly/checks.ts";
 import { buildNamesAndTags, type PartContext } from "../assembly/context.ts";
@@ -16,6 +16,7 @@ import { AwsInventory } from "../guards/inventory.ts";
 import { getDefaultProviderRegion, checkProviderRegion } from "../guards/providerRegion.ts";
 import type { ReplacementGuard } from "../guards/replacements.ts";
 import { checkImmutableSettings, type SettingPath } from "../plan/changes/immutableSettings.ts";
+import { builtPartSchema } from "../plan/changes/runRecords.ts";
 import type { UserSettingValues, SettingsTable } from "../plan/settings/entry.ts";
 import { resolveClusterOptions, type ClusterOptions } from "../plan/settings/options.ts";
 import { parseSettings, dropFollowOnProblems } from "../plan/settings/parse.ts";
@@ -78,20 +79,18 @@ const unknownRegionProblem: SettingProblem = {
 /** The context of a part that is used outside an `EtcdCluster`. */
 export interface StandalonePartContext extends PartContext {
   /** The values that the part stored in the previous run. */
-  readonly last: Promise<object>;
+  readonly last: Promise<z.output<typeof builtPartSchema>>;
   /**
    * Stores values and the immutable settings for the next run, after the safety check. The part
    * must call this exactly once.
    */
-  readonly remember: (values?: pulumi.Inputs) => void;
+  readonly remember: (values?: pulumi.Input<object>) => void;
 }
 
 /** Whether a part has its own context, rather than that of an `EtcdCluster`. */
 export function isStandalone(context: PartContext): context is StandalonePartContext {
   return "last" in context;
 }
-
-const immutableSettingsSchema = z.object({ fixed: z.record(z.string(), z.string()).default({}) });
 
 type ImmutableSettings = Readonly<Partial<Record<SettingPath, pulumi.Input<string>>>>;
 
@@ -110,13 +109,13 @@ export function createStandaloneContext(
 ): StandalonePartContext {
   // Store in a child: the component's own outputs are lost when a run fails on an invalid
   // argument.
-  const built = new RunStateStore("Built", `${name}-built`, { parent: component });
-  const last = built.readPrevious();
+  const built = new RunStateStore("Built", `${name}-built`, builtPartSchema, component);
+  const last = built.readPrevious().then((record) => record ?? { fixed: {} });
   const allowed = pulumi.output(asked).apply(async (now): Promise<pulumi.Resource[]> => {
     if (now.region !== undefined && getDefaultProviderRegion(component) === undefined) {
       abortOnProblems(checkProviderRegion(now.region, await new AwsInventory(component).region()));
     }
-    abortOnProblems(checkImmutableSettings(immutableSettingsSchema.parse(await last).fixed, now));
+    abortOnProblems(checkImmutableSettings((await last).fixed, now));
     return [];
   });
   return {
@@ -125,7 +124,9 @@ export function createStandaloneContext(
     allowed,
     last,
     remember: (values = {}) => {
-      built.saveForNextRun(allowed.apply((): pulumi.Inputs => ({ ...values, fixed })));
+      void built.saveForNextRun(
+        pulumi.all([values, allowed]).apply(([known]) => ({ ...known, fixed })),
+      );
     },
   };
 }

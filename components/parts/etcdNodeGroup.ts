@@ -9,7 +9,7 @@ import { createMachines } from "../assembly/machines.ts";
 import { collectClusterOutputs, type ClusterOutputs } from "../assembly/outputs.ts";
 import { protectCluster } from "../assembly/protection.ts";
 import { createMonitoring, publishMemberEndpoints } from "../assembly/service.ts";
-import { resolveUrn } from "../engine/lastRun.ts";
+import { keepKnownOutputs, resolveUrn } from "../engine/lastRun.ts";
 import type { ClientCertificateOptions } from "../etcdClusterArgs.ts";
 import { ReplacementGuard } from "../guards/replacements.ts";
 import { requireSameRootCa } from "../guards/sameAuthority.ts";
@@ -138,7 +138,11 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
     publishClusterDescription(context, foundation, machines);
     const outputs = collectClusterOutputs(context, foundation, machines, monitoring);
     nodeGroupInternals.set(this, { foundation, outputs });
-    context.transition.recordPlacement(nodes.placements, cluster ? undefined : network.remembered);
+    context.records.recordPlacement(
+      context.transition.allowed,
+      nodes.placements,
+      cluster ? undefined : network.remembered,
+    );
     protectCluster(context, foundation, nodes, replacements);
 
     this.clientEndpoints = outputs.clientEndpoints;
@@ -153,7 +157,7 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
     this.viewerPolicy = outputs.viewerPolicy;
     this.operatorPolicy = outputs.operatorPolicy;
     this.health = outputs.health;
-    this.registerOutputs({ members: this.members, health: this.health });
+    this.registerOutputs(keepKnownOutputs(this, { members: this.members, health: this.health }));
   }
 
   /**

@@ -4,6 +4,7 @@ import * as pulumi from "@pulumi/pulumi";
 
 import { abortOnProblems } from "../engine/refusal.ts";
 import type { ExistingNetworkArgs } from "../etcdClusterArgs.ts";
+import { keepKnownOutputs, preserveOutputs } from "../engine/lastRun.ts";
 import { ReplacementGuard } from "../guards/replacements.ts";
 import type { Egress } from "../plan/settings/choices.ts";
 import { pickSettings } from "../plan/settings/entry.ts";
@@ -84,7 +85,7 @@ export class Network extends pulumi.ComponentResource {
     cluster?: PartClusterInputs,
   ) {
     const replacements = new ReplacementGuard();
-    super("etcd-cluster:index:Network", name, {}, replacements.attachTo(opts));
+    super("etcd-cluster:index:Network", name, {}, preserveOutputs(replacements.attachTo(opts)));
     const context = cluster?.context ?? createStandaloneNetworkContext(this, name, args);
     const places = isStandalone(context)
       ? planStandaloneSubnets(context)
@@ -104,7 +105,7 @@ export class Network extends pulumi.ComponentResource {
     if (isStandalone(context)) {
       context.remember({ network: resources.remembered, first: places.first });
     }
-    this.registerOutputs(resources.remembered);
+    this.registerOutputs(keepKnownOutputs(this, resources.remembered));
   }
 }
 

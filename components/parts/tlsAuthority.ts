@@ -4,6 +4,7 @@ import * as pulumi from "@pulumi/pulumi";
 
 import { throwOnInvalidArgs } from "../assembly/checks.ts";
 import type { ClientCertificateOptions } from "../etcdClusterArgs.ts";
+import { keepKnownOutputs, preserveOutputs } from "../engine/lastRun.ts";
 import { ReplacementGuard } from "../guards/replacements.ts";
 import { pickSettings } from "../plan/settings/entry.ts";
 import { settingsTable } from "../plan/settings/table.ts";
@@ -99,7 +100,12 @@ export class TlsAuthority extends pulumi.ComponentResource {
     cluster?: PartClusterInputs,
   ) {
     const replacements = new ReplacementGuard();
-    super("etcd-cluster:index:TlsAuthority", name, {}, replacements.attachTo(opts));
+    super(
+      "etcd-cluster:index:TlsAuthority",
+      name,
+      {},
+      preserveOutputs(replacements.attachTo(opts)),
+    );
     const context = cluster?.context ?? createStandaloneTlsContext(this, name, args);
     const { options, allowed } = context;
     const { clusterName, certificateValidityDays, certificateRenewalDays } = options;
@@ -113,6 +119,9 @@ export class TlsAuthority extends pulumi.ComponentResource {
         authorities: options.certificateAuthorities,
         roots: options.rootAuthorities,
         revokedClientKeys: options.revokedClientKeys,
+        hasLedger: isStandalone(context)
+          ? context.last.then(({ version }) => version !== undefined)
+          : context.transition.allowed.hasLedger,
       },
       this,
     );
@@ -126,8 +135,9 @@ export class TlsAuthority extends pulumi.ComponentResource {
     });
     this.certificates = pulumi.secret(Object.fromEntries(issued));
     const outputs = { clientRootPem, peerRootPem, caBundlePem };
-    this.registerOutputs(outputs);
-    if (isStandalone(context)) context.remember();
+    this.registerOutputs(keepKnownOutputs(this, outputs));
+    // Store the record after the ledger, so that it proves that there is one.
+    if (isStandalone(context)) context.remember(resources.revokedPems.apply(() => ({})));
   }
 
   /** Issues a client certificate with `client` as its common name. */

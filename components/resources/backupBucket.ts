@@ -59,9 +59,7 @@ export class BucketResources {
   constructor(name: string, args: BucketResourcesArgs, parent: pulumi.Resource) {
     // Wait one event loop turn, in which the program may still add members and certificates,
     // whose objects must precede versioning.
-    const beforeVersioning = pulumi
-      .output(setImmediate(true))
-      .apply(() => waitForResources(this.stored));
+    const beforeVersioning = waitForResources(setImmediate().then(() => [...this.stored]));
     const rules = {
       policy: buildBackupBucketPolicy,
       lifecycleRules: buildBucketLifecycleRules(args.keepDays),

@@ -2,7 +2,9 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
+import { resolveIfKnown } from "../engine/knownValues.ts";
 import { RunStateStore } from "../engine/lastRun.ts";
+import { withholdUntil } from "../engine/order.ts";
 import { abortOnProblems } from "../engine/refusal.ts";
 import {
   checkKeyOwners,
@@ -13,6 +15,16 @@ import {
   type ClientLedger,
   type LedgerCertificate,
 } from "../plan/changes/revocation.ts";
+import { buildLostRecordProblem } from "../plan/changes/runRecords.ts";
+
+export interface ClientLedgerArgs {
+  /** A `dependsOn` value that fails if the safety check refuses the change. */
+  allowed: pulumi.Output<pulumi.Resource[]>;
+  /** How many of each client's keys are revoked. */
+  revokedClientKeys: Readonly<Record<string, number>>;
+  /** Whether another record shows that an earlier run has stored the ledger. */
+  hasLedger?: pulumi.Input<boolean>;
+}
 
 export class ClientLedgerStore {
   /** A `dependsOn` value that fails if the safety check or the ledger refuses the change. */
@@ -20,25 +32,21 @@ export class ClientLedgerStore {
   /** The revoked client certificates, PEM. All of them are from earlier runs. */
   readonly revokedPems: pulumi.Output<string[]>;
 
-  private readonly store: RunStateStore;
   private readonly before: pulumi.Output<ClientLedger>;
-  private readonly revokedKeys: ClientLedger["revokedKeys"];
+  private readonly stored: Promise<void>;
+  private oldestRootPem: pulumi.Input<string> = "";
   private readonly issued: pulumi.Output<LedgerCertificate>[] = [];
   private readonly keyOwners: ClientLedger["keyOwners"] = [];
   private isClosed = false;
 
-  constructor(
-    name: string,
-    revokedKeys: ClientLedger["revokedKeys"],
-    allowed: pulumi.Output<pulumi.Resource[]>,
-    parent: pulumi.Resource,
-  ) {
-    this.revokedKeys = revokedKeys;
-    this.store = new RunStateStore("Issued", `${name}-issued`, { parent });
-    const stored = this.store.readPrevious();
+  constructor(name: string, args: ClientLedgerArgs, parent: pulumi.Resource) {
+    const { revokedClientKeys: revokedKeys, allowed, hasLedger = false } = args;
+    const store = new RunStateStore("Issued", `${name}-issued`, clientLedgerSchema, parent);
     // The ledger has no secret, even if a setting that the safety check reads is one.
-    this.before = pulumi.unsecret(allowed).apply(async () => {
-      const ledger = clientLedgerSchema.parse(await stored);
+    this.before = pulumi.unsecret(pulumi.all([hasLedger, allowed])).apply(async ([isExpected]) => {
+      const previous = await store.readPrevious();
+      abortOnProblems(isExpected && !previous ? [buildLostRecordProblem(`${name}-issued`)] : []);
+      const ledger = previous ?? clientLedgerSchema.parse({});
       const before = {
         ...ledger,
         certificates: pruneCertificates(ledger.certificates, Date.now()),
@@ -50,7 +58,20 @@ export class ClientLedgerStore {
       return before;
     });
     this.allowed = this.before.apply((): pulumi.Resource[] => []);
-    this.revokedPems = this.before.apply((before) => listRevokedCertificates(before, revokedKeys));
+    this.stored = store.saveForNextRun(
+      this.before.apply((before) => this.closeLedger({ ...before, revokedKeys })),
+    );
+    this.revokedPems = this.waitUntilStored(
+      this.before.apply((before) => listRevokedCertificates(before, revokedKeys)),
+    );
+  }
+
+  /**
+   * Withholds a value until the ledger is stored, so that no one gets a certificate or a revocation
+   * that the next run would not know of.
+   */
+  waitUntilStored<Value>(value: pulumi.Output<Value>): pulumi.Output<Value> {
+    return withholdUntil(this.stored, value);
   }
 
   /** Adds a certificate of this run, and the resource names of the client's keys. */
@@ -68,25 +89,19 @@ export class ClientLedgerStore {
     this.keyOwners.push(...keyResources.map((resource): [string, string] => [resource, client]));
   }
 
-  /**
-   * Stores the ledger as soon as the clients' certificates exist, so that a run that fails later
-   * has recorded them too. Call this once. Returns the authority's first root.
-   */
-  save(oldestRootPem: pulumi.Input<string>): pulumi.Output<string> {
-    const firstRoot = this.before.apply((before) =>
-      pulumi.output(before.firstRoot ?? oldestRootPem),
-    );
-    this.store.saveForNextRun(
-      pulumi.all([this.before, firstRoot]).apply(([before, root]) => {
-        this.isClosed = true;
-        return pulumi.all([...this.issued]).apply((issued): ClientLedger => ({
-          certificates: pruneCertificates([...before.certificates, ...issued], Date.now()),
-          revokedKeys: this.revokedKeys,
-          keyOwners: this.keyOwners,
-          firstRoot: root,
-        }));
-      }),
-    );
-    return firstRoot;
+  /** Returns the authority's first root, which is this one if the ledger has none yet. */
+  recordFirstRoot(oldestRootPem: pulumi.Input<string>): pulumi.Output<string> {
+    this.oldestRootPem = oldestRootPem;
+    return this.before.apply((before) => pulumi.output(before.firstRoot ?? oldestRootPem));
+  }
+
+  /** Adds this run's certificates to the ledger, except those that the run does not create. */
+  private async closeLedger(before: ClientLedger): Promise<ClientLedger> {
+    const firstRoot = before.firstRoot ?? (await resolveIfKnown(this.oldestRootPem));
+    this.isClosed = true;
+    const issued = await Promise.all(this.issued.map((each) => resolveIfKnown(each)));
+    const all = [...before.certificates, ...issued.filter((each) => each !== undefined)];
+    const certificates = pruneCertificates(all, Date.now());
+    return { ...before, certificates, keyOwners: this.keyOwners, firstRoot };
   }
 }

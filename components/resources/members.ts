@@ -22,6 +22,7 @@ import { MemberMachine, type SharedMachineArgs } from "./memberMachine.ts";
 import type { NetworkResources } from "./network.ts";
 import { waitForResources } from "../engine/order.ts";
 import { buildPhysicalNames } from "../contract/names.ts";
+import { requireResizeBeforeDeletion } from "../guards/leavingMembers.ts";
 import { refuseVolumeReplacements } from "../guards/replacements.ts";
 
 /** How Pulumi's remote commands connect to the members. */
@@ -72,10 +73,9 @@ const sshDialOptions = { dialErrorLimit: 10, perDialTimeout: 5 };
  *
  * `logins` runs on the bastion after `reach`, and on each member after its `bootstrap`.
  *
- * Every member's `converge` is triggered by the ids of all `repair` commands, not by the desired
- * state alone. After an interrupted run, Pulumi's state still has the old `converge` of some
- * members. If the change were then undone, Pulumi would find nothing to do for them, and they would
- * stay half updated.
+ * After a run that did not finish, every command runs again. Pulumi's state then still has the old
+ * commands of some members. If the change were undone, Pulumi would find nothing to do for them,
+ * and they would stay half updated, or keep voting after their machines are deleted.
  *
  * If a command fails, the members after it do not change. No command waits for the machine of a
  * later one: all machines exist, and form the cluster by themselves, before the first turn. New
@@ -100,6 +100,8 @@ export class ClusterMembers {
 
   private readonly namePrefix: string;
   private readonly region: string;
+  /** A trigger of every command, which changes after a run that did not finish. */
+  private readonly attempt: pulumi.Output<number>;
   private readonly parent: pulumi.Resource;
 
   constructor(name: string, args: ClusterMembersArgs, resourceOptions: ClusterMembersOptions) {
@@ -107,6 +109,7 @@ export class ClusterMembers {
     this.namePrefix = name;
     const { allowed, options } = args.foundation;
     this.region = options.region;
+    this.attempt = allowed.attempt;
     this.identities = listMemberNames(options.size).map((member) => {
       const zone = allowed.apply(({ places }) => places.zoneOf[member] ?? "");
       const subnetId = args.network.getSubnetId(zone, "privateSubnetId");
@@ -145,7 +148,7 @@ export class ClusterMembers {
       ),
     }));
     this.documents = machines.flatMap(({ machine }) => machine.documents);
-    const attempt = allowed.apply(({ attempt: number }) => number);
+    const { attempt } = this;
     const configs = machines.map(({ machine }) => machine.configSha256);
     const reach = this.createReachCommand(args, [attempt, ...configs]);
     const logins = { parent: this.parent, operators: options.operators, attempt };
@@ -155,36 +158,19 @@ export class ClusterMembers {
       const addresses = this.identities.map(({ address }) => address);
       updateBastionLogins(`${name}-bastion`, target, bastionId, addresses);
     }
-    const repaired = machines.map(({ identity, machine }) => {
-      const earlier = [machine, ...reach];
-      const wait = this.createWaitCommand("wait", identity, machine, args.ssh, earlier, attempt);
-      const repair = this.createRolloutCommand("repair", identity, machine, args.ssh, [wait]);
-      return { identity, machine, repair };
+    const repairs = machines.map(({ identity, machine }) => {
+      const wait = this.createWaitCommand("wait", identity, machine, args.ssh, [machine, ...reach]);
+      return this.createRolloutCommand("repair", identity, machine, args.ssh, [wait]);
     });
-    const repairs = repaired.map(({ repair }) => repair);
     const bootstraps: command.remote.Command[] = [];
     const resizes: command.remote.Command[] = [];
-    for (const { identity, machine, repair } of repaired) {
+    for (const { identity, machine } of machines) {
       // Wait for all repairs, because a member refuses to update while another is down, and for
       // the previous member, because members update one at a time.
       const earlier = [...repairs, ...resizes, ...bootstraps.slice(-1)];
-      const turn = this.createRolloutCommand(
-        "converge",
-        identity,
-        machine,
-        args.ssh,
-        earlier,
-        repair,
-      );
-      const back = this.createWaitCommand("back", identity, machine, args.ssh, [turn], repair.id);
-      const bootstrap = this.createRolloutCommand(
-        "bootstrap",
-        identity,
-        machine,
-        args.ssh,
-        [back],
-        repair,
-      );
+      const turn = this.createRolloutCommand("converge", identity, machine, args.ssh, earlier);
+      const back = this.createWaitCommand("back", identity, machine, args.ssh, [turn]);
+      const bootstrap = this.createRolloutCommand("bootstrap", identity, machine, args.ssh, [back]);
       bootstraps.push(bootstrap);
       updateMemberLogins(`${name}-${identity.member}`, {
         ...logins,
@@ -192,19 +178,16 @@ export class ClusterMembers {
         earlier: [bootstrap, ...machine.documents],
       });
       if (resizes.length === 0) {
-        resizes.push(
-          this.createResizeCommand(identity, present, args.ssh, [...repairs, bootstrap]),
-        );
+        resizes.push(this.createResizeCommand(identity, present, args, [...repairs, bootstrap]));
       }
     }
     this.inService = [...resizes, ...bootstraps];
-    const attempts = pulumi.all([...configs, ...repairs.map(({ id }) => id)]);
     this.members = pulumi.all(
       machines.map(({ identity, machine }) => summarizeMember(identity, machine.groupName)),
     );
     const verified = this.identities.map((identity) => ({
       member: identity.member,
-      run: this.createVerifyCommand(identity, attempts, args.ssh, this.inService),
+      run: this.createVerifyCommand(identity, configs, args.ssh, this.inService),
     }));
     this.verified = verified.map(({ run }) => run);
     this.health = pulumi.all(
@@ -271,7 +254,6 @@ export class ClusterMembers {
     machine: MemberMachine,
     ssh: SshAccess,
     earlier: pulumi.Resource[],
-    attempt: pulumi.Output<string | number>,
   ): pulumi.Resource {
     const name = `${this.namePrefix}-${identity.member}-${what}`;
     const options = { parent: this.parent, dependsOn: waitForResources(earlier) };
@@ -290,7 +272,7 @@ export class ClusterMembers {
         ),
       stdin: readMachineScript("wait.py"),
       addPreviousOutputInEnv: false,
-      triggers: [machine.groupName, machine.configSha256, attempt],
+      triggers: [machine.groupName, machine.configSha256, this.attempt],
     };
     return ssh.jumpHost === undefined
       ? new command.local.Command(name, run, options)
@@ -307,7 +289,6 @@ export class ClusterMembers {
     machine: MemberMachine,
     ssh: SshAccess,
     earlier: pulumi.Resource[],
-    attempt?: command.remote.Command,
   ): command.remote.Command {
     return new command.remote.Command(
       `${this.namePrefix}-${identity.member}-${how}`,
@@ -315,7 +296,7 @@ export class ClusterMembers {
         connection: buildMemberConnection(identity, ssh),
         create: machine.configSha256.apply((sha256) => formatRolloutCommand(how, sha256)),
         addPreviousOutputInEnv: false,
-        triggers: [machine.configSha256, ...toRerunTrigger(attempt)],
+        triggers: [machine.configSha256, this.attempt],
       },
       { parent: this.parent, dependsOn: waitForResources(earlier) },
     );
@@ -324,27 +305,26 @@ export class ClusterMembers {
   private createResizeCommand(
     runner: MemberIdentity,
     members: pulumi.Output<InitialClusterMember[]>,
-    ssh: SshAccess,
+    { ssh, foundation }: ClusterMembersArgs,
     earlier: pulumi.Resource[],
   ): command.remote.Command {
-    return new command.remote.Command(
+    // A new member list changes the command text, so Pulumi runs the command again.
+    const create = members.apply((list) =>
+      formatResizeCommand(list, remoteCommandTimeouts.resizeSeconds),
+    );
+    const inputs = { create, triggers: [this.attempt] };
+    const resize = new command.remote.Command(
       `${this.namePrefix}-resize`,
-      {
-        connection: buildMemberConnection(runner, ssh),
-        // No triggers needed: a new member list changes the command text, so Pulumi runs the
-        // command again.
-        create: members.apply((list) =>
-          formatResizeCommand(list, remoteCommandTimeouts.resizeSeconds),
-        ),
-        addPreviousOutputInEnv: false,
-      },
+      { connection: buildMemberConnection(runner, ssh), ...inputs, addPreviousOutputInEnv: false },
       { parent: this.parent, dependsOn: waitForResources(earlier) },
     );
+    requireResizeBeforeDeletion(foundation.allowed, resize, inputs);
+    return resize;
   }
 
   private createVerifyCommand(
     identity: MemberIdentity,
-    attempts: pulumi.Output<string[]>,
+    configs: pulumi.Output<string>[],
     ssh: SshAccess,
     earlier: readonly pulumi.Resource[],
   ): command.remote.Command {
@@ -355,16 +335,11 @@ export class ClusterMembers {
         create: formatVerifyCommand(remoteCommandTimeouts.verifySeconds),
         addPreviousOutputInEnv: false,
         // A change to any member triggers the verification of all members.
-        triggers: attempts,
+        triggers: [...configs, this.attempt],
       },
       { parent: this.parent, dependsOn: waitForResources(earlier) },
     );
   }
-}
-
-/** Returns a command's id as a trigger; the id changes whenever the command runs again. */
-function toRerunTrigger(attempt: command.remote.Command | undefined): pulumi.Output<string>[] {
-  return attempt === undefined ? [] : [attempt.id];
 }
 
 function getMemberPlacement(identity: MemberIdentity): pulumi.Output<InitialClusterMember> {

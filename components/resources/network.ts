@@ -79,7 +79,7 @@ export class NetworkResources {
   readonly egressResources: pulumi.Resource[];
 
   /** The VPC id, subnet ids and CIDR blocks to record for the next run. */
-  readonly remembered: pulumi.Output<object>;
+  readonly remembered: Readonly<Record<string, pulumi.Output<unknown>>>;
 
   private readonly namePrefix: string;
   private readonly parent: pulumi.Resource;
@@ -137,7 +137,13 @@ export class NetworkResources {
       privateSubnetIds: this.getSubnetIdsByZone("privateSubnetId"),
       publicSubnetIds: this.getSubnetIdsByZone("publicSubnetId"),
     };
-    this.remembered = places.blocks.apply((blocks) => ({ ...ids, blocks }));
+    // The ids of an existing network are known at once, but only an approved run may record them.
+    this.remembered = Object.fromEntries(
+      Object.entries({ ...ids, blocks: places.blocks }).map(([key, value]) => [
+        key,
+        places.apply((): unknown => value),
+      ]),
+    );
   }
 
   /** Looks up a subnet id for a zone that may still be an unresolved output. */

@@ -20,7 +20,7 @@ export interface PrivateBucketArgs {
   /** Retain the bucket and its objects when the stack is destroyed. */
   deletionProtection: boolean;
   /** Resources that must exist before versioning is enabled. */
-  beforeVersioning?: pulumi.Output<pulumi.Resource[]>;
+  beforeVersioning?: Promise<pulumi.Resource[]>;
   tags: InputTags;
 }
 

@@ -18,7 +18,7 @@ import {
   type CaHierarchy,
   type CaHierarchyName,
 } from "./certificateAuthorities.ts";
-import { ClientLedgerStore } from "./clientLedger.ts";
+import { ClientLedgerStore, type ClientLedgerArgs } from "./clientLedger.ts";
 
 export interface CertificateLifetime {
   readonly validityDays: number;
@@ -26,9 +26,7 @@ export interface CertificateLifetime {
   readonly renewalDays: number;
 }
 
-export interface CertificateIssuerArgs {
-  /** A `dependsOn` value that fails if the safety check refuses the change. */
-  allowed: pulumi.Output<pulumi.Resource[]>;
+export interface CertificateIssuerArgs extends ClientLedgerArgs {
   /** Cluster name, used in the certificates' subjects. */
   clusterName: string;
   /** Lifetime of the members' server, peer and agent certificates. */
@@ -39,8 +37,6 @@ export interface CertificateIssuerArgs {
   authorities: string;
   /** The roots that sign and are trusted, in the same form. */
   roots: string;
-  /** How many of each client's keys are revoked. */
-  revokedClientKeys: Readonly<Record<string, number>>;
 }
 
 /** A certificate and its private key. */
@@ -143,7 +139,7 @@ export class CertificateIssuer {
     const roots = parseCaRotationOrThrow(args.roots);
     this.signer = { root: roots.signer, ca: authorities.signer };
     this.trusted = roots.trusted.flatMap((root) => authorities.trusted.map((ca) => ({ root, ca })));
-    this.ledger = new ClientLedgerStore(name, args.revokedClientKeys, args.allowed, parent);
+    this.ledger = new ClientLedgerStore(name, args, parent);
     const createKey = (what: string): tls.PrivateKey => this.createKey(what);
     const shared = { clusterName: args.clusterName, roots, authorities, name, parent, createKey };
     const client = createCaHierarchy("client", shared);
@@ -152,7 +148,7 @@ export class CertificateIssuer {
     this.clientRootPem = pulumi.concat(...client.rootPems);
     this.peerRootPem = pulumi.concat(...peer.rootPems);
     this.caBundlePem = pulumi.concat(...client.bundlePems);
-    this.firstRootPem = this.ledger.save(client.rootPems[0] ?? "");
+    this.firstRootPem = this.ledger.recordFirstRoot(client.rootPems[0] ?? "");
     this.revokedPems = pulumi
       .all([pulumi.all([...client.droppedPems, ...peer.droppedPems]), this.ledger.revokedPems])
       .apply((lists) => lists.flat());
@@ -319,8 +315,9 @@ export class CertificateIssuer {
       const entry = pulumi.output({ client: commonName, key: keyNumber, endsAt, pem });
       this.ledger.recordCertificate(commonName, entry, this.trusted.map(formatName));
     }
+    const chain = leafOnly ? pem : pulumi.concat(pem, authority.certificatePem);
     return {
-      certificatePem: leafOnly ? pem : pulumi.concat(pem, authority.certificatePem),
+      certificatePem: client === undefined ? chain : this.ledger.waitUntilStored(chain),
       privateKeyPem: pulumi.secret(key.privateKeyPemPkcs8),
       endsAt,
       privateKeyPems: new Map(

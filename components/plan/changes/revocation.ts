@@ -77,7 +77,7 @@ export function checkRevocations(
         ...setting,
         rule: "no certificate of this client is on record, so nothing would be revoked",
         remedy:
-          "check the name, and leave it out in a new cluster. Just after an upgrade of this package, run `pulumi up` once without it, which records the certificates",
+          "check the name, and leave it out in a new cluster. If an earlier run has applied it, keep it and run `etcd-cluster state repair`. Otherwise, just after an upgrade of this package, run `pulumi up` once without it, which records the certificates",
       },
     ];
   });

@@ -63,7 +63,18 @@ export const previousRunSettingsSchema = z.object({
   metricsFollowMonitoring: z.boolean().optional(),
   /** Whether the members' agents support a change of architecture. */
   anyProcessor: z.boolean().optional(),
+  /** Whether `state repair` has rebuilt the record, so that no `verify` vouches for it. */
+  isRebuilt: z.boolean().optional(),
 });
+
+/** The settings that choose keys. A run that has begun with them cannot always be taken back. */
+export const keySettingsSchema = z.object({
+  certificateAuthorities: z.string(),
+  rootAuthorities: z.string().default(initialCaRotation),
+  sshKeyGeneration: z.number().default(1),
+});
+
+export type KeySettings = z.output<typeof keySettingsSchema>;
 
 type PreviousRunSettings = z.output<typeof previousRunSettingsSchema>;
 

@@ -75,6 +75,18 @@ const expected: readonly Intended[] = [
   {
     op: "replace",
     type: "command:remote:Command",
+    names: /^etcd-resize$/,
+    reason: "nothing at AWS: the members are those that there are, so it does nothing",
+  },
+  {
+    op: "create",
+    type: "pulumi:index:Stash",
+    names: /^etcd-applied$/,
+    reason: "nothing at AWS: it tells whether a run has applied the settings",
+  },
+  {
+    op: "replace",
+    type: "command:remote:Command",
     names: /^etcd-m[123]-(wait|repair|converge|back|bootstrap|verify)$/,
     reason: "nothing at AWS: the command runs again on its member, which applies what is new",
   },
@@ -153,13 +165,6 @@ const older: readonly string[] = ["a4414f4.json", "8a4a535.json"];
 
 /** What it may do to those as well. */
 const expectedOfOlder: readonly Intended[] = [
-  {
-    op: "update",
-    type: "command:remote:Command",
-    names: /^etcd-resize$/,
-    reason:
-      "another way to dial, and another bastion; the members are those that there are, so that it does nothing",
-  },
   {
     op: "create",
     type: "command:local:Command",

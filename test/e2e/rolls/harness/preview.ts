@@ -51,6 +51,8 @@ export function changesOf(text: string): Change[] {
     const change = { op: known, resource: `${types.split("$").at(-1) ?? ""} ${name}` };
     found.set(`${change.op} ${change.resource}`, change);
   }
+  // The record of the settings goes with any change of them. Alone, it spoils an empty preview.
+  if (found.size > 1) found.delete("update pulumi:index:Stash etcd-applied");
   return [...found.values()];
 }
 

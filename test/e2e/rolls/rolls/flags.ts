@@ -17,11 +17,11 @@ export function membersChange(members: number): Meant[] {
   ];
 }
 
-/** A failed run may have let in a person whom the state lacks, so all logins are set again. */
+/** A failed run may have let in a person or a member that the state lacks. */
 export const afterFailedRun: Meant = {
   op: "replace",
-  resource: /^command:remote:Command etcd-(bastion|m\d)-logins$/,
-  count: 4,
+  resource: /^command:remote:Command etcd-((bastion|m\d)-logins|resize)$/,
+  count: 5,
 };
 
 /** Another quota: a setting that restarts every etcd. */

@@ -1,0 +1,71 @@
+/**
+ * Finds out whether a run has applied what the program asked for. The engine does not tell the
+ * program: for a resource that `--target`, `--exclude` or `refresh --run-program` leaves out, it
+ * answers with the outputs of an earlier run.
+ */
+
+import * as pulumi from "@pulumi/pulumi";
+
+import { toCanonicalJson } from "../contract/canonicalJson.ts";
+import { resolveIfKnown } from "./knownValues.ts";
+import { hasResult, waitForResources } from "./order.ts";
+import { abortProgram } from "./refusal.ts";
+
+/** A resource, and what the program asked of it. */
+export type Registration = pulumi.ResourceTransformationArgs;
+
+/**
+ * The inputs that carry a configuration to the members, by resource type. Their providers return
+ * them unchanged as outputs, so a different output is from an earlier run.
+ */
+const echoedInputs: Readonly<Record<string, readonly string[]>> = {
+  "command:remote:Command": ["create", "triggers"],
+  "aws:s3/bucketObjectv2:BucketObjectv2": ["key", "content"],
+  "aws:ssm/parameter:Parameter": ["value"],
+};
+
+/** Whether an output is known to differ from the input that it should repeat. */
+export async function isStaleOutput(output: unknown, input: unknown): Promise<boolean> {
+  const [actual, asked] = (await resolveIfKnown([output, input])) ?? [];
+  // Terraform's providers normalize Unicode.
+  const format = (value: unknown): string => toCanonicalJson(value ?? null).normalize();
+  return asked !== undefined && format(actual) !== format(asked);
+}
+
+async function isApplied({ resource, type, props, opts }: Registration): Promise<boolean> {
+  const stale = (echoedInputs[type] ?? [])
+    .filter((key) => opts.ignoreChanges?.includes(key) !== true)
+    .map((key) => isStaleOutput(Reflect.get(resource, key), props[key]));
+  return !(await Promise.all(stale)).includes(true) && hasResult(resource);
+}
+
+/**
+ * Ends a run with a `Stash` that comes after all registrations, and resolves to the names of the
+ * resources that the run left out. If a resource has failed, it aborts the program instead: under
+ * `--continue-on-error` the engine would go on to delete what the members still use.
+ * @param input a value that changes with the configuration
+ */
+export async function concludeRun(
+  name: string,
+  input: pulumi.Input<object>,
+  registrations: Promise<readonly Registration[]>,
+  parent: pulumi.Resource,
+): Promise<string[]> {
+  const others = registrations.then((all) => all.filter(({ resource }) => resource !== last));
+  const dependsOn = waitForResources(others.then((all) => all.map(({ resource }) => resource)));
+  const last: pulumi.Stash = new pulumi.Stash(name, { input }, { parent, dependsOn });
+  const [asked, answer] = await Promise.all([resolveIfKnown(input), resolveIfKnown(last.input)]);
+  if (pulumi.runtime.isDryRun()) return [];
+  // A stash that is only left out still has an input: the earlier one, or the one it was given.
+  if (asked !== undefined && answer === undefined) {
+    abortProgram(
+      "A resource of the cluster has failed, so this run stops before it deletes anything.\n" +
+        "    Remedy: mend the cause of that error, then run `pulumi up` again.",
+    );
+  }
+  const names = await Promise.all(
+    (await others).map(async (each) => ((await isApplied(each)) ? [] : [each.name])),
+  );
+  const isCurrent = (await hasResult(last)) && !(await isStaleOutput(answer, asked));
+  return [...names.flat(), ...(isCurrent ? [] : [name])];
+}

@@ -1,0 +1,126 @@
+/** Reads and stores the records of a cluster's runs. */
+
+import * as pulumi from "@pulumi/pulumi";
+
+import { toCanonicalJson } from "../contract/canonicalJson.ts";
+import { appliedStashSuffix } from "../contract/runRecords.ts";
+import { parseRunRecord, readPreviousOutputs, RunStateStore } from "../engine/lastRun.ts";
+import { withholdUntil } from "../engine/order.ts";
+import { abortOnProblems } from "../engine/refusal.ts";
+import { concludeRun, type Registration } from "../engine/runOutcome.ts";
+import { previousNetworkOutputsSchema } from "../plan/changes/placement.ts";
+import {
+  begunRunSchema,
+  checkRecordsPresent,
+  completedRunSchema,
+  deriveRecordedState,
+  placesSchema,
+  type RecordedClusterState,
+} from "../plan/changes/runRecords.ts";
+import { computeSha256Hex } from "../plan/machine/artifacts.ts";
+import type { MemberSummary } from "../plan/network/layout.ts";
+import type { FlatSettings } from "../plan/settings/flatten.ts";
+import type { ApprovedDeployment } from "./transition.ts";
+
+export class ClusterRunRecords {
+  /** The innermost of the three records. Its children keep all three from being deleted first. */
+  readonly places: RunStateStore<typeof placesSchema>;
+  /** Logical name of the innermost record. Its children's names must start with this name. */
+  readonly innermost: string;
+
+  private readonly name: string;
+  private readonly cluster: pulumi.ComponentResource;
+  private readonly begun: RunStateStore<typeof begunRunSchema>;
+  private readonly completed: RunStateStore<typeof completedRunSchema>;
+
+  constructor(name: string, cluster: pulumi.ComponentResource) {
+    this.name = name;
+    this.cluster = cluster;
+    // Prefix each child's name with its parent's: only then do aliases carry over when the
+    // cluster component is renamed.
+    const outermost = `${name}-transition`;
+    this.innermost = `${outermost}-begun-places`;
+    this.completed = new RunStateStore("Transition", outermost, completedRunSchema, cluster);
+    this.begun = new RunStateStore("Begun", `${outermost}-begun`, begunRunSchema, this.completed);
+    this.places = new RunStateStore("Places", this.innermost, placesSchema, this.begun);
+  }
+
+  /** @param networkOutputs the `Network` component's outputs from the previous run */
+  async readState(networkOutputs: Promise<object>): Promise<RecordedClusterState> {
+    const [cluster, completed, begun, places, network] = await Promise.all([
+      readPreviousOutputs(this.cluster),
+      this.completed.readPrevious(),
+      this.begun.readPrevious(),
+      this.places.readPrevious(),
+      networkOutputs.then((outputs) =>
+        parseRunRecord(`${this.name}-network`, previousNetworkOutputsSchema, outputs),
+      ),
+    ]);
+    const records = { cluster, completed, begun, places, network };
+    abortOnProblems(checkRecordsPresent(records));
+    return deriveRecordedState(records);
+  }
+
+  /** Records that a run has begun. Returns the approval once the record is stored. */
+  recordBegunRun(approved: pulumi.Output<ApprovedDeployment>): pulumi.Output<ApprovedDeployment> {
+    const stored = this.begun.saveForNextRun(
+      approved.apply(({ run, attempt, completedRun, begunKeys, previousMembers, shape }) => ({
+        run,
+        attempt,
+        completedRun,
+        etcdVersion: shape.etcdVersion,
+        members: previousMembers,
+        keys: begunKeys,
+      })),
+    );
+    return withholdUntil(stored, approved);
+  }
+
+  /**
+   * Records the members' placement; call it once each has a volume and an address. Pass `network`
+   * for a standalone network, whose own outputs do not wait for the safety check.
+   */
+  recordPlacement(
+    { shape }: pulumi.Output<ApprovedDeployment>,
+    members: pulumi.Output<MemberSummary[]>,
+    network?: object,
+  ): void {
+    const { vpcCidr, kmsKey, iamPath } = shape;
+    void this.places.saveForNextRun(pulumi.output({ members, vpcCidr, kmsKey, iamPath, network }));
+  }
+
+  /**
+   * Records the run as completed if it applies all registrations, and every member's health is
+   * known. The record has the settings that `etcd-cluster settings` shows. Call this last.
+   */
+  recordCompletedRun(
+    allowed: pulumi.Output<ApprovedDeployment>,
+    nodes: { members: pulumi.Output<MemberSummary[]>; health: pulumi.Output<unknown> },
+    registrations: Promise<readonly Registration[]>,
+    configured: FlatSettings,
+  ): void {
+    const settings = allowed.shape.apply(({ etcdVersion }) => ({ ...configured, etcdVersion }));
+    const input = { attempt: allowed.attempt, settings: settings.apply(toCanonicalJson).apply(computeSha256Hex) };
+    const isWhole = concludeRun(
+      this.name + appliedStashSuffix,
+      input,
+      registrations,
+      this.cluster,
+    ).then(async (leftOut) => {
+      if (leftOut.length > 0) await pulumi.log.warn(formatPartialRunWarning(leftOut), this.cluster);
+      return leftOut.length === 0;
+    });
+    void this.completed.saveForNextRun(
+      pulumi
+        .all([allowed, nodes.members, settings, isWhole, nodes.health])
+        .apply(([{ shape, run }, members, applied, isDone]) =>
+          isDone ? { ...shape, run, members, anyProcessor: true, settings: applied } : undefined,
+        ),
+    );
+  }
+}
+
+function formatPartialRunWarning(leftOut: readonly string[]): string {
+  const examples = [...new Set(leftOut)].slice(0, 3).join(", ");
+  return `This run leaves out changes to the cluster, such as ${examples}. They count as begun, but not as done, until a \`pulumi up\` without --target or --exclude has finished.`;
+}

@@ -1,0 +1,176 @@
+/** Defines and validates the records of a cluster's runs, and derives what they say together. */
+
+import { z } from "zod";
+
+import type { SettingProblem } from "../../contract/problems.ts";
+import { isGarbledRecord, runRecordVersion } from "../../contract/runRecords.ts";
+import {
+  previousMemberOutputsSchema,
+  previousNetworkOutputsSchema,
+  type ExistingCluster,
+} from "./placement.ts";
+import { keySettingsSchema, previousRunSettingsSchema, type KeySettings } from "./transition.ts";
+
+/** `Transition`: the last run that applied everything and verified every member. */
+export const completedRunSchema = z.object({
+  ...previousRunSettingsSchema.shape,
+  ...previousMemberOutputsSchema.shape,
+  version: z.number().optional(),
+  run: z.number().optional(),
+  /** What `etcd-cluster settings` shows. */
+  settings: z.record(z.string(), z.string()).optional(),
+});
+
+/** `Begun`: the last run that passed the safety check, and the members that existed before it. */
+export const begunRunSchema = z.object({
+  ...previousMemberOutputsSchema.shape,
+  run: z.number(),
+  attempt: z.number().default(0),
+  etcdVersion: z.string().optional(),
+  /** The last run that was complete when this one began. */
+  completedRun: z.number().optional(),
+  /** The keys of all runs since then, this run's last. Any machine may have any of them. */
+  keys: z.array(keySettingsSchema).default([]),
+});
+
+/** `Places`: each member's zone, address and volume, as soon as they exist. */
+export const placesSchema = z.object({
+  ...previousMemberOutputsSchema.shape,
+  ...previousRunSettingsSchema.pick({ vpcCidr: true, kmsKey: true, iamPath: true }).shape,
+  /** Only a standalone node group records its network here. */
+  network: previousNetworkOutputsSchema.optional(),
+});
+
+/** `Built`: a standalone part's immutable settings, and a standalone network's subnets. */
+export const builtPartSchema = z.object({
+  version: z.number().optional(),
+  fixed: z.record(z.string(), z.string()).default({}),
+  network: previousNetworkOutputsSchema.optional(),
+  first: z.string().optional(),
+});
+
+/** A cluster's records; each is undefined until a run has stored it. */
+export interface StoredRunRecords {
+  readonly completed: z.output<typeof completedRunSchema> | undefined;
+  readonly begun: z.output<typeof begunRunSchema> | undefined;
+  readonly places: z.output<typeof placesSchema> | undefined;
+  readonly network: ExistingCluster["network"] | undefined;
+  /** The outputs of the cluster's component, where the first releases kept the members. */
+  readonly cluster: object;
+}
+
+/** What earlier runs stored about the cluster in the stack's state. */
+export interface RecordedClusterState extends ExistingCluster {
+  /**
+   * Settings of the last completed run. The etcd version may also come from an interrupted run that
+   * has already created members.
+   */
+  readonly shape: z.output<typeof previousRunSettingsSchema>;
+  /** Names of the members at the end of the last completed run. */
+  readonly memberNames: string[];
+  /** Volume ids by member name at the end of the last completed run. */
+  readonly volumes: Readonly<Record<string, string>>;
+  /** The keys of the runs that began after the last completed one, the latest last. */
+  readonly unfinishedKeys: readonly KeySettings[];
+  /** Whether a completed run has stored the ledger of client certificates. */
+  readonly hasLedger: boolean;
+  readonly completedRun: number | undefined;
+  /** Sequence number of the last run that started; 0 before the first. */
+  readonly run: number;
+  /** The attempt number that the current run will use. */
+  readonly attempt: number;
+}
+
+function buildRecordProblem(name: string, rule: string): SettingProblem {
+  return {
+    path: `the record ${name} in Pulumi's state`,
+    rule,
+    remedy:
+      "leave the settings as they are, and run `npx --no -- etcd-cluster state repair` in the folder of your Pulumi project, which rebuilds the record; then `pulumi up`",
+  };
+}
+
+/** Reports a record that is empty, although another one shows that it was stored. */
+export function buildLostRecordProblem(name: string): SettingProblem {
+  return buildRecordProblem(name, "an earlier run has stored it, but it is empty now");
+}
+
+/** Reports a record that is garbled, invalid, or from a newer release. */
+export function checkRunRecord(
+  name: string,
+  schema: z.ZodObject,
+  outputs: object,
+): SettingProblem[] {
+  if (isGarbledRecord(outputs)) {
+    return [buildRecordProblem(name, "a partial or failed run has left unknown values in it")];
+  }
+  if ("version" in outputs && outputs.version !== runRecordVersion) {
+    const rule = `it has version ${JSON.stringify(outputs.version)}, and this release reads only version ${runRecordVersion}`;
+    const remedy = "use the release of this package that ran the last `pulumi up`, or a newer one";
+    return [{ ...buildRecordProblem(name, rule), remedy }];
+  }
+  if (!Object.keys(outputs).some((key) => key !== "version" && key in schema.shape)) {
+    return [buildRecordProblem(name, "it has none of its fields")];
+  }
+  return (schema.safeParse(outputs).error?.issues ?? [])
+    .slice(0, 1)
+    .map(({ path }) => buildRecordProblem(name, `its field ${path.join(".")} is invalid`));
+}
+
+export function checkRecordsPresent({ completed, begun }: StoredRunRecords): SettingProblem[] {
+  return [
+    ...(completed === undefined && begun?.completedRun !== undefined ? ["Transition"] : []),
+    ...(begun === undefined && completed?.run !== undefined ? ["Begun"] : []),
+  ].map(buildLostRecordProblem);
+}
+
+export function deriveRecordedState(records: StoredRunRecords): RecordedClusterState {
+  const { completed, begun, places } = records;
+  const finished = listCompletedMembers(records);
+  const { run = 0, attempt = 0 } = begun ?? {};
+  const isFinished = run === completed?.run;
+  const unfinished = isFinished ? undefined : begun;
+  const remembered = [...finished, ...(unfinished?.members ?? []), ...(places?.members ?? [])];
+  const members = [...new Map(remembered.map((member) => [member.name, member])).values()];
+  const { vpcCidr, kmsKey, iamPath = "/" } = { ...completed, ...places };
+  const shape = previousRunSettingsSchema.parse(completed ?? {});
+  if (members.length > 0) {
+    // Older releases did not record the etcd version, and 3.6.14 was their only default.
+    shape.etcdVersion ??= begun?.etcdVersion ?? "3.6.14";
+  }
+  return {
+    shape,
+    memberNames: finished.map(({ name }) => name),
+    volumes: Object.fromEntries(finished.map(({ name, volumeId }) => [name, volumeId])),
+    // No machine has seen any key before the members exist.
+    unfinishedKeys: members.length === 0 ? [] : (unfinished?.keys ?? []),
+    hasLedger: hasStoredLedger(completed),
+    completedRun: completed?.run,
+    run,
+    attempt: isFinished ? attempt : run + 1,
+    members,
+    network: places?.network ?? records.network ?? previousNetworkOutputsSchema.parse({}),
+    isOwnVpc: vpcCidr === undefined ? undefined : vpcCidr !== "",
+    vpcCidr,
+    kmsKeyArn: kmsKey ?? (completed?.etcdVersion === undefined ? undefined : ""),
+    iamPath,
+  };
+}
+
+function listCompletedMembers({
+  completed,
+  begun,
+  cluster,
+}: StoredRunRecords): ExistingCluster["members"] {
+  if (completed !== undefined && completed.members.length > 0) return completed.members;
+  // The component also has outputs after a first run that did not complete.
+  if (completed === undefined && begun !== undefined) return [];
+  return previousMemberOutputsSchema.parse(cluster).members;
+}
+
+function hasStoredLedger(completed: StoredRunRecords["completed"]): boolean {
+  const paths = Object.keys(completed?.settings ?? {});
+  return (
+    completed?.version !== undefined || paths.some((path) => /^revokedClientKeys[.[]/.test(path))
+  );
+}
