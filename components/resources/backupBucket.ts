@@ -115,10 +115,15 @@ export class BucketResources {
    */
   recordCertificateExpiry(client: string, endsAt: pulumi.Output<string>): void {
     const time = endsAt.apply((text) => new Date(text).toISOString().slice(0, 10));
-    this.store(`expiry-${client}`, {
-      key: pulumi.interpolate`${bucketKeys.certificates}${time}/${client}`,
-      contentType: "text/plain",
-      content: `The certificate of ${client} expires on the day in this object's key.\n`,
-    });
+    this.store(
+      `expiry-${client}`,
+      {
+        key: pulumi.interpolate`${bucketKeys.certificates}${time}/${client}`,
+        contentType: "text/plain",
+        content: pulumi.interpolate`The certificate of ${client} expires at ${endsAt}.\n`,
+      },
+      // A saved plan expects a replacement for every new certificate, even if the day is the same.
+      { replaceOnChanges: ["content"], deleteBeforeReplace: true },
+    );
   }
 }

@@ -366,7 +366,7 @@ function buildDesiredState(
         ...omitEmptyTagField("objectTags", objectTags),
       }),
     );
-  return args.allowed.apply(() => known);
+  return known;
 }
 
 /** Drops the tags that the agent sets itself. */

@@ -106,7 +106,8 @@ export function createPrivateBucket(
   );
   const guards = [access, ownership, encryption, policy];
   return {
-    bucketName: pulumi.all(guards.map(({ id }) => id)).apply(() => s3Bucket.bucket),
+    // A preview skips the `apply`, so a saved plan would lack a dependency that arises in it.
+    bucketName: pulumi.all([s3Bucket.bucket, guards.map(({ id }) => id)]).apply(([id]) => id),
     bucketArn: s3Bucket.arn,
     versioning,
   };

@@ -74,6 +74,13 @@ interface Intended {
 const expected: readonly Intended[] = [
   {
     op: "replace",
+    type: "aws:s3/bucketObjectv2:BucketObjectv2",
+    names: /^etcd-backup-expiry-/,
+    only: ["content"],
+    reason: "the same marker, now with the time of the expiry",
+  },
+  {
+    op: "replace",
     type: "command:remote:Command",
     names: /^etcd-resize$/,
     reason: "nothing at AWS: the members are those that there are, so it does nothing",
