@@ -1,6 +1,7 @@
 /** Read-only AWS lookups for the safety checks. */
 
 import type * as pulumi from "@pulumi/pulumi";
+import { z } from "zod";
 
 import * as aws from "../engine/aws.ts";
 import { errorMessage } from "../contract/errorMessage.ts";
@@ -13,6 +14,13 @@ import {
   ec2ArchitectureNames,
 } from "../plan/changes/offerings.ts";
 import { abortOnProblems, abortProgram } from "../engine/refusal.ts";
+
+/** Leaves out failed volumes, and those being deleted, which EC2 keeps listing for a while. */
+const workingVolumeStates = ["creating", "available", "in-use"];
+
+const rosterSchema = z.object({
+  roster: z.array(z.object({ name: z.string(), volumeId: z.string() })),
+});
 
 /**
  * Aborts with a one-line message. Rethrowing the AWS error would repeat it for every property that
@@ -120,12 +128,34 @@ export class AwsInventory {
     );
   }
 
-  /** Filters volume ids to those that still exist and that their member has not abandoned. */
-  filterExistingVolumes(volumeIds: readonly string[]): Promise<string[]> {
+  /** Filters volume ids to those that still work and have a member's tag. */
+  filterUsableVolumes(volumeIds: readonly string[]): Promise<string[]> {
     return this.listVolumeIds({
       "volume-id": [...volumeIds],
       [`tag:${ownerTagKeys.member}`]: [...allMemberNames],
+      status: workingVolumeStates,
     });
+  }
+
+  async getVolumeCondition(id: string): Promise<"working" | "failed" | "gone"> {
+    const isIn = async (status: string[]) =>
+      (await this.listVolumeIds({ "volume-id": [id], status })).length > 0;
+    if (await isIn(workingVolumeStates)) return "working";
+    return (await isIn(["error"])) ? "failed" : "gone";
+  }
+
+  describeVolume(id: string): Promise<aws.ebs.GetVolumeResult> {
+    const filters = [{ name: "volume-id", values: [id] }];
+    return aws.ebs.getVolume({ filters }, this.invokeOptions).catch(abortOnAwsError);
+  }
+
+  /** A member's volume according to the cluster record; undefined if that cannot be read. */
+  async readRosterVolumeId(bucket: string, member: string): Promise<string | undefined> {
+    const record = await aws.s3
+      .getObject({ bucket, key: bucketKeys.record }, this.invokeOptions)
+      .then(({ body }) => rosterSchema.parse(JSON.parse(body)))
+      .catch(() => undefined);
+    return record?.roster.find(({ name }) => name === member)?.volumeId;
   }
 
   /** Ids of the volumes tagged for a cluster or one member; with `inUse`, only attached volumes. */
@@ -136,8 +166,7 @@ export class AwsInventory {
     return this.listVolumeIds({
       [`tag:${ownerTagKeys.cluster}`]: [cluster],
       ...(only.member === undefined ? {} : { [`tag:${ownerTagKeys.member}`]: [only.member] }),
-      // Skip volumes that are being deleted, which EC2 keeps listing for a while.
-      status: only.inUse === true ? ["in-use"] : ["creating", "available", "in-use"],
+      status: only.inUse === true ? ["in-use"] : workingVolumeStates,
     });
   }
 

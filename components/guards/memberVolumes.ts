@@ -1,19 +1,30 @@
 /** Compares the members' recorded volumes with those in EC2. */
 
+import * as pulumi from "@pulumi/pulumi";
+
 import type { AwsInventory } from "./inventory.ts";
 import type { RequestedSettings } from "./requestedSettings.ts";
+import { buildPhysicalNames } from "../contract/names.ts";
+import { formatAbandonedVolumeTag } from "../contract/tags.ts";
 import { abortOnProblems } from "../engine/refusal.ts";
-import { checkLostVolumesAdopted, type LostMemberVolume } from "../plan/changes/lostVolumes.ts";
-import type { MemberSummary } from "../plan/network/layout.ts";
+import {
+  checkVolumesAccount,
+  planMemberVolume,
+  type MemberVolumeFacts,
+  type VolumePlan,
+} from "../plan/changes/lostVolumes.ts";
+import { listMemberNames, type MemberSummary } from "../plan/network/layout.ts";
 
 /** What the safety check found out about the members' volumes. */
 export interface ApprovedVolumes {
   /** Volume ids by member name after the last completed run, except volumes lost since then. */
   volumes: Readonly<Record<string, string>>;
+  /** How to register each recorded member's volume, by member name. */
+  volumePlans: Readonly<Record<string, VolumePlan>>;
 }
 
 /** The result for a cluster without members, or while the provider's config is unknown. */
-export const noApprovedVolumes: ApprovedVolumes = { volumes: {} };
+export const noApprovedVolumes: ApprovedVolumes = { volumes: {}, volumePlans: {} };
 
 export interface MemberVolumeQuery {
   inventory: AwsInventory;
@@ -23,6 +34,8 @@ export interface MemberVolumeQuery {
   members: readonly MemberSummary[];
   /** Volume ids by member name at the end of the last completed run. */
   lastCompletedVolumes: Readonly<Record<string, string>>;
+  /** Whether the last completed run, and every run begun since, had `deletionProtection`. */
+  wasProtected?: boolean;
 }
 
 /**
@@ -30,32 +43,58 @@ export interface MemberVolumeQuery {
  * checked: with a wrong cluster name or region, all volumes would seem lost.
  */
 export async function approveMemberVolumes(query: MemberVolumeQuery): Promise<ApprovedVolumes> {
-  const { members, accountId, lastCompletedVolumes } = query;
+  const { inventory, requested, members, accountId, lastCompletedVolumes } = query;
   if (members.length === 0) return noApprovedVolumes;
-  const lost = await findLostVolumes(query);
-  abortOnProblems(checkLostVolumesAdopted(lost, members.length, accountId));
-  const volumes = Object.entries(lastCompletedVolumes).filter(
-    ([name, id]) =>
-      // An interrupted run may already have replaced a lost volume.
-      members.some(({ volumeId }) => volumeId === id) &&
-      lost.every(({ member }) => member !== name),
+  const usable = await inventory.filterUsableVolumes(members.map(({ volumeId }) => volumeId));
+  const facts = await Promise.all(
+    members.map(async (member): Promise<MemberVolumeFacts> => {
+      const { name, volumeId: id } = member;
+      return usable.includes(id)
+        ? { kind: "usable", member: name, id, size: (await inventory.describeVolume(id)).size }
+        : describeLostVolume(query, member);
+    }),
   );
-  return { volumes: Object.fromEntries(volumes) };
+  const settings = {
+    ...requested.volume,
+    memberNames: listMemberNames(requested.settings.size),
+    isRetained: query.wasProtected === true,
+  };
+  const volumePlans = Object.fromEntries(
+    facts.map((each) => [each.member, planMemberVolume(each, settings)]),
+  );
+  const plans = Object.values(volumePlans);
+  abortOnProblems([
+    ...checkVolumesAccount(facts, accountId),
+    ...plans.flatMap(({ problem }) => problem ?? []),
+  ]);
+  for (const warning of plans.flatMap((plan) => plan.warning ?? [])) await pulumi.log.warn(warning);
+  const volumes = Object.entries(lastCompletedVolumes).filter(([, id]) => usable.includes(id));
+  return { volumes: Object.fromEntries(volumes), volumePlans };
 }
 
-async function findLostVolumes({
-  inventory,
-  requested,
-  members,
-}: MemberVolumeQuery): Promise<LostMemberVolume[]> {
-  const there = await inventory.filterExistingVolumes(members.map(({ volumeId }) => volumeId));
-  return Promise.all(
-    members
-      .filter(({ volumeId }) => !there.includes(volumeId))
-      .map(async ({ name, volumeId }) => ({
-        member: name,
-        lost: volumeId,
-        made: await inventory.listTaggedVolumes(requested.settings.clusterName, { member: name }),
-      })),
+async function describeLostVolume(
+  { inventory, requested, accountId }: MemberVolumeQuery,
+  { name: member, volumeId: id, zone }: MemberSummary,
+): Promise<MemberVolumeFacts> {
+  const { clusterName, region } = requested.settings;
+  const bucket = buildPhysicalNames(clusterName, region).bucket(accountId);
+  const [condition, tagged, attached, abandonedIds, rosterId] = await Promise.all([
+    inventory.getVolumeCondition(id),
+    inventory.listTaggedVolumes(clusterName, { member }),
+    inventory.listTaggedVolumes(clusterName, { member, inUse: true }),
+    inventory.listTaggedVolumes(clusterName, { member: formatAbandonedVolumeTag(member) }),
+    inventory.readRosterVolumeId(bucket, member),
+  ]);
+  const replacements = await Promise.all(
+    tagged.map(async (each) => {
+      const volume = await inventory.describeVolume(each);
+      const { size, iops, throughput, encrypted, availabilityZone, snapshotId } = volume;
+      const isAsMembersCreate = encrypted && availabilityZone === zone && !snapshotId;
+      const isAttached = attached.includes(each);
+      return { id: each, size, iops, throughput, isAttached, isAsMembersCreate };
+    }),
   );
+  const lost = { member, id, replacements, abandonedIds, rosterId };
+  if (condition === "failed" || abandonedIds.includes(id)) return { kind: "givenUp", ...lost };
+  return { kind: condition === "gone" ? "gone" : "untagged", ...lost };
 }

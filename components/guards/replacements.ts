@@ -4,6 +4,7 @@ import * as pulumi from "@pulumi/pulumi";
 
 import type { SettingProblem } from "../contract/problems.ts";
 import { readResourceId, resolveUrn } from "../engine/lastRun.ts";
+import { waitForLateChildren } from "../engine/lateResource.ts";
 import { abortOnProblems, abortProgram } from "../engine/refusal.ts";
 import type { Registration } from "../engine/runOutcome.ts";
 
@@ -97,6 +98,7 @@ export class ReplacementGuard {
    */
   async listRegistrationsAfter(zones: pulumi.Output<unknown>): Promise<Registration[]> {
     await pulumi.runtime.serializeProperties("everything", { zones });
+    await waitForLateChildren(this.seen.map(({ resource }) => resource));
     return [this, ...this.parts].flatMap(({ seen, parents }) =>
       seen.filter(
         ({ resource }) => pulumi.CustomResource.isInstance(resource) || !parents.has(resource),
@@ -123,8 +125,11 @@ export class ReplacementGuard {
    */
   createCheck(): (lastCompletedMemberNames: readonly string[]) => Promise<void> {
     const holders = [this, ...this.parts].flatMap((each) => each.statefulResources);
-    return (lastCompletedMemberNames) =>
-      refuseUnsafeReplacements(holders, lastCompletedMemberNames);
+    return async (lastCompletedMemberNames) => {
+      const late = await waitForLateChildren(this.seen.map(({ resource }) => resource));
+      const lateHolders = this.statefulResources.filter(({ resource }) => late.includes(resource));
+      await refuseUnsafeReplacements([...holders, ...lateHolders], lastCompletedMemberNames);
+    };
   }
 }
 

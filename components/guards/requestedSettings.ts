@@ -4,6 +4,7 @@ import * as pulumi from "@pulumi/pulumi";
 
 import type { EtcdClusterArgs } from "../etcdClusterArgs.ts";
 import type { ResolvedClusterOptions } from "../plan/settings/options.ts";
+import type { VolumeCapacity } from "../plan/changes/lostVolumes.ts";
 import type { PlacementSettings } from "../plan/changes/placement.ts";
 import type { GuardedClusterSettings } from "../plan/changes/transition.ts";
 
@@ -12,6 +13,7 @@ export interface RequestedSettings {
   shape: Omit<GuardedClusterSettings, "etcdVersion">;
   /** Settings that determine the members' zones, subnets and addresses. */
   settings: PlacementSettings;
+  volume: VolumeCapacity;
 }
 
 export function collectRequestedSettings(
@@ -49,6 +51,11 @@ export function collectRequestedSettings(
       subnetIds: Object.fromEntries(subnetIds ?? []),
       kmsKeyArn: kmsKeyArn ?? "",
       iamPath,
+    },
+    volume: {
+      size: volumeSizeGiB,
+      iops: options.volumeIops,
+      throughput: options.volumeThroughputMiBps,
     },
   });
 }

@@ -4,11 +4,14 @@ import * as pulumi from "@pulumi/pulumi";
 import * as tls from "@pulumi/tls";
 
 import * as aws from "../engine/aws.ts";
+import { constructLateChild } from "../engine/lateResource.ts";
 import { getAgentUserName } from "../contract/accessControl.ts";
 import { initialCaRotation } from "../contract/authorities.ts";
 import type { MemberConfig } from "../contract/memberConfig.ts";
 import { formatSshKeySuffix } from "../contract/operators.ts";
 import { memberSecretNames, buildSsmParameterName } from "../contract/storage.ts";
+import { hungAtTimeTagKey, hungOnInstanceTagKey } from "../contract/tags.ts";
+import type { VolumePlan } from "../plan/changes/lostVolumes.ts";
 import { formatParameterSuffix } from "./certificateAuthorities.ts";
 import { MachineRole } from "./machineRole.ts";
 import { buildMemberRolePolicy } from "../plan/policies/iamDocuments.ts";
@@ -96,7 +99,10 @@ export class MemberIdentity extends pulumi.ComponentResource {
     );
     this.networkInterfaceId = networkInterface.id;
     this.address = networkInterface.privateIp;
-    this.volumeId = this.createDataVolume(name, args, tags).id;
+    const volume = constructLateChild(this, args.allowed, (allowed) =>
+      this.createDataVolume(name, args, tags, allowed?.volumePlans[args.member]),
+    );
+    this.volumeId = pulumi.output(volume.then(({ id }) => id));
     const role = new MachineRole(
       name,
       {
@@ -207,7 +213,10 @@ export class MemberIdentity extends pulumi.ComponentResource {
     name: string,
     args: MemberIdentityArgs,
     tags: InputTags,
+    { importId, keepsSize, isGivenUp }: VolumePlan = {},
   ): aws.ebs.Volume {
+    // The member's next machine reads these tags, so a refresh must not lead to their removal.
+    const hangTags = [hungOnInstanceTagKey, hungAtTimeTagKey].map((key) => `tags["${key}"]`);
     return new aws.ebs.Volume(
       name,
       {
@@ -220,9 +229,17 @@ export class MemberIdentity extends pulumi.ComponentResource {
         kmsKeyId: args.kmsKeyArn,
         tags,
       },
-      // Retain the volume when the stack is destroyed. `protect` would also block a planned
-      // replacement of the volume.
-      { parent: this, retainOnDelete: args.options.deletionProtection },
+      {
+        parent: this,
+        // Retain the volume when the stack is destroyed. `protect` would also block a planned
+        // replacement of the volume.
+        retainOnDelete: isGivenUp ?? args.options.deletionProtection,
+        // Putting the member tag back on an abandoned volume would return it to the member.
+        ignoreChanges: isGivenUp
+          ? ["type", "size", "iops", "throughput", "tags"]
+          : [...hangTags, ...(keepsSize ? ["size"] : [])],
+        ...(importId !== undefined && { import: importId }),
+      },
     );
   }
 

@@ -147,6 +147,12 @@ export const answers: Answers = {
       ? { id: "ami-0debian13arm64000", architecture: "arm64" }
       : { id: "ami-0debian13amd64000", architecture: "x86_64" },
   "aws:ebs/getEbsVolumes:getEbsVolumes": () => ({ ids: [] }),
+  "aws:ebs/getVolume:getVolume": () => ({
+    size: 1,
+    encrypted: true,
+    availabilityZone: "eu-central-1a",
+  }),
+  "aws:s3/getObject:getObject": () => ({ body: "" }),
   "aws:vpc/getSecurityGroupRules:getSecurityGroupRules": () => ({ ids: [] }),
   "aws:ec2/getInstanceTypeOfferings:getInstanceTypeOfferings": ({ filters }) => {
     const [{ values: types = [] } = {}] = filters as { values?: string[] }[];

@@ -157,7 +157,6 @@ export async function runVolumeLossStep(context: AcceptanceStepContext): Promise
   await waitForHealthyMembers(stack);
   context.recordAnswer("volumeReplaced", elapsed());
   context.recordAnswer("keyForVolumes", "yes");
-  await stack.operator("state", "adopt-volumes", "--confirm", stack.cluster);
   await stack.up();
 }
 

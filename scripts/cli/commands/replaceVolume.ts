@@ -97,9 +97,7 @@ export async function runReplaceVolumeCommand(
   );
   printResult(
     failures.join("\n") ||
-      addStackFlagsToCommands(
-        `${names.join(", ")}: verified; now run \`etcd-cluster state adopt-volumes\` and \`pulumi up\``,
-      ),
+      addStackFlagsToCommands(`${names.join(", ")}: verified; now run \`pulumi up\``),
   );
   return failures.length === 0 ? exitCodes.ok : exitCodes.unhealthy;
 }

@@ -79,9 +79,13 @@ export function applyVolumeAdoptions(
   const before = getStateResources(checkpoint);
   const resources = before.map((resource) => {
     const change = changes.find(({ urn }) => urn === resource.urn);
-    return change === undefined
-      ? updateRecordedVolumeIds(resource, changes)
-      : { ...resource, id: change.used, outputs: { ...resource.outputs, id: change.used } };
+    if (change === undefined) return updateRecordedVolumeIds(resource, changes);
+    // An entry that waits for deletion must not get the id of the volume in use.
+    if (resource.delete === true) return resource;
+    const id = change.used;
+    // With a stale `importID`, the engine would replace the volume with itself, and delete it.
+    const imported = "importID" in resource && { importID: id };
+    return { ...resource, id, ...imported, outputs: { ...resource.outputs, id } };
   });
   const dropped = changes.flatMap(({ urn, used }) => {
     const twin = before.find(
@@ -168,7 +172,7 @@ function filterMemberVolumes(member: string, volumes: readonly Volume[]): Volume
 
 /**
  * Returns the member's volume if it has exactly one, and that one is attached. This is the fallback
- * when SSH is blocked: `adminCidrs` cannot be changed until the volume is adopted.
+ * when SSH is blocked.
  */
 function findSoleAttachedVolume(member: string, volumes: readonly Volume[]): string | undefined {
   const [first, ...others] = filterMemberVolumes(member, volumes).filter(

@@ -6,7 +6,6 @@ import { EC2 } from "@aws-sdk/client-ec2";
 import { ownerTagKeys } from "../../../components/contract/tags.ts";
 import {
   exportPulumiState,
-  findHalfReplacedResources,
   importPulumiState,
   getPendingOperations,
   getStateResources,
@@ -35,6 +34,7 @@ import {
 } from "../aws/inventory.ts";
 import { escapeControlCharacters } from "../terminal/untrustedText.ts";
 import { terminatePulumiPlugins, listPulumiProcesses } from "../stateRepair/processes.ts";
+import { findUndoableReplacements } from "../stateRepair/replacements.ts";
 import { getTargetCluster, deriveTargetCluster, activateTargetCluster } from "../stack/target.ts";
 import {
   nonIdempotentDeleteTypes,
@@ -355,7 +355,7 @@ export async function repairPulumiState({
 /** Undoes unfinished replacements. Runs last, because the other repairs may change the state. */
 async function undoPartialReplacements(apply: boolean, how: string): Promise<void> {
   const checkpoint = await exportPulumiState();
-  const olds = findHalfReplacedResources(checkpoint);
+  const olds = await findUndoableReplacements(checkpoint);
   if (olds.length === 0) return;
   for (const { urn, id = "" } of olds)
     printEscaped(`  ${shortenUrn(urn)}: ${id} was to be replaced`);

@@ -73,6 +73,7 @@ async function changeSetting(stack: RollStack, how: string | undefined): Promise
   const value = values.find((each) => each !== stack.settings[key]);
   stack.set({ [key]: value });
   await waitFor(`\`pulumi up\` with ${key} ${value ?? ""}`, 900, async () => {
+    // Without deletion protection, `pulumi up` adopts nothing while an abandoned volume exists.
     const adopted = await make("adopt", { STACK: faultsStack.name, ARGS: "--apply" }, 120);
     assert.equal(adopted.code, 0, adopted.stdout + adopted.stderr);
     await stack.apply().catch((error: unknown) => {

@@ -18,7 +18,13 @@ import { Cluster, defaultsStack, type TestStack } from "../faults/harness/cluste
 import { launchSeconds, memberNow, untilAnnounced } from "../faults/harness/machine.ts";
 import { resultTable, type Result } from "../faults/harness/results.ts";
 import { underWriter, type Scenario } from "../faults/harness/scenario.ts";
-import { deleteAbandoned, hangScenario, untilAged, volumesOf } from "../faults/harness/volumes.ts";
+import {
+  deleteAbandoned,
+  hangScenario,
+  untilAged,
+  upAfterHealing,
+  volumesOf,
+} from "../faults/harness/volumes.ts";
 import { ownRevision } from "../faults/scenarios/recovery.ts";
 import { now } from "../faults/writer/clock.ts";
 import { Kept } from "../lab/kept.ts";
@@ -100,15 +106,12 @@ const majorityHangs: Scenario = {
     return { at, survived };
   },
   check: async ({ cluster }) => {
-    const place = { env: cluster.environment, timeoutSeconds: 900 };
-    const refused = await run("pulumi", ["preview", "--non-interactive"], place);
-    assert.match(refused.stdout + refused.stderr, /was given up; m\d has created vol-/);
-    await must("etcd-cluster", ["state", "adopt-volumes", "--confirm", "etcd-defaults"], place);
-    await must("pulumi", ["up", "--yes", "--skip-preview", "--non-interactive"], place);
+    await upAfterHealing(cluster);
     for (const name of ["m2", "m3"]) {
       assert.equal((await deleteAbandoned(cluster, name)).length, 1);
       assert.equal((await volumesOf(cluster, name)).length, 1);
     }
+    await upAfterHealing(cluster);
   },
 };
 

@@ -142,3 +142,15 @@ test("a volume that Pulumi created after the last complete run is not replaced b
   );
   assert.deepEqual(change?.lost, ["vol-00000001"]);
 });
+
+test("after an unfinished import, the entry that waits for deletion keeps its id", () => {
+  const volume = { urn: "urn:x::etcd-m1", type: "aws:ebs/volume:Volume" };
+  const imported = (id: string) => ({ ...volume, id, importID: id, outputs: { id } });
+  const old = { ...volume, id: "vol-a", delete: true };
+  const change = { member: "m1", urn: volume.urn, lost: ["vol-b"], used: "vol-c" };
+  const state = { deployment: { resources: [imported("vol-b"), old] } };
+  assert.deepEqual(getStateResources(applyVolumeAdoptions(state, [change])), [
+    imported("vol-c"),
+    old,
+  ]);
+});

@@ -443,13 +443,9 @@ test("the variable of an SSH agent that is gone is a problem", async () => {
 });
 
 describe("a lost volume", () => {
-  test("that its member has replaced must be adopted first", async () => {
+  test("that its member has replaced does not block a change", async () => {
     const ec2 = volumes(all.slice(1), { m1: "vol-0000000f" });
-    const { refusal, made } = await run({}, runs.last, ec2);
-    expect(refusal).toMatch(
-      /\(1 problem\)[^]*the volume of m1 is "vol-00000001": .*vol-0000000f[^]*Remedy: .*adopt-volumes/,
-    );
-    expect(made).toEqual([]);
+    expect((await run({}, runs.last, ec2)).refusal).toBe("");
   });
 
   test("that is not replaced yet does not block a change", async () => {

@@ -122,7 +122,7 @@ function addStateCommands(parent: Command): void {
     needsState: true,
     summary: "import a volume that a member created into Pulumi's state",
     description:
-      "A member that lost its volume creates another one. This puts it into the state in place of the lost one, so that the next `pulumi up` keeps it. For a member that does not answer it queries EC2: the member must have only one volume, and a machine must have it attached.",
+      "A member that lost its volume creates another one. `pulumi up` adopts it; this command does so without a deployment, and never deletes the old volume. For a member that does not answer it queries EC2: the member must have only one volume, and a machine must have it attached.",
     examples: ["state adopt-volumes"],
   })
     .addOption(createConfirmOption())

@@ -10,7 +10,7 @@ import {
   hangVolumes,
 } from "../../../../lab/cli/fault/actions.ts";
 import { waitFor } from "../../../support/poll.ts";
-import { run } from "../../lab/support.ts";
+import { must, run } from "../../lab/support.ts";
 import { now } from "../writer/clock.ts";
 import type { Cluster } from "./cluster.ts";
 import { untilAnnounced } from "./machine.ts";
@@ -46,6 +46,13 @@ export async function deleteAbandoned(cluster: Cluster, member: string): Promise
   const ids = await volumesOf(cluster, formatAbandonedVolumeTag(member));
   for (const id of ids) await deleteVolume(createLabEc2Client(cluster.region), id);
   return ids;
+}
+
+/** One plain `pulumi up` must succeed, and leave nothing to do. */
+export async function upAfterHealing(cluster: Cluster): Promise<void> {
+  const place = { env: cluster.environment, timeoutSeconds: 900 };
+  await must("pulumi", ["up", "--yes", "--non-interactive"], place);
+  await must("pulumi", ["preview", "--expect-no-changes", "--non-interactive"], place);
 }
 
 async function untilAlarm(cluster: Cluster): Promise<void> {

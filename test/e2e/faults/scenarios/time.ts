@@ -6,7 +6,7 @@ import { expireCertificates } from "../../../../lab/cli/fault/certificates.ts";
 import { advanceAgentClocks } from "../../../../lab/cli/fault/clock.ts";
 import { resolveMachinePath, type LabMember } from "../../../../lab/cli/fault/members.ts";
 import { waitFor } from "../../../support/poll.ts";
-import { make, must } from "../../lab/support.ts";
+import { must } from "../../lab/support.ts";
 import { faultsStack, writeConfig } from "../harness/cluster.ts";
 import { scenario } from "../harness/scenario.ts";
 import { untilAnnounced } from "../harness/machine.ts";
@@ -35,8 +35,6 @@ export function timeScenarios(): void {
     then: "the members wait and say why; with the new certificates they continue as they were",
     withinSeconds: 120,
     act: async ({ cluster, note }) => {
-      const adopted = await make("adopt", { STACK: faultsStack.name, ARGS: "--apply" }, 120);
-      assert.equal(adopted.code, 0, adopted.stdout + adopted.stderr);
       const members = await cluster.members();
       const at = now();
       const putBack = await expireCertificates(members, cluster.environment);

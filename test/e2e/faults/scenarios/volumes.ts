@@ -16,6 +16,7 @@ import { inside } from "../../lab/support.ts";
 import type { Cluster } from "../harness/cluster.ts";
 import { scenario } from "../harness/scenario.ts";
 import { backUp, launchSeconds, memberNow, untilAnnounced } from "../harness/machine.ts";
+import { upAfterHealing } from "../harness/volumes.ts";
 import { now } from "../writer/clock.ts";
 import { destroyAllBut, recoverySeconds } from "./recovery.ts";
 
@@ -72,10 +73,11 @@ function oneVolume(role: "leader" | "follower"): void {
       if (role === "follower") await refusesRestore(cluster, doomed.name, launchSeconds);
       return { at, inEffectAt, broken: true };
     },
-    check: ({ note }, { before, back, result }) => {
+    check: async ({ cluster, note }, { before, back, result }) => {
       const member = String(result.notes["member"]);
       assert.notEqual(back.ids[member], before.ids[member], "an id whose data is gone returned");
       note("id", `${before.ids[member] ?? ""} -> ${back.ids[member] ?? ""}`);
+      if (role === "follower") await upAfterHealing(cluster);
     },
   });
 }
@@ -144,6 +146,9 @@ function majority(survivorRole: "leader" | "follower"): void {
         survivor,
         all.filter((member) => member !== survivor),
       );
+    },
+    check: async ({ cluster }) => {
+      if (survivorRole === "leader") await upAfterHealing(cluster);
     },
   });
 }

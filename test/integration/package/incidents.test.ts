@@ -1,0 +1,186 @@
+/**
+ * Runs the whole component after volumes were healed and resources changed by hand, with the real
+ * engine against the lab's API. Each test continues with the cluster of the one before.
+ */
+
+import assert from "node:assert/strict";
+import { globSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+
+import type { Volume } from "@aws-sdk/client-ec2";
+
+import { bucketKeys } from "../../../components/contract/storage.ts";
+import { hungOnInstanceTagKey, ownerTagKeys } from "../../../components/contract/tags.ts";
+import type { EtcdClusterArgs } from "../../../components/index.ts";
+import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
+import {
+  findHalfReplacedResources,
+  type PulumiCheckpoint,
+} from "../../../scripts/cli/stack/deployment.ts";
+import { findUndoableReplacements } from "../../../scripts/cli/stateRepair/replacements.ts";
+import {
+  createAwsClients,
+  region,
+  startTestLab,
+  type Clients,
+  type TestLab,
+} from "../../support/lab/frontSupport.ts";
+import { RealEngine } from "../../support/lab/realEngine.ts";
+
+let lab: TestLab;
+let aws: Clients;
+let engine: RealEngine;
+let place: string;
+let recordETag: string | undefined;
+const up = "up --yes --skip-preview";
+const roster = new Map<string, string | undefined>();
+const settings: EtcdClusterArgs = {
+  region,
+  adminCidrs: ["198.51.100.0/24"],
+  egress: "nat",
+  loadBalancer: false,
+  monitoring: { enabled: false },
+  volumeSizeGiB: 20,
+  deletionProtection: false,
+};
+
+before(async () => {
+  lab = await startTestLab();
+  aws = createAwsClients(lab.lab.endpoint);
+  engine = await RealEngine.create(lab.lab.endpoint);
+  const [plugin = ""] = globSync(join(engine.folder, "home/plugins/*/pulumi-resource-command"));
+  const launcher = readFileSync(plugin, "utf8");
+  const idle = launcher.replace(
+    "lab/providers/command/main.ts",
+    "test/support/lab/idleCommands.ts",
+  );
+  assert.notEqual(idle, launcher);
+  writeFileSync(plugin, idle);
+  place = join(engine.folder, "incidents");
+  mkdirSync(place);
+  symlinkSync(join(repositoryRoot, "node_modules"), join(engine.folder, "node_modules"));
+  const runtime = { name: "nodejs", options: { typescript: false } };
+  const files = {
+    "Pulumi.yaml": JSON.stringify({ name: "incidents", runtime }),
+    "package.json": JSON.stringify({ type: "module", main: "index.ts" }),
+    "index.ts": `import { EtcdCluster } from ${JSON.stringify(join(repositoryRoot, "components/index.ts"))};
+      new EtcdCluster("etcd", JSON.parse(process.env.SETTINGS));`,
+    node: "node",
+    etcd: "etcd",
+  };
+  for (const [file, text] of Object.entries(files)) writeFileSync(join(place, file), text);
+  settings.artifacts = { node: { path: join(place, "node") }, etcd: { path: join(place, "etcd") } };
+  await run("stack init dev");
+  await run(up);
+});
+after(async () => {
+  await lab.stop();
+  engine.remove();
+});
+
+/** Runs Pulumi, which must succeed unless a command is to fail. Returns its output. */
+async function run(command: string, failingCommand = ""): Promise<string> {
+  const { failed, said } = await engine.pulumi(place, command.split(" "), {
+    SETTINGS: JSON.stringify(settings),
+    FAILING_COMMAND: failingCommand,
+    PULUMI_SKIP_CHECKPOINTS: "true",
+  });
+  assert.equal(failed, failingCommand !== "", said);
+  return said;
+}
+
+async function listVolumes(...members: string[]): Promise<Volume[]> {
+  const Filters = [{ Name: `tag:${ownerTagKeys.member}`, Values: members }];
+  const { Volumes = [] } = await aws.ec2.describeVolumes({ Filters });
+  return Volumes.filter(({ State }) => State !== "deleting");
+}
+
+async function getVolume(member: string): Promise<Volume & { VolumeId: string }> {
+  const [volume, ...others] = await listVolumes(member);
+  assert.ok(volume?.VolumeId !== undefined && others.length === 0, `${member} has one volume`);
+  return { ...volume, VolumeId: volume.VolumeId };
+}
+
+/** Does to a member's volume and the roster what its agent would. Returns the old volume's id. */
+async function heal(member: string, old: "deleted" | "abandoned"): Promise<string> {
+  const { VolumeId, AvailabilityZone, Size, Iops, Throughput, KmsKeyId, Tags } =
+    await getVolume(member);
+  const abandoned = [{ Key: ownerTagKeys.member, Value: `${member}-abandoned` }];
+  await (old === "deleted"
+    ? aws.ec2.deleteVolume({ VolumeId })
+    : aws.ec2.createTags({ Resources: [VolumeId], Tags: abandoned }));
+  const made = await aws.ec2.createVolume({
+    ...{ AvailabilityZone, Size, Iops, Throughput, KmsKeyId },
+    VolumeType: "gp3",
+    Encrypted: true,
+    TagSpecifications: [{ ResourceType: "volume", Tags }],
+  });
+  roster.set(member, made.VolumeId);
+  const { ETag } = await aws.s3.putObject({
+    ...(recordETag === undefined ? { IfNoneMatch: "*" } : { IfMatch: recordETag }),
+    Bucket: (await aws.s3.listBuckets()).Buckets?.[0]?.Name,
+    Key: bucketKeys.record,
+    ContentType: "application/json",
+    Body: JSON.stringify({ roster: [...roster].map(([name, volumeId]) => ({ name, volumeId })) }),
+  });
+  recordETag = ETag;
+  return VolumeId;
+}
+
+void test("a plain up adopts and grows a healed majority, also after a failed run", async () => {
+  await heal("m2", "deleted");
+  await run(up, "etcd-m2-converge");
+  const state = JSON.parse(await run("stack export")) as PulumiCheckpoint;
+  const countVolumes = (olds: { type: string }[]) =>
+    olds.filter(({ type }) => type.endsWith(":Volume")).length;
+  assert.equal(countVolumes(findHalfReplacedResources(state)), 1);
+  assert.equal(countVolumes(await findUndoableReplacements(state, aws.ec2)), 0);
+  await heal("m2", "deleted");
+  await heal("m3", "deleted");
+  settings.volumeSizeGiB = 30;
+  await run("up --yes");
+  for (const member of ["m2", "m3"]) {
+    const { VolumeId, Size } = await getVolume(member);
+    assert.deepEqual([VolumeId, Size], [roster.get(member), 30]);
+  }
+  await run("preview --expect-no-changes");
+});
+
+void test("after a refresh, changes made by hand are kept or put back", async () => {
+  const { VolumeId } = await getVolume("m1");
+  await aws.ec2.modifyVolume({ VolumeId, Size: 50, Iops: 6000, Throughput: 250 });
+  const added = [hungOnInstanceTagKey, "ticket"];
+  await aws.ec2.createTags({
+    Resources: [VolumeId],
+    Tags: added.map((Key) => ({ Key, Value: "1" })),
+  });
+  const group = { AutoScalingGroupName: "etcd-m1" };
+  await aws.autoscaling.updateAutoScalingGroup({ ...group, MinSize: 0, DesiredCapacity: 0 });
+  await aws.autoscaling.suspendProcesses({ ...group, ScalingProcesses: ["Launch"] });
+  await heal("m2", "deleted");
+  const abandoned = await heal("m3", "abandoned");
+
+  const said = await run(`${up} --refresh`);
+  assert.match(said, /m1 keeps its 50 GiB.*Set volumeSizeGiB to 50/);
+  const { Size, Iops, Throughput, Tags = [] } = await getVolume("m1");
+  assert.deepEqual([Size, Iops, Throughput], [50, 3000, 125]);
+  assert.deepEqual(
+    added.filter((key) => Tags.some(({ Key }) => Key === key)),
+    [hungOnInstanceTagKey],
+  );
+  const groups = await aws.autoscaling.describeAutoScalingGroups({
+    AutoScalingGroupNames: ["etcd-m1"],
+  });
+  const { DesiredCapacity, SuspendedProcesses } = groups.AutoScalingGroups?.[0] ?? {};
+  assert.deepEqual([DesiredCapacity, SuspendedProcesses], [0, []]);
+  assert.equal((await getVolume("m2")).VolumeId, roster.get("m2"));
+  assert.equal((await getVolume("m3-abandoned")).VolumeId, abandoned);
+  assert.match(said, new RegExp(`The state keeps ${abandoned}`));
+});
+
+void test("destroy deletes an adopted volume, and keeps an abandoned one", async () => {
+  await run("destroy --yes --skip-preview");
+  assert.deepEqual(await listVolumes("m1", "m2"), []);
+  assert.equal((await listVolumes("m3-abandoned")).length, 1);
+});
