@@ -171,6 +171,8 @@ export class MemberMachine extends pulumi.ComponentResource {
         // Delete the old group first: two groups would compete for the member's network
         // interface.
         deleteBeforeReplace: true,
+        // A capacity of 0 fences the member, which a run after a refresh must not undo.
+        ignoreChanges: ["minSize", "maxSize", "desiredCapacity"],
         dependsOn: [...this.documents, ...identity.bootDependencies, ...args.bootDependencies],
       },
     );

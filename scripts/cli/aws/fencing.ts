@@ -96,6 +96,7 @@ async function setGroupCapacity(member: StackMember, count: 0 | 1): Promise<void
   await new AutoScaling(getAwsClientConfig()).updateAutoScalingGroup({
     AutoScalingGroupName: member.groupName,
     MinSize: count,
+    MaxSize: 1,
     DesiredCapacity: count,
   });
 }
