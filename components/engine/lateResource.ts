@@ -1,6 +1,8 @@
 /** Constructs resources whose options depend on an output. */
 
-import * as pulumi from "@pulumi/pulumi";
+import type * as pulumi from "@pulumi/pulumi";
+
+import { resolveIfKnown } from "./knownValues.ts";
 
 const lateChildren = new WeakMap<pulumi.Resource, Promise<pulumi.Resource>>();
 
@@ -11,13 +13,9 @@ const lateChildren = new WeakMap<pulumi.Resource, Promise<pulumi.Resource>>();
 export function constructLateChild<Value, Child extends pulumi.Resource>(
   parent: pulumi.Resource,
   input: pulumi.Output<Value>,
-  construct: (known: Value | undefined) => Child,
+  construct: (known: pulumi.Unwrap<Value> | undefined) => Child,
 ): Promise<Child> {
-  let known: Value | undefined;
-  const seen = input.apply((value) => {
-    known = value;
-  });
-  const child = pulumi.runtime.serializeProperties("late", { seen }).then(() => construct(known));
+  const child = resolveIfKnown<Value>(input).then(construct);
   lateChildren.set(parent, child);
   return child;
 }
