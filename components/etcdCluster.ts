@@ -6,7 +6,6 @@ import { validateClusterArgs } from "./assembly/checks.ts";
 import { startSafetyCheck, createClusterContext, type ClusterContext } from "./assembly/context.ts";
 import { createBucketReplica, createFirewall, createKmsKey } from "./assembly/foundation.ts";
 import { keepKnownOutputs, preserveOutputs, readPreviousOutputs } from "./engine/lastRun.ts";
-import { skipPromiseTraces, withoutSourceMaps } from "./engine/stackTraces.ts";
 import type { ClientCertificateOptions, EtcdClusterArgs } from "./etcdClusterArgs.ts";
 import { getDefaultProviderRegion } from "./guards/providerRegion.ts";
 import { ReplacementGuard } from "./guards/replacements.ts";
@@ -140,16 +139,13 @@ export class EtcdCluster extends pulumi.ComponentResource {
     /** @internal Set by this repository's program, which reports unused config keys itself. */
     origin?: { readonly fromStackConfig: boolean },
   ) {
-    skipPromiseTraces();
     const replacements = new ReplacementGuard();
     super("etcd-cluster:index:EtcdCluster", name, {}, preserveOutputs(replacements.attachTo(opts)));
-    const { group, backupCopy } = withoutSourceMaps(() => {
-      const checked = validateClusterArgs(name, args, getDefaultProviderRegion(this));
-      return createClusterParts(
-        createClusterContext(this, name, checked, origin?.fromStackConfig),
-        replacements,
-      );
-    });
+    const checked = validateClusterArgs(name, args, getDefaultProviderRegion(this));
+    const { group, backupCopy } = createClusterParts(
+      createClusterContext(this, name, checked, origin?.fromStackConfig),
+      replacements,
+    );
     nodeGroupsByCluster.set(this, group);
     Object.assign(this, {
       ...getNodeGroupInternals(group).outputs,

@@ -10,7 +10,7 @@ import { MockMonitor, type MockResourceArgs } from "@pulumi/pulumi/runtime/mocks
 // The SDK takes a stack trace of every promise, to name those that are left when the process ends.
 // That is half of a cluster's time here.
 Object.assign(jest.requireActual<object>("@pulumi/pulumi/runtime/debuggable.js"), {
-  debuggablePromise: Object.assign((promise: unknown) => promise, { isTraceless: true }),
+  debuggablePromise: (promise: unknown) => promise,
 });
 
 // It also takes one of every resource, for the engine, and Jest would source-map all of its frames.
