@@ -39,7 +39,7 @@ oldest_go() {
   setting=$(go env GOTOOLCHAIN 2>/dev/null) || setting=
   case "$setting" in
     auto | *+auto) printf '1.21' ;;
-    *) printf '1.26' ;;
+    *) printf '1.26.6' ;;
   esac
 }
 

@@ -26,7 +26,10 @@ import type { LineLogger } from "./progress.ts";
 export const repositoryRoot = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
 
 /** An older Pulumi CLI on PATH is not used. */
-const pinnedPulumiVersion = "3.259.0";
+const oldestPulumiVersion = "3.259.0";
+
+/** The version in tools/pulumi/go.mod. */
+const pinnedPulumiVersion = "3.277.0";
 
 const toolsFolder = join(repositoryRoot, "tools");
 const pulumiVersionLdflag = `-X github.com/pulumi/pulumi/sdk/v3/go/common/version.Version=v${pinnedPulumiVersion}`;
@@ -84,7 +87,7 @@ async function findPulumiOnPath(): Promise<string | undefined> {
     env: { PULUMI_SKIP_UPDATE_CHECK: "true" },
   });
   const usable =
-    exitCode === 0 && isVersionAtLeast(stdout.trim().replace(/^v/, ""), pinnedPulumiVersion);
+    exitCode === 0 && isVersionAtLeast(stdout.trim().replace(/^v/, ""), oldestPulumiVersion);
   return usable ? realpathSync(found) : undefined;
 }
 

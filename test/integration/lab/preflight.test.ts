@@ -53,7 +53,7 @@ describe("preflight", () => {
       assert.match(stderr, /^This host cannot run the lab yet:$/m);
       assert.match(stderr, /node is 18\.19\.0; needed: 20\.0 or newer\. Install/);
       assert.match(stderr, /python3 is 3\.9\.2; needed: 3\.11 or newer\./);
-      assert.match(stderr, /go is 1\.19\.8; needed: 1\.26 or newer\. Install/);
+      assert.match(stderr, /go is 1\.19\.8; needed: 1\.26\.6 or newer\. Install/);
     }
   });
 

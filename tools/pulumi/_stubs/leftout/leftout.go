@@ -34,7 +34,7 @@ func RefuseCommand(name string) *cobra.Command {
 func NewAPICmd() *cobra.Command          { return RefuseCommand("api") }
 func NewConvertTraceCmd() *cobra.Command { return RefuseCommand("convert-trace") }
 func NewDoCmd(...any) *cobra.Command     { return RefuseCommand("do") }
-func NewEnvCmd() *cobra.Command          { return RefuseCommand("env") }
+func NewEnvCmd(any) *cobra.Command       { return RefuseCommand("env") }
 func NewInsightsCmd() *cobra.Command     { return RefuseCommand("insights") }
 func NewNeoCmd() *cobra.Command          { return RefuseCommand("neo") }
 func NewOrgCmd() *cobra.Command          { return RefuseCommand("org") }
