@@ -20,6 +20,7 @@ export default {
     ...buildLayerRules("components", [
       "provider.ts",
       "index.ts",
+      "mocks.ts",
       "etcdCluster.ts",
       "parts/",
       "assembly/",

@@ -16,6 +16,7 @@ export type {
   RecoveryArgs,
 } from "./etcdClusterArgs.ts";
 export type { MachinesArgs } from "./machinesArgs.ts";
+export { withEtcdMocks } from "./mocks.ts";
 export { BackupBucket, type BackupBucketArgs } from "./parts/backupBucket.ts";
 export { EtcdNodeGroup } from "./parts/etcdNodeGroup.ts";
 export type { EtcdNodeGroupArgs } from "./parts/etcdNodeGroupArgs.ts";

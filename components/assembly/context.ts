@@ -3,6 +3,7 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "../engine/aws.ts";
+import { requireMockedValue } from "../engine/mockedValues.ts";
 import { type HashedArtifactFile, resolveArtifactSources } from "../plan/machine/artifacts.ts";
 import { selectDefaultEtcdVersion } from "../plan/machine/defaultVersion.ts";
 import { ownerTagKeys } from "../contract/tags.ts";
@@ -78,7 +79,9 @@ export function createClusterContext(
   const agent = locateAgentBundle();
   for (const text of listUnusedSettingWarnings(checked.args)) void pulumi.log.warn(text, component);
   const records = new ClusterRunRecords(name, component);
-  const transition = new ChangeGuard(component, (approved) => records.recordBegunRun(approved));
+  const transition = new ChangeGuard(component, (approved) =>
+    records.recordBegunRun(requireMockedValue(approved, ({ accountId }) => accountId !== "")),
+  );
   const allowed = transition.allowed.apply((): pulumi.Resource[] => []);
   const listIgnored = watchIgnoredConfig(name, flattenSettings(checked.args, options));
   // Wait for the URN: by then the program has constructed its other clusters, which may use the

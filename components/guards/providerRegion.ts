@@ -9,11 +9,15 @@ import type { SettingProblem } from "../contract/problems.ts";
  * for an explicit provider, whose region is only available as an output.
  */
 export function getDefaultProviderRegion(component: pulumi.ComponentResource): string | undefined {
+  return component.getProvider("aws:index:getRegion") === undefined
+    ? getConfiguredRegion()
+    : undefined;
+}
+
+export function getConfiguredRegion(): string | undefined {
   const { AWS_REGION, AWS_DEFAULT_REGION } = process.env;
   const region = new pulumi.Config("aws").get("region") ?? (AWS_REGION || AWS_DEFAULT_REGION);
-  return component.getProvider("aws:index:getRegion") === undefined
-    ? region || undefined
-    : undefined;
+  return region || undefined;
 }
 
 /** Reports a configured region that differs from the AWS provider's region. */

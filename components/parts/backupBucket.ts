@@ -5,6 +5,7 @@ import * as pulumi from "@pulumi/pulumi";
 import type { AwsAccountInfo } from "../assembly/context.ts";
 import { createKmsKey } from "../assembly/foundation.ts";
 import * as aws from "../engine/aws.ts";
+import { requireMockedValue } from "../engine/mockedValues.ts";
 import { AwsInventory } from "../guards/inventory.ts";
 import { ReplacementGuard } from "../guards/replacements.ts";
 import { pickSettings } from "../plan/settings/entry.ts";
@@ -125,7 +126,9 @@ function createStandaloneBucketContext(
     kmsKeyArn,
   });
   const inventory = new AwsInventory(component);
-  const accountId = context.allowed.apply(async () => (await inventory.accountId()) ?? "");
+  const accountId = requireMockedValue(
+    context.allowed.apply(async () => (await inventory.accountId()) ?? ""),
+  );
   const dependsOn = accountId.apply((): pulumi.Resource[] => []);
   return {
     ...context,

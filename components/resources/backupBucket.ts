@@ -4,6 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "../engine/aws.ts";
+import { requireMockedValue } from "../engine/mockedValues.ts";
 import type { HashedArtifactFile } from "../plan/machine/artifacts.ts";
 import { bucketKeys } from "../contract/storage.ts";
 import { buildBackupBucketPolicy } from "../plan/policies/resourcePolicies.ts";
@@ -114,7 +115,9 @@ export class BucketResources {
    * covers it.
    */
   recordCertificateExpiry(client: string, endsAt: pulumi.Output<string>): void {
-    const time = endsAt.apply((text) => new Date(text).toISOString().slice(0, 10));
+    const time = requireMockedValue(endsAt).apply((text) =>
+      new Date(text).toISOString().slice(0, 10),
+    );
     this.store(
       `expiry-${client}`,
       {

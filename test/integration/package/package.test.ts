@@ -246,6 +246,7 @@ describe("the packed component", () => {
       "OperatorRole",
       "RecoveryMode",
       "TlsAuthority",
+      "withEtcdMocks",
     ];
     const look = `
       const required = require("etcd-cluster");

@@ -1,0 +1,31 @@
+/** Stops a unit test whose mocks leave out a value that the components cannot do without. */
+
+import * as pulumi from "@pulumi/pulumi";
+
+import { abortProgram } from "./refusal.ts";
+
+/** Each call of `setMocks` makes a new monitor, and gets the message once. */
+const refusedMonitors = new Set<unknown>();
+
+/**
+ * Returns the output, unless it is incomplete under Pulumi's mocks. Then it never resolves, and one
+ * other promise rejects: a rejected output would fail again in every property that uses it.
+ */
+export function requireMockedValue<Value>(
+  output: pulumi.Output<Value>,
+  isComplete: (value: Value) => boolean = Boolean,
+): pulumi.Output<Value> {
+  if (pulumi.runtime.getEngine() !== undefined) return output;
+  const monitor = pulumi.runtime.getMonitor();
+  return output.apply((value) => {
+    if (isComplete(value)) return Promise.resolve(value);
+    if (!refusedMonitors.has(monitor)) {
+      refusedMonitors.add(monitor);
+      void Promise.resolve(
+        "etcd-cluster needs values that these mocks do not return. Import withEtcdMocks from " +
+          '"etcd-cluster", and call pulumi.runtime.setMocks(withEtcdMocks(yourMocks)).',
+      ).then(abortProgram);
+    }
+    return new Promise<Value>(() => undefined);
+  });
+}
