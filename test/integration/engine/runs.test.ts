@@ -61,7 +61,8 @@ async function runJudged(stack: StandInStack, history: History, config: Config, 
   ];
   assert.deepEqual(violations, []);
   const diagnostics = said.split("Diagnostics:").at(-1)?.slice(0, 3000) ?? "";
-  const isRefused = failed && said.includes("Remedy:");
+  // A run that stops at a failed operation names a remedy too, but its config was accepted.
+  const isRefused = failed && said.includes("Remedy:") && !operations.some((each) => each.failed);
   return { failed, isFinished, isRefused, diagnostics, operations };
 }
 
