@@ -14,6 +14,7 @@ import {
   findClustersInState,
   getResourceName,
   deriveOutputsFromState,
+  isKnownValue,
   unwrapStateSecrets,
   type ClusterStateResources,
 } from "./stateOutputs.ts";
@@ -165,9 +166,15 @@ export function selectClusterOutputs(
   if (first !== undefined && all.length === 1)
     return parseStackOutputs(deriveOutputsFromState(first));
   const root = getStateResources(checkpoint).find(({ type }) => type === "pulumi:pulumi:Stack");
-  const exported = unwrapStateSecrets(root?.outputs ?? {});
+  const exported = Object.fromEntries(
+    // No output's schema accepts NaN, whereas Pulumi's marker would pass for a host or a bucket.
+    Object.entries(root?.outputs ?? {}).map(([key, value]) => [
+      key,
+      isKnownValue(value ?? null) ? unwrapStateSecrets(value) : NaN,
+    ]),
+  );
   if (first === undefined) return parseStackOutputs(exported);
-  const { data } = stackOutputsSchema.safeParse(exported);
+  const { data } = stackOutputsSchema.pick({ members: true }).safeParse(exported);
   if (data !== undefined) return selectClusterOutputs(checkpoint, getClusterName(data));
   throw new Error(
     `the stack has several clusters (${formatClusterNames(all)}): choose one with --cluster`,

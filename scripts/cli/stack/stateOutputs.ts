@@ -5,6 +5,7 @@
 
 import { z } from "zod";
 import { formatSshKeySuffix } from "../../../components/contract/operators.ts";
+import { unknownValueMarker } from "../../../components/contract/runRecords.ts";
 import { allMemberNames } from "../../../components/contract/storage.ts";
 import {
   getStateResources,
@@ -15,12 +16,12 @@ import {
 /** One cluster's resources. The first is its `EtcdCluster`, or a standalone `EtcdNodeGroup`. */
 export type ClusterStateResources = readonly PulumiStateResource[];
 
-const buildComponentType = (name: string): string => `etcd-cluster:index:${name}`;
+export const buildComponentType = (name: string): string => `etcd-cluster:index:${name}`;
 
 /**
  * Returns the resources with these URNs and all their descendants, the first URN's at the front.
  */
-function collectResourceSubtrees(
+export function collectResourceSubtrees(
   resources: ClusterStateResources,
   urns: readonly unknown[],
 ): PulumiStateResource[] {
@@ -67,8 +68,29 @@ export function unwrapStateSecrets(value: unknown): unknown {
       );
 }
 
-const readResourceProperty = (resource: PulumiStateResource | undefined, key: string): unknown =>
-  unwrapStateSecrets(resource?.outputs?.[key] ?? resource?.inputs?.[key]);
+/** A targeted or failed run leaves Pulumi's marker in the outputs that it could not compute. */
+export const isKnownValue = (value: unknown): boolean =>
+  value !== undefined && !JSON.stringify(value).includes(unknownValueMarker);
+
+/** Reads an output, or else the input of that name. An unknown value counts as absent. */
+export function readResourceProperty(
+  resource: PulumiStateResource | undefined,
+  key: string,
+): unknown {
+  return [resource?.outputs?.[key] ?? undefined, resource?.inputs?.[key]]
+    .map(unwrapStateSecrets)
+    .find(isKnownValue);
+}
+
+/** The key that marks an object in the state as a secret, an asset or the like. */
+export const signatureKey = "4dabf18193072939515e22adb298388d";
+
+/** Reads the record in a component's outputs. Earlier releases wrapped a secret one as a whole. */
+export function readRunRecord(component: PulumiStateResource | undefined): Record<string, unknown> {
+  const outputs = component?.outputs ?? {};
+  const record = signatureKey in outputs ? (outputs["value"] ?? outputs) : outputs;
+  return Object(unwrapStateSecrets(record)) as Record<string, unknown>;
+}
 
 /** Finds a cluster's resource by its type, and by its name without the component's prefix. */
 type ResourceLookup = (type: string, name: string) => PulumiStateResource | undefined;
@@ -131,7 +153,7 @@ export function deriveOutputsFromState(cluster: ClusterStateResources): Record<s
     deletionProtection: cluster
       .filter(({ type }) => type === "aws:ebs/volume:Volume" || type === "aws:s3/bucket:Bucket")
       .every((each) => each["retainOnDelete"] === true),
-    caCertificate: readResourceProperty(authority[0], "caBundlePem"),
+    caCertificate: readResourceProperty(authority[0], "caBundlePem") ?? deriveCaBundle(authority),
     issued: collectIssuedCertificates(authority),
     clientCertificate: operator?.certificate,
     clientKey: operator?.key,
@@ -139,6 +161,15 @@ export function deriveOutputsFromState(cluster: ClusterStateResources): Record<s
       Object.entries(consumers).map(([name, pair]) => [name.slice("consumer-".length), pair]),
     ),
   };
+}
+
+/** Joins the self-signed certificates of the clients' intermediate CAs. */
+function deriveCaBundle(authority: ClusterStateResources): string | undefined {
+  const pems = authority
+    .filter(({ type }) => type === "tls:index/selfSignedCert:SelfSignedCert")
+    .filter(({ urn }) => /-client-ca(-\d+)?(~root\d+)?$/.test(urn))
+    .map((each) => readResourceProperty(each, "certPem"));
+  return z.array(z.string()).min(1).safeParse(pems).data?.join("");
 }
 
 const recordedMembersSchema = z.array(
@@ -155,7 +186,7 @@ function deriveMemberOutputs(
   // A refresh drops a lost volume from the state, but the components' outputs still have its id.
   const remembered = cluster
     .flatMap(({ outputs }) => recordedMembersSchema.safeParse(outputs?.["members"]).data ?? [])
-    .find((each) => each.name === name);
+    .find((each) => each.name === name && isKnownValue(each));
   const member = {
     name,
     zone: readResourceProperty(volume, "availabilityZone") ?? remembered?.zone,

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { unknownValueMarker } from "../../../components/contract/runRecords.ts";
 import {
   selectClusterOutputs,
   getClusterName,
@@ -13,6 +14,7 @@ import {
   hostKey,
   outputs,
 } from "../../support/operatorStack.ts";
+import { readPast } from "../../fixtures/stateFixture.ts";
 
 const stateOf = (...resources: { urn: string; type: string }[]) => ({ deployment: { resources } });
 
@@ -118,4 +120,35 @@ test("clients' certificates come with their authority's, also after a rotation",
   const revoked = selectClusterOutputs(stateOf(...one, authority, ...later, request), undefined);
   assert.equal(findClientTls(revoked)?.key, "key-operator@2~root2~key2");
   assert.deepEqual(Object.keys(revoked.userCertificates ?? {}), ["a@2"]);
+});
+
+test("outputs that a targeted run left unknown come from the resources", () => {
+  const { resources } = readPast("61e7819.json").state.deployment;
+  const members = [{ name: "m1", zone: "eu-central-1a", volumeId: unknownValueMarker }];
+  const targeted = resources
+    .filter(({ urn }) => !urn.endsWith(":Volume::etcd-m1"))
+    .map((each) =>
+      /:(EtcdCluster|TlsAuthority)$/.test(each.type)
+        ? { ...each, outputs: { members, caBundlePem: unknownValueMarker } }
+        : each,
+    );
+  assert.deepEqual(
+    selectClusterOutputs(stateOf(...targeted), undefined),
+    selectClusterOutputs(stateOf(...resources), undefined),
+  );
+});
+
+test("an unknown export is no host or bucket, and does not hide the default cluster", () => {
+  const members = outputs.members.map((each) => ({ ...each, groupName: `shop-${each.name}` }));
+  const select = (key: string, ...clusters: typeof one) => {
+    const { resources } = buildStateWithOutputs({
+      ...outputs,
+      members,
+      [key]: unknownValueMarker,
+    }).deployment;
+    return selectClusterOutputs(stateOf(...resources, ...clusters), undefined);
+  };
+  assert.equal(select("backupBucket").backupBucket, undefined);
+  assert.throws(() => select("bastionHost"), /\(missing: bastionHost\)/);
+  assert.equal(select("bastionHost", ...one, ...two).bastionHost, "203.0.113.8");
 });
