@@ -1,10 +1,12 @@
 /** `settings`: shows the settings that the last `pulumi up` applied, or checks some of them. */
 
 import { z } from "zod";
+import { appliedStashSuffix, isGarbledRecord } from "../../../components/contract/runRecords.ts";
 import { exportPulumiState } from "../stack/deployment.ts";
 import { findClustersByName } from "../stack/outputs.ts";
 import { getClusterSelection } from "../stack/pulumi.ts";
-import { unwrapStateSecrets, type ClusterStateResources } from "../stack/stateOutputs.ts";
+import { readRunRecord, type ClusterStateResources } from "../stack/stateOutputs.ts";
+import { isWholeUpdateMissing } from "../stack/updateHistory.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { exitCodes, printResult, printJson } from "../terminal/output.ts";
 import { escapeControlCharacters } from "../terminal/untrustedText.ts";
@@ -21,8 +23,13 @@ const recordedRunSchema = z.object({
  */
 export function readAppliedSettings(cluster: ClusterStateResources): SettingsByPath {
   const [begun, finished] = ["Begun", "Transition"].map((kind) => {
-    const record = cluster.find(({ type }) => type === `etcd-cluster:index:${kind}`);
-    return recordedRunSchema.safeParse(unwrapStateSecrets(record?.outputs)).data;
+    const record = readRunRecord(cluster.find(({ type }) => type === `etcd-cluster:index:${kind}`));
+    if (isGarbledRecord(record)) {
+      throw new Error(
+        "the record of the last run is damaged, so the settings are unknown: run `etcd-cluster state repair`, then `pulumi up`",
+      );
+    }
+    return recordedRunSchema.safeParse(record).data;
   });
   if (begun?.run !== finished?.run) {
     throw new Error(
@@ -33,6 +40,21 @@ export function readAppliedSettings(cluster: ClusterStateResources): SettingsByP
   throw new Error(
     "the stack records no settings: run `pulumi up` with this version of the package",
   );
+}
+
+/**
+ * Throws unless a whole `pulumi up` has succeeded since the settings last changed. The program
+ * cannot see that a run left out an update in place or a deletion, but the stack's history can.
+ */
+export async function requireWholeUpdate(cluster: ClusterStateResources): Promise<void> {
+  const changedAt = cluster.find(
+    ({ type, urn }) => type === "pulumi:index:Stash" && urn.endsWith(appliedStashSuffix),
+  )?.["modified"];
+  if (typeof changedAt === "string" && (await isWholeUpdateMissing(changedAt))) {
+    throw new Error(
+      "the last `pulumi up` did not finish or left out resources, so the settings are unknown: run it again, without --target or --exclude",
+    );
+  }
 }
 
 /** The settings that `name` or `name=value` select. Throws if one has another value. */
@@ -63,7 +85,9 @@ export async function runSettingsCommand(words: readonly string[], json: boolean
   if (cluster === undefined) throw new Error("the stack has no cluster: run `pulumi up` first");
   if (other !== undefined)
     throw new Error("the stack has several clusters: choose one with --cluster");
-  const selected = selectSettings(readAppliedSettings(cluster), words);
+  const applied = readAppliedSettings(cluster);
+  await requireWholeUpdate(cluster);
+  const selected = selectSettings(applied, words);
   if (json) printJson(selected);
   else
     for (const [path, value] of Object.entries(selected))
