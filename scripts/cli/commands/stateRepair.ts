@@ -1,4 +1,4 @@
-/** `state repair`: repairs Pulumi's state after a killed `pulumi up`. */
+/** `state repair`: repairs Pulumi's state after a killed `pulumi up`, and its damaged records. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { realpathSync } from "node:fs";
@@ -6,13 +6,13 @@ import { EC2 } from "@aws-sdk/client-ec2";
 import { ownerTagKeys } from "../../../components/contract/tags.ts";
 import {
   exportPulumiState,
+  findHalfReplacedResources,
   importPulumiState,
   getPendingOperations,
   getStateResources,
   resolvePendingOperations,
   revertReplacementsInState,
   type PulumiCheckpoint,
-  type PendingCreateResolution,
   type PulumiStateResource,
 } from "../stack/deployment.ts";
 import {
@@ -20,28 +20,29 @@ import {
   findCorruptAttrsFiles,
   removeAttrsFiles,
 } from "../stateRepair/fileBackend.ts";
-import {
-  orphanFindersByType,
-  getStringInput,
-  findClusterKmsKeys,
-  getInputTags,
-  type OrphanSearch,
-} from "../stateRepair/find.ts";
+import { getStringInput, findClusterKmsKeys, getInputTags } from "../stateRepair/find.ts";
 import {
   isCreatedByAutoScaling,
   listTaggedResources,
   type TaggedEc2Resource,
 } from "../aws/inventory.ts";
 import { escapeControlCharacters } from "../terminal/untrustedText.ts";
+import {
+  resolvePendingCreate,
+  shortenUrn,
+  type PendingOperationFix,
+} from "../stateRepair/pendingCreates.ts";
+import { planRecordRepairs, replaceRecords } from "../stateRepair/records.ts";
 import { terminatePulumiPlugins, listPulumiProcesses } from "../stateRepair/processes.ts";
 import { findUndoableReplacements } from "../stateRepair/replacements.ts";
 import { getTargetCluster, deriveTargetCluster, activateTargetCluster } from "../stack/target.ts";
+import { nonIdempotentDeleteTypes, type OrphanRemoval } from "../stateRepair/remove.ts";
 import {
-  nonIdempotentDeleteTypes,
-  orphanRemoversByType,
-  type OrphanRemoval,
-} from "../stateRepair/remove.ts";
-import { getPulumiProgramFolder, runPulumi, getClusterSelection } from "../stack/pulumi.ts";
+  formatPulumiCommand,
+  getPulumiProgramFolder,
+  runPulumi,
+  getClusterSelection,
+} from "../stack/pulumi.ts";
 import { exitCodes } from "../terminal/output.ts";
 import type { OperatorConfirmation } from "../terminal/confirmation.ts";
 import { basename } from "node:path";
@@ -51,78 +52,6 @@ import { getAwsClientConfig, identifyCaller } from "../aws/credentials.ts";
 const printEscaped = (line: string): void => {
   process.stdout.write(`${escapeControlCharacters(line)}\n`);
 };
-
-/** How to resolve one pending operation in Pulumi's state. */
-interface PendingOperationFix {
-  readonly settlement?: PendingCreateResolution;
-  readonly removals: readonly OrphanRemoval[];
-  readonly text: string;
-  /** Whether the case is ambiguous, so that the operator has to decide. */
-  readonly open: boolean;
-}
-
-function shortenUrn(urn: string): string {
-  const [type = "", name = ""] = urn.split("::").slice(-2);
-  return `${type.slice(type.lastIndexOf("$") + 1)} ${name}`;
-}
-
-/**
- * Decides how to resolve one pending create. `taken` has the state's ids of the same type only,
- * because a role and its instance profile, for example, share an id. With `--take-back` the new
- * resource is left alone: it may be a volume with data that a member created itself.
- */
-async function resolvePendingCreate(
-  client: EC2,
-  search: OrphanSearch,
-  inState: boolean,
-  taken: ReadonlySet<string>,
-  takesBack: boolean,
-): Promise<PendingOperationFix> {
-  const { wanted, known } = search;
-  const { urn, type } = wanted;
-  const name = shortenUrn(urn);
-  const forget: PendingCreateResolution = { kind: "forget", urn };
-  const remover = orphanRemoversByType[type];
-  if (remover !== undefined) {
-    const removals = await remover(client, wanted, known);
-    const what = removals.map((each) => each.what).join(", ");
-    const text =
-      removals.length === 0
-        ? `${name}: was not created`
-        : `${name}: remove ${what}; the next \`pulumi up\` creates it again`;
-    return { settlement: forget, removals, text, open: false };
-  }
-  const finder = orphanFindersByType[type];
-  if (finder === undefined) {
-    return {
-      settlement: forget,
-      removals: [],
-      text: `${name}: the next \`pulumi up\` repeats it`,
-      open: false,
-    };
-  }
-  const ids = (await finder(search)).filter((id) => !taken.has(id));
-  const [id] = ids;
-  if (id === undefined) {
-    return { settlement: forget, removals: [], text: `${name}: was not created`, open: false };
-  }
-  if (inState && takesBack) {
-    const text = `${name}: ${ids.join(", ")} is not in use; check it, then delete it`;
-    return { settlement: forget, removals: [], text, open: false };
-  }
-  if (ids.length > 1 || inState) {
-    const why = inState
-      ? "the state has another resource under this name"
-      : "more than one matches";
-    return { removals: [], text: `${name}: ${ids.join(", ")} in AWS; ${why}`, open: true };
-  }
-  return {
-    settlement: { kind: "adopt", urn, id },
-    removals: [],
-    text: `${name}: adopt ${id}`,
-    open: false,
-  };
-}
 
 /**
  * How long to wait for AWS to finish the killed process's requests. An immediate search would miss
@@ -265,10 +194,12 @@ export async function repairPulumiState({
     printEscaped(`the state cannot be read until then; ${how} removes it and continues`);
     return 1;
   }
+  const found = await exportPulumiState();
+  await targetPendingOperations(found);
+  if (await repairRecordsAlone(found, apply)) return 0;
   if (apply) {
     // The lock may belong to a run on another machine, so check the AWS account before releasing
     // it.
-    await targetPendingOperations(await exportPulumiState());
     if (getTargetCluster().account !== undefined) await identifyCaller();
     await releaseStackLock();
     printEscaped("the stack's lock is released");
@@ -336,6 +267,8 @@ export async function repairPulumiState({
     }
   }
   await undoPartialReplacements(apply && takesBack, how);
+  // An import would drop the pending operations that still need a decision.
+  if (open.length === 0) await repairRecords(apply);
   // `tagged` was read before the removals, so do not report the removed resources as orphans.
   for (const { what } of removals) known.add(what);
   const unmanaged = await listUnmanagedResources(clusters, tagged, known);
@@ -352,7 +285,48 @@ export async function repairPulumiState({
   });
 }
 
-/** Undoes unfinished replacements. Runs last, because the other repairs may change the state. */
+/** Rebuilds damaged records without AWS, unless a killed run has left more to repair. */
+async function repairRecordsAlone(checkpoint: PulumiCheckpoint, apply: boolean): Promise<boolean> {
+  const unfinished = [
+    ...getPendingOperations(checkpoint),
+    ...findHalfReplacedResources(checkpoint),
+  ];
+  if (unfinished.length > 0) return false;
+  return repairRecords(apply).catch((error: unknown) => {
+    if (/currently locked|\[409\]/.test(String(error))) return false;
+    throw error;
+  });
+}
+
+/** Rebuilds damaged records, or only lists them in a dry run. Returns whether there are any. */
+async function repairRecords(apply: boolean): Promise<boolean> {
+  const repairs = planRecordRepairs(await exportPulumiState({ secrets: true }), Date.now());
+  if (repairs.length === 0) return false;
+  if (apply) {
+    // Edit the encrypted export, so that no private key is written to a file.
+    await importPulumiState(replaceRecords(await exportPulumiState(), repairs)).catch(
+      (cause: unknown) => {
+        if (!/state file contains errors|snapshot integrity/.test(String(cause))) throw cause;
+        const command = formatPulumiCommand("state", "repair");
+        throw new Error(
+          `the state fails Pulumi's integrity check: run \`${command}\`, then this command again`,
+          { cause },
+        );
+      },
+    );
+  }
+  for (const { record, notes } of repairs) {
+    printEscaped(
+      `  ${shortenUrn(record.urn)}: damaged; ${apply ? "rebuilt" : "to be rebuilt"} from the resources in the state`,
+    );
+    for (const note of notes) printEscaped(`    ${note}`);
+  }
+  if (apply)
+    printEscaped(`leave the settings as they are, and run \`${formatPulumiCommand("up")}\``);
+  return true;
+}
+
+/** Undoes unfinished replacements. Exports the state anew, because adoptions change it. */
 async function undoPartialReplacements(apply: boolean, how: string): Promise<void> {
   const checkpoint = await exportPulumiState();
   const olds = await findUndoableReplacements(checkpoint);

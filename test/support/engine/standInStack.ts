@@ -13,6 +13,7 @@ import { errorMessage } from "../../../components/contract/errorMessage.ts";
 import type { EtcdClusterArgs } from "../../../components/index.ts";
 import { ProviderUserError } from "../../../lab/providers/shared/errors.ts";
 import { serveProvider } from "../../../lab/providers/shared/main.ts";
+import type { LabProvider } from "../../../lab/providers/shared/provider.ts";
 import {
   ensurePulumiCli,
   readProviderVersions,
@@ -67,6 +68,8 @@ export class StandInStack {
   /** The checkout whose component runs. It may change between runs. */
   product = resolve(process.env["PRODUCT"] ?? repositoryRoot);
   world: World = { resources: new Map(), applied: new Map(), voters: [] };
+  /** Providers to use instead of their stand-ins, by name. */
+  realProviders: Record<string, () => LabProvider> = {};
   readonly folder = mkdtempSync(join(tmpdir(), "etcd-cluster-runs-"));
 
   private readonly projects = new Map<string, string>();
@@ -105,7 +108,10 @@ export class StandInStack {
     const servers = await Promise.all(
       Object.entries(readProviderVersions()).map(async ([name, version]) => ({
         name,
-        ...(await serveProvider(createStandIn(name, version, this.world, perform), undefined)),
+        ...(await serveProvider(
+          this.realProviders[name]?.() ?? createStandIn(name, version, this.world, perform),
+          undefined,
+        )),
       })),
     );
     const child = this.start([...command, ...args], {
@@ -140,6 +146,19 @@ export class StandInStack {
     return stdout;
   }
 
+  /** Runs `etcd-cluster` on the stack. Its calls to AWS go to `awsEndpoint`. */
+  async runCli(awsEndpoint: string, ...args: string[]) {
+    const main = join(repositoryRoot, "scripts/cli/main/main.ts");
+    const { exitCode, stdout, stderr } = await this.spawn(process.execPath, [main, ...args], {
+      AWS_ENDPOINT_URL: awsEndpoint,
+      AWS_ACCESS_KEY_ID: "test",
+      AWS_SECRET_ACCESS_KEY: "test",
+      AWS_EC2_METADATA_DISABLED: "true",
+      NODE_OPTIONS: "",
+    });
+    return { exitCode, stdout, stderr };
+  }
+
   async exportState(): Promise<PulumiCheckpoint> {
     return JSON.parse(await this.pulumi("stack", "export", "--show-secrets")) as PulumiCheckpoint;
   }
@@ -165,11 +184,15 @@ export class StandInStack {
   }
 
   private start(args: readonly string[], env: Readonly<Record<string, string>> = {}) {
+    return this.spawn("pulumi", [...args, "--non-interactive"], env);
+  }
+
+  private spawn(program: string, args: readonly string[], env: Readonly<Record<string, string>>) {
     const { folder, product, projects } = this;
     const cwd = projects.get(product) ?? buildProject(product, join(folder, `${projects.size}`));
     projects.set(product, cwd);
     const preloads = ["../lab/noTsNode.cjs", "quickStart.cjs"];
-    return execa("pulumi", [...args, "--non-interactive"], {
+    return execa(program, args, {
       cwd,
       env: {
         PATH: `${this.engine}:${process.env["PATH"] ?? ""}`,

@@ -101,9 +101,9 @@ export function addStackCommands(program: Command): void {
 function addStateCommands(parent: Command): void {
   defineClusterCommand(parent, "repair", {
     needsState: true,
-    summary: "clean up after a killed `pulumi up`",
+    summary: "clean up after a killed `pulumi up`; rebuild damaged records",
     description:
-      "Releases the lock of a `pulumi up` that was killed, finds in AWS what it had started to create, and adopts that into the state, so that the next `pulumi up` creates nothing twice. It refuses while Pulumi runs in this folder.",
+      "Releases the lock of a `pulumi up` that was killed, finds in AWS what it had started to create, and adopts that into the state, so that the next `pulumi up` creates nothing twice. It also rebuilds damaged records of earlier runs from the resources in the state. It refuses while Pulumi runs in this folder.",
     examples: ["state repair", "state repair --take-back"],
   })
     .option("--take-back", "also undo replacements that the run had started")
