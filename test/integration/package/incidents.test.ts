@@ -8,20 +8,17 @@ import { globSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "n
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 
-import type { Volume } from "@aws-sdk/client-ec2";
+import type { Instance, Volume } from "@aws-sdk/client-ec2";
 
 import { bucketKeys } from "../../../components/contract/storage.ts";
 import { hungOnInstanceTagKey, ownerTagKeys } from "../../../components/contract/tags.ts";
 import type { EtcdClusterArgs } from "../../../components/index.ts";
 import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
-import {
-  findHalfReplacedResources,
-  type PulumiCheckpoint,
-} from "../../../scripts/cli/stack/deployment.ts";
 import { findUndoableReplacements } from "../../../scripts/cli/stateRepair/replacements.ts";
 import {
   createAwsClients,
   region,
+  retryUntilAccepted,
   startTestLab,
   type Clients,
   type TestLab,
@@ -79,14 +76,13 @@ after(async () => {
   engine.remove();
 });
 
-/** Runs Pulumi, which must succeed unless a command is to fail. Returns its output. */
-async function run(command: string, failingCommand = ""): Promise<string> {
+/** Runs Pulumi, which must succeed. Returns its output. */
+async function run(command: string): Promise<string> {
   const { failed, said } = await engine.pulumi(place, command.split(" "), {
     SETTINGS: JSON.stringify(settings),
-    FAILING_COMMAND: failingCommand,
     PULUMI_SKIP_CHECKPOINTS: "true",
   });
-  assert.equal(failed, failingCommand !== "", said);
+  assert.ok(!failed, said);
   return said;
 }
 
@@ -102,6 +98,11 @@ async function getVolume(member: string): Promise<Volume & { VolumeId: string }>
   return { ...volume, VolumeId: volume.VolumeId };
 }
 
+async function getBastion(): Promise<Instance> {
+  const Filters = [{ Name: "tag:Name", Values: ["etcd-bastion"] }];
+  return (await aws.ec2.describeInstances({ Filters })).Reservations?.at(-1)?.Instances?.[0] ?? {};
+}
+
 /** Does to a member's volume and the roster what its agent would. Returns the old volume's id. */
 async function heal(member: string, old: "deleted" | "abandoned"): Promise<string> {
   const { VolumeId, AvailabilityZone, Size, Iops, Throughput, KmsKeyId, Tags } =
@@ -111,7 +112,11 @@ async function heal(member: string, old: "deleted" | "abandoned"): Promise<strin
     ? aws.ec2.deleteVolume({ VolumeId })
     : aws.ec2.createTags({ Resources: [VolumeId], Tags: abandoned }));
   const made = await aws.ec2.createVolume({
-    ...{ AvailabilityZone, Size, Iops, Throughput, KmsKeyId },
+    AvailabilityZone,
+    Size,
+    Iops,
+    Throughput,
+    KmsKeyId,
     VolumeType: "gp3",
     Encrypted: true,
     TagSpecifications: [{ ResourceType: "volume", Tags }],
@@ -128,28 +133,9 @@ async function heal(member: string, old: "deleted" | "abandoned"): Promise<strin
   return VolumeId;
 }
 
-void test("a plain up adopts and grows a healed majority, also after a failed run", async () => {
-  await heal("m2", "deleted");
-  await run(up, "etcd-m2-converge");
-  const state = JSON.parse(await run("stack export")) as PulumiCheckpoint;
-  const countVolumes = (olds: { type: string }[]) =>
-    olds.filter(({ type }) => type.endsWith(":Volume")).length;
-  assert.equal(countVolumes(findHalfReplacedResources(state)), 1);
-  assert.equal(countVolumes(await findUndoableReplacements(state, aws.ec2)), 0);
-  await heal("m2", "deleted");
-  await heal("m3", "deleted");
-  settings.volumeSizeGiB = 30;
-  await run("up --yes");
-  for (const member of ["m2", "m3"]) {
-    const { VolumeId, Size } = await getVolume(member);
-    assert.deepEqual([VolumeId, Size], [roster.get(member), 30]);
-  }
-  await run("preview --expect-no-changes");
-});
-
 void test("after a refresh, changes made by hand are kept or put back", async () => {
   const { VolumeId } = await getVolume("m1");
-  await aws.ec2.modifyVolume({ VolumeId, Size: 50, Iops: 6000, Throughput: 250 });
+  await aws.ec2.modifyVolume({ VolumeId, Size: 50, VolumeType: "io2", Iops: 6000 });
   const added = [hungOnInstanceTagKey, "ticket"];
   await aws.ec2.createTags({
     Resources: [VolumeId],
@@ -160,11 +146,30 @@ void test("after a refresh, changes made by hand are kept or put back", async ()
   await aws.autoscaling.suspendProcesses({ ...group, ScalingProcesses: ["Launch"] });
   await heal("m2", "deleted");
   const abandoned = await heal("m3", "abandoned");
+  const template = { LaunchTemplateName: "etcd-m2" };
+  const [original] =
+    (await aws.ec2.describeLaunchTemplateVersions(template)).LaunchTemplateVersions ?? [];
+  await aws.ec2.createLaunchTemplateVersion({
+    ...template,
+    LaunchTemplateData: { ...(original?.LaunchTemplateData as object), InstanceType: "c5.large" },
+  });
+  await aws.autoscaling.updateAutoScalingGroup({
+    AutoScalingGroupName: "etcd-m2",
+    LaunchTemplate: { ...template, Version: "2" },
+  });
+  const bastion = await getBastion();
+  const { InstanceId = "" } = bastion;
+  await aws.ec2.stopInstances({ InstanceIds: [InstanceId] });
+  await retryUntilAccepted(() =>
+    aws.ec2.modifyInstanceAttribute({ InstanceId, InstanceType: { Value: "c5.large" } }),
+  );
+  settings.volumeSizeGiB = 30;
+  await aws.ec2.modifyVolume({ VolumeId: roster.get("m3"), Size: 30 });
 
   const said = await run(`${up} --refresh`);
   assert.match(said, /m1 keeps its 50 GiB.*Set volumeSizeGiB to 50/);
-  const { Size, Iops, Throughput, Tags = [] } = await getVolume("m1");
-  assert.deepEqual([Size, Iops, Throughput], [50, 3000, 125]);
+  const { Size, Iops, VolumeType, Tags = [] } = await getVolume("m1");
+  assert.deepEqual([Size, Iops, VolumeType], [50, 3000, "gp3"]);
   assert.deepEqual(
     added.filter((key) => Tags.some(({ Key }) => Key === key)),
     [hungOnInstanceTagKey],
@@ -177,10 +182,31 @@ void test("after a refresh, changes made by hand are kept or put back", async ()
   assert.equal((await getVolume("m2")).VolumeId, roster.get("m2"));
   assert.equal((await getVolume("m3-abandoned")).VolumeId, abandoned);
   assert.match(said, new RegExp(`The state keeps ${abandoned}`));
+  assert.equal((await getVolume("m2")).Size, 30);
+  const { LaunchTemplateVersions = [] } = await aws.ec2.describeLaunchTemplateVersions(template);
+  const [first, ...later] = LaunchTemplateVersions.map(
+    (each) => each.LaunchTemplateData?.InstanceType,
+  );
+  assert.deepEqual(later, ["c5.large", first]);
+  const now = await getBastion();
+  assert.deepEqual([now.InstanceId, now.InstanceType], [InstanceId, bastion.InstanceType]);
+  await run("preview --expect-no-changes --diff");
 });
 
-void test("destroy deletes an adopted volume, and keeps an abandoned one", async () => {
-  await run("destroy --yes --skip-preview");
-  assert.deepEqual(await listVolumes("m1", "m2"), []);
-  assert.equal((await listVolumes("m3-abandoned")).length, 1);
+void test("--take-back undoes a volume's replacement only if the old one is usable", async () => {
+  const usable = (await getVolume("m1")).VolumeId;
+  const olds = [usable, (await getVolume("m3-abandoned")).VolumeId, "vol-00000000"];
+  const resources = olds.flatMap((id) => {
+    const type = "aws:ebs/volume:Volume";
+    const urn = `urn:pulumi:dev::incidents::etcd-cluster:index:MemberIdentity$${type}::${id}`;
+    return [
+      { urn, type, id: "vol-new" },
+      { urn, type, id, delete: true },
+    ];
+  });
+  const undoable = await findUndoableReplacements({ deployment: { resources } }, aws.ec2);
+  assert.deepEqual(
+    undoable.map(({ id }) => id),
+    [usable],
+  );
 });

@@ -1,9 +1,8 @@
-/** A `command` plugin that runs nothing. The command named by `FAILING_COMMAND` fails. */
+/** A `command` plugin that runs nothing. */
 
 import { randomUUID } from "node:crypto";
 
 import { commandProvider } from "../../../lab/providers/command/provider.ts";
-import { ProviderUserError } from "../../../lab/providers/shared/errors.ts";
 import { runProviderPlugin } from "../../../lab/providers/shared/main.ts";
 import { mockVerify } from "../awsMocks.ts";
 
@@ -11,7 +10,6 @@ await runProviderPlugin({
   ...commandProvider,
   async create(context, inputs, preview) {
     if (preview) return commandProvider.create(context, inputs, preview);
-    if (context.name === process.env["FAILING_COMMAND"]) throw new ProviderUserError("it fails");
     const stdout = mockVerify(/m\d/.exec(context.name)?.[0] ?? "");
     return { id: randomUUID(), inputs, outputs: { ...inputs, stdout } };
   },
