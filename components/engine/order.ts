@@ -14,26 +14,53 @@ import { resolveIfKnown } from "./knownValues.ts";
  * A resource that has failed does become a dependency, so that the engine skips whatever waits for
  * it, even under `--continue-on-error`.
  */
-export function waitForResources(
+export async function waitForResources(
   resources: readonly pulumi.Resource[] | Promise<readonly pulumi.Resource[]>,
 ): Promise<pulumi.Resource[]> {
-  return Promise.resolve(resources).then(async (all) => {
-    const results = await Promise.all(all.map(hasResult));
-    return all.filter((_, index) => results[index] === false);
-  });
+  return filterByResult(await resources, ["failed"]);
+}
+
+/** Like `waitForResources`, for a step of a roll: any earlier step without a result stops it. */
+export function waitForSuccess(resources: readonly pulumi.Resource[]): Promise<pulumi.Resource[]> {
+  return filterByResult(resources, ["failed", "not created"]);
 }
 
 /** Returns the same output, which resolves only after the promise. */
-export function withholdUntil<Value>(done: Promise<void>, value: pulumi.Output<Value>): pulumi.Output<Value> {
+export function withholdUntil<Value>(
+  done: Promise<void>,
+  value: pulumi.Output<Value>,
+): pulumi.Output<Value> {
   return pulumi.output(done.then(() => true)).apply(() => value);
 }
 
-/** Whether the engine has answered with outputs: false if the resource failed or was skipped. */
-export async function hasResult(resource: pulumi.Resource): Promise<boolean> {
+/** `failed` includes a resource that the engine skips because a dependency has failed. */
+type RegistrationResult = "exists" | "not created" | "failed";
+
+export async function filterByResult(
+  resources: readonly pulumi.Resource[],
+  wanted: readonly RegistrationResult[],
+): Promise<pulumi.Resource[]> {
+  const matches = await Promise.all(
+    resources.map(async (each) => wanted.includes(await readResult(each))),
+  );
+  return resources.filter((_, index) => matches[index]);
+}
+
+/**
+ * Tells by its outputs what became of a resource. One that a flag kept from being created has only
+ * its inputs as outputs, and a failed one has none. In a preview, every resource exists.
+ */
+export async function readResult(resource: pulumi.Resource): Promise<RegistrationResult> {
   await resolveIfKnown(resource.urn);
-  if (pulumi.runtime.isDryRun() || !pulumi.CustomResource.isInstance(resource)) return true;
-  // The id does not tell, because a resource keeps it when its update fails.
-  const outputs = Object.values(resource).filter((each) => pulumi.Output.isInstance(each));
-  const serialized = await pulumi.runtime.serializeProperties("outputs", { outputs });
-  return !JSON.stringify(serialized).includes(unknownValueMarker);
+  if (pulumi.runtime.isDryRun() || !pulumi.CustomResource.isInstance(resource)) return "exists";
+  const { id, outputs } = (await pulumi.runtime.serializeProperties("outputs", {
+    id: resource.id,
+    // The id proves no success, because a resource keeps it when its update fails.
+    outputs: Object.values(resource).filter(
+      (each) => pulumi.Output.isInstance(each) && each !== resource.urn && each !== resource.id,
+    ),
+  })) as { id: unknown; outputs: unknown[] };
+  const unknown = outputs.filter((each) => JSON.stringify(each).includes(unknownValueMarker));
+  if (unknown.length === 0) return id === unknownValueMarker ? "not created" : "exists";
+  return unknown.length < outputs.length ? "not created" : "failed";
 }

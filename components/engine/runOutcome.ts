@@ -8,7 +8,7 @@ import * as pulumi from "@pulumi/pulumi";
 
 import { toCanonicalJson } from "../contract/canonicalJson.ts";
 import { resolveIfKnown } from "./knownValues.ts";
-import { hasResult, waitForResources } from "./order.ts";
+import { readResult, waitForResources } from "./order.ts";
 import { abortProgram } from "./refusal.ts";
 
 /** A resource, and what the program asked of it. */
@@ -36,7 +36,7 @@ async function isApplied({ resource, type, props, opts }: Registration): Promise
   const stale = (echoedInputs[type] ?? [])
     .filter((key) => opts.ignoreChanges?.includes(key) !== true)
     .map((key) => isStaleOutput(Reflect.get(resource, key), props[key]));
-  return !(await Promise.all(stale)).includes(true) && hasResult(resource);
+  return !(await Promise.all(stale)).includes(true) && (await readResult(resource)) === "exists";
 }
 
 /**
@@ -66,6 +66,6 @@ export async function concludeRun(
   const names = await Promise.all(
     (await others).map(async (each) => ((await isApplied(each)) ? [] : [each.name])),
   );
-  const isCurrent = (await hasResult(last)) && !(await isStaleOutput(answer, asked));
+  const isCurrent = (await readResult(last)) === "exists" && !(await isStaleOutput(answer, asked));
   return [...names.flat(), ...(isCurrent ? [] : [name])];
 }

@@ -3,8 +3,8 @@
 import type * as command from "@pulumi/command";
 import type * as pulumi from "@pulumi/pulumi";
 
-import { hasResult } from "../engine/order.ts";
-import { abortOnProblems } from "../engine/refusal.ts";
+import { readResult } from "../engine/order.ts";
+import { abortProgram } from "../engine/refusal.ts";
 import { isStaleOutput } from "../engine/runOutcome.ts";
 import { listMemberNames } from "../plan/network/layout.ts";
 import type { ApprovedDeployment } from "./transition.ts";
@@ -23,15 +23,11 @@ export function requireResizeBeforeDeletion(
     const leaving = previousMembers.flatMap(({ name }) => (staying.includes(name) ? [] : name));
     if (leaving.length === 0) return;
     const { create, triggers } = resize;
-    if ((await hasResult(resize)) && !(await isStaleOutput({ create, triggers }, asked))) return;
-    abortOnProblems([
-      {
-        path: "size",
-        value: size,
-        rule: `this run has not removed ${leaving.join(" and ")} from the cluster, and nothing of a member may be deleted while it votes`,
-        remedy:
-          "mend any other error of this run, and let one `pulumi up` without --target or --exclude finish",
-      },
-    ]);
+    const hasRun = (await readResult(resize)) === "exists";
+    if (hasRun && !(await isStaleOutput({ create, triggers }, asked))) return;
+    abortProgram(
+      `size is ${size}, but this run has not removed ${leaving.join(" and ")} from the cluster. It stops here, because nothing of a member may be deleted while it votes.\n` +
+        "    Remedy: mend any other error of this run, and let one `pulumi up` without --target or --exclude finish.",
+    );
   });
 }

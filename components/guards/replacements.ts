@@ -5,6 +5,7 @@ import * as pulumi from "@pulumi/pulumi";
 import type { SettingProblem } from "../contract/problems.ts";
 import { readResourceId, resolveUrn } from "../engine/lastRun.ts";
 import { waitForLateChildren } from "../engine/lateResource.ts";
+import { filterByResult } from "../engine/order.ts";
 import { abortOnProblems, abortProgram } from "../engine/refusal.ts";
 import type { Registration } from "../engine/runOutcome.ts";
 
@@ -108,7 +109,9 @@ export class ReplacementGuard {
 
   /** The resources of `listRegistrationsAfter`, as a `dependsOn` value. */
   async listResourcesAfter(zones: pulumi.Output<unknown>): Promise<pulumi.Resource[]> {
-    const resources = (await this.listRegistrationsAfter(zones)).map(({ resource }) => resource);
+    const all = (await this.listRegistrationsAfter(zones)).map(({ resource }) => resource);
+    // A dependency on a resource that `--exclude` kept from being created would corrupt the state.
+    const resources = await filterByResult(all, ["exists", "failed"]);
     // The SDK replaces a dependency on a component with its children. A refused `pulumi destroy`
     // would then delete those that have none, such as the ledger of revoked certificates.
     const toDependency = async (each: pulumi.Resource): Promise<pulumi.Resource> =>

@@ -20,7 +20,7 @@ import { updateBastionLogins, updateMemberLogins } from "./logins.ts";
 import { MemberIdentity, type SharedMemberArgs } from "./memberIdentity.ts";
 import { MemberMachine, type SharedMachineArgs } from "./memberMachine.ts";
 import type { NetworkResources } from "./network.ts";
-import { waitForResources } from "../engine/order.ts";
+import { waitForResources, waitForSuccess } from "../engine/order.ts";
 import { buildPhysicalNames } from "../contract/names.ts";
 import { requireResizeBeforeDeletion } from "../guards/leavingMembers.ts";
 import { refuseVolumeReplacements } from "../guards/replacements.ts";
@@ -256,7 +256,7 @@ export class ClusterMembers {
     earlier: pulumi.Resource[],
   ): pulumi.Resource {
     const name = `${this.namePrefix}-${identity.member}-${what}`;
-    const options = { parent: this.parent, dependsOn: waitForResources(earlier) };
+    const options = { parent: this.parent, dependsOn: waitForSuccess(earlier) };
     const run = {
       create: pulumi
         .all([identity.address, identity.hostKey, machine.groupName])
@@ -298,7 +298,7 @@ export class ClusterMembers {
         addPreviousOutputInEnv: false,
         triggers: [machine.configSha256, this.attempt],
       },
-      { parent: this.parent, dependsOn: waitForResources(earlier) },
+      { parent: this.parent, dependsOn: waitForSuccess(earlier) },
     );
   }
 
@@ -316,7 +316,7 @@ export class ClusterMembers {
     const resize = new command.remote.Command(
       `${this.namePrefix}-resize`,
       { connection: buildMemberConnection(runner, ssh), ...inputs, addPreviousOutputInEnv: false },
-      { parent: this.parent, dependsOn: waitForResources(earlier) },
+      { parent: this.parent, dependsOn: waitForSuccess(earlier) },
     );
     requireResizeBeforeDeletion(foundation.allowed, resize, inputs);
     return resize;
@@ -337,7 +337,7 @@ export class ClusterMembers {
         // A change to any member triggers the verification of all members.
         triggers: [...configs, this.attempt],
       },
-      { parent: this.parent, dependsOn: waitForResources(earlier) },
+      { parent: this.parent, dependsOn: waitForSuccess(earlier) },
     );
   }
 }
