@@ -21,6 +21,8 @@ export interface ApprovedVolumes {
   volumes: Readonly<Record<string, string>>;
   /** How to register each recorded member's volume, by member name. */
   volumePlans: Readonly<Record<string, VolumePlan>>;
+  /** Whether all volumes keep `retainOnDelete` in the state, wherever this run stops. */
+  staysProtected?: boolean;
 }
 
 /** The result for a cluster without members, or while the provider's config is unknown. */
@@ -35,7 +37,7 @@ export interface MemberVolumeQuery {
   /** Volume ids by member name at the end of the last completed run. */
   lastCompletedVolumes: Readonly<Record<string, string>>;
   /** Whether the last completed run, and every run begun since, had `deletionProtection`. */
-  wasProtected?: boolean;
+  wasProtected: boolean;
 }
 
 /**
@@ -57,7 +59,7 @@ export async function approveMemberVolumes(query: MemberVolumeQuery): Promise<Ap
   const settings = {
     ...requested.volume,
     memberNames: listMemberNames(requested.settings.size),
-    isRetained: query.wasProtected === true,
+    isRetained: query.wasProtected,
   };
   const volumePlans = Object.fromEntries(
     facts.map((each) => [each.member, planMemberVolume(each, settings)]),
@@ -69,7 +71,8 @@ export async function approveMemberVolumes(query: MemberVolumeQuery): Promise<Ap
   ]);
   for (const warning of plans.flatMap((plan) => plan.warning ?? [])) await pulumi.log.warn(warning);
   const volumes = Object.entries(lastCompletedVolumes).filter(([, id]) => usable.includes(id));
-  return { volumes: Object.fromEntries(volumes), volumePlans };
+  const staysProtected = query.wasProtected && requested.deletionProtection;
+  return { volumes: Object.fromEntries(volumes), volumePlans, staysProtected };
 }
 
 async function describeLostVolume(

@@ -14,6 +14,7 @@ export interface RequestedSettings {
   /** Settings that determine the members' zones, subnets and addresses. */
   settings: PlacementSettings;
   volume: VolumeCapacity;
+  deletionProtection: boolean;
 }
 
 export function collectRequestedSettings(
@@ -52,6 +53,7 @@ export function collectRequestedSettings(
       kmsKeyArn: kmsKeyArn ?? "",
       iamPath,
     },
+    deletionProtection: options.deletionProtection,
     volume: {
       size: volumeSizeGiB,
       iops: options.volumeIops,

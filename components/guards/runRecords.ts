@@ -64,14 +64,17 @@ export class ClusterRunRecords {
   /** Records that a run has begun. Returns the approval once the record is stored. */
   recordBegunRun(approved: pulumi.Output<ApprovedDeployment>): pulumi.Output<ApprovedDeployment> {
     const stored = this.begun.saveForNextRun(
-      approved.apply(({ run, attempt, completedRun, begunKeys, previousMembers, shape }) => ({
-        run,
-        attempt,
-        completedRun,
-        etcdVersion: shape.etcdVersion,
-        members: previousMembers,
-        keys: begunKeys,
-      })),
+      approved.apply(
+        ({ run, attempt, completedRun, begunKeys, previousMembers, staysProtected, shape }) => ({
+          run,
+          attempt,
+          completedRun,
+          etcdVersion: shape.etcdVersion,
+          members: previousMembers,
+          keys: begunKeys,
+          staysProtected,
+        }),
+      ),
     );
     return withholdUntil(stored, approved);
   }
@@ -100,7 +103,10 @@ export class ClusterRunRecords {
     configured: FlatSettings,
   ): void {
     const settings = allowed.shape.apply(({ etcdVersion }) => ({ ...configured, etcdVersion }));
-    const input = { attempt: allowed.attempt, settings: settings.apply(toCanonicalJson).apply(computeSha256Hex) };
+    const input = {
+      attempt: allowed.attempt,
+      settings: settings.apply(toCanonicalJson).apply(computeSha256Hex),
+    };
     const isWhole = concludeRun(
       this.name + appliedStashSuffix,
       input,
