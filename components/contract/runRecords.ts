@@ -1,5 +1,9 @@
 /** The format of the records that one Pulumi run leaves in the stack's state for the next. */
 
+import { z } from "zod";
+
+import { initialCaRotation, parseCaRotation } from "./authorities.ts";
+
 /** The `version` of the records that this release writes. Earlier releases wrote none. */
 export const runRecordVersion = 1;
 
@@ -16,3 +20,136 @@ export function isGarbledRecord(outputs: object): boolean {
 
 /** Ends the name of the `Stash` that changes only in a run that applies new settings. */
 export const appliedStashSuffix = "-applied";
+
+/** Explains why a stored record cannot be read; undefined if it can. */
+export function describeRecordDamage(schema: z.ZodObject, outputs: object): string | undefined {
+  if (isGarbledRecord(outputs)) return "a partial or failed run has left unknown values in it";
+  if (!Object.keys(outputs).some((key) => key !== "version" && key in schema.shape)) {
+    return "it has none of its fields";
+  }
+  const [issue] = schema.safeParse(outputs).error?.issues ?? [];
+  return issue && `its field ${issue.path.join(".")} is invalid`;
+}
+
+const rotationSchema = z.string().refine((value) => parseCaRotation(value) !== undefined);
+
+/** The members in the component's outputs from an earlier `pulumi up`. */
+export const previousMemberOutputsSchema = z.object({
+  members: z
+    .array(
+      z.object({
+        name: z.string(),
+        zone: z.string(),
+        address: z.string(),
+        volumeId: z.string(),
+        groupName: z.string(),
+      }),
+    )
+    .default([]),
+});
+
+/** The Network component's outputs from an earlier `pulumi up`. */
+export const previousNetworkOutputsSchema = z.object({
+  vpcId: z.string().optional(),
+  privateSubnetIds: z.record(z.string(), z.string()).default({}),
+  publicSubnetIds: z.record(z.string(), z.string()).default({}),
+  /** Each zone's subnet index in the VPC. Versions up to 0.1 did not record it. */
+  blocks: z.record(z.string(), z.number()).optional(),
+});
+
+/**
+ * What an earlier run recorded in Pulumi's state. Early releases recorded nothing, and an
+ * incomplete run records only etcd's version.
+ */
+export const previousRunSettingsSchema = z.object({
+  etcdVersion: z.string().optional(),
+  size: z.number().optional(),
+  volumeSizeGiB: z.number().optional(),
+  certificateAuthorities: rotationSchema.optional(),
+  rootAuthorities: rotationSchema.optional(),
+  kmsKey: z.string().optional(),
+  vpcCidr: z.string().optional(),
+  instanceType: z.string().optional(),
+  bastionInstanceType: z.string().optional(),
+  sshKeyGeneration: z.number().optional(),
+  iamPath: z.string().optional(),
+  rebootsByDefault: z.boolean().optional(),
+  metricsFollowMonitoring: z.boolean().optional(),
+  /** Whether the members' agents support a change of architecture. */
+  anyProcessor: z.boolean().optional(),
+  /** Whether `state repair` has rebuilt the record, so that no `verify` vouches for it. */
+  isRebuilt: z.boolean().optional(),
+});
+
+/** The settings that choose keys. A run that has begun with them cannot always be taken back. */
+export const keySettingsSchema = z.object({
+  certificateAuthorities: rotationSchema,
+  rootAuthorities: rotationSchema.default(initialCaRotation),
+  sshKeyGeneration: z.number().default(1),
+});
+
+/** `Transition`: the last run that applied everything and verified every member. */
+export const completedRunSchema = z.object({
+  ...previousRunSettingsSchema.shape,
+  ...previousMemberOutputsSchema.shape,
+  version: z.number().optional(),
+  run: z.number().optional(),
+  /** What `etcd-cluster settings` shows. */
+  settings: z.record(z.string(), z.string()).optional(),
+});
+
+/** `Begun`: the last run that passed the safety check, and the members that existed before it. */
+export const begunRunSchema = z.object({
+  ...previousMemberOutputsSchema.shape,
+  run: z.number(),
+  attempt: z.number().default(0),
+  /** Whether this run, and all back to the last completed one, had `deletionProtection`. */
+  staysProtected: z.boolean().optional(),
+  etcdVersion: z.string().optional(),
+  /** The last run that was complete when this one began. */
+  completedRun: z.number().optional(),
+  /** The keys of all runs since then, this run's last. Any machine may have any of them. */
+  keys: z.array(keySettingsSchema).default([]),
+});
+
+/** `Places`: each member's zone, address and volume, as soon as they exist. */
+export const placesSchema = z.object({
+  ...previousMemberOutputsSchema.shape,
+  ...previousRunSettingsSchema.pick({ vpcCidr: true, kmsKey: true, iamPath: true }).shape,
+  /** Only a standalone node group records its network here. */
+  network: previousNetworkOutputsSchema.optional(),
+});
+
+/** `Built`: a standalone part's immutable settings, and a standalone network's subnets. */
+export const builtPartSchema = z.object({
+  version: z.number().optional(),
+  fixed: z.record(z.string(), z.string()).default({}),
+  network: previousNetworkOutputsSchema.optional(),
+  first: z.string().optional(),
+});
+
+/** `Issued`: the ledger of the clients' certificates. */
+export const clientLedgerSchema = z.object({
+  /** The clients' unexpired certificates. `key` counts a client's keys, from 1. */
+  certificates: z
+    .array(z.object({ client: z.string(), key: z.number(), endsAt: z.string(), pem: z.string() }))
+    .default([]),
+  /** The setting `revokedClientKeys`. */
+  revokedKeys: z.record(z.string(), z.number()).default({}),
+  /** Each key resource's name, and the client that has the key. */
+  keyOwners: z.array(z.tuple([z.string(), z.string()])).default([]),
+  /** The first client root, PEM, which identifies the authority even after a rotation. */
+  firstRoot: z.string().optional(),
+});
+
+/** The records' schemas, by the type of the component that has the record as its outputs. */
+export const recordSchemas = {
+  Transition: completedRunSchema,
+  Begun: begunRunSchema,
+  Places: placesSchema,
+  Network: previousNetworkOutputsSchema,
+  Built: builtPartSchema,
+  Issued: clientLedgerSchema,
+};
+
+export type RecordKind = keyof typeof recordSchemas;

@@ -3,18 +3,20 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import { toCanonicalJson } from "../contract/canonicalJson.ts";
-import { appliedStashSuffix } from "../contract/runRecords.ts";
+import {
+  begunRunSchema,
+  completedRunSchema,
+  placesSchema,
+  previousNetworkOutputsSchema,
+  appliedStashSuffix,
+} from "../contract/runRecords.ts";
 import { parseRunRecord, readPreviousOutputs, RunStateStore } from "../engine/lastRun.ts";
 import { withholdUntil } from "../engine/order.ts";
 import { abortOnProblems } from "../engine/refusal.ts";
 import { concludeRun, type Registration } from "../engine/runOutcome.ts";
-import { previousNetworkOutputsSchema } from "../plan/changes/placement.ts";
 import {
-  begunRunSchema,
   checkRecordsPresent,
-  completedRunSchema,
   deriveRecordedState,
-  placesSchema,
   type RecordedClusterState,
 } from "../plan/changes/runRecords.ts";
 import { computeSha256Hex } from "../plan/machine/artifacts.ts";

@@ -5,6 +5,7 @@ import * as pulumi from "@pulumi/pulumi";
 import type { RequestedSettings } from "./requestedSettings.ts";
 import { AwsInventory } from "./inventory.ts";
 import type { CpuArchitecture } from "../plan/machine/artifacts.ts";
+import { keySettingsSchema } from "../contract/runRecords.ts";
 import { checkImmutableSettings } from "../plan/changes/immutableSettings.ts";
 import { checkProviderDefaultTags } from "../plan/settings/defaultTags.ts";
 import { checkClusterNameUnused } from "../plan/changes/earlierCluster.ts";
@@ -29,7 +30,6 @@ import {
 import {
   resolveEtcdVersion,
   listEtcdVersionWarnings,
-  keySettingsSchema,
   checkClusterTransition,
   type GuardedClusterSettings,
   type KeySettings,

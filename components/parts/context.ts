@@ -7,6 +7,7 @@ import * as pulumi from "@pulumi/pulumi";
 import type { z } from "zod";
 
 import { throwOnInvalidArgs, type ValidatedArgs } from "../assembly/checks.ts";
+import { builtPartSchema } from "../contract/runRecords.ts";
 import { buildNamesAndTags, type PartContext } from "../assembly/context.ts";
 import { getTopLevelSetting, type SettingProblem } from "../contract/problems.ts";
 import { RunStateStore } from "../engine/lastRun.ts";
@@ -16,7 +17,6 @@ import { AwsInventory } from "../guards/inventory.ts";
 import { getDefaultProviderRegion, checkProviderRegion } from "../guards/providerRegion.ts";
 import type { ReplacementGuard } from "../guards/replacements.ts";
 import { checkImmutableSettings, type SettingPath } from "../plan/changes/immutableSettings.ts";
-import { builtPartSchema } from "../plan/changes/runRecords.ts";
 import type { UserSettingValues, SettingsTable } from "../plan/settings/entry.ts";
 import { resolveClusterOptions, type ClusterOptions } from "../plan/settings/options.ts";
 import { parseSettings, dropFollowOnProblems } from "../plan/settings/parse.ts";

@@ -3,13 +3,13 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import { resolveIfKnown } from "../engine/knownValues.ts";
+import { clientLedgerSchema } from "../contract/runRecords.ts";
 import { RunStateStore } from "../engine/lastRun.ts";
 import { withholdUntil } from "../engine/order.ts";
 import { abortOnProblems } from "../engine/refusal.ts";
 import {
   checkKeyOwners,
   checkRevocations,
-  clientLedgerSchema,
   listRevokedCertificates,
   pruneCertificates,
   type ClientLedger,

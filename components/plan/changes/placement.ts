@@ -7,6 +7,7 @@
 import { z } from "zod";
 
 import type { SettingProblem } from "../../contract/problems.ts";
+import { previousNetworkOutputsSchema } from "../../contract/runRecords.ts";
 import type { ComparableSettingValues } from "./immutableSettings.ts";
 import {
   cidrContainsAddress,
@@ -25,30 +26,6 @@ import {
   type ZonePlacement,
 } from "../network/layout.ts";
 import { buildPhysicalNames } from "../../contract/names.ts";
-
-/** The members in the component's outputs from an earlier `pulumi up`. */
-export const previousMemberOutputsSchema = z.object({
-  members: z
-    .array(
-      z.object({
-        name: z.string(),
-        zone: z.string(),
-        address: z.string(),
-        volumeId: z.string(),
-        groupName: z.string(),
-      }),
-    )
-    .default([]),
-});
-
-/** The Network component's outputs from an earlier `pulumi up`. */
-export const previousNetworkOutputsSchema = z.object({
-  vpcId: z.string().optional(),
-  privateSubnetIds: z.record(z.string(), z.string()).default({}),
-  publicSubnetIds: z.record(z.string(), z.string()).default({}),
-  /** Each zone's subnet index in the VPC. Versions up to 0.1 did not record it. */
-  blocks: z.record(z.string(), z.number()).optional(),
-});
 
 /** What earlier runs have already built of this cluster. */
 export interface ExistingCluster {

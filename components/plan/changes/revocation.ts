@@ -3,23 +3,10 @@
  * the key, so revoking a key takes every unexpired certificate that was issued for it.
  */
 
-import { z } from "zod";
+import type { z } from "zod";
 
 import type { SettingProblem } from "../../contract/problems.ts";
-
-/** What one run leaves in Pulumi's state for the next. */
-export const clientLedgerSchema = z.object({
-  /** The clients' unexpired certificates. `key` counts a client's keys, from 1. */
-  certificates: z
-    .array(z.object({ client: z.string(), key: z.number(), endsAt: z.string(), pem: z.string() }))
-    .default([]),
-  /** The setting `revokedClientKeys`. */
-  revokedKeys: z.record(z.string(), z.number()).default({}),
-  /** Each key resource's name, and the client that has the key. */
-  keyOwners: z.array(z.tuple([z.string(), z.string()])).default([]),
-  /** The first client root, PEM, which identifies the authority even after a rotation. */
-  firstRoot: z.string().optional(),
-});
+import type { clientLedgerSchema } from "../../contract/runRecords.ts";
 
 export type ClientLedger = z.output<typeof clientLedgerSchema>;
 export type LedgerCertificate = ClientLedger["certificates"][number];

@@ -1,54 +1,20 @@
-/** Defines and validates the records of a cluster's runs, and derives what they say together. */
+/** Validates the records of a cluster's runs, and derives what they say together. */
 
-import { z } from "zod";
+import type { z } from "zod";
 
 import type { SettingProblem } from "../../contract/problems.ts";
-import { isGarbledRecord, runRecordVersion } from "../../contract/runRecords.ts";
 import {
+  type begunRunSchema,
+  type completedRunSchema,
+  describeRecordDamage,
+  type placesSchema,
   previousMemberOutputsSchema,
   previousNetworkOutputsSchema,
-  type ExistingCluster,
-} from "./placement.ts";
-import { keySettingsSchema, previousRunSettingsSchema, type KeySettings } from "./transition.ts";
-
-/** `Transition`: the last run that applied everything and verified every member. */
-export const completedRunSchema = z.object({
-  ...previousRunSettingsSchema.shape,
-  ...previousMemberOutputsSchema.shape,
-  version: z.number().optional(),
-  run: z.number().optional(),
-  /** What `etcd-cluster settings` shows. */
-  settings: z.record(z.string(), z.string()).optional(),
-});
-
-/** `Begun`: the last run that passed the safety check, and the members that existed before it. */
-export const begunRunSchema = z.object({
-  ...previousMemberOutputsSchema.shape,
-  run: z.number(),
-  attempt: z.number().default(0),
-  staysProtected: z.boolean().optional(),
-  etcdVersion: z.string().optional(),
-  /** The last run that was complete when this one began. */
-  completedRun: z.number().optional(),
-  /** The keys of all runs since then, this run's last. Any machine may have any of them. */
-  keys: z.array(keySettingsSchema).default([]),
-});
-
-/** `Places`: each member's zone, address and volume, as soon as they exist. */
-export const placesSchema = z.object({
-  ...previousMemberOutputsSchema.shape,
-  ...previousRunSettingsSchema.pick({ vpcCidr: true, kmsKey: true, iamPath: true }).shape,
-  /** Only a standalone node group records its network here. */
-  network: previousNetworkOutputsSchema.optional(),
-});
-
-/** `Built`: a standalone part's immutable settings, and a standalone network's subnets. */
-export const builtPartSchema = z.object({
-  version: z.number().optional(),
-  fixed: z.record(z.string(), z.string()).default({}),
-  network: previousNetworkOutputsSchema.optional(),
-  first: z.string().optional(),
-});
+  previousRunSettingsSchema,
+  runRecordVersion,
+} from "../../contract/runRecords.ts";
+import type { ExistingCluster } from "./placement.ts";
+import type { KeySettings } from "./transition.ts";
 
 /** A cluster's records; each is undefined until a run has stored it. */
 export interface StoredRunRecords {
@@ -104,20 +70,13 @@ export function checkRunRecord(
   schema: z.ZodObject,
   outputs: object,
 ): SettingProblem[] {
-  if (isGarbledRecord(outputs)) {
-    return [buildRecordProblem(name, "a partial or failed run has left unknown values in it")];
-  }
   if ("version" in outputs && outputs.version !== runRecordVersion) {
     const rule = `it has version ${JSON.stringify(outputs.version)}, and this release reads only version ${runRecordVersion}`;
     const remedy = "use the release of this package that ran the last `pulumi up`, or a newer one";
     return [{ ...buildRecordProblem(name, rule), remedy }];
   }
-  if (!Object.keys(outputs).some((key) => key !== "version" && key in schema.shape)) {
-    return [buildRecordProblem(name, "it has none of its fields")];
-  }
-  return (schema.safeParse(outputs).error?.issues ?? [])
-    .slice(0, 1)
-    .map(({ path }) => buildRecordProblem(name, `its field ${path.join(".")} is invalid`));
+  const damage = describeRecordDamage(schema, outputs);
+  return damage === undefined ? [] : [buildRecordProblem(name, damage)];
 }
 
 export function checkRecordsPresent({ completed, begun }: StoredRunRecords): SettingProblem[] {

@@ -3,9 +3,10 @@
  * again, against what really runs.
  */
 
-import { z } from "zod";
+import type { z } from "zod";
 
 import { checkCaRotationStep, initialCaRotation } from "../../contract/authorities.ts";
+import type { keySettingsSchema, previousRunSettingsSchema } from "../../contract/runRecords.ts";
 import {
   checkEtcdMinorFlaw,
   checkEtcdVersionRecommended,
@@ -42,37 +43,6 @@ export interface GuardedClusterSettings {
   /** Whether `monitoring.enabled: false` also stops the agents' metrics; absent in old clusters. */
   readonly metricsFollowMonitoring?: true;
 }
-
-/**
- * What an earlier run recorded in Pulumi's state. Early releases recorded nothing, and an
- * incomplete run records only etcd's version.
- */
-export const previousRunSettingsSchema = z.object({
-  etcdVersion: z.string().optional(),
-  size: z.number().optional(),
-  volumeSizeGiB: z.number().optional(),
-  certificateAuthorities: z.string().optional(),
-  rootAuthorities: z.string().optional(),
-  kmsKey: z.string().optional(),
-  vpcCidr: z.string().optional(),
-  instanceType: z.string().optional(),
-  bastionInstanceType: z.string().optional(),
-  sshKeyGeneration: z.number().optional(),
-  iamPath: z.string().optional(),
-  rebootsByDefault: z.boolean().optional(),
-  metricsFollowMonitoring: z.boolean().optional(),
-  /** Whether the members' agents support a change of architecture. */
-  anyProcessor: z.boolean().optional(),
-  /** Whether `state repair` has rebuilt the record, so that no `verify` vouches for it. */
-  isRebuilt: z.boolean().optional(),
-});
-
-/** The settings that choose keys. A run that has begun with them cannot always be taken back. */
-export const keySettingsSchema = z.object({
-  certificateAuthorities: z.string(),
-  rootAuthorities: z.string().default(initialCaRotation),
-  sshKeyGeneration: z.number().default(1),
-});
 
 export type KeySettings = z.output<typeof keySettingsSchema>;
 

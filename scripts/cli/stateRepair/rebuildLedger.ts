@@ -3,6 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import { z } from "zod";
 import type { PulumiStateResource } from "../stack/deployment.ts";
+import { recordSchemas } from "../../../components/contract/runRecords.ts";
 import { getResourceName, isKnownValue, readRunRecord } from "../stack/stateOutputs.ts";
 import {
   findResource,
@@ -11,7 +12,8 @@ import {
   selectResources,
   type StateResources,
 } from "./evidence.ts";
-import { ledgerCertificateSchema, recordSchemas } from "./recordSchemas.ts";
+
+const ledgerCertificateSchema = recordSchemas.Issued.shape.certificates.unwrap().element;
 
 type LedgerCertificate = z.output<typeof ledgerCertificateSchema>;
 

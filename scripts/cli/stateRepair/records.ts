@@ -1,11 +1,16 @@
 /** Finds the garbled, invalid and lost records in Pulumi's state, and plans their replacements. */
 
-import { runRecordVersion } from "../../../components/contract/runRecords.ts";
 import {
   getStateResources,
   type PulumiCheckpoint,
   type PulumiStateResource,
 } from "../stack/deployment.ts";
+import {
+  describeRecordDamage,
+  recordSchemas,
+  type RecordKind,
+  runRecordVersion,
+} from "../../../components/contract/runRecords.ts";
 import {
   buildComponentType,
   collectResourceSubtrees,
@@ -30,7 +35,6 @@ import {
   rebuildLedger,
 } from "./rebuildLedger.ts";
 import { rebuildBegun, rebuildTransition } from "./rebuildRuns.ts";
-import { isReadableRecord, recordSchemas, type RecordKind } from "./recordSchemas.ts";
 
 export interface RecordRepair {
   /** The component, with the rebuilt record as its outputs. */
@@ -63,7 +67,9 @@ function isOtherVersion({ version }: Record<string, unknown>): boolean {
 /** @param wasStored whether something else in the state shows that a run has stored the record */
 function isDamaged(kind: RecordKind, component: PulumiStateResource, wasStored: boolean): boolean {
   const record = readRunRecord(component);
-  return isEmpty(record) ? wasStored : !isOtherVersion(record) && !isReadableRecord(kind, record);
+  return isEmpty(record)
+    ? wasStored
+    : !isOtherVersion(record) && describeRecordDamage(recordSchemas[kind], record) !== undefined;
 }
 
 function buildRepair(

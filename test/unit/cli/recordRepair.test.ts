@@ -4,14 +4,8 @@ import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { test } from "node:test";
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
-import { unknownValueMarker } from "../../../components/contract/runRecords.ts";
-import {
-  clientLedgerSchema,
-  listRevokedCertificates,
-} from "../../../components/plan/changes/revocation.ts";
-import { previousNetworkOutputsSchema } from "../../../components/plan/changes/placement.ts";
-import * as programRecords from "../../../components/plan/changes/runRecords.ts";
-import { isReadableRecord } from "../../../scripts/cli/stateRepair/recordSchemas.ts";
+import { clientLedgerSchema, unknownValueMarker } from "../../../components/contract/runRecords.ts";
+import { listRevokedCertificates } from "../../../components/plan/changes/revocation.ts";
 import type { PulumiStateResource } from "../../../scripts/cli/stack/deployment.ts";
 import { getResourceName, signatureKey } from "../../../scripts/cli/stack/stateOutputs.ts";
 import { planRecordRepairs, replaceRecords } from "../../../scripts/cli/stateRepair/records.ts";
@@ -298,23 +292,4 @@ test("a standalone node group gets back its network, and its authority the first
     Places: { ...original.find("Places").outputs, network: network.outputs, version: 1 },
     Issued: { ...rebuiltLedger, firstRoot: "dropped root" },
   });
-});
-
-test("the repair takes on every record whose fields the program refuses", () => {
-  for (const [kind, schema] of [
-    ["Transition", programRecords.completedRunSchema],
-    ["Begun", programRecords.begunRunSchema],
-    ["Places", programRecords.placesSchema],
-    ["Built", programRecords.builtPartSchema],
-    ["Network", previousNetworkOutputsSchema],
-    ["Issued", clientLedgerSchema],
-  ] as const) {
-    for (const field of Object.keys(omit(schema.shape, "version"))) {
-      for (const value of [undefined, null, true, -1.5, 1, "1", "x", [], [{}], {}, { a: 1 }]) {
-        const record = { run: 1, [field]: value };
-        const isAccepted = programRecords.checkRunRecord(kind, schema, record).length === 0;
-        assert.ok(isAccepted || !isReadableRecord(kind, record), kind + JSON.stringify(record));
-      }
-    }
-  }
 });

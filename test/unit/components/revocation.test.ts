@@ -1,11 +1,11 @@
 /** Tests revoking a client's key, delivering its connection, and rotating the roots. */
 
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { clientLedgerSchema } from "../../../components/contract/runRecords.ts";
 import { EtcdCluster, type EtcdClusterArgs } from "../../../components/index.ts";
 import {
   checkKeyOwners,
   checkRevocations,
-  clientLedgerSchema,
   listRevokedCertificates,
   pruneCertificates,
 } from "../../../components/plan/changes/revocation.ts";
