@@ -103,8 +103,6 @@ export const begunRunSchema = z.object({
   ...previousMemberOutputsSchema.shape,
   run: z.number(),
   attempt: z.number().default(0),
-  /** Whether this run, and all back to the last completed one, had `deletionProtection`. */
-  staysProtected: z.boolean().optional(),
   etcdVersion: z.string().optional(),
   /** The last run that was complete when this one began. */
   completedRun: z.number().optional(),

@@ -21,8 +21,6 @@ export interface ApprovedVolumes {
   volumes: Readonly<Record<string, string>>;
   /** How to register each recorded member's volume, by member name. */
   volumePlans: Readonly<Record<string, VolumePlan>>;
-  /** Whether all volumes keep `retainOnDelete` in the state, wherever this run stops. */
-  staysProtected?: boolean;
 }
 
 /** The result for a cluster without members, or while the provider's config is unknown. */
@@ -36,8 +34,6 @@ export interface MemberVolumeQuery {
   members: readonly MemberSummary[];
   /** Volume ids by member name at the end of the last completed run. */
   lastCompletedVolumes: Readonly<Record<string, string>>;
-  /** Whether the last completed run, and every run begun since, had `deletionProtection`. */
-  wasProtected: boolean;
 }
 
 /**
@@ -59,7 +55,6 @@ export async function approveMemberVolumes(query: MemberVolumeQuery): Promise<Ap
   const settings = {
     ...requested.volume,
     memberNames: listMemberNames(requested.settings.size),
-    isRetained: query.wasProtected,
   };
   const volumePlans = Object.fromEntries(
     facts.map((each) => [each.member, planMemberVolume(each, settings)]),
@@ -71,8 +66,7 @@ export async function approveMemberVolumes(query: MemberVolumeQuery): Promise<Ap
   ]);
   for (const warning of plans.flatMap((plan) => plan.warning ?? [])) await pulumi.log.warn(warning);
   const volumes = Object.entries(lastCompletedVolumes).filter(([, id]) => usable.includes(id));
-  const staysProtected = query.wasProtected && requested.deletionProtection;
-  return { volumes: Object.fromEntries(volumes), volumePlans, staysProtected };
+  return { volumes: Object.fromEntries(volumes), volumePlans };
 }
 
 async function describeLostVolume(

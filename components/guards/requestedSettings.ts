@@ -14,7 +14,6 @@ export interface RequestedSettings {
   /** Settings that determine the members' zones, subnets and addresses. */
   settings: PlacementSettings;
   volume: VolumeCapacity;
-  deletionProtection: boolean;
 }
 
 export function collectRequestedSettings(
@@ -53,7 +52,6 @@ export function collectRequestedSettings(
       kmsKeyArn: kmsKeyArn ?? "",
       iamPath,
     },
-    deletionProtection: options.deletionProtection,
     volume: {
       size: volumeSizeGiB,
       iops: options.volumeIops,

@@ -181,7 +181,6 @@ export class ChangeGuard {
           accountId,
           members: existing.members,
           lastCompletedVolumes: found.volumes,
-          wasProtected: found.wasProtected,
         });
         for (const warning of listEtcdVersionWarnings(etcdVersion)) await pulumi.log.warn(warning);
         const previousMembers = [...existing.members];

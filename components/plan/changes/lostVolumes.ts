@@ -39,8 +39,6 @@ export type MemberVolumeFacts = UsableVolume | LostVolume;
 export interface VolumeSettings extends VolumeCapacity {
   /** The members that the run keeps. */
   readonly memberNames: readonly string[];
-  /** Whether the state is certain to have `retainOnDelete` on the volumes. */
-  readonly isRetained: boolean;
 }
 
 /** How a run registers a member's volume. An empty plan means as configured. */
@@ -126,8 +124,9 @@ function refuseDoubtful(lost: LostVolume, replacement: ReplacementVolume): Volum
 }
 
 /**
- * After an import the engine deletes the volume that the state had, unless an earlier run has
- * stored it with `retainOnDelete`. An abandoned volume may hold the only copy of some writes.
+ * After an import the engine deletes the volume that the state had, unless it is stored with
+ * `retainOnDelete`, which a program cannot see. An abandoned volume may hold the only copy of some
+ * writes.
  */
 function planAdoption(
   lost: LostVolume,
@@ -139,15 +138,15 @@ function planAdoption(
   if (!settings.memberNames.includes(member)) {
     const rule = `${replaced}, which a run that removes ${member} cannot adopt`;
     const remedy = `run \`pulumi up\` with the previous size first, or run ${adoptCommand}`;
-    return settings.isRetained ? {} : refuseVolume(lost, rule, remedy);
+    return refuseVolume(lost, rule, remedy);
   }
   // The records may be a run behind, so the state may have any of the abandoned volumes.
   const atRisk = new Set([...(lost.kind === "givenUp" ? [lost.id] : []), ...lost.abandonedIds]);
-  if (settings.isRetained || atRisk.size === 0) {
+  if (atRisk.size === 0) {
     return { importId: replacement.id, ...planSize(member, replacement.size, settings) };
   }
   const old = [...atRisk].join(" and ");
-  const rule = `${replaced}, and adopting that without deletionProtection could delete ${old}`;
+  const rule = `${replaced}, and adopting that could delete ${old}`;
   const remedy = `delete ${old} if you no longer need the data, or run ${adoptCommand}`;
   const mustChange = (["size", "iops", "throughput"] as const).some(
     (key) => replacement[key] < settings[key],

@@ -41,8 +41,6 @@ export interface RecordedClusterState extends ExistingCluster {
   readonly unfinishedKeys: readonly KeySettings[];
   /** Whether a completed run has stored the ledger of client certificates. */
   readonly hasLedger: boolean;
-  /** Whether the last completed run, and every run begun since, had `deletionProtection`. */
-  readonly wasProtected: boolean;
   readonly completedRun: number | undefined;
   /** Sequence number of the last run that started; 0 before the first. */
   readonly run: number;
@@ -106,9 +104,6 @@ export function deriveRecordedState(records: StoredRunRecords): RecordedClusterS
     volumes: Object.fromEntries(finished.map(({ name, volumeId }) => [name, volumeId])),
     // No machine has seen any key before the members exist.
     unfinishedKeys: members.length === 0 ? [] : (unfinished?.keys ?? []),
-    wasProtected: isFinished
-      ? completed.settings?.["deletionProtection"] === "true"
-      : begun?.staysProtected === true,
     hasLedger: hasStoredLedger(completed),
     completedRun: completed?.run,
     run,

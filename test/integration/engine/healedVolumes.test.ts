@@ -83,15 +83,8 @@ void test("all volumes are adopted after a targeted run and a second loss, and t
   assert.deepEqual(listVolumes(), []);
 });
 
-void test("an abandoned volume survives turning deletion protection on, and the adoption", async () => {
+void test("an abandoned volume survives the run that turns deletion protection on", async () => {
   const old = heal("m2", "abandoned");
   await succeed({}, { deletionProtection: true });
   assert.equal(findVolume("m2-abandoned")[0], old);
-  await succeed({ args: ["--target", unrelatedUrn] }, { deletionProtection: true });
-  const second = heal("m3", "abandoned");
-  const [plan, env] = [`${stack.folder}/plan.json`, { PULUMI_EXPERIMENTAL: "true" }];
-  await succeed({ command: ["preview", "--save-plan", plan], env }, { deletionProtection: true });
-  await succeed({ args: ["--plan", plan], env }, { deletionProtection: true });
-  await assertAdopted(true);
-  assert.deepEqual([findVolume("m2-abandoned")[0], findVolume("m3-abandoned")[0]], [old, second]);
 });

@@ -8,7 +8,7 @@ import {
 } from "../../../components/plan/changes/lostVolumes.ts";
 
 const capacity = { size: 20, iops: 3000, throughput: 125 };
-const settings = { ...capacity, memberNames: ["m1"], isRetained: false };
+const settings = { ...capacity, memberNames: ["m1"] };
 const made = { ...capacity, id: "vol-new", isAttached: true, isAsMembersCreate: true };
 const detached = [{ ...made, isAttached: false }];
 const lost: LostVolume = {
@@ -30,7 +30,6 @@ test.each<Case>([
   ["it is attached, and the member has not joined yet", { rosterId: "vol-old" }, {}],
   ["it is attached, and the roster is unreadable", { rosterId: undefined }, {}],
   ["it has to grow", {}, { size: 30 }],
-  ["the volume that was given up is retained", { kind: "givenUp" }, { isRetained: true }],
 ])("a replacement is imported if %s", (_when, facts, changed) => {
   expect(plan(facts, changed)).toEqual({ importId: "vol-new" });
 });
