@@ -24,12 +24,19 @@ const echoedInputs: Readonly<Record<string, readonly string[]>> = {
   "aws:ssm/parameter:Parameter": ["value"],
 };
 
-/** Whether an output is known to differ from the input that it should repeat. */
+/**
+ * Whether an output is known to lack the input that it should repeat. A user's transform may have
+ * wrapped a text, or appended to a list.
+ */
 export async function isStaleOutput(output: unknown, input: unknown): Promise<boolean> {
-  const [actual, asked] = (await resolveIfKnown([output, input])) ?? [];
-  // Terraform's providers normalize Unicode.
-  const format = (value: unknown): string => toCanonicalJson(value ?? null).normalize();
-  return asked !== undefined && format(actual) !== format(asked);
+  const [actual = null, asked] = (await resolveIfKnown([output, input])) ?? [];
+  if (typeof actual === "string" && typeof asked === "string") {
+    // Terraform's providers normalize Unicode.
+    return !actual.normalize().includes(asked.normalize());
+  }
+  const own =
+    Array.isArray(actual) && Array.isArray(asked) ? actual.slice(0, asked.length) : actual;
+  return asked !== undefined && toCanonicalJson(own) !== toCanonicalJson(asked);
 }
 
 async function isApplied({ resource, type, props, opts }: Registration): Promise<boolean> {

@@ -22,9 +22,12 @@ export function requireResizeBeforeDeletion(
     const staying = listMemberNames(size);
     const leaving = previousMembers.flatMap(({ name }) => (staying.includes(name) ? [] : name));
     if (leaving.length === 0) return;
-    const { create, triggers } = resize;
+    const stale = await Promise.all([
+      isStaleOutput(resize.create, asked.create),
+      isStaleOutput(resize.triggers, asked.triggers),
+    ]);
     const hasRun = (await readResult(resize)) === "exists";
-    if (hasRun && !(await isStaleOutput({ create, triggers }, asked))) return;
+    if (hasRun && !stale.includes(true)) return;
     abortProgram(
       `size is ${size}, but this run has not removed ${leaving.join(" and ")} from the cluster. It stops here, because nothing of a member may be deleted while it votes.\n` +
         "    Remedy: mend any other error of this run, and let one `pulumi up` without --target or --exclude finish.",

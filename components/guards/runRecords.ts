@@ -127,5 +127,5 @@ export class ClusterRunRecords {
 
 function formatPartialRunWarning(leftOut: readonly string[]): string {
   const examples = [...new Set(leftOut)].slice(0, 3).join(", ");
-  return `This run leaves out changes to the cluster, such as ${examples}. They count as begun, but not as done, until a \`pulumi up\` without --target or --exclude has finished.`;
+  return `This run leaves out changes to the cluster, such as ${examples}. They count as begun, but not as done, until a \`pulumi up\` without --target or --exclude has finished. If this was such a run, a transform overrides their inputs.`;
 }

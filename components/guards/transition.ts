@@ -39,7 +39,9 @@ import { appendKeys, checkUnfinishedKeys } from "../plan/changes/unfinishedKeys.
 import { approveMemberVolumes, noApprovedVolumes, type ApprovedVolumes } from "./memberVolumes.ts";
 import { checkHostedZoneTagLimit } from "../plan/settings/zoneTags.ts";
 import { checkProviderRegion } from "./providerRegion.ts";
-import { abortOnProblems } from "../engine/refusal.ts";
+import { resolveIfKnown } from "../engine/knownValues.ts";
+import { withholdUntil } from "../engine/order.ts";
+import { abortOnProblems, abortProgram } from "../engine/refusal.ts";
 
 /** The result of the safety check: what this run may build, and what earlier runs left. */
 export interface ApprovedDeployment extends ApprovedVolumes {
@@ -116,7 +118,10 @@ export class ChangeGuard {
   ): void {
     const first = this.runPreflight(recorded, preflight);
     const { tagNames, ownZone } = preflight;
-    const all = pulumi.output(first.then(() => undefined)).apply(() => requested);
+    const all = withholdUntil(
+      first.then(({ found }) => requireKnownSettings(found, requested)),
+      requested,
+    );
     this.resolveAllowed(
       all.apply(async (request) => {
         const { shape: wanted, settings } = request;
@@ -288,4 +293,17 @@ export class ChangeGuard {
           await this.aws.listOfferings(wanted.map(({ type }) => type)),
         );
   }
+}
+
+/** Pulumi skips every check of an unknown value, but would still delete what a change removes. */
+async function requireKnownSettings(
+  { members }: RecordedClusterState,
+  requested: pulumi.Output<RequestedSettings>,
+): Promise<void> {
+  if (pulumi.runtime.isDryRun() || members.length === 0) return;
+  if ((await resolveIfKnown(requested)) !== undefined) return;
+  abortProgram(
+    "The cluster's network or KMS key comes from a resource that has failed or was left out, so this run cannot be checked, and stops.\n" +
+      "    Remedy: mend any other error of this run, then run `pulumi up` without --target or --exclude.",
+  );
 }

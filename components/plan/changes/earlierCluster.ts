@@ -30,7 +30,7 @@ export function checkClusterNameUnused(
         value: name,
         rule: `a cluster of this name runs in this account and region, with the volumes ${inUse.join(", ")}, but it is not in Pulumi's state under this component's name`,
         remedy:
-          "if it is this cluster, and the component was renamed or moved to another parent, give it `aliases` with the old name or parent; if it is another cluster, choose another name",
+          "if it is this cluster, and the component was renamed or moved to another parent, give it `aliases` with the old name or parent; if it is another cluster, choose another name. If neither, its records are lost: run `etcd-cluster state repair`",
       },
     ];
   }

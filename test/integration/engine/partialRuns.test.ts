@@ -119,3 +119,12 @@ void test("a run that excludes a new resource leaves a state that a plain run fi
   await succeed(change, { args: ["--exclude", "**::etcd-backup-expiry-consumer-web"] });
   await succeed(change);
 });
+
+void test("a transform that adds a trigger to the commands lets a shrink complete", async () => {
+  const transform: RunOptions["transform"] = ({ props, opts }) =>
+    "triggers" in props
+      ? { props: { ...props, triggers: [...(props["triggers"] as unknown[]), "mine"] }, opts }
+      : undefined;
+  await succeed({ size: 1 }, { transform });
+  assert.equal(readAppliedSettings(await readCluster())["size"], "1");
+});

@@ -35,6 +35,23 @@ test.each<[Partial<EtcdClusterArgs>, string]>([
   expect(refusal).toContain(message);
 });
 
+test("an update with an unknown key stops, because it would skip the checks", async () => {
+  const member = { name: "m1", zone: "a", address: "b", volumeId: "c", groupName: "d" };
+  const records = { "etcd-cluster:index:Places": { members: [member] } };
+  const kmsKeyArn = pulumi.output(pulumi.unknown as string);
+  const build = () => new EtcdCluster("etcd", { ...minimalArgs, size: 1, kmsKeyArn });
+  const refusal = await captureUnhandledRejections(() => record(build, outputs, answers, records));
+  expect(refusal).toContain("so this run cannot be checked, and stops");
+});
+
+test("an empty ledger is refused after a completed run", async () => {
+  const type = "etcd-cluster:index:Transition";
+  const records = { [type]: { ...remembered[type], version: 1 } };
+  const build = () => new EtcdCluster("etcd", { ...minimalArgs, ...settings });
+  const refusal = await captureUnhandledRejections(() => record(build, outputs, answers, records));
+  expect(refusal).toMatch(/etcd-tls-issued .*an earlier run has stored it, but it is empty now/);
+});
+
 test("the ledger keeps earlier certificates and the revocations, and adds this run's", async () => {
   const save = jest.spyOn(RunStateStore.prototype, "saveForNextRun");
   const args = { revokedClientKeys, clientCertificates: { shop: {} } };
