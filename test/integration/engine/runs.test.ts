@@ -147,6 +147,10 @@ async function runSequence(
         attempt.operations.map(({ name }) => name),
         [],
       );
+    } catch (error) {
+      // The test runner shows a failure only after the last sequence.
+      report.push(String(error));
+      throw error;
     } finally {
       console.log(report.join("; "));
     }

@@ -19,6 +19,12 @@ export function createDraw(...seed: (number | string)[]): Draw {
 const rotatedSettings = ["rootAuthorities", "certificateAuthorities"] as const;
 const rotation = [1, 2, 3, 4, 5].flatMap((n) => [`${n}`, `${n}+${n + 1}`, `${n + 1}+${n}`]);
 
+/** Only one rotation can be under way, so that one takes the other's place. */
+function listRotatable(config: Config) {
+  const underWay = rotatedSettings.find((name) => config[name].includes("+"));
+  return rotatedSettings.map((name) => underWay ?? name);
+}
+
 /** Returns one changed setting, or one of the `earlier` configs. */
 export function drawChange(
   draw: Draw,
@@ -30,7 +36,9 @@ export function drawChange(
   return draw<Partial<Config>>([
     { revokedClientKeys: { ...revoked, [client]: (revoked[client] ?? 0) + 1 } },
     { clientCertificates: { ...clients, [added]: { parameterName: `/clients/${added}` } } },
-    ...rotatedSettings.map((name) => ({ [name]: rotation[rotation.indexOf(config[name]) + 1] })),
+    ...listRotatable(config).map((name) => ({
+      [name]: rotation[rotation.indexOf(config[name]) + 1],
+    })),
     { sshKeyGeneration: config.sshKeyGeneration + 1 },
     { size: draw(config.size === 3 ? [1, 5] : [3]) },
     draw(earlier),
@@ -97,7 +105,7 @@ export function drawForbiddenChange(
     ...[...new Map(revoked.map(({ client, key }) => [client, key]))].map(([client, key]) => ({
       revokedClientKeys: { ...config.revokedClientKeys, [client]: key - 1 },
     })),
-    ...rotatedSettings.flatMap((name) => {
+    ...listRotatable(config).flatMap((name) => {
       const steps = seen.map((each) => rotation.indexOf(readRotations(each)[name]));
       const [least, most] = [Math.min(...steps), Math.max(...steps)];
       // Every third step drops an authority, and cannot be undone.
