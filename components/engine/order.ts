@@ -4,6 +4,7 @@ import * as pulumi from "@pulumi/pulumi";
 
 import { unknownValueMarker } from "../contract/runRecords.ts";
 import { resolveIfKnown } from "./knownValues.ts";
+import { readResourceId } from "./lastRun.ts";
 
 /**
  * A `dependsOn` value that waits for resources but records no dependency in the stack's state. Use
@@ -61,6 +62,9 @@ export async function readResult(resource: pulumi.Resource): Promise<Registratio
     ),
   })) as { id: unknown; outputs: unknown[] };
   const unknown = outputs.filter((each) => JSON.stringify(each).includes(unknownValueMarker));
-  if (unknown.length === 0) return id === unknownValueMarker ? "not created" : "exists";
-  return unknown.length < outputs.length ? "not created" : "failed";
+  if (unknown.length === 0 && id !== unknownValueMarker) return "exists";
+  // A newer engine makes up outputs for a resource that it skips after a failure. But it has no
+  // state for that resource, or an earlier one with an id.
+  const storedId = await readResourceId(resource).catch(() => undefined);
+  return storedId === "" && unknown.length < outputs.length ? "not created" : "failed";
 }

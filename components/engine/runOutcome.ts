@@ -61,10 +61,10 @@ export async function concludeRun(
   const others = registrations.then((all) => all.filter(({ resource }) => resource !== last));
   const dependsOn = waitForResources(others.then((all) => all.map(({ resource }) => resource)));
   const last: pulumi.Stash = new pulumi.Stash(name, { input }, { parent, dependsOn });
-  const [asked, answer] = await Promise.all([resolveIfKnown(input), resolveIfKnown(last.input)]);
+  const [asked, result] = await Promise.all([resolveIfKnown(input), readResult(last)]);
   if (pulumi.runtime.isDryRun()) return [];
-  // A stash that is only left out still has an input: the earlier one, or the one it was given.
-  if (asked !== undefined && answer === undefined) {
+  // Without a known input, a stash that a targeted first run leaves out would seem to have failed.
+  if (asked !== undefined && result === "failed") {
     abortProgram(
       "A resource of the cluster has failed, so this run stops before it deletes anything.\n" +
         "    Remedy: mend the cause of that error, then run `pulumi up` again.",
@@ -73,6 +73,6 @@ export async function concludeRun(
   const names = await Promise.all(
     (await others).map(async (each) => ((await isApplied(each)) ? [] : [each.name])),
   );
-  const isCurrent = (await readResult(last)) === "exists" && !(await isStaleOutput(answer, asked));
+  const isCurrent = result === "exists" && !(await isStaleOutput(last.input, asked));
   return [...names.flat(), ...(isCurrent ? [] : [name])];
 }
