@@ -102,7 +102,7 @@ export function keepKnownOutputs(
   outputs: Readonly<Record<string, pulumi.Output<unknown>>>,
 ): pulumi.Inputs {
   const keep = async (key: string, output: pulumi.Output<unknown>): Promise<unknown> => {
-    if (pulumi.runtime.isDryRun() || (await resolveIfKnown(output)) !== undefined) return output;
+    if (pulumi.runtime.isDryRun() || (await resolveIfKnown({ output }))) return output;
     const previous: unknown = Reflect.get(await readPreviousOutputs(component), key);
     const isSecret = previous !== undefined && (await pulumi.isSecret(output));
     return isSecret ? pulumi.secret(previous) : previous;

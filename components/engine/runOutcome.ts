@@ -29,12 +29,12 @@ const echoedInputs: Readonly<Record<string, readonly string[]>> = {
  * wrapped a text, or appended to a list.
  */
 export async function isStaleOutput(output: unknown, input: unknown): Promise<boolean> {
-  const [actual = null, asked] = (await resolveIfKnown([output, input])) ?? [];
+  const [actual = null, asked]: unknown[] = (await resolveIfKnown([output, input])) ?? [];
   if (typeof actual === "string" && typeof asked === "string") {
     // Terraform's providers normalize Unicode.
     return !actual.normalize().includes(asked.normalize());
   }
-  const own =
+  const own: unknown =
     Array.isArray(actual) && Array.isArray(asked) ? actual.slice(0, asked.length) : actual;
   return asked !== undefined && toCanonicalJson(own) !== toCanonicalJson(asked);
 }
