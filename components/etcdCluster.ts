@@ -15,7 +15,7 @@ import { getNodeGroupInternals, EtcdNodeGroup } from "./parts/etcdNodeGroup.ts";
 import type { EtcdNodeGroupArgs } from "./parts/etcdNodeGroupArgs.ts";
 import { LoadBalancer } from "./parts/loadBalancer.ts";
 import { Network, networkInternals } from "./parts/network.ts";
-import { TlsAuthority } from "./parts/tlsAuthority.ts";
+import { TlsAuthority, tlsAuthorityInternals } from "./parts/tlsAuthority.ts";
 import type { MemberHealth } from "./plan/machine/health.ts";
 import type { MemberSummary } from "./plan/network/layout.ts";
 import type {
@@ -179,16 +179,17 @@ function createClusterParts(
   replacements: ReplacementGuard,
 ): { group: EtcdNodeGroup; backupCopy: pulumi.Output<string> } {
   const { name, component, inside } = context;
-  // Register the network at once, because the safety check reads its previous outputs. Its
-  // children still wait for the check.
+  // Register the network and the authority at once, because the safety check reads their records.
+  // Their children still wait for the check.
   const network = new Network(`${name}-network`, {}, { parent: component }, { context });
-  startSafetyCheck(context, readPreviousOutputs(network));
+  const authority = new TlsAuthority(`${name}-tls`, {}, { parent: component }, { context });
+  const { ledger } = getPartInternals(tlsAuthorityInternals, authority).resources;
+  startSafetyCheck(context, readPreviousOutputs(network), ledger);
   const { vpcId, subnetIds } = network;
   const kmsKeyArn = createKmsKey(name, context, inside);
   const bucket = new BackupBucket(`${name}-backup`, { kmsKeyArn }, inside, { context });
   const copy = createBucketReplica(context, getPartInternals(bucketInternals, bucket).resources);
   const firewall = createFirewall(context, getPartInternals(networkInternals, network).resources);
-  const authority = new TlsAuthority(`${name}-tls`, {}, inside, { context });
   const place = { vpcId, subnetIds, securityGroupId: firewall.groupIds.balancer };
   const balancer = context.options.loadBalancer
     ? new LoadBalancer(`${name}-balancer`, place, inside, { context })

@@ -17,6 +17,7 @@ import { getDefaultProviderRegion } from "../guards/providerRegion.ts";
 import { ClusterRunRecords } from "../guards/runRecords.ts";
 import { ChangeGuard } from "../guards/transition.ts";
 import { collectRequestedSettings } from "../guards/requestedSettings.ts";
+import type { ClientLedgerStore } from "../resources/clientLedger.ts";
 import { checkDeployHost, type ValidatedArgs } from "./checks.ts";
 
 /** The inputs that every part needs, whether it is standalone or inside an `EtcdCluster`. */
@@ -117,9 +118,13 @@ export function createClusterContext(
 
 /**
  * Starts the safety check that resolves `context.allowed`. `network` is the network's outputs from
- * the previous run.
+ * the previous run. A standalone authority checks its ledger itself.
  */
-export function startSafetyCheck(context: ClusterContext, network: Promise<object>): void {
+export function startSafetyCheck(
+  context: ClusterContext,
+  network: Promise<object>,
+  ledger?: ClientLedgerStore,
+): void {
   const { records, args, options } = context;
   const { etcd: archive } = options.artifacts;
   const archiveStart = archive?.path === undefined ? "" : readArchiveStart(archive.path);
@@ -133,6 +138,7 @@ export function startSafetyCheck(context: ClusterContext, network: Promise<objec
       ownProvider: context.providerRegion === undefined,
       tagNames: Object.keys(options.tags),
       ownZone: options.hostedZone === undefined,
+      checkLedger: async (isExpected) => ledger?.checkPrevious(isExpected),
       hostProblems: (version) => checkDeployHost(options, version),
     },
   );

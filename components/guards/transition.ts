@@ -63,8 +63,6 @@ export interface ApprovedDeployment extends ApprovedVolumes {
   completedRun: number | undefined;
   /** The keys of this run, after those of the unfinished runs before it. */
   begunKeys: KeySettings[];
-  /** Whether a completed run has stored the ledger of client certificates. */
-  hasLedger: boolean;
 }
 
 /**
@@ -83,6 +81,8 @@ export interface PreflightInputs {
   ownProvider: boolean;
   /** Checks the host that runs Pulumi, including the archives that it uploads for the members. */
   hostProblems: (etcdVersion: string) => Promise<SettingProblem[]>;
+  /** Aborts if the ledger of client certificates refuses the change, or is expected but empty. */
+  checkLedger: (isExpected: boolean) => Promise<unknown>;
 }
 
 /**
@@ -150,7 +150,6 @@ export class ChangeGuard {
           attempt: found.attempt,
           completedRun: found.completedRun,
           begunKeys: appendKeys(found.unfinishedKeys, keys),
-          hasLedger: found.hasLedger,
           previousMembers: [...found.members],
         };
         const accountId = await this.aws.accountId();
@@ -180,6 +179,7 @@ export class ChangeGuard {
         if (found.members.length === 0) {
           abortOnProblems(await this.checkForEarlierCluster(settings, accountId, found));
         }
+        await preflight.checkLedger(found.hasLedger);
         const volumes = await approveMemberVolumes({
           inventory: this.aws,
           requested: request,

@@ -119,9 +119,8 @@ export class TlsAuthority extends pulumi.ComponentResource {
         authorities: options.certificateAuthorities,
         roots: options.rootAuthorities,
         revokedClientKeys: options.revokedClientKeys,
-        hasLedger: isStandalone(context)
-          ? context.last.then(({ version }) => version !== undefined)
-          : context.transition.allowed.hasLedger,
+        hasLedger:
+          isStandalone(context) && context.last.then(({ version }) => version !== undefined),
       },
       this,
     );

@@ -31,6 +31,8 @@ export class ClientLedgerStore {
   readonly allowed: pulumi.Output<pulumi.Resource[]>;
   /** The revoked client certificates, PEM. All of them are from earlier runs. */
   readonly revokedPems: pulumi.Output<string[]>;
+  /** Reads the previous run's ledger. Aborts if it refuses the change, or is expected but empty. */
+  readonly checkPrevious: (isExpected: boolean) => Promise<ClientLedger>;
 
   private readonly before: pulumi.Output<ClientLedger>;
   private readonly stored: Promise<void>;
@@ -42,8 +44,7 @@ export class ClientLedgerStore {
   constructor(name: string, args: ClientLedgerArgs, parent: pulumi.Resource) {
     const { revokedClientKeys: revokedKeys, allowed, hasLedger = false } = args;
     const store = new RunStateStore("Issued", `${name}-issued`, clientLedgerSchema, parent);
-    // The ledger has no secret, even if a setting that the safety check reads is one.
-    this.before = pulumi.unsecret(pulumi.all([hasLedger, allowed])).apply(async ([isExpected]) => {
+    this.checkPrevious = async (isExpected) => {
       const previous = await store.readPrevious();
       abortOnProblems(isExpected && !previous ? [buildLostRecordProblem(`${name}-issued`)] : []);
       const ledger = previous ?? clientLedgerSchema.parse({});
@@ -56,7 +57,11 @@ export class ClientLedgerStore {
         ...checkKeyOwners([...before.keyOwners, ...this.keyOwners]),
       ]);
       return before;
-    });
+    };
+    // The ledger has no secret, even if a setting that the safety check reads is one.
+    this.before = pulumi
+      .unsecret(pulumi.all([hasLedger, allowed]))
+      .apply(([isExpected]) => this.checkPrevious(isExpected));
     this.allowed = this.before.apply((): pulumi.Resource[] => []);
     this.stored = store.saveForNextRun(
       this.before.apply((before) => this.closeLedger({ ...before, revokedKeys })),

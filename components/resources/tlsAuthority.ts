@@ -120,6 +120,7 @@ export class CertificateIssuer {
   readonly revokedPems: pulumi.Output<string[]>;
   /** The CA that signs new certificates. */
   readonly signer: CaGeneration;
+  readonly ledger: ClientLedgerStore;
 
   private readonly namePrefix: string;
   private readonly parent: pulumi.Resource;
@@ -128,7 +129,6 @@ export class CertificateIssuer {
   private onConsumer: (consumer: IssuedConsumer) => void = () => undefined;
   private readonly hierarchies: Readonly<Record<CaHierarchyName, CaHierarchy>>;
   private readonly trusted: readonly CaGeneration[];
-  private readonly ledger: ClientLedgerStore;
   private passwordKeys: ReadonlyMap<CaGeneration, pulumi.Output<string>> | undefined;
 
   constructor(name: string, args: CertificateIssuerArgs, parent: pulumi.Resource) {
