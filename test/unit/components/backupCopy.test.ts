@@ -25,7 +25,7 @@ beforeAll(async () => {
 const inputsOf = (type: string, name: string) => cluster.find(type, name).inputs;
 
 test("a copy adds an alarm and a field of the desired states, and changes nothing else", () => {
-  const follows = /^command:|-(deletion-protection|monitoring|m\d-config|m\d-wanted)$/;
+  const follows = /^command:|-(applied|deletion-protection|monitoring|m\d-config|m\d-wanted)$/;
   const plain = (all: readonly RecordedResource[]) =>
     all
       .filter(({ type, name }) => !follows.test(`${type} ${name}`))

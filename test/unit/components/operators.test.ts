@@ -39,6 +39,7 @@ test("a new operator changes no desired state, launch template or machine", asyn
     "BucketObjectv2 etcd-m1-logins",
     "Command etcd-bastion-logins",
     "Command etcd-m1-logins",
+    "Stash etcd-applied",
   ]);
 });
 
@@ -63,6 +64,7 @@ test("a new generation replaces every SSH key and the bastion, and no member", a
     "PrivateKey etcd-bastion-ssh-host-2",
     "PrivateKey etcd-m1-ssh-host-2",
     "PrivateKey etcd-operator-2",
+    "Stash etcd-applied",
   ]);
   expect(changed).toContain("Command etcd-m1-wait");
 });

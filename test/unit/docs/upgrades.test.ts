@@ -47,11 +47,13 @@ describe("docs/upgrades.md", () => {
   });
 
   test("names the default, and the versions that are pinned", () => {
-    const { devDependencies } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
-      devDependencies: Record<string, string>;
+    const { peerDependencies } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
+      peerDependencies: Record<string, string>;
     };
     expect(page).toContain(`the default, ${defaultEtcdVersion}`);
-    expect(page).toMatch(new RegExp(`@pulumi/pulumi\` +\\| ${devDependencies["@pulumi/pulumi"]} `));
+    expect(page).toMatch(
+      new RegExp(`@pulumi/pulumi\` +\\| ${peerDependencies["@pulumi/pulumi"]?.slice(1)} `),
+    );
     expect(page).toMatch(new RegExp(`Node on the machines +\\| ${agentNodeVersion} `));
   });
 });
