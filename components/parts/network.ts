@@ -4,6 +4,7 @@ import * as pulumi from "@pulumi/pulumi";
 
 import { abortOnProblems } from "../engine/refusal.ts";
 import type { ExistingNetworkArgs } from "../etcdClusterArgs.ts";
+import { runRecordVersion } from "../contract/runRecords.ts";
 import { keepKnownOutputs, preserveOutputs } from "../engine/lastRun.ts";
 import { ReplacementGuard } from "../guards/replacements.ts";
 import type { Egress } from "../plan/settings/choices.ts";
@@ -105,7 +106,8 @@ export class Network extends pulumi.ComponentResource {
     if (isStandalone(context)) {
       context.remember({ network: resources.remembered, first: places.first });
     }
-    this.registerOutputs(keepKnownOutputs(this, resources.remembered));
+    const version = places.apply(() => runRecordVersion);
+    this.registerOutputs(keepKnownOutputs(this, { ...resources.remembered, version }));
   }
 }
 
