@@ -61,8 +61,8 @@ async function runJudged(stack: StandInStack, history: History, config: Config, 
   ];
   assert.deepEqual(violations, []);
   const diagnostics = said.split("Diagnostics:").at(-1)?.slice(0, 3000) ?? "";
-  // A run that stops at a failed operation names a remedy too, but its config was accepted.
-  const isRefused = failed && said.includes("Remedy:") && !operations.some((each) => each.failed);
+  // A run that stops later names a remedy too, but its config was accepted, and has begun.
+  const isRefused = failed && said.includes("nothing was changed");
   return { failed, isFinished, isRefused, diagnostics, operations };
 }
 
