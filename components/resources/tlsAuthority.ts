@@ -18,7 +18,7 @@ import {
   type CaHierarchy,
   type CaHierarchyName,
 } from "./certificateAuthorities.ts";
-import { ClientLedgerStore, type ClientLedgerArgs } from "./clientLedger.ts";
+import { ClientLedgerStore } from "./clientLedger.ts";
 
 export interface CertificateLifetime {
   readonly validityDays: number;
@@ -26,7 +26,13 @@ export interface CertificateLifetime {
   readonly renewalDays: number;
 }
 
-export interface CertificateIssuerArgs extends ClientLedgerArgs {
+export interface CertificateIssuerArgs {
+  /** A `dependsOn` value that fails if the safety check refuses the change. */
+  allowed: pulumi.Output<pulumi.Resource[]>;
+  /** How many of each client's keys are revoked. */
+  revokedClientKeys: Readonly<Record<string, number>>;
+  /** Whether another record shows that an earlier run has stored the ledger. */
+  hasLedger?: pulumi.Input<boolean>;
   /** Cluster name, used in the certificates' subjects. */
   clusterName: string;
   /** Lifetime of the members' server, peer and agent certificates. */
@@ -120,6 +126,7 @@ export class CertificateIssuer {
   readonly revokedPems: pulumi.Output<string[]>;
   /** The CA that signs new certificates. */
   readonly signer: CaGeneration;
+  /** @internal Its types come from zod, which Pulumi's template cannot compile. */
   readonly ledger: ClientLedgerStore;
 
   private readonly namePrefix: string;
