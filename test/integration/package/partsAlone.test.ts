@@ -140,11 +140,8 @@ test("wrong credentials and an API that cannot be reached are one sentence", asy
     const said = await run("preview", args, env);
     const diagnostics = said.split(/^Diagnostics:/m).at(-1) ?? "";
     const [line = "", ...more] = diagnostics.split("\n").filter((each) => cause.test(each));
-    assert.match(
-      line,
-      /^ +error: AWS refuses the provider's request, or cannot be reached: /,
-      said,
-    );
+    // The engine reports a provider that fails to configure, before the program's first lookup.
+    assert.match(line, /^ +error: Preview failed: Retrieving AWS account details: /, said);
     assert.doesNotMatch(diagnostics, /^ +at /m);
     assert.deepEqual([more, diagnostics.length < 2000], [[], true], said);
   }

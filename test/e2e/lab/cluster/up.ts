@@ -89,8 +89,9 @@ export function upTests(): void {
     const settings = ["deletionProtection=true", `zones=${zones}`];
     const up = await pulumi("up", ...settings.flatMap((each) => ["-c", `etcd-cluster:${each}`]));
     assert.equal(up.code, 0, up.stdout);
-    // The bucket, which may no longer be deleted with its objects, and the cluster's description.
-    assert.match(up.stdout, /Resources:\n\s+~ 2 updated\n\s+\d+ unchanged/);
+    // The bucket, which may no longer be deleted with its objects, the cluster's description, and
+    // the record of the applied settings.
+    assert.match(up.stdout, /Resources:\n\s+~ 3 updated\n\s+\d+ unchanged/);
     assert.doesNotMatch(up.stdout, /warning:/);
     const before_ = await stateLines(environment);
     const destroy = await pulumi("destroy", "--skip-preview");
