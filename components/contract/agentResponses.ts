@@ -40,6 +40,8 @@ const defragResultSchema = z.object({ at: z.number(), said: z.string() });
 
 /** The `status` response. Every field is optional, because the agent reports only what it knows. */
 export const statusResponseSchema = z.object({
+  /** Age of these facts, if the agent was too busy to collect new ones. */
+  ageMs: z.number().optional(),
   instanceId: shellSafeWordSchema.optional(),
   /** The data volume in use, which may differ from the configured volume. */
   volumeId: z.string().optional(),
