@@ -8,7 +8,7 @@ import { withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
 import { readLastGoodRecord } from "../adapters/machine/goodRecord.ts";
 import { withLock } from "../adapters/os/lock.ts";
-import { describeError, logLine } from "../adapters/os/log.ts";
+import { logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import type { ArchiveUploadOptions } from "./upload.ts";
 import { buildLeaderReportKey } from "../cluster/leaderReports.ts";
@@ -22,15 +22,11 @@ const etcdClientLifetimeMs = 600_000;
 
 const etcdCallTimeoutMs = 3000;
 
-/**
- * Uploads the log of this machine's etcd while it leads, if `backup.journalSeconds` is set. Runs
- * beside the agent's rounds and never throws.
- */
+/** Uploads the log of this machine's etcd while it leads, if `backup.journalSeconds` is set. */
 export class LogArchiver {
   readonly #machine: Machine;
-  #config: MemberConfig | undefined;
-  #runs = false;
-  #reported = "";
+  /** The main loop keeps the configuration up to date. */
+  config: MemberConfig | undefined;
   /** The term and leader that this member last reported to the bucket. */
   #named = "";
 
@@ -38,38 +34,18 @@ export class LogArchiver {
     this.#machine = machine;
   }
 
-  /** Starts, reconfigures or stops the log upload to match the configuration. */
-  follow(config: MemberConfig): void {
-    this.#config = config;
-    if (!this.#runs && config.backup.journalSeconds !== undefined) {
-      this.#runs = true;
-      void this.#run();
-    }
-  }
-
-  async #run(): Promise<void> {
-    for (;;) {
-      const address = this.#config?.address;
-      const seconds = this.#config?.backup.journalSeconds;
-      if (address === undefined || seconds === undefined) break;
-      try {
-        await withEtcdClient(address, etcdCallTimeoutMs, (etcd) => this.#session(etcd, seconds));
-        this.#reported = "";
-      } catch (error) {
-        const message = `the log does not reach the bucket: ${describeError(error)}`;
-        if (message !== this.#reported) logLine(message);
-        this.#reported = message;
-      }
-      await sleep(leaderPollIntervalMs);
-    }
-    this.#runs = false;
+  async tick(): Promise<void> {
+    const address = this.config?.address;
+    const seconds = this.config?.backup.journalSeconds;
+    if (address === undefined || seconds === undefined) return;
+    await withEtcdClient(address, etcdCallTimeoutMs, (etcd) => this.#session(etcd, seconds));
   }
 
   async #session(etcd: EtcdEndpoint, seconds: number): Promise<void> {
     const signal = AbortSignal.timeout(etcdClientLifetimeMs);
     // Ignore an etcd that does not answer, because the main loop reports that.
     const status = () => etcd.status().catch(() => undefined);
-    while (!signal.aborted && this.#config?.backup.journalSeconds === seconds) {
+    while (!signal.aborted && this.config?.backup.journalSeconds === seconds) {
       const now = await status();
       if (now?.leader !== undefined && !now.isLearner) {
         const isNamed = await this.#nameLeader(etcd, now);

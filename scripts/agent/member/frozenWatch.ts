@@ -1,7 +1,6 @@
 /** Restarts a frozen etcd, without the machine's lock: its holder may be waiting for that etcd. */
 
 import { readFile } from "node:fs/promises";
-import { setTimeout as sleep } from "node:timers/promises";
 
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
 import { readAgentTls } from "../adapters/etcd/client.ts";
@@ -9,7 +8,7 @@ import { isEtcdUnresponsive } from "../adapters/etcd/metrics.ts";
 import { readVolumeHangSeconds } from "../adapters/machine/agentState.ts";
 import { loadCachedApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
-import { describeError, logLine } from "../adapters/os/log.ts";
+import { logLine } from "../adapters/os/log.ts";
 import { memoizeAsync } from "../adapters/os/memoize.ts";
 import { runOrThrow } from "../adapters/os/process.ts";
 import { EtcdServiceWatch } from "../adapters/os/systemd.ts";
@@ -23,20 +22,15 @@ import { hasDefragmentationFile } from "../upkeep/defragment.ts";
 import { readTrustedRecord } from "../upkeep/observe.ts";
 import { queryPeerMemberLists } from "./peers.ts";
 
-/** Probes this machine's etcd for as long as this process lives. It never throws. */
-export async function watchForFrozenEtcd(machine: Machine): Promise<never> {
+export function createFrozenEtcdTick(machine: Machine): () => Promise<void> {
   // The configuration can be cached, because only its immutable fields are used.
   const readConfig = memoizeAsync(async () => (await loadCachedApprovedState(machine)).config);
   let timeouts: TimedOutProbe[] = [];
-  for (;;) {
-    await sleep(1000 * frozenEtcdProbePolicy.everySeconds);
-    try {
-      timeouts = await probeEtcd(machine, await readConfig(), timeouts);
-    } catch (error) {
-      logLine(`cannot check whether etcd is frozen: ${describeError(error)}`);
-      timeouts = [];
-    }
-  }
+  return async () => {
+    // Empty the list first, so that a probe that throws restarts the count.
+    const before = timeouts.splice(0);
+    timeouts = await probeEtcd(machine, await readConfig(), before);
+  };
 }
 
 /** Probes once, and returns the consecutive timeouts so far. */

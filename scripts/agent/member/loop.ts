@@ -12,7 +12,7 @@ import {
 } from "../adapters/machine/desiredState.ts";
 import { dropRestoreRequest } from "../adapters/machine/restoreRequest.ts";
 import { readInstalledRelease } from "../adapters/machine/selfUpdate.ts";
-import { startSshServer, logToConsole, watchLogins } from "../adapters/machine/sshd.ts";
+import { startSshServer, logToConsole } from "../adapters/machine/sshd.ts";
 import { readFileIfExists } from "../adapters/os/files.ts";
 import { withLock } from "../adapters/os/lock.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
@@ -27,13 +27,10 @@ import {
 } from "../rollout/replaceMachine.ts";
 import { CommitIndexRecorder, CommitIndexReporter } from "./commitIndex.ts";
 import { LogArchiver } from "../archive/logArchiver.ts";
-import { runUpkeepTimer } from "./upkeepTimer.ts";
-import { watchInstanceNotices } from "./notices.ts";
+import { listBackgroundTasks } from "./backgroundTasks.ts";
 import { FactGatherer, type GatheredFacts } from "./observe.ts";
 import { runAction } from "./runAction.ts";
-import { watchForVolumeHang } from "./volumeWatch.ts";
-import { uploadEvents } from "../adapters/machine/eventUpload.ts";
-import { watchForPendingReboot } from "./rebootWatch.ts";
+import { createTaskRunner, type SetTaskCondition } from "./taskRunner.ts";
 import { recordActionEvent, recordObservedEvents } from "./roundEvents.ts";
 
 /**
@@ -68,10 +65,10 @@ const chooseWaitPollSeconds = (waited: number): number => (waited < 120 ? 0.5 : 
 export async function runMainLoop(): Promise<string> {
   const release = await readInstalledRelease();
   const machine = await loadMachineIdentity();
-  const agent = new MemberAgent(machine);
-  void watchForVolumeHang(machine);
-  void uploadEvents(machine);
-  void watchLogins(machine);
+  const archiver = new LogArchiver(machine);
+  const setTaskCondition = createTaskRunner(listBackgroundTasks(machine, archiver));
+  const agent = new MemberAgent(machine, archiver, setTaskCondition);
+  setTaskCondition("booted", true);
   await publishAgentState({ state: "starting" });
   let waited = 0;
   for (;;) {
@@ -111,16 +108,18 @@ class MemberAgent {
   readonly #commits = new CommitIndexRecorder();
   readonly #reach: CommitIndexReporter;
   readonly #journal: LogArchiver;
+  readonly #setTaskCondition: SetTaskCondition;
   #sshIsOpen = false;
-  #watches = false;
+  #hasEtcdStarted = false;
   #hasActed = false;
   /** The volume whose first use is in the bucket, and when writing that was last tried. */
   #firstUse = { volumeId: "", triedAt: -Infinity };
 
-  constructor(machine: Machine) {
+  constructor(machine: Machine, archiver: LogArchiver, setTaskCondition: SetTaskCondition) {
     this.#machine = machine;
     this.#gatherer = new FactGatherer(machine, { comparesKeys: true });
-    this.#journal = new LogArchiver(machine);
+    this.#journal = archiver;
+    this.#setTaskCondition = setTaskCondition;
     this.#reach = new CommitIndexReporter(machine.bucket, this.#gatherer.processState);
   }
 
@@ -145,9 +144,13 @@ class MemberAgent {
       );
       return "soon";
     }
-    await this.#watchOnce();
+    // Most tasks await etcd's first start: a machine that was never a member must not raise alarms.
+    this.#hasEtcdStarted ||= (await readFileIfExists(paths.applied)) !== undefined;
+    this.#setTaskCondition("etcdStarted", this.#hasEtcdStarted);
     await this.#openSshOnce();
-    if (this.#watches) this.#journal.follow(basis.desired.config);
+    this.#journal.config = basis.desired.config;
+    const hasArchive = basis.desired.config.backup.journalSeconds !== undefined;
+    this.#setTaskCondition("archiveOn", this.#hasEtcdStarted && hasArchive);
     const gathered = await this.#gatherer.gather(basis);
     const { facts, live, desired } = gathered;
     const savedCommitIndex = await this.#keep(gathered);
@@ -177,19 +180,6 @@ class MemberAgent {
     }
     await removeJoinIntent();
     return live.status === undefined ? undefined : this.#commits.update(live.status);
-  }
-
-  /**
-   * Starts the background watchers, but only after etcd's first start: a machine that was never
-   * part of the cluster must not raise alarms.
-   */
-  async #watchOnce(): Promise<void> {
-    if (!this.#watches && (await readFileIfExists(paths.applied)) !== undefined) {
-      this.#watches = true;
-      void runUpkeepTimer(this.#machine);
-      void watchInstanceNotices(this.#machine);
-      void watchForPendingReboot(this.#machine);
-    }
   }
 
   /** Reports the commit index to the bucket, where it survives the loss of the volume. */

@@ -1,28 +1,23 @@
 /** Reacts to scheduled maintenance and spot interruptions. */
 
 import { rm } from "node:fs/promises";
-import { setTimeout as sleep } from "node:timers/promises";
 
 import { isSpotInstance, readInstanceNotices } from "../adapters/aws/imds.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { loadApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
 import { writeFileDurably } from "../adapters/os/files.ts";
-import { describeError, logLine } from "../adapters/os/log.ts";
+import { logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { runOrThrow } from "../adapters/os/process.ts";
 import { memoizeAsync } from "../adapters/os/memoize.ts";
-import { chooseNoticeReaction, type NoticeReaction } from "../decisions/notices.ts";
+import { chooseNoticeReaction } from "../decisions/notices.ts";
 import { acquireUpdateLock } from "../rollout/updateLock.ts";
 import { transferLeadership } from "../rollout/moveLeader.ts";
 import { requestMachineReplacement, readReplacementRequest } from "../rollout/replaceMachine.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
 
-/**
- * Poll intervals for EC2's notices. AWS announces a spot interruption two minutes ahead, and
- * everything else days ahead.
- */
+/** AWS announces a spot interruption two minutes ahead, and everything else days ahead. */
 const spotNoticePollMs = 5000;
-const onDemandNoticePollMs = 60_000;
 
 /** Interval between attempts to replace the machine ahead of scheduled maintenance. */
 const replaceRetryIntervalMs = 300_000;
@@ -32,33 +27,9 @@ const replaceRetryIntervalMs = 300_000;
  */
 const replaceTimeoutSeconds = 60;
 
-/**
- * Watches AWS's notices for this machine and acts on them, for as long as this process lives. It
- * never throws: a failure must not disturb the loop that keeps etcd running.
- */
-export async function watchInstanceNotices(machine: Machine): Promise<never> {
-  const isSpot = memoizeAsync(isSpotInstance);
-  const listener = new InstanceNoticeHandler(machine);
-  let output = "";
-  for (;;) {
-    let spot = false;
-    try {
-      spot = await isSpot();
-      await listener.react(chooseNoticeReaction(await readInstanceNotices(spot), Date.now()));
-      output = "";
-    } catch (error) {
-      const message = `cannot read AWS's notices for this machine, or act on them: ${describeError(error)}`;
-      if (message !== output) {
-        logLine(message);
-      }
-      output = message;
-    }
-    await sleep(spot ? spotNoticePollMs : onDemandNoticePollMs);
-  }
-}
-
-class InstanceNoticeHandler {
+export class InstanceNoticeHandler {
   readonly #machine: Machine;
+  readonly #isSpot = memoizeAsync(isSpotInstance);
   /** The notice last published. Undefined at first, so that a stale notice gets overwritten. */
   #told: string | undefined;
   #handedOver: string | undefined;
@@ -68,7 +39,10 @@ class InstanceNoticeHandler {
     this.#machine = machine;
   }
 
-  async react({ kind, because }: NoticeReaction): Promise<void> {
+  async tick(setPauseMs: (ms: number) => void): Promise<void> {
+    const isSpot = await this.#isSpot();
+    if (isSpot) setPauseMs(spotNoticePollMs);
+    const { kind, because } = chooseNoticeReaction(await readInstanceNotices(isSpot), Date.now());
     if ((await readReplacementRequest()) !== undefined) {
       return;
     }

@@ -1,7 +1,6 @@
 /** Checks once a minute whether OS updates are due, and whether one requires a reboot. */
 
 import { existsSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
 
 import { agentBinaryPath } from "../../../components/contract/machinePaths.ts";
 import { loadCachedApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
@@ -20,21 +19,22 @@ export async function isFileLocked(file: string): Promise<boolean> {
   return (await runOrThrow("lslocks", args, { timeoutSeconds: 30 })).split("\n").includes(file);
 }
 
-/** Polls for due updates and a pending reboot for the life of the process. Never throws. */
-export async function watchForPendingReboot(machine: Machine): Promise<never> {
+export function createOsUpdateTick(machine: Machine): () => Promise<void> {
   let lastMessage = "";
   let lastUpdate: string | undefined;
-  for (;;) {
+  let isFirstTick = true;
+  return async () => {
+    if (!isFirstTick && existsSync(paths.rebootRequired)) {
+      await recordEventIfChanged("reboot", ["machine", "an update asks for a reboot"]);
+      const message = await attemptReboot(machine).catch(describeError);
+      if (message !== lastMessage) logLine(`an update asks for a reboot: ${message}`);
+      lastMessage = message;
+    }
+    isFirstTick = false;
     const update = await attemptOsUpdate(machine).catch(describeError);
     if (update !== undefined && update !== lastUpdate) logLine(`Debian's updates: ${update}`);
     lastUpdate = update;
-    await sleep(60_000);
-    if (!existsSync(paths.rebootRequired)) continue;
-    await recordEventIfChanged("reboot", ["machine", "an update asks for a reboot"]);
-    const message = await attemptReboot(machine).catch(describeError);
-    if (message !== lastMessage) logLine(`an update asks for a reboot: ${message}`);
-    lastMessage = message;
-  }
+  };
 }
 
 /**

@@ -28,8 +28,8 @@ import { publishHangMetric } from "../upkeep/metrics.ts";
 import { abandonVolume, finishAbandoningVolume, terminateHungMachine } from "./abandonVolume.ts";
 import { canPeersCommit } from "./peersCanCommit.ts";
 
-/** Intervals between volume probes, and between polls of a probe that has not returned. */
-const probeIntervalsMs = { probes: 5000, looks: 2000 } as const;
+/** Interval between polls of a probe that has not returned. */
+const hangPollMs = 2000;
 
 /** Seconds that EC2 may take to attach or detach a healthy volume. They do not count as a hang. */
 const attachGraceSeconds = 30;
@@ -45,16 +45,6 @@ interface HangingVolumeProbe {
 
 const secondsSince = (ms: number): number => (performance.now() - ms) / 1000;
 
-/** Probes the data volume for the life of the process. Never throws. */
-export async function watchForVolumeHang(machine: Machine): Promise<never> {
-  for (;;) {
-    await probeVolumeOnce(machine).catch((error: unknown) => {
-      logLine(`cannot watch the volume: ${describeError(error)}`);
-    });
-    await sleep(probeIntervalsMs.probes);
-  }
-}
-
 /**
  * Waits while a volume is attaching or detaching: Linux shows no device for a volume that answers
  * no read. Each of the two phases is timed separately.
@@ -69,7 +59,7 @@ async function waitForDevice(pending: PendingVolume): Promise<void> {
 }
 
 /** Runs one probe to its end, however long: each hanging probe occupies one of Node's threads. */
-async function probeVolumeOnce(machine: Machine): Promise<void> {
+export async function probeVolumeOnce(machine: Machine): Promise<void> {
   await finishAbandoningVolume(machine);
   const pending = getPendingVolume();
   const volumeId = pending?.volumeId ?? (await readVolumeIdInUse());
@@ -81,7 +71,7 @@ async function probeVolumeOnce(machine: Machine): Promise<void> {
   const since = performance.now() - 1000 * counted;
   const hang: HangingVolumeProbe = { volumeId, since, answered: probe.then(() => true) };
   let action: VolumeHangAction = "wait";
-  while (!(await Promise.race([hang.answered, sleep(probeIntervalsMs.looks, false)]))) {
+  while (!(await Promise.race([hang.answered, sleep(hangPollMs, false)]))) {
     const seconds = secondsSince(since);
     if (seconds < hangThresholdSeconds.reported) continue;
     const reason = describeVolumeHang(machine.member, volumeId, action);
@@ -91,7 +81,7 @@ async function probeVolumeOnce(machine: Machine): Promise<void> {
     } catch (error) {
       logLine(`volume ${volumeId} hangs, and nothing can be done now: ${describeError(error)}`);
     }
-    await Promise.race([hang.answered, sleep(probeIntervalsMs.looks)]);
+    await Promise.race([hang.answered, sleep(hangPollMs)]);
   }
   await publishVolumeHang(undefined);
 }

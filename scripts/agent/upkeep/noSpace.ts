@@ -5,7 +5,6 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
 import {
@@ -43,8 +42,6 @@ import { updateNoSpaceState, type NoSpaceClearingState } from "./upkeepState.ts"
 import { readTrustedRecord } from "./observe.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
 
-const noSpacePollMs = 5000;
-
 /** Poll interval of a follower during NOSPACE; short, because it may become leader any moment. */
 const followerNoSpacePollMs = 500;
 
@@ -65,20 +62,7 @@ interface NoSpaceMember extends MemberQuotaUsage {
 
 type NoSpaceAction = Exclude<NoSpaceStep<NoSpaceMember>, { kind: "wait" }>;
 
-/**
- * Clears NOSPACE whenever this member leads, for as long as this process lives. It never throws.
- */
-export async function watchForNoSpace(machine: Machine): Promise<never> {
-  const clearer = new NoSpaceClearer(machine);
-  void clearer.watchOwnDefragmentation();
-  for (;;) {
-    const problem = await clearer.round().catch(describeError);
-    const pauseMs = clearer.isStandby ? followerNoSpacePollMs : noSpacePollMs;
-    await sleep(/no space left on device/.test(problem ?? "") ? fullVolumeBackoffMs : pauseMs);
-  }
-}
-
-class NoSpaceClearer {
+export class NoSpaceClearer {
   /** Whether this member was a follower under the alarm when its etcd last answered. */
   isStandby = false;
   readonly #machine: Machine;
@@ -96,6 +80,12 @@ class NoSpaceClearer {
   constructor(machine: Machine) {
     this.#machine = machine;
     this.#freeSpace = new FreeSpaceReporter(machine);
+  }
+
+  async tick(setPauseMs: (ms: number) => void): Promise<void> {
+    const problem = await this.round().catch(describeError);
+    if (/no space left on device/.test(problem ?? "")) setPauseMs(fullVolumeBackoffMs);
+    else if (this.isStandby) setPauseMs(followerNoSpacePollMs);
   }
 
   /** Clears NOSPACE if that is this member's job. Returns why the alarm remains, if that failed. */
@@ -133,17 +123,10 @@ class NoSpaceClearer {
    * Redirects clients while this member defragments. It has its own loop, because a defragmentation
    * may begin before a round has seen the alarm.
    */
-  async watchOwnDefragmentation(): Promise<never> {
-    for (;;) {
-      await sleep(followerNoSpacePollMs);
-      const config = this.#config;
-      if (config === undefined || !(await hasDefragmentationFile())) continue;
-      try {
-        await disconnectClientsDuringDefrag(config.address, await this.#readRoster(config));
-      } catch (error) {
-        logLine(`cannot send clients to the other members: ${describeError(error)}`);
-      }
-    }
+  async redirectClients(): Promise<void> {
+    const config = this.#config;
+    if (config === undefined || !(await hasDefragmentationFile())) return;
+    await disconnectClientsDuringDefrag(config.address, await this.#readRoster(config));
   }
 
   /** Resets the state once NOSPACE is cleared, or has become another member's job. */

@@ -11,32 +11,21 @@ import { readFileIfExists, writeFileDurably } from "../os/files.ts";
 import { paths } from "../os/paths.ts";
 import { capEventsPerUpload, takeUploadToken } from "../../cluster/eventRate.ts";
 
-/**
- * The interval between uploads, and the longest that a terminating machine waits for the last
- * upload.
- */
-const eventUploadIntervalMs = 3000;
+/** The longest that a terminating machine waits for the last upload. */
+const flushTimeoutMs = 3000;
 
 let eventUploadQueue: Promise<void> = Promise.resolve();
-
-/** Uploads events for as long as this process lives. Never throws. */
-export async function uploadEvents(machine: Machine): Promise<never> {
-  for (;;) {
-    await sleep(eventUploadIntervalMs);
-    await uploadSpooledEvents(machine);
-  }
-}
 
 /** Uploads the last events of a machine that is about to terminate. */
 export async function flushEvents(machine: Machine): Promise<void> {
   await Promise.race([
     uploadSpooledEvents(machine),
-    sleep(eventUploadIntervalMs, undefined, { ref: false }),
+    sleep(flushTimeoutMs, undefined, { ref: false }),
   ]);
 }
 
 /** Events that fail to upload stay in the spool. */
-function uploadSpooledEvents({ bucket, member }: Machine): Promise<void> {
+export function uploadSpooledEvents({ bucket, member }: Machine): Promise<void> {
   const upload = async (): Promise<void> =>
     drainEvents(async (events) => {
       // The rate limit's state is kept in a file, so that it also limits an agent that keeps

@@ -5,7 +5,6 @@
  */
 
 import { X509Certificate } from "node:crypto";
-import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
 
 import { bucketKeys } from "../../../../components/contract/storage.ts";
@@ -20,8 +19,6 @@ import {
   isRevocationListOutdated,
   replaceRevocationList,
 } from "./tlsFiles.ts";
-
-const revocationPollMs = 60_000;
 
 /** Ignores all other fields, because the newest desired state may be for a newer agent. */
 const revocationsSchema = z.object({ certificates: z.object({ revoked: z.array(z.string()) }) });
@@ -61,13 +58,5 @@ export async function applyRevokedClients(machine: Machine): Promise<void> {
     }
   } catch (error) {
     logLine(`cannot update the list of revoked client certificates: ${describeError(error)}`);
-  }
-}
-
-/** Applies revocations for as long as this process lives, in case Pulumi cannot reach it. */
-export async function watchRevokedClients(machine: Machine): Promise<never> {
-  for (;;) {
-    await sleep(revocationPollMs);
-    await applyRevokedClients(machine);
   }
 }

@@ -1,7 +1,6 @@
 /** Starts the machine's SSH server, and keeps its keys up to date. */
 
 import { appendFile, constants, rename, rm } from "node:fs/promises";
-import { setTimeout as sleep } from "node:timers/promises";
 
 import {
   buildSsmParameterName,
@@ -39,9 +38,7 @@ ClientAliveCountMax 10
 PerSourcePenalties no
 `;
 
-const loginsPollSeconds = 60;
-
-/** The last start of sshd. The main loop and `watchLogins` must not write the key at once. */
+/** The last start of sshd. The main loop and the logins' task must not write the key at once. */
 let lastStart: Promise<unknown> = Promise.resolve();
 
 /**
@@ -58,12 +55,9 @@ export function startSshServer(machine: Machine): Promise<void> {
  * Follows the logins and the host key that Pulumi publishes, for as long as the agent runs. This
  * needs no SSH, so a rotation that was interrupted cannot lock Pulumi out.
  */
-export async function watchLogins(machine: Machine): Promise<never> {
-  const logFailure = (error: unknown): void => {
-    logLine(`cannot update the SSH keys: ${describeError(error)}`);
-  };
+export function createLoginsTick(machine: Machine): () => Promise<void> {
   let when: "always" | "ifChanged" = "always";
-  for (;;) {
+  return async () => {
     // After a failure the host key is checked too: an operator's account must not hold it up.
     let mayBeOutdated = true;
     try {
@@ -72,11 +66,10 @@ export async function watchLogins(machine: Machine): Promise<never> {
       const installed = (await readFileIfExists(publicHostKeyFile)) ?? "";
       mayBeOutdated = logins !== undefined && !installed.startsWith(logins.hostKey);
     } catch (error) {
-      logFailure(error);
+      logLine(`cannot update the SSH keys: ${describeError(error)}`);
     }
-    if (mayBeOutdated) await startSshServer(machine).catch(logFailure);
-    await sleep(1000 * loginsPollSeconds);
-  }
+    if (mayBeOutdated) await startSshServer(machine);
+  };
 }
 
 function derivePublicKey(privateKeyFile: string): Promise<string> {

@@ -116,12 +116,13 @@ async function crashIfAt(point: string) {
 async function startAgent() {
   aws.timers = [];
   jest.resetModules();
-  const { watchForVolumeHang } = await import("../../../../scripts/agent/member/volumeWatch.ts");
+  const { createTaskRunner } = await import("../../../../scripts/agent/member/taskRunner.ts");
+  const { probeVolumeOnce } = await import("../../../../scripts/agent/member/volumeWatch.ts");
   const { VolumeFinder } = await import("../../../../scripts/agent/adapters/volume/attach.ts");
   const { createReplacementVolume } =
     await import("../../../../scripts/agent/adapters/volume/create.ts");
   const finder = new VolumeFinder(machine.clients);
-  void watchForVolumeHang(machine);
+  createTaskRunner([["probe", "booted", 0, 5000, () => probeVolumeOnce(machine)]])("booted", true);
   for (const instanceId = aws.instance; ; await aws.sleep(roundMs)) {
     lastView = await finder.find({
       config: defaults,

@@ -1,0 +1,35 @@
+/** The table of the tasks that run beside the main loop, in the order in which they start. */
+
+import type { Machine } from "../adapters/machine/desiredState.ts";
+import { uploadSpooledEvents } from "../adapters/machine/eventUpload.ts";
+import { applyRevokedClients } from "../adapters/machine/revokedClients.ts";
+import { createLoginsTick } from "../adapters/machine/sshd.ts";
+import type { LogArchiver } from "../archive/logArchiver.ts";
+import { frozenEtcdProbePolicy } from "../decisions/frozenEtcd.ts";
+import { NoSpaceClearer } from "../upkeep/noSpace.ts";
+import { createFrozenEtcdTick } from "./frozenWatch.ts";
+import { InstanceNoticeHandler } from "./notices.ts";
+import { createOsUpdateTick } from "./rebootWatch.ts";
+import type { BackgroundTask } from "./taskRunner.ts";
+import { tickUpkeep, upkeepIntervalMs } from "./upkeepTimer.ts";
+import { probeVolumeOnce } from "./volumeWatch.ts";
+
+export function listBackgroundTasks(machine: Machine, archiver: LogArchiver): BackgroundTask[] {
+  const noSpace = new NoSpaceClearer(machine);
+  const notices = new InstanceNoticeHandler(machine);
+  const probeMs = 1000 * frozenEtcdProbePolicy.everySeconds;
+  // Columns: name, condition, first delay (ms), interval (ms), tick.
+  return [
+    ["watch the volume", "booted", 0, 5000, () => probeVolumeOnce(machine)],
+    ["upload events", "booted", 3000, 3000, () => uploadSpooledEvents(machine)],
+    ["update the SSH keys", "booted", 0, 60_000, createLoginsTick(machine)],
+    ["send clients to the other members", "etcdStarted", 500, 500, () => noSpace.redirectClients()],
+    ["clear NOSPACE", "etcdStarted", 0, 5000, (pause) => noSpace.tick(pause)],
+    ["check for a frozen etcd", "etcdStarted", probeMs, probeMs, createFrozenEtcdTick(machine)],
+    ["revoke clients", "etcdStarted", 60_000, 60_000, () => applyRevokedClients(machine)],
+    ["do upkeep", "etcdStarted", 5000, upkeepIntervalMs, (pause) => tickUpkeep(machine, pause)],
+    ["follow AWS's notices", "etcdStarted", 0, 60_000, (pause) => notices.tick(pause), "logOnce"],
+    ["update and reboot the OS", "etcdStarted", 0, 60_000, createOsUpdateTick(machine)],
+    ["archive the log", "archiveOn", 0, 1000, () => archiver.tick(), "logOnce"],
+  ];
+}
