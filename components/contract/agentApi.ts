@@ -9,6 +9,7 @@ import * as answers from "./agentResponses.ts";
 import { memberNamePattern } from "./memberName.ts";
 import { keysResponseSchema } from "./pastKeys.ts";
 import { usageResponseSchema } from "./usage.ts";
+import { unhealthyDetectionSeconds } from "./balancerCheck.ts";
 
 const secondsPattern = /^[1-9][0-9]{0,4}$/;
 
@@ -29,14 +30,45 @@ const uuidPattern = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 
 const sha256Pattern = /^[0-9a-f]{64}$/;
 
-/** The response schema of commands whose callers check only the exit code. */
-const ignoredResponseSchema = z.unknown();
+/** One row of `agentCommands`. */
+export interface AgentCommandSpec {
+  readonly required?: Readonly<Record<string, RegExp>>;
+  readonly optional?: Readonly<Record<string, RegExp>>;
+  /** Absent if callers check only the exit code. */
+  readonly answer?: z.ZodType<object>;
+  /** The time limit, on top of `--timeout-seconds`. Absent if the handler sets its own. */
+  readonly timeoutSeconds?: number;
+  /** `low` runs the command under resource limits, so that it does not disturb etcd. */
+  readonly priority?: "low";
+  /** No caller retries the command, so it waits out S3's throttling itself. */
+  readonly retriesS3?: true;
+  /** The command reads clients' keys: it needs a small heap, and its answer is passed on as it is. */
+  readonly readsKeys?: true;
+  /** The operator sees the command's messages, which name damaged parts of the log archive. */
+  readonly showsMessages?: true;
+  /** `viewer` lets viewers run the command, without options. Otherwise it needs an admin. */
+  readonly role?: "viewer";
+  /** Shown as progress, if the command's name would mean nothing to an operator. */
+  readonly label?: string;
+}
+
+const timeoutOption = { "timeout-seconds": secondsPattern };
 
 const rolloutCommandSpec = {
-  required: { config: sha256Pattern, "timeout-seconds": secondsPattern },
-  optional: {},
-  answer: ignoredResponseSchema,
-};
+  required: { config: sha256Pattern, ...timeoutOption },
+  retriesS3: true,
+} as const;
+
+/** The limit is long enough to replay several hours of the log archive more than once. */
+const replayCommandSpec = {
+  timeoutSeconds: 3500,
+  priority: "low",
+  retriesS3: true,
+  showsMessages: true,
+} as const;
+
+/** Long enough to copy the largest database. */
+const copyTimeoutSeconds = 1800;
 
 /**
  * All agent commands except `boot`, which never exits, and `view`, a viewer's forced command.
@@ -46,41 +78,42 @@ export const agentCommands = {
   repair: rolloutCommandSpec,
   converge: rolloutCommandSpec,
   bootstrap: rolloutCommandSpec,
-  verify: {
-    required: { "timeout-seconds": secondsPattern },
-    optional: {},
-    answer: answers.verifyResponseSchema,
-  },
+  verify: { timeoutSeconds: 15, required: timeoutOption, answer: answers.verifyResponseSchema },
   replace: {
-    required: { "timeout-seconds": secondsPattern },
-    optional: {},
+    // A member that gets its turn at the last moment still has to leave the load balancer.
+    timeoutSeconds: unhealthyDetectionSeconds + 15,
+    retriesS3: true,
+    required: timeoutOption,
     answer: answers.replaceResponseSchema,
   },
-  restart: { required: {}, optional: {}, answer: answers.restartResponseSchema },
-  "move-leader": { required: {}, optional: {}, answer: answers.moveLeaderResponseSchema },
+  restart: { timeoutSeconds: 240, answer: answers.restartResponseSchema },
+  "move-leader": { timeoutSeconds: 60, answer: answers.moveLeaderResponseSchema },
   resize: {
+    timeoutSeconds: 15,
+    retriesS3: true,
     required: {
       members: new RegExp(`^${memberSpecPattern}(,${memberSpecPattern}){0,6}$`),
-      "timeout-seconds": secondsPattern,
+      ...timeoutOption,
     },
-    optional: {},
-    answer: ignoredResponseSchema,
   },
   restore: {
-    required: {},
+    timeoutSeconds: copyTimeoutSeconds,
+    showsMessages: true,
+    retriesS3: true,
     optional: {
       copy: backupKeyPattern,
       "up-to": positiveIntegerPattern,
       revision: positiveIntegerPattern,
       confirm: /^[a-z][a-z0-9-]{0,23}$/,
       fenced: memberListPattern,
-      "timeout-seconds": secondsPattern,
+      ...timeoutOption,
     },
     answer: answers.restoreResponseSchema,
   },
-  survey: { required: {}, optional: {}, answer: answers.surveyResponseSchema },
+  survey: { timeoutSeconds: 30, label: "checking its data", answer: answers.surveyResponseSchema },
   prepare: {
-    required: {},
+    ...replayCommandSpec,
+    label: "preparing the data",
     optional: {
       copy: backupKeyPattern,
       "up-to": positiveIntegerPattern,
@@ -91,22 +124,25 @@ export const agentCommands = {
     answer: answers.prepareResponseSchema,
   },
   "move-in": {
-    required: {},
+    ...replayCommandSpec,
+    label: "preparing the data",
     optional: { file: sha256Pattern, above: positiveIntegerPattern },
     answer: answers.moveInResponseSchema,
   },
   "request-restore": {
     required: { generation: positiveIntegerPattern, token: uuidPattern },
-    optional: {},
-    answer: ignoredResponseSchema,
   },
   stage: {
+    timeoutSeconds: copyTimeoutSeconds,
+    label: "fetching the data",
+    retriesS3: true,
     required: { key: /^control\/sources\/[0-9a-f]{64}$/, sha256: sha256Pattern },
-    optional: {},
-    answer: ignoredResponseSchema,
   },
   switch: {
-    required: { token: uuidPattern, "timeout-seconds": secondsPattern },
+    timeoutSeconds: 60,
+    label: "stopping for the restore",
+    retriesS3: true,
+    required: { token: uuidPattern, ...timeoutOption },
     optional: {
       source: sha256Pattern,
       fenced: memberListPattern,
@@ -115,12 +151,15 @@ export const agentCommands = {
     answer: answers.switchResponseSchema,
   },
   moment: {
-    required: {},
+    ...replayCommandSpec,
+    readsKeys: true,
+    label: "searching the log archive",
     optional: { "before-revision": positiveIntegerPattern, at: positiveIntegerPattern },
     answer: answers.restorePointResponseSchema,
   },
   history: {
-    required: {},
+    ...replayCommandSpec,
+    readsKeys: true,
     optional: {
       prefix: /^/,
       "since-seconds": positiveIntegerPattern,
@@ -132,7 +171,9 @@ export const agentCommands = {
     answer: answers.historyResponseSchema,
   },
   keys: {
-    required: {},
+    ...replayCommandSpec,
+    readsKeys: true,
+    label: "reading the past keys",
     optional: {
       prefix: /^/,
       "before-revision": positiveIntegerPattern,
@@ -141,24 +182,34 @@ export const agentCommands = {
     },
     answer: keysResponseSchema,
   },
-  usage: { required: { depth: /^\d$/ }, optional: { prefix: /^/ }, answer: usageResponseSchema },
+  usage: {
+    ...replayCommandSpec,
+    readsKeys: true,
+    timeoutSeconds: copyTimeoutSeconds,
+    required: { depth: /^\d$/ },
+    optional: { prefix: /^/ },
+    answer: usageResponseSchema,
+  },
   import: {
+    ...replayCommandSpec,
     required: { uid: uuidPattern },
     optional: { key: backupKeyPattern },
     answer: answers.importResponseSchema,
   },
-  status: { required: {}, optional: {}, answer: answers.statusResponseSchema },
+  status: { timeoutSeconds: 15, role: "viewer", answer: answers.statusResponseSchema },
   backup: {
+    timeoutSeconds: copyTimeoutSeconds,
+    retriesS3: true,
     required: { reason: backupReasonPattern },
-    optional: {},
     answer: answers.backupResponseSchema,
   },
-  logins: { required: {}, optional: {}, answer: ignoredResponseSchema },
-  reboot: { required: {}, optional: {}, answer: ignoredResponseSchema },
-  "os-update": { required: {}, optional: {}, answer: ignoredResponseSchema },
-  look: { required: {}, optional: {}, answer: ignoredResponseSchema },
-  upkeep: { required: {}, optional: {}, answer: ignoredResponseSchema },
-} as const;
+  logins: {},
+  reboot: { timeoutSeconds: 180 },
+  // The limit is the longest that apt may keep the other members waiting for the update lock.
+  "os-update": { timeoutSeconds: 900 },
+  look: { timeoutSeconds: 60 },
+  upkeep: { timeoutSeconds: 3500 },
+} as const satisfies Record<string, AgentCommandSpec>;
 
 type AgentCommandSpecs = typeof agentCommands;
 
@@ -167,13 +218,32 @@ export const progressLinePrefix = "progress: ";
 
 export type AgentCommandName = keyof AgentCommandSpecs;
 
-export type AgentCommandOptions<Name extends AgentCommandName, Value = string> = {
-  readonly [Option in keyof AgentCommandSpecs[Name]["required"]]: Value;
-} & { readonly [Option in keyof AgentCommandSpecs[Name]["optional"]]?: Value | undefined };
+type OptionNames<Name extends AgentCommandName, Kind extends string> =
+  AgentCommandSpecs[Name] extends Record<Kind, infer Options> ? keyof Options : never;
 
-export type AgentResponse<Name extends AgentCommandName> = z.infer<
-  AgentCommandSpecs[Name]["answer"]
+export type AgentCommandOptions<Name extends AgentCommandName, Value = string> = Readonly<
+  Record<OptionNames<Name, "required">, Value> &
+    Partial<Record<OptionNames<Name, "optional">, Value | undefined>>
 >;
+
+export type AgentResponse<Name extends AgentCommandName> = AgentCommandSpecs[Name] extends {
+  answer: infer Schema;
+}
+  ? z.infer<Schema>
+  : unknown;
+
+/** A command's row; undefined if there is no such command. */
+export const findAgentCommand = (name: string): AgentCommandSpec | undefined =>
+  new Map<string, AgentCommandSpec>(Object.entries(agentCommands)).get(name);
+
+/** The seconds after which the agent gives a command up; undefined if its handler decides. */
+export function computeAgentTimeout(
+  { timeoutSeconds }: AgentCommandSpec,
+  options: object,
+): number | undefined {
+  const own = "timeout-seconds" in options ? Number(options["timeout-seconds"] ?? 0) : 0;
+  return timeoutSeconds === undefined ? undefined : timeoutSeconds + own;
+}
 
 /** Builds the argv for `etcd-agent` from a command and its options. */
 export function buildAgentArgv<Name extends AgentCommandName>(

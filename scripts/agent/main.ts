@@ -12,61 +12,17 @@ import { setFlagsFromString } from "node:v8";
 import { describeError, logLine } from "./adapters/os/log.ts";
 import { paths } from "./adapters/os/paths.ts";
 import { ChildExitCode, commandHandlers } from "./commands/handlers.ts";
-import { UsageError } from "./commands/options.ts";
+import { formatAgentUsage, UsageError } from "./commands/options.ts";
 import { replayV8Flags } from "./adapters/os/heap.ts";
 import { enableEventSpool } from "./adapters/machine/eventSpool.ts";
-
-const usageText = `etcd-agent boot
-etcd-agent repair|converge|bootstrap --config SHA256 --timeout-seconds N
-etcd-agent verify --timeout-seconds N
-etcd-agent replace --timeout-seconds N
-etcd-agent restart
-etcd-agent move-leader
-etcd-agent resize --members m1=ADDRESS=VOLUME,... --timeout-seconds N
-etcd-agent restore [--copy NAME [--up-to ENTRY --revision N]] [--fenced m2,m3] [--timeout-seconds N] [--confirm CLUSTER]
-etcd-agent survey
-etcd-agent prepare --copy NAME [--up-to ENTRY --revision N] | --uid UUID [--copy NAME] [--again yes]
-etcd-agent move-in --file SHA256 | --above REVISION
-etcd-agent request-restore --generation N --token UUID
-etcd-agent stage --key KEY --sha256 SHA256
-etcd-agent switch --token UUID --timeout-seconds N [--source SHA256] [--fenced m2,m3]
-etcd-agent moment --before-revision N | --at MILLISECONDS
-etcd-agent keys [--prefix KEY] --before-revision N | --at MILLISECONDS
-etcd-agent import --uid UUID [--key NAME]
-etcd-agent history --since-seconds N [--prefix KEY] [--values yes]
-etcd-agent usage --depth N [--prefix KEY]
-etcd-agent status
-etcd-agent backup --reason WORD
-etcd-agent logins
-etcd-agent view SSH-COMMAND
-etcd-agent reboot
-etcd-agent os-update
-etcd-agent look
-etcd-agent upkeep`;
-
-/** Nothing retries these commands, so they wait out S3's throttling themselves. */
-const commandsThatRetryS3 = [
-  "repair",
-  "converge",
-  "bootstrap",
-  "replace",
-  "resize",
-  "restore",
-  "prepare",
-  "move-in",
-  "switch",
-  "moment",
-  "history",
-  "keys",
-  "import",
-  "backup",
-];
+import { findAgentCommand } from "../../components/contract/agentApi.ts";
 
 async function runAgentCommand(
   name: string | undefined,
   args: readonly string[],
 ): Promise<unknown> {
-  if (commandsThatRetryS3.includes(name ?? "")) {
+  const spec = findAgentCommand(name ?? "");
+  if (spec?.retriesS3) {
     (await import("./adapters/aws/clients.ts")).enableS3ThrottleRetries();
   }
   if (name === "view") {
@@ -74,7 +30,7 @@ async function runAgentCommand(
     return new ChildExitCode(runViewerCommand(args.join(" ")));
   }
   enableEventSpool();
-  if (["history", "moment", "keys", "usage"].includes(name ?? "")) {
+  if (spec?.readsKeys) {
     for (const flag of replayV8Flags) setFlagsFromString(flag);
   }
   if (name === "boot") {
@@ -112,7 +68,7 @@ async function main(): Promise<number> {
   } catch (error) {
     logLine(describeError(error));
     if (error instanceof UsageError) {
-      process.stderr.write(`${usageText}\n`);
+      process.stderr.write(formatAgentUsage());
       return 2;
     }
     return 1;

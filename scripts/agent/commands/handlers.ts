@@ -1,34 +1,19 @@
-/** The handler and timeout of each agent command. A command's code is loaded only when it runs. */
+/** The handler of each agent command. A command's code is loaded only when it runs. */
 
-import type {
-  AgentResponse,
-  AgentCommandName,
-  AgentCommandOptions,
-  MismatchedFieldPaths,
+import {
+  agentCommands,
+  computeAgentTimeout,
+  type AgentResponse,
+  type AgentCommandName,
+  type AgentCommandOptions,
+  type MismatchedFieldPaths,
 } from "../../../components/contract/agentApi.ts";
-import { unhealthyDetectionSeconds } from "../../../components/contract/balancerCheck.ts";
 import { withTimeout, retryUntilTimeout } from "../adapters/os/retry.ts";
 import type { RestoreCutoff } from "../decisions/facts.ts";
 import { parseCommandOptions, UsageError } from "./options.ts";
 
-/** Long enough to replay several hours of the log archive more than once. */
-const replayTimeoutSeconds = 3500;
-
 /** Added to a command's own deadline, to catch a call that hangs. */
 const timeoutGraceSeconds = 15;
-
-/** Long enough to back up the largest database; upkeep also runs a restore drill with it. */
-const backupTimeoutSeconds = 1800;
-const upkeepTimeoutSeconds = 3500;
-/** The longest that apt may keep the other members waiting for the update lock. */
-const osUpdateTimeoutSeconds = 900;
-/** Timeout of the checks that the agent runs every minute. */
-const checkTimeoutSeconds = 60;
-
-/**
- * Added to the roll call's timeout: a copy has to be made, uploaded, downloaded and test-restored.
- */
-const restoreGraceSeconds = 1800;
 
 /** The exit code of a child agent process, which has already printed its own output. */
 export class ChildExitCode {
@@ -62,12 +47,16 @@ type TypeCheckedHandler<Name extends AgentCommandName, Answer> =
       ? CommandHandler
       : { readonly mismatches: MismatchedFieldPaths<Answer, AgentResponse<Name>> };
 
-/** Builds a handler that parses a command's options and then runs the command. */
+/** Builds a handler that parses a command's options and runs it within its time limit. */
 function defineHandler<Name extends AgentCommandName, Answer>(
   name: Name,
   run: (options: AgentCommandOptions<Name>) => Promise<Answer>,
 ): TypeCheckedHandler<Name, Answer> {
-  const checked: CommandHandler = async (args) => run(parseCommandOptions(name, args));
+  const checked: CommandHandler = async (args) => {
+    const options = parseCommandOptions(name, args);
+    const limit = computeAgentTimeout(agentCommands[name], options);
+    return limit === undefined ? run(options) : withTimeout(limit, name, run(options));
+  };
   return checked as TypeCheckedHandler<Name, Answer>;
 }
 
@@ -104,70 +93,51 @@ export const commandHandlers: Readonly<Record<AgentCommandName, CommandHandler>>
   verify: defineHandler("verify", async (options) => {
     const limit = Number(options["timeout-seconds"]);
     const { verifyMember } = await import("../rollout/verify.ts");
-    return withTimeout(limit + timeoutGraceSeconds, "verify", verifyMember(limit));
+    return verifyMember(limit);
   }),
   replace: defineHandler("replace", async (options) => {
     const limit = Number(options["timeout-seconds"]);
     const { replaceThisMachine } = await import("../rollout/updateMember.ts");
-    // A member that gets its turn just before the deadline still needs time to leave the load
-    // balancer.
-    return withTimeout(
-      limit + unhealthyDetectionSeconds + timeoutGraceSeconds,
-      "replace",
-      replaceThisMachine(limit),
-    );
+    return replaceThisMachine(limit);
   }),
   restart: defineHandler("restart", async () => {
     const { restartMember } = await import("../rollout/operatorRequests.ts");
-    return withTimeout(4 * checkTimeoutSeconds, "restart", restartMember());
+    return restartMember();
   }),
   "move-leader": defineHandler("move-leader", async () => {
     const { takeLeadership } = await import("../rollout/operatorRequests.ts");
-    return withTimeout(checkTimeoutSeconds, "move-leader", takeLeadership());
+    return takeLeadership();
   }),
   resize: defineHandler("resize", async (options) => {
     const limit = Number(options["timeout-seconds"]);
     const { parseDesiredMembers, resizeCluster } = await import("../rollout/resize.ts");
-    return withTimeout(
-      limit + timeoutGraceSeconds,
-      "resize",
-      resizeCluster(parseDesiredMembers(options.members), limit),
-    );
+    return resizeCluster(parseDesiredMembers(options.members), limit);
   }),
   restore: defineHandler("restore", async (options) => {
     const limit = Number(options["timeout-seconds"] ?? 120);
     const cut = parseLogCutoff(options);
     const { runOperatorRestore } = await import("./restore.ts");
-    const restored = runOperatorRestore({
+    return runOperatorRestore({
       copy: options.copy,
       cut,
       confirm: options.confirm,
       fenced: options.fenced?.split(",") ?? [],
       timeoutSeconds: limit,
     });
-    return withTimeout(limit + restoreGraceSeconds, "restore", restored);
   }),
   survey: defineHandler("survey", async () => {
     const { surveyCluster } = await import("./switch.ts");
-    return withTimeout(2 * timeoutGraceSeconds, "survey", surveyCluster());
+    return surveyCluster();
   }),
   prepare: defineHandler("prepare", async (options) => {
     const { copy, uid } = options;
     const again = options.again === "yes";
     const { prepareRestoreSource } = await import("./prepare.ts");
     if (uid !== undefined) {
-      return withTimeout(
-        replayTimeoutSeconds,
-        "prepare",
-        prepareRestoreSource({ uid, key: copy, again }),
-      );
+      return prepareRestoreSource({ uid, key: copy, again });
     }
     if (copy === undefined) throw new UsageError("--copy or --uid is missing");
-    return withTimeout(
-      replayTimeoutSeconds,
-      "prepare",
-      prepareRestoreSource({ copy, cut: parseLogCutoff(options), again }),
-    );
+    return prepareRestoreSource({ copy, cut: parseLogCutoff(options), again });
   }),
   "move-in": defineHandler("move-in", async ({ file, above }) => {
     if ((file === undefined) === (above === undefined)) {
@@ -175,7 +145,7 @@ export const commandHandlers: Readonly<Record<AgentCommandName, CommandHandler>>
     }
     const { prepareMigrationSource } = await import("./moveIn.ts");
     const request = file === undefined ? { above: Number(above) } : { file };
-    return withTimeout(replayTimeoutSeconds, "move-in", prepareMigrationSource(request));
+    return prepareMigrationSource(request);
   }),
   "request-restore": defineHandler("request-restore", async ({ generation, token }) => {
     const { holdRestoreRequest } = await import("./switch.ts");
@@ -183,11 +153,7 @@ export const commandHandlers: Readonly<Record<AgentCommandName, CommandHandler>>
   }),
   stage: defineHandler("stage", async (options) => {
     const { stageRestoreSource } = await import("./switch.ts");
-    return withTimeout(
-      backupTimeoutSeconds,
-      "stage",
-      stageRestoreSource(options.key, options.sha256),
-    );
+    return stageRestoreSource(options.key, options.sha256);
   }),
   switch: defineHandler("switch", async ({ token, source, fenced, ...options }) => {
     const { switchGeneration } = await import("./switch.ts");
@@ -200,57 +166,41 @@ export const commandHandlers: Readonly<Record<AgentCommandName, CommandHandler>>
       timeoutSeconds,
       unchangedSince,
     };
-    return withTimeout(
-      timeoutSeconds + 4 * timeoutGraceSeconds,
-      "switch",
-      switchGeneration(request),
-    );
+    return switchGeneration(request);
   }),
   moment: defineHandler("moment", async (options) => {
     const { parseRestorePointRequest, runRestorePointCommand } = await import("./history.ts");
-    return withTimeout(
-      replayTimeoutSeconds,
-      "moment",
-      runRestorePointCommand(parseRestorePointRequest(options)),
-    );
+    return runRestorePointCommand(parseRestorePointRequest(options));
   }),
   history: defineHandler("history", async (options) => {
     const { parseHistoryRequest, runHistoryCommand } = await import("./history.ts");
-    return withTimeout(
-      replayTimeoutSeconds,
-      "history",
-      runHistoryCommand(parseHistoryRequest(options)),
-    );
+    return runHistoryCommand(parseHistoryRequest(options));
   }),
   keys: defineHandler("keys", async (options) => {
     const { parsePastKeysRequest, runKeysCommand } = await import("./history.ts");
-    return withTimeout(replayTimeoutSeconds, "keys", runKeysCommand(parsePastKeysRequest(options)));
+    return runKeysCommand(parsePastKeysRequest(options));
   }),
   usage: defineHandler("usage", async ({ prefix = "", depth }) => {
     const { runUsageCommand } = await import("./usage.ts");
-    return withTimeout(backupTimeoutSeconds, "usage", runUsageCommand(prefix, Number(depth)));
+    return runUsageCommand(prefix, Number(depth));
   }),
   import: defineHandler("import", async ({ uid, key }) => {
     const { importAsBackup } = await import("./import.ts");
-    return withTimeout(replayTimeoutSeconds, "import", importAsBackup(uid, key));
+    return importAsBackup(uid, key);
   }),
   status: defineHandler("status", async () => {
     const { collectMachineStatus } = await import("./status.ts");
-    return withTimeout(timeoutGraceSeconds, "status", collectMachineStatus());
+    return collectMachineStatus();
   }),
   backup: defineHandler("backup", async ({ reason }) => {
     const { takeBackup } = await import("../backup/take.ts");
     const { loadMachineIdentity } = await import("../adapters/machine/desiredState.ts");
-    return withTimeout(
-      backupTimeoutSeconds,
-      "backup",
-      takeBackup(await loadMachineIdentity(), reason),
-    );
+    return takeBackup(await loadMachineIdentity(), reason);
   }),
   logins: defineHandler("logins", async () => {
     const { syncLogins } = await import("../adapters/machine/logins.ts");
     const { loadMachineIdentity } = await import("../adapters/machine/desiredState.ts");
-    const logins = await retryUntilTimeout(checkTimeoutSeconds, async () =>
+    const logins = await retryUntilTimeout(60, async () =>
       syncLogins(await loadMachineIdentity(), "always"),
     );
     if (logins === undefined) {
@@ -260,25 +210,19 @@ export const commandHandlers: Readonly<Record<AgentCommandName, CommandHandler>>
   }),
   reboot: defineHandler("reboot", async () => {
     const { rebootIfAllowed } = await import("../rollout/reboot.ts");
-    return withTimeout(3 * checkTimeoutSeconds, "reboot", rebootIfAllowed());
+    return rebootIfAllowed();
   }),
   "os-update": defineHandler("os-update", async () => {
     const { updateOsIfAllowed } = await import("../rollout/osUpdate.ts");
-    return withTimeout(osUpdateTimeoutSeconds, "os-update", updateOsIfAllowed());
+    return updateOsIfAllowed();
   }),
   look: defineHandler("look", async () => {
     const { checkUpkeepDue } = await import("../upkeep/tasks.ts");
     const { loadMachineIdentity } = await import("../adapters/machine/desiredState.ts");
-    return {
-      due: await withTimeout(
-        checkTimeoutSeconds,
-        "look",
-        loadMachineIdentity().then(checkUpkeepDue),
-      ),
-    };
+    return { due: await loadMachineIdentity().then(checkUpkeepDue) };
   }),
   upkeep: defineHandler("upkeep", async () => {
     const { runUpkeep } = await import("../upkeep/tasks.ts");
-    return withTimeout(upkeepTimeoutSeconds, "upkeep", runUpkeep());
+    return runUpkeep();
   }),
 };

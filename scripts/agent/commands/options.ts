@@ -1,6 +1,7 @@
 /** Parses the options of the agent's commands. */
 
 import {
+  type AgentCommandSpec,
   agentCommands,
   type AgentCommandName,
   type AgentCommandOptions,
@@ -13,7 +14,7 @@ export function parseCommandOptions<Name extends AgentCommandName>(
   command: Name,
   args: readonly string[],
 ): AgentCommandOptions<Name> {
-  const { required, optional } = agentCommands[command];
+  const { required = {}, optional }: AgentCommandSpec = agentCommands[command];
   const rules = new Map<string, RegExp>(Object.entries({ ...required, ...optional }));
   const values: Record<string, string> = {};
   for (let at = 0; at < args.length; at += 2) {
@@ -27,4 +28,15 @@ export function parseCommandOptions<Name extends AgentCommandName>(
   const missing = Object.keys(required).find((name) => !(name in values));
   if (missing !== undefined) throw new UsageError(`--${missing} is missing`);
   return values as AgentCommandOptions<Name>;
+}
+
+export function formatAgentUsage(): string {
+  const rows = Object.entries<AgentCommandSpec>(agentCommands).map(([name, spec]) => [
+    name,
+    ...Object.keys(spec.required ?? {}).map((option) => `--${option} VALUE`),
+    ...Object.keys(spec.optional ?? {}).map((option) => `[--${option} VALUE]`),
+  ]);
+  return [["boot"], ["view SSH-COMMAND"], ...rows]
+    .map((row) => `etcd-agent ${row.join(" ")}\n`)
+    .join("");
 }

@@ -2,14 +2,14 @@
 
 import { spawnSync } from "node:child_process";
 
-import { z } from "zod";
-
 import { agentBinaryPath } from "../../../components/contract/machinePaths.ts";
 import { viewerRefusalExitCode } from "../../../components/contract/operators.ts";
-
-const statusArgv = [agentBinaryPath, "status"];
-const repeatArgv = ["sh", "-c", 'while "$@" 2>&1 | tail -n 1; do sleep 2; done', "sh"];
-const journalArgv = ["env", "SYSTEMD_COLORS=0", "journalctl", "--no-pager", "--output=short-iso"];
+import {
+  decodeRemoteArgv,
+  journalArgv,
+  repeatArgv,
+} from "../../../components/contract/agentWire.ts";
+import { findAgentCommand } from "../../../components/contract/agentApi.ts";
 
 /** The cluster's own units. The rest of the journal has admins' command lines, with values. */
 const unitFlagPattern =
@@ -24,31 +24,26 @@ const debugFilterScript = String.raw`"$@" | {
   LC_ALL=C grep --line-buffered -avP '^\S+ \S+ etcd\[\d+\]: (?!\{"level":"(?!debug))' || [ $? = 1 ]
 }`;
 
-/** Decodes the arguments that the CLI sends in base64 as a command's last word. */
-function decodeRemoteArgv(command: string): string[] {
-  const packed = /^sudo -n python3 -c '[^']*' ([A-Za-z0-9+/=]+)$/.exec(command)?.[1] ?? "";
-  try {
-    return z.array(z.string()).parse(JSON.parse(Buffer.from(packed, "base64").toString()));
-  } catch {
-    return [];
-  }
-}
-
 /** The arguments to run for the command that a viewer has sent; undefined if it is not allowed. */
 export function resolveViewerCommand(command: string): string[] | undefined {
   if (command === "true") return ["true"];
   const argv = decodeRemoteArgv(command);
-  const startsWith = (words: string[]): boolean => words.every((word, at) => argv[at] === word);
-  const isStatus = [statusArgv, [...repeatArgv, ...statusArgv]].some(
-    (words) => words.length === argv.length && startsWith(words),
+  const startsWith = (words: readonly string[]): boolean =>
+    words.every((word, at) => argv[at] === word);
+  const [program, name = "", ...options] = argv.slice(
+    startsWith(repeatArgv) ? repeatArgv.length : 0,
   );
+  const isAllowed =
+    program === agentBinaryPath &&
+    findAgentCommand(name)?.role === "viewer" &&
+    options.length === 0;
   const flags = argv.slice(journalArgv.length);
   const isLogs =
     startsWith(journalArgv) &&
     flags.some((flag) => unitFlagPattern.test(flag)) &&
     flags.every((flag) => unitFlagPattern.test(flag) || rangeFlagPattern.test(flag));
   if (isLogs) return ["bash", "--norc", "-o", "pipefail", "-c", debugFilterScript, "bash", ...argv];
-  return isStatus ? argv : undefined;
+  return isAllowed ? argv : undefined;
 }
 
 /** Runs the command that a viewer has sent, and returns its exit code. */

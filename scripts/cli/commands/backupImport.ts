@@ -9,7 +9,7 @@ import {
   findImportObjects,
   type BackupImportObjects,
 } from "../recovery/otherCluster.ts";
-import { callAgentAtLowPriority } from "../remote/agentCalls.ts";
+import { callAgent } from "../remote/agentCalls.ts";
 import { SshSession } from "../remote/sshSession.ts";
 import {
   requireBackupBucket,
@@ -94,7 +94,7 @@ export async function applyBackupImport(plan: BackupImportPlan): Promise<number>
   const session = new SshSession(stack);
   const running = states.flatMap(({ name, alive }) => (alive === undefined ? [] : [name]));
   const member = await session.reachable(running);
-  const backup = await callAgentAtLowPriority(session, member, "import", { uid: found.uid, key });
+  const backup = await callAgent(session, member, "import", { uid: found.uid, key });
   printProgress(
     `revision ${backup.revision}; continue with \`${formatCliCommand("restore", "--copy", backup.key)}\`, or delete this backup: while ${cluster} is at generation 1, a roll call may choose it`,
   );

@@ -14,7 +14,7 @@ import {
 } from "../../../components/contract/machinePaths.ts";
 import { tcpPorts } from "../../../components/contract/ports.ts";
 import { parseEtcdctlArguments, type EtcdctlInvocation } from "../remote/etcdctlArguments.ts";
-import { encodeRemoteCommand, SshSession, sshFailureExitCode } from "../remote/sshSession.ts";
+import { SshSession, sshFailureExitCode } from "../remote/sshSession.ts";
 import {
   requireMember,
   readStackOutputs,
@@ -24,6 +24,7 @@ import {
 import { UsageError } from "../terminal/errors.ts";
 import { printResult, printProgress } from "../terminal/output.ts";
 import { parseUnsanitizedJson, escapeControlCharacters } from "../terminal/untrustedText.ts";
+import { encodeRemoteCommand } from "../../../components/contract/agentWire.ts";
 
 /**
  * Returns the endpoint and TLS flags that the user did not give. They cannot be ETCDCTL_ variables,

@@ -4,7 +4,7 @@ import type { AgentResponse } from "../../../components/contract/agentApi.ts";
 import type { KeyHistoryEntry } from "../../../components/contract/pastKeys.ts";
 import { describeReplayMismatch } from "../../../components/contract/replayMismatch.ts";
 import { assertUtf8Prefix, formatKeyChangeRow } from "../recovery/restorePoint.ts";
-import { callAgentAtLowPriority } from "../remote/agentCalls.ts";
+import { callAgent } from "../remote/agentCalls.ts";
 import { pickFollowerOrAny } from "../status/members.ts";
 import { SshSession } from "../remote/sshSession.ts";
 import { readStackOutputs } from "../stack/outputs.ts";
@@ -78,13 +78,14 @@ export async function runKeyHistoryCommand(options: HistoryCommandOptions): Prom
   const member = await pickFollowerOrAny(session, stack.members);
   // An older agent counts back from when it starts the query, which may be a minute from now.
   const seconds = Math.ceil((Date.now() - since) / 1000) + 60;
-  const found = await callAgentAtLowPriority(
-    session,
-    member,
-    "history",
-    { "since-seconds": seconds, prefix, values: values ? "yes" : undefined },
-    { since: Math.max(1, since), until, encoding: "base64" },
-  );
+  const found = await callAgent(session, member, "history", {
+    "since-seconds": seconds,
+    prefix,
+    values: values ? "yes" : undefined,
+    since: Math.max(1, since),
+    until,
+    encoding: "base64",
+  });
   if (found.encoding === undefined) {
     found.changes = found.changes.filter(({ at }) => at >= since && at <= (until ?? at));
     printProgress(

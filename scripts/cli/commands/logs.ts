@@ -1,11 +1,12 @@
 /** `logs`: shows a member's systemd journal. */
 
 import { UsageError } from "../terminal/errors.ts";
-import { encodeRemoteCommand, SshSession } from "../remote/sshSession.ts";
+import { SshSession } from "../remote/sshSession.ts";
 import { readStackOutputs } from "../stack/outputs.ts";
 import { resolveMemberOrLeader } from "../status/leader.ts";
 import { printProgress } from "../terminal/output.ts";
 import { parseTimeOption, parseTimeRangeOptions } from "../terminal/time.ts";
+import { encodeRemoteCommand, journalArgv } from "../../../components/contract/agentWire.ts";
 
 /** The systemd units in a member's journal, by the names that `--unit` takes. */
 const systemdUnitsByAlias = new Map([
@@ -68,12 +69,7 @@ export async function runLogsCommand(member: string, values: LogsCommandOptions)
   const name = await resolveMemberOrLeader(session, stack, member);
   if (name !== member.toLowerCase()) printProgress(`${name} is the leader`);
   const command = [
-    // Turn colours off: their control characters would be printed escaped.
-    "env",
-    "SYSTEMD_COLORS=0",
-    "journalctl",
-    "--no-pager",
-    "--output=short-iso",
+    ...journalArgv,
     `--lines=${values.lines}`,
     ...unitOptions,
     ...period,

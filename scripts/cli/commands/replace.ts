@@ -1,13 +1,7 @@
 /** `replace`, `restart` and `move-leader`: the commands that act on a single member. */
 
-import type { z } from "zod";
-import {
-  moveLeaderResponseSchema,
-  replaceResponseSchema,
-  restartResponseSchema,
-} from "../../../components/contract/agentResponses.ts";
 import { getAwsClientConfig, identifyCaller } from "../aws/credentials.ts";
-import { parseAgentAnswer, SshSession } from "../remote/sshSession.ts";
+import { SshSession } from "../remote/sshSession.ts";
 import { callAgentVerify } from "../remote/verification.ts";
 import {
   getClusterName,
@@ -29,6 +23,7 @@ import { CommandRefusedError } from "../terminal/errors.ts";
 import { exitCodes, printResult, printProgress } from "../terminal/output.ts";
 import { pollWithProgress, type PollResult } from "../terminal/poll.ts";
 import { formatCliCommand } from "../stack/pulumi.ts";
+import { AgentCallError, callAgent } from "../remote/agentCalls.ts";
 
 /** How long the agent waits for its turn to take the member down. */
 const turnTimeoutSeconds = 90;
@@ -59,27 +54,16 @@ async function selectMember(wanted: string): Promise<SelectedMember> {
   return { cluster: getClusterName(stack), member, session, examine };
 }
 
-/** Runs a command on the member's agent, which does its own safety checks. */
-async function callMemberAgent<T extends object>(
-  { session, member: { name } }: SelectedMember,
-  command: "replace" | "restart" | "move-leader",
-  schema: z.ZodType<T>,
-): Promise<T> {
-  const options = command === "replace" ? { "timeout-seconds": turnTimeoutSeconds } : {};
-  const outcome = await session.agent(name, command, options, turnTimeoutSeconds + 180);
-  // An agent exits with code 2 for an unknown command.
-  if (outcome.code === 2) {
-    throw new CommandRefusedError(
-      `${name}: its agent is of an earlier release: run \`pulumi up\` first`,
-    );
+/** Has the agent give up its machine, after its own safety checks; returns the instance id. */
+async function requestReplacement({ session, member }: SelectedMember): Promise<string> {
+  try {
+    const options = { "timeout-seconds": turnTimeoutSeconds };
+    return (await callAgent(session, member.name, "replace", options)).leaves.instanceId;
+  } catch (error) {
+    // A failed `replace` counts as a refusal, because only its last step changes anything.
+    const isRefusal = error instanceof AgentCallError && error.exitCode === 1;
+    throw isRefusal ? new CommandRefusedError(error.message) : error;
   }
-  const answer = parseAgentAnswer(outcome, schema);
-  if (typeof answer !== "string") return answer;
-  const message = answer.startsWith(`${name}: `) ? answer : `${name}: ${answer}`;
-  // A failed `replace` counts as a refusal, because only its last step changes anything.
-  throw command === "replace" && outcome.code === 1
-    ? new CommandRefusedError(message)
-    : new Error(message);
 }
 
 /** Terminates an unhealthy member's instance through the EC2 API; returns the instance id. */
@@ -162,7 +146,7 @@ export async function runReplaceCommand(
   if (confirmation.isInteractive) found = await selected.examine();
   const old =
     requireReplacementMethod(found) === "agent"
-      ? (await callMemberAgent(selected, "replace", replaceResponseSchema)).leaves.instanceId
+      ? await requestReplacement(selected)
       : await terminateMemberInstance(member, found.cause === "volumeHangs");
   printProgress(`${member.name}: ${old} terminates`);
   await waitUntilMemberServes(selected, seconds, { old, isVerified: found.areOthersHealthy });
@@ -183,7 +167,7 @@ export async function runRestartCommand(
   );
   printProgress(`while it restarts, ${found.rest}`);
   if (!(await confirmation.ask(cluster, "restart it"))) return exitCodes.notConfirmed;
-  const { refusal } = await callMemberAgent(selected, "restart", restartResponseSchema);
+  const { refusal } = await callAgent(selected.session, selected.member.name, "restart", {});
   if (refusal !== undefined)
     throw new CommandRefusedError(`${member.name} was not restarted: ${refusal}`);
   if (found.isDispensable || found.areOthersHealthy) {
@@ -198,10 +182,11 @@ export async function runRestartCommand(
 
 export async function runMoveLeaderCommand(wanted: string): Promise<number> {
   const selected = await selectMember(wanted);
-  const { from = "", refusal } = await callMemberAgent(
-    selected,
+  const { from = "", refusal } = await callAgent(
+    selected.session,
+    selected.member.name,
     "move-leader",
-    moveLeaderResponseSchema,
+    {},
   );
   const { name } = selected.member;
   if (refusal !== undefined)

@@ -14,13 +14,9 @@ import {
   hasRestoreSource,
   type RestoreSourceOptions,
 } from "../recovery/source.ts";
-import { queryRestoreReports, agentTooOldMessage } from "../recovery/survey.ts";
+import { queryRestoreReports } from "../recovery/survey.ts";
 import { takePreRestoreBackup, switchGeneration } from "../recovery/switch.ts";
-import {
-  callAgentRestore,
-  formatRollCallReport,
-  restoreWithoutQuorum,
-} from "../recovery/withoutQuorum.ts";
+import { formatRollCallReport, restoreWithoutQuorum } from "../recovery/withoutQuorum.ts";
 import { SshSession } from "../remote/sshSession.ts";
 import { callAgentVerify, detectClusterIdMismatch } from "../remote/verification.ts";
 import {
@@ -33,6 +29,7 @@ import { pickFollowerOrAny } from "../status/members.ts";
 import { confirmByClusterName, type OperatorConfirmation } from "../terminal/confirmation.ts";
 import { exitCodes, printResult, printJson, printProgress } from "../terminal/output.ts";
 import { formatCliCommand, addStackFlagsToCommands } from "../stack/pulumi.ts";
+import { callAgent } from "../remote/agentCalls.ts";
 
 export interface RestoreCommandOptions extends RestoreSourceOptions {
   readonly fence?: readonly string[] | undefined;
@@ -60,8 +57,7 @@ export async function runRestoreCommand(options: RestoreCommandOptions): Promise
   const session = new SshSession(stack);
   const run = { stack, session, options, confirmation, named };
   const members = await queryRestoreReports(run);
-  if (members.some(({ survey }) => survey === agentTooOldMessage))
-    return restoreWithOlderAgents(members, options);
+  if (members.some(({ tooOld }) => tooOld)) return restoreWithOlderAgents(members, options);
   const plan = planClusterRestore(members, named);
   if (plan.isRestoring && options.again !== true && isSourceChosenAfterStop(options)) {
     return resumeRestore(run, plan, `generation ${plan.generation} has begun already`);
@@ -99,7 +95,7 @@ async function executeRestorePlan(run: RestoreContext, plan: ClusterRestorePlan)
     return resumeRestore(run, plan, `generation ${plan.generation} began with this very data`);
   }
   if (prepare === undefined && !plan.hasQuorum) {
-    show(`${formatRollCallReport(await callAgentRestore(session, worker, {}, 60))}\n`);
+    show(`${formatRollCallReport(await callAgent(session, worker, "restore", {}, 60))}\n`);
   }
   const steps = describeRestoreSteps(plan).map((each, at) => `  ${at + 1}. ${each}`);
   const warning = replayMismatch === undefined ? [] : [formatMismatchWarning(replayMismatch)];

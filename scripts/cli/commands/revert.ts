@@ -11,7 +11,7 @@ import {
   describeUncertainTime,
   parseRestorePointOptions,
 } from "../recovery/restorePoint.ts";
-import { callAgentAtLowPriority } from "../remote/agentCalls.ts";
+import { callAgent } from "../remote/agentCalls.ts";
 import { SshSession } from "../remote/sshSession.ts";
 import { openClusterConnection } from "../migration/ownCluster.ts";
 import {
@@ -62,10 +62,9 @@ async function queryPastKeys(
   session: SshSession,
   stack: ClusterStackOutputs,
   wanted: AgentCommandOptions<"keys">,
-  newerOptions?: AgentCommandOptions<"keys">,
 ): Promise<AgentResponse<"keys">> {
   const member = await pickFollowerOrAny(session, stack.members);
-  return callAgentAtLowPriority(session, member, "keys", wanted, newerOptions);
+  return callAgent(session, member, "keys", wanted);
 }
 
 export async function runGetCommand(options: GetOrRevertOptions): Promise<number> {
@@ -116,7 +115,7 @@ export async function runRevertCommand(options: GetOrRevertOptions): Promise<num
   const session = new SshSession(stack);
   const [access, past] = await Promise.all([
     openClusterConnection(session, stack),
-    queryPastKeys(session, stack, wanted, { plan: "yes" }),
+    queryPastKeys(session, stack, { ...wanted, plan: "yes" }),
   ]);
   const { revision, generation } = past;
   const interruption = new AbortController();

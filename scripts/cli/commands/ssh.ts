@@ -1,9 +1,10 @@
 /** `ssh`: opens a shell or runs a command on a member's machine or the bastion. */
 
 import { bastionHostAlias } from "../remote/sshFiles.ts";
-import { encodeRemoteCommand, SshSession } from "../remote/sshSession.ts";
+import { SshSession } from "../remote/sshSession.ts";
 import { requireMember, readStackOutputs } from "../stack/outputs.ts";
 import { UsageError } from "../terminal/errors.ts";
+import { encodeRemoteCommand } from "../../../components/contract/agentWire.ts";
 
 export async function runSshCommand(member: string, words: readonly string[]): Promise<number> {
   const rest = words[0] === "--" ? words.slice(1) : words;

@@ -25,6 +25,7 @@ import { deriveOutputsFromState, type ClusterStateResources } from "../stack/sta
 import { exitCodes } from "../terminal/output.ts";
 import type { OperatorConfirmation } from "../terminal/confirmation.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";
+import { sendAgentCommand } from "../remote/agentCalls.ts";
 
 const reportedVolumeSchema = z.object({
   volumeId: statusResponseSchema.shape.volumeId.unwrap().regex(/^vol-[0-9a-f]{8,17}$/),
@@ -137,7 +138,7 @@ async function queryAgentsForVolumeIds(stack: ClusterStackOutputs): Promise<Map<
   const answers = await Promise.all(
     stack.members.map(async ({ name, groupName }) => {
       const answer = parseAgentAnswer(
-        await session.agent(name, "status", {}, 30),
+        await sendAgentCommand(session, name, "status", {}),
         reportedVolumeSchema,
       );
       if (typeof answer !== "string") return [[name, answer.volumeId] as const];

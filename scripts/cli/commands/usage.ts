@@ -2,7 +2,7 @@
 
 import type { KeyspaceUsage, UsageCounts } from "../../../components/contract/usage.ts";
 import { assertUtf8Prefix } from "../recovery/restorePoint.ts";
-import { callAgentAtLowPriority } from "../remote/agentCalls.ts";
+import { callAgent } from "../remote/agentCalls.ts";
 import { SshSession } from "../remote/sshSession.ts";
 import { readStackOutputs } from "../stack/outputs.ts";
 import { pickFollowerOrAny } from "../status/members.ts";
@@ -59,7 +59,7 @@ export async function runUsageCommand(options: UsageCommandOptions): Promise<num
   const stack = await readStackOutputs();
   const session = new SshSession(stack);
   const member = await pickFollowerOrAny(session, stack.members);
-  const usage = await callAgentAtLowPriority(session, member, "usage", { prefix, depth });
+  const usage = await callAgent(session, member, "usage", { prefix, depth });
   if (options.json === true) {
     printJson({
       member,

@@ -8,7 +8,7 @@ import type { AgentResponse, AgentCommandOptions } from "../../../components/con
 import { bucketKeys } from "../../../components/contract/storage.ts";
 import { readRecordSummary } from "../aws/backups.ts";
 import type { SnapshotFileInfo } from "../migration/snapshotFile.ts";
-import { callAgentAtLowPriority } from "../remote/agentCalls.ts";
+import { callAgent } from "../remote/agentCalls.ts";
 import type { SshSession } from "../remote/sshSession.ts";
 import { callAgentVerify, detectClusterIdMismatch } from "../remote/verification.ts";
 import { requireBackupBucket, getClusterName, type ClusterStackOutputs } from "../stack/outputs.ts";
@@ -17,7 +17,7 @@ import { printProgress } from "../terminal/output.ts";
 import { progressReporter } from "../terminal/progress.ts";
 import { readBucketKmsKey, putExpiringObject } from "./otherCluster.ts";
 import { findPlanDrift, planClusterRestore, type ClusterRestorePlan } from "./plan.ts";
-import { queryRestoreReports, agentTooOldMessage } from "./survey.ts";
+import { queryRestoreReports } from "./survey.ts";
 import { switchGeneration } from "./switch.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";
 
@@ -38,9 +38,7 @@ export interface PreparedMigrationRestore extends AgentResponse<"move-in"> {
 /** Plans the restore. A migration does not fence members, so all of them must be serving. */
 async function planMigrationRestore(cluster: ClusterSshContext): Promise<ClusterRestorePlan> {
   const members = await queryRestoreReports(cluster);
-  const old = members.find(({ survey }) => survey === agentTooOldMessage);
-  if (old !== undefined)
-    throw new Error(`${old.name}: ${agentTooOldMessage}: run \`pulumi up\` first`);
+  for (const { tooOld } of members) if (tooOld) throw tooOld;
   const plan = planClusterRestore(members, []);
   if (plan.hasQuorum && plan.present.length === members.length) return plan;
   throw new Error(
@@ -63,7 +61,7 @@ export async function prepareMigrationRestore(
     typeof from === "bigint"
       ? { above: from.toString() }
       : { file: await uploadDatabaseFile(stack, from) };
-  return { ...(await callAgentAtLowPriority(session, worker, "move-in", options)), plan, worker };
+  return { ...(await callAgent(session, worker, "move-in", options)), plan, worker };
 }
 
 async function uploadDatabaseFile(

@@ -6,14 +6,15 @@ import { describeReplayMismatch } from "../../../components/contract/replayMisma
 import { memberNamePattern } from "../../../components/contract/memberName.ts";
 import { dataVolumeMountPoint } from "../../../components/contract/machinePaths.ts";
 import { parseListedBackup } from "../aws/backups.ts";
-import { callAgentAtLowPriority } from "../remote/agentCalls.ts";
-import { encodeRemoteCommand, type SshSession } from "../remote/sshSession.ts";
+import { callAgent } from "../remote/agentCalls.ts";
+import { type SshSession } from "../remote/sshSession.ts";
 import { requireBackupBucket, requireMember, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { progressReporter } from "../terminal/progress.ts";
 import { describeRestorePoint, parseRestorePointOptions } from "./restorePoint.ts";
 import { copyImportObjects, describeImportObjects, findImportObjects } from "./otherCluster.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";
+import { encodeRemoteCommand } from "../../../components/contract/agentWire.ts";
 
 /** The options of `restore` that select the data. */
 export interface RestoreSourceOptions {
@@ -67,10 +68,10 @@ export async function findRestoreSource(
   const { copy, from } = options;
   const again = options.again === true ? "yes" : undefined;
   const prepare = (what: AgentCommandOptions<"prepare", string | number>) => async () =>
-    callAgentAtLowPriority(session, worker, "prepare", { ...what, again });
+    callAgent(session, worker, "prepare", { ...what, again });
   const wanted = parseRestorePointOptions(options);
   if (wanted !== undefined) {
-    const restorePoint = await callAgentAtLowPriority(session, worker, "moment", wanted);
+    const restorePoint = await callAgent(session, worker, "moment", wanted);
     const { upTo, revision, mismatch } = restorePoint;
     return {
       description: `${describeRestorePoint(restorePoint, wanted.at)}\nlost: everything that is written until the switch`,

@@ -1,25 +1,28 @@
 /** Queries each member's agent for the facts that a restore plan needs. */
 
-import { surveyResponseSchema } from "../../../components/contract/agentResponses.ts";
 import { checkMemberFenced } from "../aws/fencing.ts";
-import { parseAgentAnswer, type SshSession } from "../remote/sshSession.ts";
+import type { SshSession } from "../remote/sshSession.ts";
 import type { StackMember, ClusterStackOutputs } from "../stack/outputs.ts";
 import type { MemberRestoreReport } from "./plan.ts";
-
-/** Stands in for the report of an agent that is too old to have the `survey` command. */
-export const agentTooOldMessage = "its agent is of an earlier release";
+import { AgentTooOldError, AgentCallError, callAgent } from "../remote/agentCalls.ts";
 
 async function queryRestoreReport(
   session: SshSession,
   member: StackMember,
 ): Promise<MemberRestoreReport> {
   const { name } = member;
-  const outcome = await session.agent(name, "survey", {}, 45);
-  const survey = outcome.stderr.includes("survey is not a command")
-    ? agentTooOldMessage
-    : parseAgentAnswer(outcome, surveyResponseSchema);
-  const isFenced = typeof survey === "string" && (await checkMemberFenced(member)) === undefined;
-  return { name, survey, isFenced };
+  try {
+    return { name, survey: await callAgent(session, name, "survey", {}), isFenced: false };
+  } catch (error) {
+    if (error instanceof AgentTooOldError)
+      return { name, survey: error.message, isFenced: false, tooOld: error };
+    if (!(error instanceof AgentCallError)) throw error;
+    return {
+      name,
+      survey: error.reason,
+      isFenced: (await checkMemberFenced(member)) === undefined,
+    };
+  }
 }
 
 export async function queryRestoreReports({

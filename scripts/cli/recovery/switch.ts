@@ -2,16 +2,13 @@
 
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { z } from "zod";
 import { errorMessage } from "../../../components/contract/errorMessage.ts";
-import { switchResponseSchema } from "../../../components/contract/agentResponses.ts";
 import { buildAgentArgv, type AgentResponse } from "../../../components/contract/agentApi.ts";
-import { takeBackupOnMember } from "../remote/agentCalls.ts";
-import { parseAgentAnswer, type SshSession } from "../remote/sshSession.ts";
+import { AgentCallError, callAgent, takeBackupOnMember } from "../remote/agentCalls.ts";
+import type { SshSession } from "../remote/sshSession.ts";
 import { CommandRefusedError } from "../terminal/errors.ts";
 import { printProgress } from "../terminal/output.ts";
 import type { ClusterRestorePlan } from "./plan.ts";
-import { callAgentRestore } from "./withoutQuorum.ts";
 
 /** How long the members may take to stop etcd and read their raft logs. */
 const memberStopTimeoutSeconds = 180;
@@ -65,10 +62,7 @@ export async function switchGeneration(
     const common = { token, fenced, "unchanged-since": unchangedSince };
     const callSwitch = async (name: string, sha256?: string): Promise<AgentResponse<"switch">> => {
       const options = { ...common, source: sha256, "timeout-seconds": memberStopTimeoutSeconds };
-      const outcome = await session.agent(name, "switch", options, memberStopTimeoutSeconds + 90);
-      const answer = parseAgentAnswer(outcome, switchResponseSchema);
-      if (typeof answer === "string") throw new Error(`${name}: ${answer}`);
-      return answer;
+      return callAgent(session, name, "switch", options);
     };
     if (unchangedSince !== undefined) {
       // Every member checks its own raft log, because the first to stop may lack the last write.
@@ -91,10 +85,13 @@ async function stageRestoreData(
   { present, named, proposed, fenced }: ClusterRestorePlan,
   source: NonNullable<GenerationSwitchRequest["source"]>,
 ): Promise<void> {
-  const stage = async (name: string): Promise<string[]> => {
-    const answer = parseAgentAnswer(await session.agent(name, "stage", source, 1900), z.object({}));
-    return typeof answer === "string" ? [`${name} cannot fetch the data: ${answer}`] : [];
-  };
+  const stage = async (name: string): Promise<string[]> =>
+    callAgent(session, name, "stage", source).then(
+      () => [],
+      (error: unknown) => [
+        `${name} cannot fetch the data: ${error instanceof AgentCallError ? error.reason : errorMessage(error)}`,
+      ],
+    );
   const failures = (await Promise.all(present.map(stage))).flat();
   const size = new Set([...present, ...named, ...proposed, ...fenced]).size;
   if (2 * (present.length - failures.length) <= size) {
@@ -127,17 +124,12 @@ async function restoreFromRollCall(
   { cluster, worker, copy }: GenerationSwitchRequest,
   fenced: string | undefined,
 ): Promise<number> {
-  const { chosen } = await callAgentRestore(session, worker, { copy, fenced }, 120);
+  const { chosen } = await callAgent(session, worker, "restore", { copy, fenced }, 120);
   if (chosen === undefined) {
     throw new Error("there is no copy of the data: bring back a backup or a volume, or use --from");
   }
   printProgress(`restoring ${chosen.name}`);
   const request = { copy, fenced, confirm: cluster, "timeout-seconds": memberStopTimeoutSeconds };
-  const after = await callAgentRestore(
-    session,
-    chosen.holder ?? worker,
-    request,
-    memberStopTimeoutSeconds + 1800,
-  );
+  const after = await callAgent(session, chosen.holder ?? worker, "restore", request);
   return after.generation + 1;
 }

@@ -3,15 +3,12 @@
  * works with the agents of every release.
  */
 
-import { restoreResponseSchema } from "../../../components/contract/agentResponses.ts";
 import type { AgentResponse, AgentCommandOptions } from "../../../components/contract/agentApi.ts";
 import { checkMemberFenced } from "../aws/fencing.ts";
-import { callAgentAtLowPriority, filterAgentMessages } from "../remote/agentCalls.ts";
+import { callAgent } from "../remote/agentCalls.ts";
 import { pickFollowerOrAny } from "../status/members.ts";
-import { sanitizeToOneLine } from "../terminal/untrustedText.ts";
-import { parseAgentAnswer, SshSession } from "../remote/sshSession.ts";
+import { SshSession } from "../remote/sshSession.ts";
 import { requireMember, readStackOutputs, type ClusterStackOutputs } from "../stack/outputs.ts";
-import { progressReporter } from "../terminal/progress.ts";
 import { formatTable } from "../terminal/table.ts";
 import { describeRestorePoint, parseRestorePointOptions } from "./restorePoint.ts";
 import { confirmationCounter } from "../terminal/confirmation.ts";
@@ -53,22 +50,6 @@ export function formatRollCallReport(answer: RollCallReport): string {
   return lines.join("\n");
 }
 
-/** Runs the agent's `restore` command on a member, and prints its messages. */
-export async function callAgentRestore(
-  session: SshSession,
-  host: string,
-  request: AgentCommandOptions<"restore", string | number>,
-  timeoutSeconds: number,
-): Promise<RollCallReport> {
-  const outcome = await session.agent(host, "restore", request, timeoutSeconds);
-  const answer = parseAgentAnswer(outcome, restoreResponseSchema);
-  if (typeof answer === "string") throw new Error(`${host}: ${answer}`);
-  for (const line of filterAgentMessages(outcome.stderr, progressReporter.isVerbose)) {
-    process.stderr.write(`${host}: ${sanitizeToOneLine(line)}\n`);
-  }
-  return answer;
-}
-
 async function assertMembersFenced(
   stack: ClusterStackOutputs,
   names: readonly string[],
@@ -104,7 +85,7 @@ export async function restoreWithoutQuorum(
   const members = stack.members.filter(({ name }) => !off.includes(name));
   if (wanted !== undefined) {
     const worker = await pickFollowerOrAny(session, members);
-    const restorePoint = await callAgentAtLowPriority(session, worker, "moment", wanted);
+    const restorePoint = await callAgent(session, worker, "moment", wanted);
     process.stdout.write(`${describeRestorePoint(restorePoint, wanted.at)}\n`);
     if (confirm === undefined) {
       const how = `stop the clients, fence all members but one, and add --confirm ${restorePoint.cluster}`;
@@ -116,7 +97,7 @@ export async function restoreWithoutQuorum(
   }
   const host = await session.reachable(members.map(({ name }) => name));
   const common = { ...source, fenced };
-  const before = await callAgentRestore(session, host, common, 60);
+  const before = await callAgent(session, host, "restore", common, 60);
   process.stdout.write(`${formatRollCallReport(before)}\n`);
   if (confirm === undefined) {
     process.stdout.write(`\nnothing was changed; to restore: --confirm ${before.cluster}\n`);
@@ -126,7 +107,7 @@ export async function restoreWithoutQuorum(
   // Only the member that has a copy on its volume can upload it.
   const holder = before.chosen?.holder ?? host;
   const requested = { ...common, confirm, "timeout-seconds": seconds };
-  const after = await callAgentRestore(session, holder, requested, seconds + 1800);
+  const after = await callAgent(session, holder, "restore", requested);
   process.stdout.write(`\n${formatRollCallReport(after)}\n\n`);
   return after;
 }

@@ -1,6 +1,10 @@
-/** Runs long agent commands on a member, such as backups and replays of the log archive. */
+/** Calls a member's agent, as the command's row in `agentCommands` says. */
 
+import { z } from "zod";
 import {
+  computeAgentTimeout,
+  type AgentCommandName,
+  type AgentCommandSpec,
   buildAgentArgv,
   agentCommands,
   lowPriorityNodeOption,
@@ -18,20 +22,12 @@ import {
   parseUnsanitizedJson,
 } from "../terminal/untrustedText.ts";
 import { exitCodes, printProgress } from "../terminal/output.ts";
-import {
-  agentProgressLabels,
-  parseAgentAnswer,
-  encodeRemoteCommand,
-  type SshSession,
-  type RemoteCommandResult,
-} from "./sshSession.ts";
-import { backupResponseSchema } from "../../../components/contract/agentResponses.ts";
+import { parseAgentAnswer, type SshSession, type RemoteCommandResult } from "./sshSession.ts";
 import { verboseLinePrefix } from "../../../components/contract/events.ts";
 import { bucketKeys } from "../../../components/contract/storage.ts";
 import { progressReporter } from "../terminal/progress.ts";
-
-/** Long enough to replay several hours of the log archive; the agent's own timeout is shorter. */
-const logReplayTimeoutSeconds = 3600;
+import { newerAgentOptions, encodeRemoteCommand } from "../../../components/contract/agentWire.ts";
+import { CommandRefusedError } from "../terminal/errors.ts";
 
 /**
  * systemd limits like those of etcd-upkeep.service: lower CPU priority than etcd, half the smallest
@@ -45,66 +41,90 @@ const lowPrioritySystemdFlags = [
   "MemoryHigh=50%",
   `Environment=NODE_OPTIONS=${lowPriorityNodeOption}`,
   `IOWriteBandwidthMax=${dataVolumeMountPoint} 60M`,
-  `RuntimeMaxSec=${logReplayTimeoutSeconds}`,
 ].flatMap((property) => ["--property", property]);
 
-/**
- * Runs an agent command on a member with resource limits, so that it does not disturb etcd.
- *
- * @param newerOptions are dropped, and the command retried, if an older agent rejects them
- */
-export async function callAgentAtLowPriority<
-  Name extends "history" | "moment" | "keys" | "usage" | "import" | "prepare" | "move-in",
->(
+/** An agent's command failed, or its machine was not reached. */
+export class AgentCallError extends Error {
+  readonly reason: string;
+  readonly exitCode: number;
+
+  constructor(member: string, reason: string, exitCode: number) {
+    super(reason.startsWith(`${member}: `) ? reason : `${member}: ${reason}`);
+    this.reason = reason;
+    this.exitCode = exitCode;
+  }
+}
+
+/** The member's agent does not know a command or an option, and has done nothing. */
+export class AgentTooOldError extends CommandRefusedError {}
+
+/** Waits up to 30 s longer than the agent, so that the agent's own message arrives. */
+function computeCallTimeout(spec: AgentCommandSpec, options: object): number {
+  const limit = computeAgentTimeout(spec, options) ?? 3600;
+  return limit + Math.min(limit, 30);
+}
+
+function buildLowPriorityArgv(argv: readonly string[], seconds: number): string[] {
+  const flags = [...lowPrioritySystemdFlags, "--property", `RuntimeMaxSec=${seconds}`];
+  // Escape `$`, because systemd-run would expand variables.
+  const words = argv.map((word) => word.replaceAll("$", () => "$$"));
+  return ["systemd-run", "--quiet", "--pipe", "--wait", "--collect", ...flags, ...words];
+}
+
+/** The first half of `callAgent`, for callers that report a failure as one of their results. */
+export async function sendAgentCommand<Name extends AgentCommandName>(
   session: SshSession,
   member: string,
   name: Name,
   options: AgentCommandOptions<Name, string | number>,
-  newerOptions?: AgentCommandOptions<Name, string | number>,
-): Promise<AgentResponse<Name>> {
-  const command = [
-    "systemd-run",
-    "--quiet",
-    "--pipe",
-    "--wait",
-    "--collect",
-    ...lowPrioritySystemdFlags,
-    // Escape `$`, because systemd-run would expand variables.
-    ...[agentBinaryPath, ...buildAgentArgv(name, { ...options, ...newerOptions })].map((word) =>
-      word.replaceAll("$", () => "$$"),
-    ),
-  ];
+  seconds: number = computeCallTimeout(agentCommands[name], options),
+): Promise<RemoteCommandResult> {
+  const { priority, label = name }: AgentCommandSpec = agentCommands[name];
+  const plain = [agentBinaryPath, ...buildAgentArgv(name, options)];
+  const argv = priority === "low" ? buildLowPriorityArgv(plain, seconds) : plain;
   const onStderr = (text: string): void => {
     const line = text.split("\n").findLast((each) => each.startsWith(progressLinePrefix));
     if (line !== undefined)
       printProgress(`${member}: ${sanitizeToOneLine(line.slice(progressLinePrefix.length))}`);
   };
-  const outcome = await progressReporter.during(
-    `${member}: ${agentProgressLabels[name] ?? name}`,
-    async () =>
-      session.run(
-        member,
-        encodeRemoteCommand(command, { root: true }),
-        logReplayTimeoutSeconds,
-        onStderr,
-      ),
+  return progressReporter.during(`${member}: ${label}`, async () =>
+    session.run(member, encodeRemoteCommand(argv, { root: true }), seconds, onStderr),
   );
-  if (outcome.code === exitCodes.usage && newerOptions !== undefined) {
-    return callAgentAtLowPriority(session, member, name, options);
+}
+
+/** Runs a command of a member's agent. Throws `AgentCallError` or `AgentTooOldError`. */
+export async function callAgent<Name extends AgentCommandName>(
+  session: SshSession,
+  member: string,
+  name: Name,
+  options: AgentCommandOptions<Name, string | number>,
+  seconds?: number,
+): Promise<AgentResponse<Name>> {
+  const spec: AgentCommandSpec = agentCommands[name];
+  const outcome = await sendAgentCommand(session, member, name, options, seconds);
+  if (outcome.code === exitCodes.usage) {
+    const given = Object.entries<string | number | undefined>(options);
+    for (const [option, value] of given) {
+      const rule = { ...spec.required, ...spec.optional }[option];
+      if (value !== undefined && rule?.test(String(value)) === false)
+        throw new AgentCallError(
+          member,
+          `--${option} ${value} must match ${rule.source}`,
+          outcome.code,
+        );
+    }
+    const older = given.filter(([option]) => newerAgentOptions[name]?.includes(option) !== true);
+    if (older.length < given.length)
+      return callAgent(session, member, name, Object.fromEntries(older) as typeof options, seconds);
+    throw new AgentTooOldError(
+      `${member}: its agent is of an earlier release: run \`pulumi up\` first`,
+    );
   }
-  if (outcome.stderr.includes(`${name} is not a command`)) {
-    throw new Error(`${member}: its agent is of an earlier release: run \`pulumi up\` first`);
-  }
-  const schema = agentCommands[name].answer;
-  const hasKeys = ["keys", "history", "moment", "usage"].includes(name);
-  const answer = parseAgentAnswer<object>(
-    outcome,
-    schema,
-    hasKeys ? parseUnsanitizedJson : parseSanitizedJson,
-  );
-  if (typeof answer === "string") throw new Error(`${member}: ${answer}`);
-  // Show the agent's messages, which name damaged and missing parts of the log archive.
-  for (const line of filterAgentMessages(outcome.stderr, progressReporter.isVerbose)) {
+  const parse = spec.readsKeys ? parseUnsanitizedJson : parseSanitizedJson;
+  const answer = parseAgentAnswer<object>(outcome, spec.answer ?? z.object({}), parse);
+  if (typeof answer === "string") throw new AgentCallError(member, answer, outcome.code);
+  const messages = spec.showsMessages ? outcome.stderr : "";
+  for (const line of filterAgentMessages(messages, progressReporter.isVerbose)) {
     process.stderr.write(`${member}: ${sanitizeToOneLine(line)}\n`);
   }
   return answer as AgentResponse<Name>;
@@ -118,27 +138,13 @@ export function filterAgentMessages(stderr: string, isVerbose: boolean): string[
     .filter((line) => line !== "" && !hidden.some((mark) => line.startsWith(mark)));
 }
 
-/** Long enough to back up the largest database; the agent's own timeout is shorter. */
-const backupTimeoutSeconds = 1900;
-
-/** Parses the result of a backup; throws if the member reports another member's backup. */
-export function parseBackupResult(
-  member: string,
-  outcome: RemoteCommandResult,
-): AgentResponse<"backup"> {
-  const taken = parseAgentAnswer(outcome, backupResponseSchema);
-  if (typeof taken === "string") throw new Error(`${member}: ${taken}`);
-  if (taken.member === member && taken.key.startsWith(bucketKeys.backups(member))) return taken;
-  throw new Error(`${member} reports a backup that is not its own: ${taken.key}`);
-}
-
+/** Takes a backup; throws if the member reports another member's backup. */
 export async function takeBackupOnMember(
   session: SshSession,
   member: string,
   reason: string,
 ): Promise<AgentResponse<"backup">> {
-  return parseBackupResult(
-    member,
-    await session.agent(member, "backup", { reason }, backupTimeoutSeconds),
-  );
+  const taken = await callAgent(session, member, "backup", { reason });
+  if (taken.member === member && taken.key.startsWith(bucketKeys.backups(member))) return taken;
+  throw new Error(`${member} reports a backup that is not its own: ${taken.key}`);
 }

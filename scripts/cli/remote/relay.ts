@@ -14,7 +14,8 @@ import * as x509 from "@peculiar/x509";
 import { nodeBinaryPath, pkiFiles } from "../../../components/contract/machinePaths.ts";
 import { tcpPorts } from "../../../components/contract/ports.ts";
 import type { ClientTlsCredentials, StackMember } from "../stack/outputs.ts";
-import { encodeRemoteCommand, type SshSession } from "./sshSession.ts";
+import { type SshSession } from "./sshSession.ts";
+import { encodeRemoteCommand } from "../../../components/contract/agentWire.ts";
 
 /** Runs on the member, and joins its standard input and output to etcd's client port. */
 const relayScript = `const [host, port, protocol, ...paths] = process.argv.slice(1);

@@ -11,21 +11,16 @@ import type { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa as execaAsIs, type Options } from "execa";
 import type { z } from "zod";
-import {
-  buildAgentArgv,
-  type AgentCommandName,
-  type AgentCommandOptions,
-} from "../../../components/contract/agentApi.ts";
-import { agentBinaryPath, statusSocketPath } from "../../../components/contract/machinePaths.ts";
+import { agentBinaryPath } from "../../../components/contract/machinePaths.ts";
 import {
   sanitizeToOneLine,
   parseSanitizedJson,
   escapeControlCharacters,
 } from "../terminal/untrustedText.ts";
-import { progressReporter } from "../terminal/progress.ts";
 import { CommandRefusedError, UsageError } from "../terminal/errors.ts";
 import { hasSshAccess, requireMember, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { bastionHostAlias, writeSshFiles } from "./sshFiles.ts";
+import { encodeRemoteCommand, repeatArgv } from "../../../components/contract/agentWire.ts";
 
 // ssh starts the jump through the bastion with $SHELL, which may be `nologin`.
 const execaWithPosixShell = execaAsIs({ env: { SHELL: "/bin/sh" } });
@@ -47,41 +42,8 @@ export interface InteractiveSshOptions {
   readonly filter?: (line: unknown) => Generator<string>;
 }
 
-/** Progress labels for the agent commands whose names would mean nothing to an operator. */
-export const agentProgressLabels: Partial<Record<AgentCommandName, string>> = {
-  survey: "checking its data",
-  moment: "searching the log archive",
-  keys: "reading the past keys",
-  prepare: "preparing the data",
-  "move-in": "preparing the data",
-  stage: "fetching the data",
-  switch: "stopping for the restore",
-};
-
 /** The exit code of ssh when ssh itself failed. */
 export const sshFailureExitCode = 255;
-
-/**
- * Builds a remote command that runs `argv` exactly as given, with no shell interpretation. ssh
- * passes a single string, so the arguments travel in base64, and python (part of every cloud image)
- * decodes and executes them.
- */
-export function encodeRemoteCommand(
-  argv: readonly string[],
-  options: { root?: boolean } = {},
-): string {
-  const packed = Buffer.from(JSON.stringify(argv)).toString("base64");
-  const program =
-    "import base64,json,os,sys;a=json.loads(base64.b64decode(sys.argv[1]));os.execvp(a[0],a)";
-  return `${options.root === true ? "sudo -n " : ""}python3 -c '${program}' ${packed}`;
-}
-
-/**
- * Shell code that prints the running agent's status and exits, or else prints nothing and goes on.
- * Its time limit is below the agent's deadlines for etcd, so that a busy agent's missed deadline is
- * never shown as etcd's fault. logins.py has the same code in a viewer's forced command.
- */
-export const runningAgentStatusScript = `answer=$(sudo -n /usr/bin/curl -qsfm1.5 --unix-socket ${statusSocketPath} localhost) && printf '%s\\n' "$answer" && exit`;
 
 /** Length limit for one line of an agent's output; valid lines are far shorter. */
 const maxAgentLineLength = 64 * 1024;
@@ -149,23 +111,6 @@ export class SshSession {
     return work().finally(() => master.stdin.destroy());
   }
 
-  /** Runs the agent on a member's machine. */
-  async agent<Name extends AgentCommandName>(
-    member: string,
-    name: Name,
-    options: AgentCommandOptions<Name, string | number>,
-    timeoutSeconds: number,
-  ): Promise<RemoteCommandResult> {
-    const start = encodeRemoteCommand([agentBinaryPath, ...buildAgentArgv(name, options)], {
-      root: true,
-    });
-    // A viewer sends only the plain command, which is all that an older agent allows.
-    const asksRunningAgent = name === "status" && this.stack.operator?.role !== "viewer";
-    const command = asksRunningAgent ? `${runningAgentStatusScript}; ${start}` : start;
-    const activity = `${member}: ${agentProgressLabels[name] ?? name}`;
-    return progressReporter.during(activity, () => this.run(member, command, timeoutSeconds));
-  }
-
   /**
    * Runs an agent command every two seconds over one connection, and passes on the last line of
    * each run. Returns why the connection ended.
@@ -175,10 +120,7 @@ export class SshSession {
     args: readonly string[],
     onOutput: (line: string) => void,
   ): Promise<string> {
-    // `tail` fails when the connection is gone, which ends the loop.
-    const script = 'while "$@" 2>&1 | tail -n 1; do sleep 2; done';
-    const argv = ["sh", "-c", script, "sh", agentBinaryPath, ...args];
-    const command = encodeRemoteCommand(argv, { root: true });
+    const command = encodeRemoteCommand([...repeatArgv, agentBinaryPath, ...args], { root: true });
     const child = execaWithPosixShell("ssh", [...this.buildSshArguments(member), command], {
       reject: false,
       stdin: "ignore",

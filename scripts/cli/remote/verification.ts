@@ -10,9 +10,7 @@ import {
   SshSession,
   type RemoteCommandResult,
 } from "./sshSession.ts";
-
-/** Added to the agent's own timeout, to allow for SSH, start-up and its last calls. */
-const verifyGraceSeconds = 20;
+import { sendAgentCommand } from "./agentCalls.ts";
 
 const verifiedMemberSchema = verifyResponseSchema.omit({ name: true, checkedAt: true });
 
@@ -41,12 +39,7 @@ export async function callAgentVerify(
   const end = performance.now() + seconds * 1000;
   for (;;) {
     const left = Math.max(1, Math.ceil((end - performance.now()) / 1000));
-    const outcome = await session.agent(
-      member,
-      "verify",
-      { "timeout-seconds": left },
-      left + verifyGraceSeconds,
-    );
+    const outcome = await sendAgentCommand(session, member, "verify", { "timeout-seconds": left });
     if (outcome.code !== sshFailureExitCode || performance.now() >= end)
       return parseVerifyResult(member, outcome);
     await sleep(1000);

@@ -13,6 +13,7 @@ import {
 import type { StackMember } from "../stack/outputs.ts";
 import { formatTimeAgo } from "../terminal/table.ts";
 import { getAwsClientConfig, formatAwsCommand } from "../aws/credentials.ts";
+import { sendAgentCommand } from "../remote/agentCalls.ts";
 
 type AgentStatusAnswer = AgentResponse<"status">;
 
@@ -228,7 +229,7 @@ export async function queryMemberStatus(
   session: SshSession,
   member: StackMember,
 ): Promise<MemberStatusRow> {
-  const outcome = await session.agent(member.name, "status", {}, 30);
+  const outcome = await sendAgentCommand(session, member.name, "status", {});
   const row = buildMemberStatusRow(member, outcome);
   if (!outcome.timedOut || (await session.run(member.name, "true", 15)).code !== 0) return row;
   return { ...row, contact: "agentSlow", health: "SSH works, but its agent took over 30 s" };

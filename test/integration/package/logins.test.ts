@@ -10,11 +10,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { agentBinaryPath } from "../../../components/contract/machinePaths.ts";
-import {
-  encodeRemoteCommand,
-  runningAgentStatusScript,
-} from "../../../scripts/cli/remote/sshSession.ts";
+import { runningAgentStatusScript } from "../../../scripts/cli/remote/sshSession.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
+import { encodeRemoteCommand } from "../../../components/contract/agentWire.ts";
 
 /** sudo only prints its arguments, and systemctl only reloads sshd. */
 const setup = String.raw`

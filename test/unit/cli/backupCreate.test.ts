@@ -2,8 +2,11 @@
 
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { parseBackupResult } from "../../../scripts/cli/remote/agentCalls.ts";
+import { takeBackupOnMember } from "../../../scripts/cli/remote/agentCalls.ts";
 import { outcome } from "./outcomes.ts";
+
+const takeBackup = (stdout: string) =>
+  takeBackupOnMember({ run: () => ({ ...outcome, stdout }) } as never, "m1", "asked");
 
 describe("backup", () => {
   const taken = {
@@ -14,13 +17,13 @@ describe("backup", () => {
     takenAt: 1,
     sha256: "a".repeat(64),
   };
-  test("the agent's answer is read", () => {
+  test("the agent's answer is read", async () => {
     const stdout = `${JSON.stringify(taken)}\n`;
-    assert.deepEqual(parseBackupResult("m1", { ...outcome, stdout }), taken);
+    assert.deepEqual(await takeBackup(stdout), taken);
   });
-  test("anything else is not printed as a key", () => {
+  test("anything else is not printed as a key", async () => {
     for (const stdout of ["", "{}", JSON.stringify({ ...taken, key: "backups/m1/a\u001b[2J" })]) {
-      assert.throws(() => parseBackupResult("m1", { ...outcome, stdout }), /cannot be read/);
+      await assert.rejects(takeBackup(stdout), /cannot be read/);
     }
   });
 });

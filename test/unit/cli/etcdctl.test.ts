@@ -12,8 +12,8 @@ import {
 } from "../../../scripts/cli/commands/etcdctl.ts";
 import { parseEtcdctlArguments } from "../../../scripts/cli/remote/etcdctlArguments.ts";
 import { splitScriptArguments } from "../../../scripts/operator/shared/arguments.ts";
-import { encodeRemoteCommand } from "../../../scripts/cli/remote/sshSession.ts";
 import { needs } from "../../support/programs.ts";
+import { encodeRemoteCommand } from "../../../components/contract/agentWire.ts";
 
 describe("etcdctl's arguments", () => {
   const addresses = ["10.42.0.10", "10.42.1.10"];

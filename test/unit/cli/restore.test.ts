@@ -7,13 +7,13 @@ import {
   parseRestorePointOptions,
 } from "../../../scripts/cli/recovery/restorePoint.ts";
 import {
-  callAgentRestore,
   formatRollCallReport as inWords,
   type RollCallReport,
 } from "../../../scripts/cli/recovery/withoutQuorum.ts";
 import type { SshSession } from "../../../scripts/cli/remote/sshSession.ts";
 import { progressReporter } from "../../../scripts/cli/terminal/progress.ts";
 import { outcome } from "./outcomes.ts";
+import { callAgent } from "../../../scripts/cli/remote/agentCalls.ts";
 
 test("what can be restored, as text", () => {
   const answer: RollCallReport = {
@@ -110,9 +110,9 @@ test("a restore without a quorum shows an agent's warnings, but not its internal
     ...lists,
   });
   const stderr = "detail: survivor.db holds revision 55\nx.db is not a usable backup\n";
-  const session = { agent: () => Promise.resolve({ ...outcome, stdout, stderr }) };
+  const session = { run: () => Promise.resolve({ ...outcome, stdout, stderr }) };
   const write = t.mock.method(process.stderr, "write", () => true);
-  await callAgentRestore(session as unknown as SshSession, "m1", {}, 1);
+  await callAgent(session as unknown as SshSession, "m1", "restore", {});
   const written = write.mock.calls.map((call) => call.arguments[0]);
   assert.deepEqual(written, ["m1: x.db is not a usable backup\n"]);
 });

@@ -18,7 +18,7 @@ import { after, describe, test, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
 import { buildSshConfig } from "../../../scripts/cli/remote/sshFiles.ts";
-import { encodeRemoteCommand, SshSession } from "../../../scripts/cli/remote/sshSession.ts";
+import { SshSession } from "../../../scripts/cli/remote/sshSession.ts";
 import { stackOutputsSchema } from "../../../scripts/cli/stack/outputs.ts";
 import { queryMemberStatus } from "../../../scripts/cli/status/members.ts";
 import { progressReporter } from "../../../scripts/cli/terminal/progress.ts";
@@ -26,6 +26,8 @@ import { scaleDeadline } from "../../support/deadline.ts";
 import { outputs } from "../../support/operatorStack.ts";
 import { member as firstMember, stack } from "./outcomes.ts";
 import { needs } from "../../support/programs.ts";
+import { encodeRemoteCommand } from "../../../components/contract/agentWire.ts";
+import { sendAgentCommand } from "../../../scripts/cli/remote/agentCalls.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "etcd-ssh-test-"));
 after(() => {
@@ -156,7 +158,7 @@ echo '${message}' >&2; exit 255`,
   });
   test("progress says what a member does, not which command its agent runs", async (t) => {
     const during = t.mock.method(progressReporter, "during", () => Promise.resolve());
-    await new SshSession(stack).agent("m1", "survey", {}, 1);
+    await sendAgentCommand(new SshSession(stack), "m1", "survey", {});
     assert.equal(during.mock.calls[0]?.arguments[0], "m1: checking its data");
   });
   for (const ending of ["return", "throw", "SIGTERM"] as const) {

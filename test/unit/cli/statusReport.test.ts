@@ -246,8 +246,10 @@ test("the agent's refusal of a restart is the command's", async () => {
 test("a slow agent is told from a broken SSH", async () => {
   const contactWith = async (code: number) => {
     const session = {
-      agent: () => Promise.resolve({ ...outcome, code: -1, timedOut: true }),
-      run: () => Promise.resolve({ ...outcome, code }),
+      run: (_: string, command: string) =>
+        Promise.resolve(
+          command === "true" ? { ...outcome, code } : { ...outcome, code: -1, timedOut: true },
+        ),
     };
     return (await queryMemberStatus(session as unknown as SshSession, member)).contact;
   };

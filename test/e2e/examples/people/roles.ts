@@ -8,11 +8,11 @@ import { AutoScaling } from "@aws-sdk/client-auto-scaling";
 import { S3 } from "@aws-sdk/client-s3";
 import { SSM } from "@aws-sdk/client-ssm";
 import { agentBinaryPath } from "../../../../components/contract/machinePaths.ts";
-import { encodeRemoteCommand } from "../../../../scripts/cli/remote/sshSession.ts";
 import { waitFor } from "../../../support/poll.ts";
 import type { ExampleStack } from "../harness/stack.ts";
 import { assumeRole, changeSettings, listOperators, readEtcdStarts } from "./shop.ts";
 import { readOutputs, signIn, ssh } from "./shop.ts";
+import { encodeRemoteCommand } from "../../../../components/contract/agentWire.ts";
 
 /** Takes this release, if the cluster began with an earlier one, and then adds the people. */
 export async function addPeople(stack: ExampleStack): Promise<void> {

@@ -11,7 +11,7 @@ import {
   buildJournalTimeFlags,
   buildJournalUnitFlags,
 } from "../../../../scripts/cli/commands/logs.ts";
-import { encodeRemoteCommand } from "../../../../scripts/cli/remote/sshSession.ts";
+import { encodeRemoteCommand } from "../../../../components/contract/agentWire.ts";
 
 jest.mock("execa", () => ({ execa: () => undefined }));
 

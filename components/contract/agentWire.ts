@@ -1,0 +1,56 @@
+/**
+ * What the CLI sends to a member over SSH. Commands and agents of different releases work together,
+ * and an agent compares a viewer's command word for word, so these forms must not change.
+ */
+
+import { z } from "zod";
+
+import type { AgentCommandName } from "./agentApi.ts";
+
+/**
+ * Builds a remote command that runs `argv` exactly as given, with no shell interpretation. ssh
+ * passes a single string, so the arguments travel in base64, and python (part of every cloud image)
+ * decodes and executes them.
+ */
+export function encodeRemoteCommand(
+  argv: readonly string[],
+  options: { root?: boolean } = {},
+): string {
+  const packed = Buffer.from(JSON.stringify(argv)).toString("base64");
+  const program =
+    "import base64,json,os,sys;a=json.loads(base64.b64decode(sys.argv[1]));os.execvp(a[0],a)";
+  return `${options.root === true ? "sudo -n " : ""}python3 -c '${program}' ${packed}`;
+}
+
+/** Decodes the arguments that the CLI sends in base64 as a command's last word. */
+export function decodeRemoteArgv(command: string): string[] {
+  const packed = /^sudo -n python3 -c '[^']*' ([A-Za-z0-9+/=]+)$/.exec(command)?.[1] ?? "";
+  try {
+    return z.array(z.string()).parse(JSON.parse(Buffer.from(packed, "base64").toString()));
+  } catch {
+    return [];
+  }
+}
+
+/** Repeats the command that follows. `tail` fails when the connection is gone, which ends it. */
+export const repeatArgv: readonly string[] = [
+  "sh",
+  "-c",
+  'while "$@" 2>&1 | tail -n 1; do sleep 2; done',
+  "sh",
+];
+
+/** Reads the journal without the agent, which may be broken, and without colours. */
+export const journalArgv: readonly string[] = [
+  "env",
+  "SYSTEMD_COLORS=0",
+  "journalctl",
+  "--no-pager",
+  "--output=short-iso",
+];
+
+/** The options that a command can do without. They are dropped if an older agent rejects them. */
+export const newerAgentOptions: Partial<Record<AgentCommandName, readonly string[]>> = {
+  history: ["since", "until", "encoding"],
+  keys: ["plan"],
+};
