@@ -19,7 +19,9 @@ const agentArchivePath = resolve(
 
 try {
   const { importTypeScript } = await import("./importTypeScript.mjs");
-  const { sourcesFile, sourcesHash } = await importTypeScript("scripts/program/agentSources.ts");
+  const { agentScripts, sourcesFile, sourcesHash } = await importTypeScript(
+    "scripts/program/agentSources.ts",
+  );
   const sources = sourcesHash(repositoryRoot);
   const archive = buildReproducibleTarGz({
     ...(await bundleProgram({
@@ -28,8 +30,9 @@ try {
       target: "node24",
     })),
     ...readFolderFiles(systemdUnitsDir, "systemd"),
-    "logins.py": readTextWithLf(join(systemdUnitsDir, "..", "logins.py")),
-    "start-in-turn.py": readTextWithLf(join(systemdUnitsDir, "..", "start-in-turn.py")),
+    ...Object.fromEntries(
+      agentScripts.map((name) => [name, readTextWithLf(join(systemdUnitsDir, "..", name))]),
+    ),
   });
   writeFileIfChanged(agentArchivePath, archive);
   if (process.argv[2] === undefined) writeFileIfChanged(join(repositoryRoot, sourcesFile), sources);

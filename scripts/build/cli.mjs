@@ -44,8 +44,9 @@ try {
     minifySyntax: true,
     plugins: [smallerZodPlugin],
   });
+  const programs = readFolderFiles(join(repositoryRoot, "scripts/machine/remote"), "remote");
   // Write the entry point last, so that a command started meanwhile finds all of its imports.
-  const files = { ...rest, ...readManualPages(), "lib/main.js": entry };
+  const files = { ...rest, ...programs, ...readManualPages(), "lib/main.js": entry };
   for (const [name, content] of Object.entries(files))
     writeFileIfChanged(join(cliBundleDir, name), content, cliBundleDir);
   for (const path of readdirSync(cliBundleDir, { recursive: true })) {

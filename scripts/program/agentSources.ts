@@ -9,6 +9,9 @@ export const sourcesFile = "components/dist/agent.tar.gz.sources";
 
 const agentSourceFolders = ["scripts/agent", "components/contract", "scripts/machine/systemd"];
 
+/** The files of scripts/machine that the agent bundle carries. */
+export const agentScripts: readonly string[] = ["hide-debug.sh", "logins.py", "start-in-turn.py"];
+
 /** Hashes all source files of the agent bundle. */
 export function sourcesHash(checkout: string): string {
   const hash = createHash("sha256");
@@ -17,11 +20,7 @@ export function sourcesHash(checkout: string): string {
       .filter((name) => /\.(ts|service|timer|path)$/.test(name))
       .map((name) => join(folder, name)),
   );
-  for (const file of [
-    ...files.sort(),
-    "scripts/machine/logins.py",
-    "scripts/machine/start-in-turn.py",
-  ]) {
+  for (const file of [...files.sort(), ...agentScripts.map((name) => `scripts/machine/${name}`)]) {
     hash.update(readFileSync(join(checkout, file)));
   }
   return hash.digest("hex");

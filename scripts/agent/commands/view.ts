@@ -10,19 +10,12 @@ import {
   repeatArgv,
 } from "../../../components/contract/agentWire.ts";
 import { findAgentCommand } from "../../../components/contract/agentApi.ts";
+import { paths } from "../adapters/os/paths.ts";
 
 /** The cluster's own units. The rest of the journal has admins' command lines, with values. */
 const unitFlagPattern =
   /^--unit=((etcd|agent-boot|etcd-upkeep|cloud-final|boot-script)\.service|var-lib-etcd\.mount)$/;
 const rangeFlagPattern = /^--(follow|lines=(\d+|all)|(since|until)=[\w@:.+ -]+)$/;
-
-/**
- * Drops etcd's debug lines, which have every value that is written. It also drops etcd's lines that
- * begin with no level, because journald splits a long line. grep exits with 1 if nothing is left.
- */
-const debugFilterScript = String.raw`"$@" | {
-  LC_ALL=C grep --line-buffered -avP '^\S+ \S+ etcd\[\d+\]: (?!\{"level":"(?!debug))' || [ $? = 1 ]
-}`;
 
 /** The arguments to run for the command that a viewer has sent; undefined if it is not allowed. */
 export function resolveViewerCommand(command: string): string[] | undefined {
@@ -42,7 +35,7 @@ export function resolveViewerCommand(command: string): string[] | undefined {
     startsWith(journalArgv) &&
     flags.some((flag) => unitFlagPattern.test(flag)) &&
     flags.every((flag) => unitFlagPattern.test(flag) || rangeFlagPattern.test(flag));
-  if (isLogs) return ["bash", "--norc", "-o", "pipefail", "-c", debugFilterScript, "bash", ...argv];
+  if (isLogs) return ["bash", `${paths.base}/agent/hide-debug.sh`, ...argv];
   return isAllowed ? argv : undefined;
 }
 

@@ -25,6 +25,7 @@ import { UsageError } from "../terminal/errors.ts";
 import { printResult, printProgress } from "../terminal/output.ts";
 import { parseUnsanitizedJson, escapeControlCharacters } from "../terminal/untrustedText.ts";
 import { encodeRemoteCommand } from "../../../components/contract/agentWire.ts";
+import { readRemoteProgram } from "../terminal/installation.ts";
 
 /**
  * Returns the endpoint and TLS flags that the user did not give. They cannot be ETCDCTL_ variables,
@@ -46,19 +47,8 @@ export function buildDefaultEtcdctlFlags(
     .map(([name, value]) => name + value);
 }
 
-/** Prefixes a line of remote standard error that is meant for this process, not for the user. */
+/** The programs in scripts/machine/remote prefix the lines that are meant for this process. */
 const controlLinePrefix = "etcd-cluster-message:";
-
-/**
- * Saves a snapshot with the same lock and folder as the agent's backups, and writes it to stdout.
- * Fails unless etcd keeps enough room to grow to its quota (a third of the volume).
- */
-const saveSnapshotScript = `cd "$1" && shift
-df --output=avail,size . | tail -n 1 | awk '{ exit $1 < $2 / 3 + 524288 }' || { echo "the data volume has no room for a copy" >&2; exit 1; }
-rm -rf upkeep/backup
-mkdir -m 700 -p upkeep/backup
-trap 'rm -rf upkeep/backup' EXIT
-nice -n 19 "$@" "$PWD/upkeep/backup/snapshot.db" >upkeep/backup/output && sed '1d; s/^/${controlLinePrefix}/' upkeep/backup/output >&2 && cat upkeep/backup/snapshot.db`;
 
 /** Wraps `etcdctl snapshot save`, given without a file name, so that it writes to stdout. */
 export function buildSnapshotCommand(
@@ -72,48 +62,15 @@ export function buildSnapshotCommand(
     lock,
     "sh",
     "-c",
-    saveSnapshotScript,
+    readRemoteProgram("save-snapshot.sh"),
     "sh",
     volume,
     ...runEtcdctlCommand,
   ];
 }
 
-/** The environment variable that carries client certificates and keys over SSH. */
+/** The environment variable that carries client certificates and keys to run-etcdctl.py. */
 const clientTlsEnvName = "LC_ETCD_CLIENT";
-
-/**
- * Runs etcdctl with the forwarded TLS files, which stay in memory and out of its arguments. In
- * `control` mode, each input line is a signal for etcdctl (`-2`) or an exit code for the relay
- * script, and end of input stops etcdctl: otherwise a lock would outlive the connection.
- */
-const etcdctlLauncherScript = `import base64, itertools, json, os, sys
-mode, words, packed = sys.argv[1], sys.argv[2:], os.environ.pop("${clientTlsEnvName}", None)
-if mode == "control":
-    pid, (reader, writer) = os.getpid(), os.pipe()
-    os.dup2(reader, 9)
-    if os.fork() == 0:
-        os.closerange(1, 3)
-        for line in itertools.chain(sys.stdin, ["-15"]):
-            if os.getppid() == pid:
-                os.kill(pid, -int(line)) if line[0] == "-" else os.write(writer, line.encode())
-        os._exit(0)
-if packed is None:
-    print("this machine's sshd does not accept ${clientTlsEnvName}: using its agent's certificate", file=sys.stderr)
-for word, text in json.loads(base64.urlsafe_b64decode((packed or "e30") + "==")).items():
-    file = os.memfd_create("client", 0)
-    os.write(file, text.encode())
-    words[words.index(word)] = "%s=/proc/self/fd/%d" % (word.split("=")[0], file)
-os.execvp(words[0], words)`;
-
-/**
- * Runs on the member in place of the program of `etcdctl lock` or `watch`: sends etcdctl's
- * variables to the local program, and exits with that program's code.
- */
-const programRelayScript = `import json, os
-own = {k: v for k, v in os.environ.items() if k.startswith(("ETCD_LOCK_", "ETCD_WATCH_"))}
-print("${controlLinePrefix}" + json.dumps(own), file=open(2, "w"), flush=True)
-exit(int(os.read(9, 9) or 1))`;
 
 const relayedVariablesSchema = z.record(
   z.string().regex(/^ETCD_(LOCK|WATCH)_[A-Z_]+$/),
@@ -174,7 +131,7 @@ async function runEtcdctlOnMember(
   const command = [
     "python3",
     "-c",
-    etcdctlLauncherScript,
+    readRemoteProgram("run-etcdctl.py"),
     call.readsInput ? "input" : "control",
     "env",
     ...Object.entries(process.env).flatMap((pair) =>
@@ -186,7 +143,7 @@ async function runEtcdctlOnMember(
       members.map(({ address }) => address),
     ),
     ...call.args,
-    ...(program.length > 0 ? ["python3", "-c", programRelayScript] : []),
+    ...(program.length > 0 ? ["python3", "-c", readRemoteProgram("ask-program.py")] : []),
   ];
   const variables = {
     [clientTlsEnvName]: Buffer.from(JSON.stringify(collectTlsFiles(call, stack))).toString(

@@ -16,14 +16,7 @@ import { tcpPorts } from "../../../components/contract/ports.ts";
 import type { ClientTlsCredentials, StackMember } from "../stack/outputs.ts";
 import { type SshSession } from "./sshSession.ts";
 import { encodeRemoteCommand } from "../../../components/contract/agentWire.ts";
-
-/** Runs on the member, and joins its standard input and output to etcd's client port. */
-const relayScript = `const [host, port, protocol, ...paths] = process.argv.slice(1);
-const [ca, cert, key] = paths.map((path) => require("fs").readFileSync(path));
-const etcd = require("tls").connect({ host, port, ca, cert, key, ALPNProtocols: [protocol] });
-process.stdin.on("end", () => process.exit()).pipe(etcd.setNoDelay()).pipe(process.stdout);
-etcd.on("close", () => process.stdout.write("", () => process.exit()));
-etcd.on("error", (error) => console.error(error.message));`;
+import { readRemoteProgram } from "../terminal/installation.ts";
 
 /** Creates one self-signed certificate that serves as CA, server and client certificate. */
 async function createSessionCertificate(): Promise<ClientTlsCredentials> {
@@ -46,7 +39,15 @@ function relayConnection(session: SshSession, member: StackMember, socket: TLSSo
   const { clientCa, agentCertificate, agentKey } = pkiFiles;
   const protocol = socket.alpnProtocol === "h2" ? "h2" : "http/1.1";
   const target = [member.address, String(tcpPorts.client), protocol];
-  const argv = [nodeBinaryPath, "-e", relayScript, ...target, clientCa, agentCertificate, agentKey];
+  const argv = [
+    nodeBinaryPath,
+    "-e",
+    readRemoteProgram("relay.cjs"),
+    ...target,
+    clientCa,
+    agentCertificate,
+    agentKey,
+  ];
   const command = encodeRemoteCommand(argv, { root: true });
   // Run ssh in its own process group, so that Ctrl-C does not close the relay during cleanup.
   const ssh = spawn("ssh", [...session.buildSshArguments(member.name, "-T"), command], {

@@ -1,6 +1,6 @@
 /** Locates the command's own files, in an installed package or in a git checkout. */
 
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 
 const moduleFolder = import.meta.dirname;
@@ -32,3 +32,9 @@ export const docsFolder: string = isBundled
 export const cliEntryPath: string = isBundled
   ? join(moduleFolder, "main.js")
   : join(repositoryRoot, "scripts/cli/main/main.ts");
+
+/** Reads a program that is sent to a member, where it works even if the agent is old or broken. */
+export function readRemoteProgram(name: string): string {
+  const parent = isBundled ? join(moduleFolder, "..") : join(repositoryRoot, "scripts/machine");
+  return readFileSync(join(parent, "remote", name), "utf8").replaceAll("\r\n", "\n");
+}

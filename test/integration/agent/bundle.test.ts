@@ -36,6 +36,7 @@ describe("the agent's bundle", () => {
   test("it holds the agent, etcd3's proto files, the units and their script, and nothing else", () => {
     assert.deepEqual(readdirSync(content).sort(), [
       "agent.js",
+      "hide-debug.sh",
       "lib",
       "logins.py",
       "package.json",

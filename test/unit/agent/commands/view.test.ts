@@ -44,8 +44,11 @@ test("the logs lack etcd's debug lines, which have values, and keep journalctl's
   const print = (lines: string[], code: number): string => {
     const script = `#!/bin/sh\ncat << 'END'\n${lines.join("\n")}\nEND\nexit ${code}\n`;
     writeFileSync(join(folder, "journalctl"), script, { mode: 0o755 });
-    const [program = "", ...args] = resolve([...journal, "--unit=etcd.service"]) ?? [];
-    return execFileSync(program, args, { env: { PATH: `${folder}:/usr/bin:/bin` } }).toString();
+    const [program = "", file = "", ...args] = resolve([...journal, "--unit=etcd.service"]) ?? [];
+    const filter = file.replace("/opt/etcd-cluster/agent", "scripts/machine");
+    return execFileSync(program, [filter, ...args], {
+      env: { PATH: `${folder}:/usr/bin:/bin` },
+    }).toString();
   };
   try {
     expect(print([...hidden, ...shown], 0)).toBe(`${shown.join("\n")}\n`);
