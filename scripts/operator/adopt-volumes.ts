@@ -1,7 +1,6 @@
 /** The older form of `etcd-cluster state adopt-volumes`, kept for scripts that call it. */
 
 import { runAdoptVolumesCommand } from "../cli/commands/stateAdoptVolumes.ts";
-import { printTargetWhenKnown } from "../cli/stack/target.ts";
 import { confirmByFlag } from "./shared/confirmation.ts";
 import { runLegacyScript } from "./shared/runScript.ts";
 
@@ -13,7 +12,6 @@ Without --apply it only prints what it would do.`;
 
 const flags = { apply: { type: "boolean", default: false } } as const;
 
-printTargetWhenKnown();
 await runLegacyScript("adopt-volumes", usage, flags, ({ apply }) =>
   runAdoptVolumesCommand(confirmByFlag(apply, "nothing was changed; --apply adopts them\n")),
 );

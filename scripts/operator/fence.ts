@@ -3,7 +3,6 @@
 import { readClusterNameTag, unfenceMembers, listFencingProblems } from "../cli/aws/fencing.ts";
 import { confirmAndFence } from "../cli/commands/fence.ts";
 import { resolveMemberNames, readStackOutputs } from "../cli/stack/outputs.ts";
-import { printTargetWhenKnown } from "../cli/stack/target.ts";
 import { confirmByClusterName } from "../cli/terminal/confirmation.ts";
 import { UsageError } from "../cli/terminal/errors.ts";
 import { exitCodes, printResult } from "../cli/terminal/output.ts";
@@ -23,7 +22,6 @@ const flags = {
   "timeout-seconds": { type: "string", default: "600" },
 } as const;
 
-printTargetWhenKnown();
 await runLegacyScript("fence", usage, flags, async ({ confirm, ...values }) => {
   const seconds = parseTimeoutSeconds(values["timeout-seconds"]);
   if (values.members === undefined) throw new UsageError(`--members is missing\nusage: ${usage}`);

@@ -1,7 +1,6 @@
 /** The older form of `etcd-cluster backup import`, kept for scripts that call it. */
 
 import { applyBackupImport, planBackupImport } from "../cli/commands/backupImport.ts";
-import { printTargetWhenKnown } from "../cli/stack/target.ts";
 import { confirmByClusterName } from "../cli/terminal/confirmation.ts";
 import { UsageError } from "../cli/terminal/errors.ts";
 import { exitCodes, printResult } from "../cli/terminal/output.ts";
@@ -16,7 +15,6 @@ do and the options for it. The other cluster's bucket is only read.`;
 const text = { type: "string" } as const;
 const flags = { from: text, uid: text, key: text, confirm: text };
 
-printTargetWhenKnown();
 await runLegacyScript("import-backup", usage, flags, async ({ from, uid, key, confirm }) => {
   if (from === undefined || (confirm !== undefined && uid === undefined)) {
     throw new UsageError(`${from === undefined ? "--from" : "--uid"} is missing\nusage: ${usage}`);

@@ -1,7 +1,6 @@
 /** The older form of `etcd-cluster state repair`, kept for scripts that call it. */
 
 import { repairPulumiState } from "../cli/commands/stateRepair.ts";
-import { printTargetWhenKnown } from "../cli/stack/target.ts";
 import { runLegacyScript } from "./shared/runScript.ts";
 
 const usage = `recover-state.ts [--dry-run | --apply] [--take-back]
@@ -14,7 +13,6 @@ Without --apply it only prints what it would do. Run it in the shell in which yo
 const flag = { type: "boolean", default: false } as const;
 const flags = { apply: flag, "dry-run": flag, "take-back": flag };
 
-printTargetWhenKnown();
 await runLegacyScript("recover-state", usage, flags, (values) =>
   repairPulumiState({
     apply: values.apply && !values["dry-run"],

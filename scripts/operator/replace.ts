@@ -1,7 +1,6 @@
 /** The older form of `etcd-cluster replace`, kept for scripts that call it. */
 
 import { runReplaceCommand } from "../cli/commands/replace.ts";
-import { printTargetWhenKnown } from "../cli/stack/target.ts";
 import { UsageError } from "../cli/terminal/errors.ts";
 import { parseTimeoutSeconds } from "./shared/arguments.ts";
 import { confirmByFlag } from "./shared/confirmation.ts";
@@ -17,7 +16,6 @@ const flags = {
   "timeout-seconds": { type: "string", default: "900" },
 } as const;
 
-printTargetWhenKnown();
 await runLegacyScript("replace", usage, flags, async ({ member, "timeout-seconds": seconds }) => {
   if (member === undefined) throw new UsageError(`--member is missing\nusage: ${usage}`);
   return runReplaceCommand(member, parseTimeoutSeconds(seconds), confirmByFlag(true));

@@ -1,7 +1,6 @@
 /** The older form of `etcd-cluster restore`, kept for scripts that call it. */
 
 import { restoreWithoutQuorum } from "../cli/recovery/withoutQuorum.ts";
-import { printTargetWhenKnown } from "../cli/stack/target.ts";
 import { exitCodes, printResult } from "../cli/terminal/output.ts";
 import { parseTimeoutSeconds } from "./shared/arguments.ts";
 import { runLegacyScript } from "./shared/runScript.ts";
@@ -23,7 +22,6 @@ const flags = {
   "timeout-seconds": { type: "string", default: "120" },
 } as const;
 
-printTargetWhenKnown();
 await runLegacyScript("restore", usage, flags, async (values) => {
   const answer = await restoreWithoutQuorum({
     ...values,

@@ -3,10 +3,9 @@
 import { backupReasonPattern } from "../../../components/contract/agentApi.ts";
 import { resolveMemberOrLeader } from "../status/leader.ts";
 import { UsageError } from "../terminal/errors.ts";
-import { SshSession } from "../remote/sshSession.ts";
-import { readStackOutputs } from "../stack/outputs.ts";
 import { exitCodes, printResult } from "../terminal/output.ts";
 import { takeBackupOnMember } from "../remote/agentCalls.ts";
+import { openCluster } from "../remote/openCluster.ts";
 
 export interface BackupCreateOptions {
   readonly member?: string | undefined;
@@ -24,8 +23,7 @@ export async function runBackupCreateCommand({
       `--reason ${reason}: expected one word of at most 32 letters that begins in lower case, such as beforeUpgrade`,
     );
   }
-  const stack = await readStackOutputs();
-  const session = new SshSession(stack);
+  const { stack, session } = await openCluster();
   const name = await resolveMemberOrLeader(session, stack, member ?? "leader");
   const taken = await takeBackupOnMember(session, name, reason);
   printResult(json === true ? JSON.stringify(taken) : taken.key);

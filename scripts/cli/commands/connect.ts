@@ -4,19 +4,18 @@ import { writeFileSync } from "node:fs";
 import { constants } from "node:os";
 import { join } from "node:path";
 import { execa } from "execa";
-import { SshSession } from "../remote/sshSession.ts";
 import { openClientAccess } from "../remote/tunnel.ts";
-import { getClusterName, requireMember, readStackOutputs } from "../stack/outputs.ts";
+import { getClusterName, requireMember } from "../stack/outputs.ts";
 import { printProgress } from "../terminal/output.ts";
+import { openCluster } from "../remote/openCluster.ts";
 
 /** Returns the exit code of the user's program. */
 export async function runConnectCommand(
   command: readonly string[],
   { user, member }: { readonly user?: string; readonly member?: string },
 ): Promise<number> {
-  const stack = await readStackOutputs();
+  const { stack, session } = await openCluster();
   const members = member === undefined ? stack.members : [requireMember(stack, member)];
-  const session = new SshSession(stack);
   const { endpoints, tls } = await openClientAccess(session, { ...stack, members }, user);
   const file = (name: string, text: string): string => {
     const path = join(session.folder, name);

@@ -15,17 +15,13 @@ import {
 import { tcpPorts } from "../../../components/contract/ports.ts";
 import { parseEtcdctlArguments, type EtcdctlInvocation } from "../remote/etcdctlArguments.ts";
 import { SshSession, sshFailureExitCode } from "../remote/sshSession.ts";
-import {
-  requireMember,
-  readStackOutputs,
-  findClientTls,
-  type ClusterStackOutputs,
-} from "../stack/outputs.ts";
+import { requireMember, findClientTls, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { printResult, printProgress } from "../terminal/output.ts";
 import { parseUnsanitizedJson, escapeControlCharacters } from "../terminal/untrustedText.ts";
 import { encodeRemoteCommand } from "../../../components/contract/agentWire.ts";
 import { readRemoteProgram } from "../terminal/installation.ts";
+import { openCluster } from "../remote/openCluster.ts";
 
 /**
  * Returns the endpoint and TLS flags that the user did not give. They cannot be ETCDCTL_ variables,
@@ -207,8 +203,7 @@ export async function runEtcdctlCommand(
   if (call.offlinePath !== undefined && existsSync(call.offlinePath)) {
     throw new UsageError(`a member's etcdctl cannot read ${call.offlinePath}: run etcdutl here`);
   }
-  const stack = await readStackOutputs();
-  const session = new SshSession(stack);
+  const { stack, session } = await openCluster();
   const candidates =
     member === undefined
       ? stack.members.map(({ name }) => name)

@@ -6,13 +6,12 @@ import { describeReplayMismatch } from "../../../components/contract/replayMisma
 import { assertUtf8Prefix, formatKeyChangeRow } from "../recovery/restorePoint.ts";
 import { callAgent } from "../remote/agentCalls.ts";
 import { pickFollowerOrAny } from "../status/members.ts";
-import { SshSession } from "../remote/sshSession.ts";
-import { readStackOutputs } from "../stack/outputs.ts";
 import { addStackFlagsToCommands } from "../stack/pulumi.ts";
 import { formatTable } from "../terminal/table.ts";
 import { formatIsoTime, parseTimeRangeOptions } from "../terminal/time.ts";
 import { printResult, printJson, printProgress } from "../terminal/output.ts";
 import { formatKeyOrValue } from "../terminal/untrustedText.ts";
+import { openCluster } from "../remote/openCluster.ts";
 
 type KeyHistoryAnswer = AgentResponse<"history">;
 
@@ -73,8 +72,7 @@ export async function runKeyHistoryCommand(options: HistoryCommandOptions): Prom
   const { prefix, values } = options;
   assertUtf8Prefix(prefix);
   const { since, until } = parseTimeRangeOptions(options);
-  const stack = await readStackOutputs();
-  const session = new SshSession(stack);
+  const { stack, session } = await openCluster();
   const member = await pickFollowerOrAny(session, stack.members);
   // An older agent counts back from when it starts the query, which may be a minute from now.
   const seconds = Math.ceil((Date.now() - since) / 1000) + 60;

@@ -1,12 +1,11 @@
 /** `logs`: shows a member's systemd journal. */
 
 import { UsageError } from "../terminal/errors.ts";
-import { SshSession } from "../remote/sshSession.ts";
-import { readStackOutputs } from "../stack/outputs.ts";
 import { resolveMemberOrLeader } from "../status/leader.ts";
 import { printProgress } from "../terminal/output.ts";
 import { parseTimeOption, parseTimeRangeOptions } from "../terminal/time.ts";
 import { encodeRemoteCommand, journalArgv } from "../../../components/contract/agentWire.ts";
+import { openCluster } from "../remote/openCluster.ts";
 
 /** The systemd units in a member's journal, by the names that `--unit` takes. */
 const systemdUnitsByAlias = new Map([
@@ -64,8 +63,7 @@ export async function runLogsCommand(member: string, values: LogsCommandOptions)
   }
   const period = buildJournalTimeFlags(values);
   const unitOptions = buildJournalUnitFlags(values.unit);
-  const stack = await readStackOutputs();
-  const session = new SshSession(stack, "viewer");
+  const { stack, session } = await openCluster("viewer");
   const name = await resolveMemberOrLeader(session, stack, member);
   if (name !== member.toLowerCase()) printProgress(`${name} is the leader`);
   const command = [

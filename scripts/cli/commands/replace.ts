@@ -1,14 +1,9 @@
 /** `replace`, `restart` and `move-leader`: the commands that act on a single member. */
 
 import { getAwsClientConfig, identifyCaller } from "../aws/credentials.ts";
-import { SshSession } from "../remote/sshSession.ts";
+import type { SshSession } from "../remote/sshSession.ts";
 import { callAgentVerify } from "../remote/verification.ts";
-import {
-  getClusterName,
-  requireMember,
-  readStackOutputs,
-  type StackMember,
-} from "../stack/outputs.ts";
+import { getClusterName, requireMember, type StackMember } from "../stack/outputs.ts";
 import { describeMemberCondition, describeRemainingQuorum } from "../status/advice.ts";
 import {
   chooseReplacementMethod,
@@ -24,6 +19,7 @@ import { exitCodes, printResult, printProgress } from "../terminal/output.ts";
 import { pollWithProgress, type PollResult } from "../terminal/poll.ts";
 import { formatCliCommand } from "../stack/pulumi.ts";
 import { AgentCallError, callAgent } from "../remote/agentCalls.ts";
+import { openCluster } from "../remote/openCluster.ts";
 
 /** How long the agent waits for its turn to take the member down. */
 const turnTimeoutSeconds = 90;
@@ -40,9 +36,8 @@ interface SelectedMember {
 }
 
 async function selectMember(wanted: string): Promise<SelectedMember> {
-  const stack = await readStackOutputs();
+  const { stack, session } = await openCluster();
   const member = requireMember(stack, wanted);
-  const session = new SshSession(stack);
   const examine: SelectedMember["examine"] = async () => {
     const { members } = diagnoseCluster({
       members: await gatherMemberStatuses(session, stack.members),

@@ -3,9 +3,8 @@
 import { EC2 } from "@aws-sdk/client-ec2";
 import { formatAbandonedVolumeTag, ownerTagKeys } from "../../../components/contract/tags.ts";
 import { readClusterNameTag, fenceMembers, unfenceMembers } from "../aws/fencing.ts";
-import { SshSession } from "../remote/sshSession.ts";
 import { callAgentVerify } from "../remote/verification.ts";
-import { resolveMemberNames, readStackOutputs } from "../stack/outputs.ts";
+import { resolveMemberNames } from "../stack/outputs.ts";
 import { formatCliCommand, addStackFlagsToCommands } from "../stack/pulumi.ts";
 import {
   listDivergedCopyNotes,
@@ -16,6 +15,7 @@ import type { OperatorConfirmation } from "../terminal/confirmation.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { exitCodes, printResult, printProgress } from "../terminal/output.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";
+import { openCluster } from "../remote/openCluster.ts";
 
 function hasQuorumWithout(rows: readonly MemberStatusRow[], names: readonly string[]): boolean {
   const healthy = rows.filter(({ name, health }) => health === "healthy" && !names.includes(name));
@@ -47,10 +47,9 @@ export async function runReplaceVolumeCommand(
   seconds: number,
   confirmation: OperatorConfirmation,
 ): Promise<number> {
-  const stack = await readStackOutputs();
+  const { stack, session } = await openCluster();
   const cluster = await readClusterNameTag(stack.members);
   confirmation.check(cluster);
-  const session = new SshSession(stack);
   const rows = await Promise.all(
     stack.members.map(async (member) => queryMemberStatus(session, member)),
   );

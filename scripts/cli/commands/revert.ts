@@ -30,6 +30,7 @@ import { exitCodes, printResult, printJson, printProgress } from "../terminal/ou
 import { progressReporter } from "../terminal/progress.ts";
 import { formatIsoTime } from "../terminal/time.ts";
 import { formatKeyOrValue, escapeControlCharacters } from "../terminal/untrustedText.ts";
+import { openCluster } from "../remote/openCluster.ts";
 
 export interface GetOrRevertOptions {
   readonly prefix: string;
@@ -69,8 +70,8 @@ async function queryPastKeys(
 
 export async function runGetCommand(options: GetOrRevertOptions): Promise<number> {
   const wanted = parsePastKeysOptions(options);
-  const stack = await readStackOutputs();
-  const past = await queryPastKeys(new SshSession(stack), stack, wanted);
+  const { stack, session } = await openCluster();
+  const past = await queryPastKeys(session, stack, wanted);
   printProgress(
     `${past.keys.length} keys at revision ${past.revision} of generation ${past.generation}`,
   );

@@ -1,10 +1,10 @@
 /** `ssh`: opens a shell or runs a command on a member's machine or the bastion. */
 
 import { bastionHostAlias } from "../remote/sshFiles.ts";
-import { SshSession } from "../remote/sshSession.ts";
-import { requireMember, readStackOutputs } from "../stack/outputs.ts";
+import { requireMember } from "../stack/outputs.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { encodeRemoteCommand } from "../../../components/contract/agentWire.ts";
+import { openCluster } from "../remote/openCluster.ts";
 
 export async function runSshCommand(member: string, words: readonly string[]): Promise<number> {
   const rest = words[0] === "--" ? words.slice(1) : words;
@@ -13,9 +13,9 @@ export async function runSshCommand(member: string, words: readonly string[]): P
       `${rest[0]}: what follows the member runs on its machine, so put options before ${member}`,
     );
   }
-  const stack = await readStackOutputs();
+  const { stack, session } = await openCluster();
   const host = member === bastionHostAlias ? bastionHostAlias : requireMember(stack, member).name;
-  return new SshSession(stack).interactive(
+  return session.interactive(
     host,
     rest.length === 0 ? undefined : encodeRemoteCommand(rest),
     "raw",

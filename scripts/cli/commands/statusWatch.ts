@@ -9,8 +9,8 @@ import {
   type MemberInstanceStatus,
 } from "../status/members.ts";
 import { sanitizeToOneLine } from "../terminal/untrustedText.ts";
-import { SshSession } from "../remote/sshSession.ts";
-import { getClusterName, readStackOutputs, type StackMember } from "../stack/outputs.ts";
+import type { SshSession } from "../remote/sshSession.ts";
+import { getClusterName, type StackMember } from "../stack/outputs.ts";
 import {
   diffClusterStatus,
   fillFromPreviousStatus,
@@ -24,6 +24,7 @@ import {
 import { colourByHealth } from "../terminal/output.ts";
 import { describeMemberCondition, listSuggestedCommands } from "../status/advice.ts";
 import { diagnoseCluster } from "../status/diagnosis.ts";
+import { openCluster } from "../remote/openCluster.ts";
 
 /** A member counts as unresponsive after this long. Its agent takes up to 5 s when etcd hangs. */
 const memberSilenceTimeoutMs = 15_000;
@@ -184,8 +185,7 @@ const printChangeLines: Parameters<typeof pollClusterView>[3] = (_, news) => {
 export async function runStatusWatchCommand(verbose: boolean): Promise<number> {
   // Ctrl-C is the normal way to stop watching, so it exits with 0.
   process.once("SIGINT", () => process.exit(0));
-  const stack = await readStackOutputs();
-  const session = new SshSession(stack, "viewer");
+  const { stack, session } = await openCluster("viewer");
   const streams = stack.members.map((member) => new MemberStatusStream(member));
   const alarms = new AlarmPoller();
   const isTerminal = process.stdout.isTTY && process.env["TERM"] !== "dumb";

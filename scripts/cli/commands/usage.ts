@@ -3,13 +3,12 @@
 import type { KeyspaceUsage, UsageCounts } from "../../../components/contract/usage.ts";
 import { assertUtf8Prefix } from "../recovery/restorePoint.ts";
 import { callAgent } from "../remote/agentCalls.ts";
-import { SshSession } from "../remote/sshSession.ts";
-import { readStackOutputs } from "../stack/outputs.ts";
 import { pickFollowerOrAny } from "../status/members.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { exitCodes, printJson, printProgress, printResult } from "../terminal/output.ts";
 import { formatByteSize, formatTable } from "../terminal/table.ts";
 import { formatKeyOrValue } from "../terminal/untrustedText.ts";
+import { openCluster } from "../remote/openCluster.ts";
 
 export interface UsageCommandOptions {
   readonly prefix: string;
@@ -56,8 +55,7 @@ export async function runUsageCommand(options: UsageCommandOptions): Promise<num
     throw new UsageError(`--depth ${options.depth}: expected a whole number from 0 to 9`);
   }
   const depth = Number(options.depth);
-  const stack = await readStackOutputs();
-  const session = new SshSession(stack);
+  const { stack, session } = await openCluster();
   const member = await pickFollowerOrAny(session, stack.members);
   const usage = await callAgent(session, member, "usage", { prefix, depth });
   if (options.json === true) {

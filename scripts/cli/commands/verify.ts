@@ -1,14 +1,13 @@
 /** `verify`: checks that all members are healthy and belong to the same cluster. */
 
 import { callAgentVerify, detectClusterIdMismatch } from "../remote/verification.ts";
-import { SshSession } from "../remote/sshSession.ts";
-import { readStackOutputs, getClusterName } from "../stack/outputs.ts";
+import { getClusterName } from "../stack/outputs.ts";
 import { formatByteSize, formatTable } from "../terminal/table.ts";
 import { exitCodes, printResult, printJson, printProgress } from "../terminal/output.ts";
+import { openCluster } from "../remote/openCluster.ts";
 
 export async function runVerifyCommand(seconds: number, json = false): Promise<number> {
-  const stack = await readStackOutputs();
-  const session = new SshSession(stack);
+  const { stack, session } = await openCluster();
   const verdicts = await Promise.all(
     stack.members.map(({ name }) => callAgentVerify(session, name, seconds)),
   );

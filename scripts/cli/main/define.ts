@@ -2,8 +2,8 @@
 
 import { InvalidArgumentError, Option, type Command } from "commander";
 import { UsageError } from "../terminal/errors.ts";
-import type { CommandExit } from "./recordCommand.ts";
-import type { ClusterSelection } from "../stack/pulumi.ts";
+import type { CommandSpec } from "./runCommand.ts";
+import type { ClusterSelection } from "../stack/context.ts";
 
 /** A command's help texts, and how it is logged. */
 export interface CommandHelp {
@@ -72,45 +72,45 @@ function formatCommandForEvent(command: Command): string {
   return [...group, command.name(), ...members].join(" ");
 }
 
-/** Call `finish` to record the running command's outcome in the cluster's events. */
-export const runningCommand: { finish?: (ending: CommandExit) => Promise<void> } = {};
+const clusterCommands = new WeakMap<Command, CommandHelp>();
 
 /** Adds a command that works on the selected cluster. */
 export function defineClusterCommand(parent: Command, name: string, texts: CommandHelp): Command {
-  return addClusterOptions(defineCommand(parent, name, texts)).hook(
-    "preAction",
-    async (command) => {
-      const { setClusterSelection } = await import("../stack/pulumi.ts");
-      const selection = readClusterOptions(command);
-      const usesState = selection.region === undefined;
-      if (texts.needsState && !usesState) {
-        throw new UsageError(
-          `${formatCommandForEvent(command)} needs Pulumi's state: run it without --region, in the folder of the cluster's Pulumi program`,
-        );
-      }
-      setClusterSelection(selection);
-      (await import("../stack/outputs.ts")).setClusterSource(
-        usesState ? undefined : (await import("../aws/description.ts")).readClusterDescription,
-      );
-      const { values, check } = command.opts<{ values?: boolean; check?: boolean }>();
-      if (texts.readOnly && values !== true) return;
-      const asks = command.options.some(({ long }) => long === "--confirm");
-      if (asks || texts.printsTarget) (await import("../stack/target.ts")).printTargetWhenKnown();
-      runningCommand.finish = (await import("./recordCommand.ts")).recordCommandEvent({
-        words: `${formatCommandForEvent(command)}${values === true ? " --values" : ""}`,
-        asks,
-        isCheck: check === true,
-      });
-    },
-  );
+  const command = addClusterOptions(defineCommand(parent, name, texts));
+  clusterCommands.set(command, texts);
+  return command;
+}
+
+function buildCommandSpec(command: Command, texts: CommandHelp): CommandSpec {
+  const [selection, words] = [readClusterOptions(command), formatCommandForEvent(command)];
+  if (texts.needsState && selection.region !== undefined) {
+    throw new UsageError(
+      `${words} needs Pulumi's state: run it without --region, in the folder of the cluster's Pulumi program`,
+    );
+  }
+  const { values = false, check = false } = command.opts<{ values?: boolean; check?: boolean }>();
+  const asks = command.options.some(({ long }) => long === "--confirm");
+  return {
+    selection,
+    words: values ? `${words} --values` : words,
+    asks,
+    isCheck: check,
+    isReadOnly: texts.readOnly === true && !values,
+    printsTarget: texts.printsTarget ?? asks,
+  };
 }
 
 /** Wraps a function as a commander action that sets the process's exit code to its result. */
 export function withExitCode<Args extends unknown[]>(
   run: (...args: Args) => Promise<number>,
-): (...args: Args) => Promise<void> {
-  return async (...args) => {
-    process.exitCode = await run(...args);
+): (this: Command, ...args: Args) => Promise<void> {
+  return async function (...args) {
+    const texts = clusterCommands.get(this);
+    if (texts === undefined) process.exitCode = await run(...args);
+    else {
+      const { runCommand } = await import("./runCommand.ts");
+      process.exitCode = await runCommand(buildCommandSpec(this, texts), () => run(...args));
+    }
   };
 }
 

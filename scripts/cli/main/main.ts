@@ -3,17 +3,13 @@
 import { CommanderError } from "commander";
 import { runCliMain } from "../terminal/errors.ts";
 import { exitCodes } from "../terminal/output.ts";
-import { runningCommand } from "./define.ts";
 import { createCliProgram } from "./program.ts";
 
 await runCliMain("etcd-cluster", async () => {
   try {
     await createCliProgram().parseAsync();
-    const code = Number(process.exitCode ?? exitCodes.ok);
-    await runningCommand.finish?.({ code });
-    return code;
+    return Number(process.exitCode ?? exitCodes.ok);
   } catch (error) {
-    await runningCommand.finish?.({ error });
     if (!(error instanceof CommanderError)) {
       const { addStackFlagsToCommands } = await import("../stack/pulumi.ts");
       // Assigning to `message` would throw for a DOMException, which has only a getter.

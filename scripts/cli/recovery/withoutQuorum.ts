@@ -7,11 +7,11 @@ import type { AgentResponse, AgentCommandOptions } from "../../../components/con
 import { checkMemberFenced } from "../aws/fencing.ts";
 import { callAgent } from "../remote/agentCalls.ts";
 import { pickFollowerOrAny } from "../status/members.ts";
-import { SshSession } from "../remote/sshSession.ts";
-import { requireMember, readStackOutputs, type ClusterStackOutputs } from "../stack/outputs.ts";
+import { requireMember, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { formatTable } from "../terminal/table.ts";
 import { describeRestorePoint, parseRestorePointOptions } from "./restorePoint.ts";
 import { confirmationCounter } from "../terminal/confirmation.ts";
+import { openCluster } from "../remote/openCluster.ts";
 
 export type RollCallReport = AgentResponse<"restore">;
 
@@ -78,10 +78,9 @@ export async function restoreWithoutQuorum(
   const { fenced, confirm, timeoutSeconds: seconds } = values;
   const wanted = parseRestorePointOptions(values);
   let source: AgentCommandOptions<"restore", string | number> = { copy: values.copy };
-  const stack = await readStackOutputs();
+  const { stack, session } = await openCluster();
   const off = fenced?.split(",") ?? [];
   await assertMembersFenced(stack, off);
-  const session = new SshSession(stack);
   const members = stack.members.filter(({ name }) => !off.includes(name));
   if (wanted !== undefined) {
     const worker = await pickFollowerOrAny(session, members);

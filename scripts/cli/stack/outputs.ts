@@ -3,11 +3,7 @@
  * and file contents.
  */
 
-import { z } from "zod";
-import {
-  clusterDescriptionSchema,
-  type ClusterDescription,
-} from "../../../components/contract/clusterDescription.ts";
+import type { ClusterDescription } from "../../../components/contract/clusterDescription.ts";
 import { exportPulumiState, getStateResources, type PulumiCheckpoint } from "./deployment.ts";
 import { getClusterSelection } from "./pulumi.ts";
 import {
@@ -20,56 +16,14 @@ import {
 } from "./stateOutputs.ts";
 import { operatorUserName } from "../../../components/contract/accessControl.ts";
 import { deriveTargetCluster, activateTargetCluster } from "./target.ts";
+import { commandContext } from "./context.ts";
+import {
+  stackOutputsSchema,
+  type ClusterStackOutputs,
+  type NamedOperator,
+} from "./outputsSchema.ts";
 
-const { shape: described } = clusterDescriptionSchema;
-
-/** The stack outputs that the commands use. */
-export const stackOutputsSchema = z.object({
-  bastionHost: described.bastionHost,
-  bastionHostKey: described.bastionHostKey,
-  bastionLogin: described.bastionLogin
-    .unwrap()
-    .extend({ privateKey: z.string().startsWith("-----BEGIN ") })
-    .nullish()
-    .transform((login) => login ?? undefined),
-  members: described.members,
-  memberHostKeys: described.memberHostKeys,
-  sshPrivateKey: z.string().startsWith("-----BEGIN "),
-  // The remaining outputs are optional, because only some commands need them.
-  backupBucket: z
-    .string()
-    .regex(/^[a-z0-9][a-z0-9.-]{2,62}$/)
-    .optional()
-    .catch(undefined),
-  deletionProtection: z.boolean().optional().catch(undefined),
-  caCertificate: z.string().optional().catch(undefined),
-  issued: z.record(z.string(), z.string()).optional().catch(undefined),
-  clientCertificate: z.string().optional().catch(undefined),
-  clientKey: z.string().optional().catch(undefined),
-  userCertificates: z
-    .record(z.string(), z.object({ certificate: z.string(), key: z.string() }))
-    .optional()
-    .catch(undefined),
-});
-
-/** The person that `--operator` names, with the file of `--ssh-key`. */
-export type NamedOperator = ClusterDescription["operators"][string] & {
-  readonly name: string;
-  readonly keyFile?: string | undefined;
-};
-
-/**
- * A cluster's stack outputs, or its published description, which has none of the private keys.
- * Never print them whole.
- */
-export type ClusterStackOutputs = Omit<
-  z.infer<typeof stackOutputsSchema>,
-  "sshPrivateKey" | "bastionLogin"
-> & {
-  readonly sshPrivateKey?: string;
-  readonly bastionLogin: { port: number; user: string; privateKey?: string } | undefined;
-  readonly operator?: NamedOperator | undefined;
-};
+export { stackOutputsSchema, type ClusterStackOutputs, type NamedOperator };
 
 export type StackMember = ClusterDescription["members"][number];
 
@@ -77,19 +31,9 @@ export type StackMember = ClusterDescription["members"][number];
 export const hasSshAccess = ({ sshPrivateKey, operator }: ClusterStackOutputs): boolean =>
   sshPrivateKey !== undefined || operator !== undefined;
 
-let readFromSource = readOutputsFromState;
-
-/** Chooses where `readStackOutputs` finds the cluster; by default, in Pulumi's state. */
-export function setClusterSource(read = readOutputsFromState): void {
-  readFromSource = read;
-}
-
 /** Reads the selected cluster, and makes it the target of all AWS calls. */
 export async function readStackOutputs(): Promise<ClusterStackOutputs> {
-  return readFromSource();
-}
-
-async function readOutputsFromState(): Promise<ClusterStackOutputs> {
+  if (commandContext.readCluster) return commandContext.readCluster();
   const checkpoint = await exportPulumiState({ secrets: true });
   const stack = selectClusterOutputs(checkpoint, getClusterSelection().cluster);
   await setTargetCluster(checkpoint, stack);

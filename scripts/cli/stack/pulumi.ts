@@ -6,22 +6,7 @@ import { execa } from "execa";
 import { loginNameSchema } from "../../../components/contract/clusterDescription.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { progressReporter } from "../terminal/progress.ts";
-
-/** The values of the options that select a cluster. */
-export interface ClusterSelection {
-  /** The folder of the Pulumi program; the current one by default. */
-  readonly cwd?: string | undefined;
-  /** The stack's name; defaults to PULUMI_STACK, or the one from `pulumi stack select`. */
-  readonly stack?: string | undefined;
-  /** The cluster's name; needed only if the stack has several clusters. */
-  readonly cluster?: string | undefined;
-  /** If set, the cluster's published description is read instead of the state. */
-  readonly region?: string | undefined;
-  /** With `region`: the named operator, their key file, and their user on the user's bastion. */
-  readonly operator?: string | undefined;
-  readonly sshKey?: string | undefined;
-  readonly bastionUser?: string | undefined;
-}
+import { type ClusterSelection, commandContext } from "./context.ts";
 
 /** Says what is wrong with the options for working without the state, if anything. */
 function checkDescriptionSelection(options: ClusterSelection): string | undefined {
@@ -42,8 +27,6 @@ function checkDescriptionSelection(options: ClusterSelection): string | undefine
     : `--bastion-user ${bastionUser ?? ""}: expected a user name, such as ec2-user`;
 }
 
-let currentClusterSelection: ClusterSelection = {};
-
 /** Chooses the cluster for the rest of this process. */
 export function setClusterSelection(options: ClusterSelection): void {
   const { cwd, stack } = options;
@@ -53,14 +36,14 @@ export function setClusterSelection(options: ClusterSelection): void {
   if (stack?.trim() === "") throw new UsageError("--stack is empty: name a stack, or leave it out");
   const problem = checkDescriptionSelection(options);
   if (problem !== undefined) throw new UsageError(problem);
-  currentClusterSelection = options;
+  commandContext.selection = options;
 }
 
 /** Includes PULUMI_STACK, so that suggested commands work even if it was set for this run only. */
 export function getClusterSelection(): ClusterSelection {
   return {
-    ...currentClusterSelection,
-    stack: currentClusterSelection.stack ?? (process.env["PULUMI_STACK"] || undefined),
+    ...commandContext.selection,
+    stack: commandContext.selection.stack ?? (process.env["PULUMI_STACK"] || undefined),
   };
 }
 
@@ -116,7 +99,7 @@ export function addStackFlagsToCommands(message: string): string {
 }
 
 export function getPulumiProgramFolder(): string {
-  return resolve(currentClusterSelection.cwd ?? ".");
+  return resolve(commandContext.selection.cwd ?? ".");
 }
 
 /** Runs Pulumi and returns its output. */
@@ -126,9 +109,9 @@ export async function runPulumi(...args: readonly string[]): Promise<string> {
     execa("pulumi", [...args, "--non-interactive"], {
       cwd: getPulumiProgramFolder(),
       env:
-        currentClusterSelection.stack === undefined
+        commandContext.selection.stack === undefined
           ? {}
-          : { PULUMI_STACK: currentClusterSelection.stack },
+          : { PULUMI_STACK: commandContext.selection.stack },
       reject: false,
       maxBuffer: 512 * 1024 * 1024,
       stdin: "ignore",

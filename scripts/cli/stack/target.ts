@@ -1,34 +1,16 @@
 /** The one cluster that a command works on: its stack, account and region, and how to sign in. */
 
 import { z } from "zod";
-import { printProgress } from "../terminal/output.ts";
 import type { PulumiStateResource } from "./deployment.ts";
 import { unwrapStateSecrets } from "./stateOutputs.ts";
+import {
+  assumeRoleSchema,
+  type AssumeRoleConfig,
+  type TargetCluster,
+  commandContext,
+} from "./context.ts";
 
-const assumeRoleSchema = z.object({
-  roleArn: z.string(),
-  externalId: z.string().optional(),
-  sessionName: z.string().optional(),
-  sourceIdentity: z.string().optional(),
-});
-
-/** An entry of the AWS provider's `assumeRoles`. */
-export type AssumeRoleConfig = z.infer<typeof assumeRoleSchema>;
-
-/**
- * The stack, account and region that a command works on. Fields that the state lacks are absent.
- */
-export interface TargetCluster {
-  readonly cluster?: string | undefined;
-  readonly stack?: string | undefined;
-  readonly account?: string | undefined;
-  readonly region?: string | undefined;
-  readonly bucket?: string | undefined;
-  /** The `profile` of the AWS provider that created the cluster. */
-  readonly profile?: string | undefined;
-  /** The AWS provider's `assumeRoles`, each assumed with the credentials of the previous one. */
-  readonly roles?: readonly AssumeRoleConfig[] | undefined;
-}
+export type { AssumeRoleConfig, TargetCluster };
 
 export interface ClusterLocationHints {
   readonly cluster?: string | undefined;
@@ -88,28 +70,15 @@ export function describeTargetCluster({ cluster, stack, account, region }: Targe
   return [...named, region ?? []].flat().join(", ");
 }
 
-let activeTargetCluster: TargetCluster = {};
-const targetClusterListeners: ((target: TargetCluster) => Promise<void> | void)[] = [];
-
 /** The cluster, account and region that this process works on; empty until the stack was read. */
 export function getTargetCluster(): TargetCluster {
-  return activeTargetCluster;
+  return commandContext.target;
 }
 
-/** Sends all later AWS calls to a target. Throws if a listener rejects it. */
+/** Sends all later AWS calls to a target. Throws if the command refuses it. */
 export async function activateTargetCluster(target: TargetCluster): Promise<void> {
-  activeTargetCluster = target;
-  for (const notify of targetClusterListeners.splice(0)) await notify(target);
-}
-
-/** Registers a function that runs when the target is first known, before the command goes on. */
-export function onTargetClusterKnown(notify: (target: TargetCluster) => Promise<void>): void {
-  targetClusterListeners.push(notify);
-}
-
-/** Prints the target cluster and account as soon as they are known. */
-export function printTargetWhenKnown(): void {
-  targetClusterListeners.push((target) => {
-    printProgress(`target: ${describeTargetCluster(target)}`);
-  });
+  const { onTarget } = commandContext;
+  commandContext.target = target;
+  commandContext.onTarget = undefined;
+  await onTarget?.(target);
 }

@@ -4,6 +4,7 @@ import { parseArgs, type ParseArgsConfig } from "node:util";
 import { errorMessage } from "../../../components/contract/errorMessage.ts";
 import { runCliMain, UsageError } from "../../cli/terminal/errors.ts";
 import { exitCodes, printResult } from "../../cli/terminal/output.ts";
+import { runCommand, type CommandSpec } from "../../cli/main/runCommand.ts";
 
 type FlagDefinitions = NonNullable<ParseArgsConfig["options"]>;
 
@@ -23,6 +24,39 @@ function parseFlags<T extends FlagDefinitions>(
   }
 }
 
+/** The scripts that are recorded in the cluster's events, with their names in `etcd-cluster`. */
+const recordedScripts: Readonly<Record<string, string>> = {
+  "adopt-volumes": "state adopt-volumes",
+  backup: "backup create",
+  etcdctl: "etcdctl",
+  fence: "fence",
+  "import-backup": "backup import",
+  move: "migrate",
+  "recover-state": "state repair",
+  replace: "replace",
+  restore: "restore",
+  ssh: "ssh",
+};
+
+function buildScriptSpec(
+  name: string,
+  flags: FlagDefinitions,
+  values: Readonly<Record<string, unknown>>,
+): CommandSpec {
+  const isGiven = (...names: string[]): boolean => names.some((flag) => Boolean(values[flag]));
+  const hasPlan = "confirm" in flags || "apply" in flags;
+  const usual = isGiven("values") ? `${name} --values` : recordedScripts[name];
+  const members = String(values["members"] ?? values["member"]).match(/\b(m\d|bastion)\b/gi) ?? [];
+  return {
+    words: [isGiven("release") ? "unfence" : usual, ...members].join(" "),
+    asks: false,
+    isCheck: isGiven("check", "dry-run") || (hasPlan && !isGiven("confirm", "apply", "release")),
+    isReadOnly: usual === undefined,
+    printsTarget: hasPlan || name === "replace",
+    allowsOtherAccount: true,
+  };
+}
+
 /** Parses the flags and runs a script. An unhealthy cluster and a dry run both exit with 0. */
 export async function runLegacyScript<const T extends FlagDefinitions>(
   name: string,
@@ -38,7 +72,7 @@ export async function runLegacyScript<const T extends FlagDefinitions>(
       printResult(usage);
       return exitCodes.ok;
     }
-    const code = await run(values);
+    const code = await runCommand(buildScriptSpec(name, flags, values), () => run(values));
     const isReport = code === exitCodes.unhealthy || code === exitCodes.notConfirmed;
     return isReport && !passesExitCodeOn ? exitCodes.ok : code;
   });

@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { after, beforeEach, mock, test } from "node:test";
 import { stripVTControlCharacters } from "node:util";
 import { execa } from "execa";
-import { runningCommand } from "../../../scripts/cli/main/define.ts";
 import { createCliProgram } from "../../../scripts/cli/main/program.ts";
 import { SshSession } from "../../../scripts/cli/remote/sshSession.ts";
 import { readStackOutputs } from "../../../scripts/cli/stack/outputs.ts";
@@ -190,8 +189,7 @@ test("a later release may add fields to the description", async () => {
 });
 
 test("a command's event names the operator, and suggestions keep the options", async () => {
-  const { code } = await typed(`${dev} --operator ada unfence m1`);
-  await runningCommand.finish?.({ code: Number(code) });
+  await typed(`${dev} --operator ada unfence m1`);
   const texts = [...shell.objects.values()].join();
   assert.match(texts, /"text":"unfence m1, by ada as user\/ada \([^"]*","outcome":"done"/);
   assert.equal(formatCliCommand("logs", "m1"), `etcd-cluster logs m1 ${dev} --operator ada`);

@@ -10,7 +10,7 @@ import { execa } from "execa";
 import { createCliProgram } from "../../../scripts/cli/main/program.ts";
 import { getAwsClientConfig, identifyCaller } from "../../../scripts/cli/aws/credentials.ts";
 import { runUnfenceCommand } from "../../../scripts/cli/commands/fence.ts";
-import { classifyCommandOutcome } from "../../../scripts/cli/main/recordCommand.ts";
+import { classifyCommandOutcome } from "../../../scripts/cli/main/runCommand.ts";
 import { readStackOutputs } from "../../../scripts/cli/stack/outputs.ts";
 import {
   formatCliCommand,
@@ -125,9 +125,25 @@ test("the make targets name their target, and change nothing in another account 
     enter({ AWS_ACCESS_KEY_ID: production, AWS_SECRET_ACCESS_KEY: "s" }, state);
     const stderr = await runScript(line);
     assert.match(stderr, new RegExp(`^target: .*stack dev, account ${staging}`, "m"), line);
-    if (withAws.includes(line)) assert.match(stderr, bothAccounts, line);
+    if (withAws.includes(line))
+      assert.match(stderr.replace(/^this command, .*/m, ""), bothAccounts, line);
     assert.deepEqual(changes(), [], line);
     assert.doesNotMatch(readFileSync(shell.file("ran"), "utf8"), /cancel|refresh/, line);
+  }
+});
+
+test("the make targets record their events", async () => {
+  for (const [line, words, outcome] of [
+    ["fence --release --members m1,m2", "unfence m1 m2", "done"],
+    ["fence --members m2", "fence m2", "checked"],
+    ["restore --confirm dev", "restore", "failed"],
+    ["replace --member m7", "replace m7", "failed"],
+  ] as const) {
+    enter({ AWS_PROFILE: "staging" });
+    shell.objects.clear();
+    await runScript(line);
+    const events = [...shell.objects.values()].join();
+    assert.match(events, RegExp(`"text":"${words}, by [^"]*","outcome":"${outcome}"`));
   }
 });
 

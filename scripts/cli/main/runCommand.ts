@@ -1,14 +1,13 @@
-/**
- * Checks the AWS account before a command that changes or reveals data, and records the command.
- */
+/** Runs a command of either command line: selects the cluster, and records the command's event. */
 
 import { errorMessage } from "../../../components/contract/errorMessage.ts";
 import type { CommandOutcome } from "../../../components/contract/events.ts";
-import { getClusterSelection } from "../stack/pulumi.ts";
-import { onTargetClusterKnown, type TargetCluster } from "../stack/target.ts";
+import { setClusterSelection } from "../stack/pulumi.ts";
+import { describeTargetCluster, type TargetCluster } from "../stack/target.ts";
 import { confirmationCounter } from "../terminal/confirmation.ts";
 import { CommandRefusedError, UsageError } from "../terminal/errors.ts";
 import { exitCodes, printProgress } from "../terminal/output.ts";
+import { type ClusterSelection, commandContext } from "../stack/context.ts";
 
 export interface CommandInvocation {
   /** The command's name and member arguments, such as `fence m2 m3`. */
@@ -17,6 +16,15 @@ export interface CommandInvocation {
   readonly asks: boolean;
   /** Whether the command was given `--check`. */
   readonly isCheck: boolean;
+}
+
+export interface CommandSpec extends CommandInvocation {
+  readonly selection?: ClusterSelection;
+  /** A command that neither changes nor reveals data is not recorded. */
+  readonly isReadOnly: boolean;
+  readonly printsTarget: boolean;
+  /** With another account's credentials, the older scripts still do what needs only SSH. */
+  readonly allowsOtherAccount?: true;
 }
 
 /** A command's exit code, or the error that it threw. */
@@ -38,13 +46,15 @@ export function classifyCommandOutcome(
   return exit.code === exitCodes.notConfirmed ? "notConfirmed" : "refused";
 }
 
-/**
- * Records the command once its target is known, and returns the function that adds its outcome.
- * A command that needs only SSH goes on without AWS, but not with another account's credentials.
- */
-export function recordCommandEvent(
-  invocation: CommandInvocation,
-): (exit: CommandExit) => Promise<void> {
+/** Returns the exit code. A command that needs only SSH goes on if AWS cannot be reached. */
+export async function runCommand(spec: CommandSpec, run: () => Promise<number>): Promise<number> {
+  const { selection = {} } = spec;
+  setClusterSelection(selection);
+  commandContext.readCluster =
+    selection.region === undefined
+      ? undefined
+      : (await import("../aws/description.ts")).readClusterDescription;
+  if (spec.isReadOnly) return run();
   let write: ((outcome: CommandOutcome) => Promise<void>) | undefined;
   let started: Promise<void> | undefined;
   const warn = (error: unknown): void => {
@@ -53,23 +63,26 @@ export function recordCommandEvent(
       `this command, or its outcome, will be missing from the cluster's events: ${errorMessage(error)}`,
     );
   };
-  onTargetClusterKnown(async (target: TargetCluster) => {
+  commandContext.onTarget = async (target: TargetCluster): Promise<void> => {
+    if (spec.printsTarget) printProgress(`target: ${describeTargetCluster(target)}`);
     if (target.bucket === undefined && target.account === undefined) return;
     const { identifyCaller } = await import("../aws/credentials.ts");
     const caller = await identifyCaller("quick").catch((error: unknown) => {
-      if (error instanceof CommandRefusedError) throw error;
+      if (error instanceof CommandRefusedError && !spec.allowsOtherAccount) throw error;
       warn(error);
     });
     if (caller === undefined || target.bucket === undefined) return;
     const { createCommandEventWriter } = await import("../aws/events.ts");
-    const { operator } = getClusterSelection();
-    write = createCommandEventWriter(target.bucket, invocation.words, caller.arn, operator);
+    write = createCommandEventWriter(target.bucket, spec.words, caller.arn, selection.operator);
     started = write("started").catch(warn);
-  });
-  return async (exit) => {
-    await started;
-    await write?.(classifyCommandOutcome(invocation, exit, confirmationCounter.granted > 0)).catch(
-      warn,
-    );
   };
+  const exit: CommandExit = await run().then(
+    (code) => ({ code }),
+    (error: unknown) => ({ error }),
+  );
+  commandContext.onTarget = undefined;
+  await started;
+  await write?.(classifyCommandOutcome(spec, exit, confirmationCounter.granted > 0)).catch(warn);
+  if ("error" in exit) throw exit.error;
+  return exit.code;
 }
