@@ -31,7 +31,7 @@ export const nodeBinaryPath = "/opt/etcd-cluster/node/bin/node";
 
 export const agentBinaryPath = "/usr/local/bin/etcd-agent";
 
-/** Where the running agent answers `status`, to root only. logins.py has the same path. */
+/** Where the running agent answers `status`, to root only. launcher.sh has the same path. */
 export const statusSocketPath = "/run/etcd-cluster/status.sock";
 
 /** The directory with the binaries of an etcd version. The version `current` is the one in use. */

@@ -43,12 +43,16 @@ async function runAgentCommand(
     // With pretenuring, V8 may treat the log archive's records as long-lived, and then runs a full
     // garbage collection every second.
     setFlagsFromString("--no-allocation-site-pretenuring");
-    const { serveStatus } = await import("./commands/statusServer.ts");
+    const { createStatusCollector, installLauncher, serveStatus } =
+      await import("./commands/statusServer.ts");
     const { collectMachineStatus } = await import("./commands/status.ts");
-    await serveStatus(paths.statusSocket, collectMachineStatus).catch((error: unknown) => {
-      logLine(`cannot listen on ${paths.statusSocket}: ${describeError(error)}`);
-    });
-    return (await import("./member/loop.ts")).runMainLoop();
+    const collectStatus = createStatusCollector(paths.savedStatus, collectMachineStatus);
+    await serveStatus(paths.statusSocket, collectStatus)
+      .then(installLauncher)
+      .catch((error: unknown) => {
+        logLine(`cannot serve the status on ${paths.statusSocket}: ${describeError(error)}`);
+      });
+    return (await import("./member/loop.ts")).runMainLoop(collectStatus);
   }
   const handler = new Map(Object.entries(commandHandlers)).get(name ?? "");
   if (handler === undefined) throw new UsageError(`${name ?? "nothing"} is not a command`);

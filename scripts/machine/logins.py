@@ -5,7 +5,6 @@ The agent runs it on a member, and `pulumi up` on the bastion, as root:
 A member's document has "pulumiKey". The bastion's has "members", their addresses.
 """
 
-import base64
 import contextlib
 import fcntl
 import hashlib
@@ -113,16 +112,8 @@ def install_role_rules():
         ]
     else:
         view = "/usr/local/bin/etcd-agent view"
-        # For `status`, the running agent is asked first. sudo allows curl only these arguments.
-        ask = "/usr/bin/curl -qsfm1.5 --unix-socket /run/etcd-cluster/status.sock localhost"
-        status = base64.b64encode(b'["/usr/local/bin/etcd-agent","status"]').decode()
-        sudoers += f"%etcd-viewer ALL=(root) NOPASSWD: {view} *, {ask}\n"
-        viewer = [
-            "DisableForwarding yes",
-            f'ForceCommand case "$SSH_ORIGINAL_COMMAND" in *" {status}")'
-            f""" answer=$(sudo -n {ask}) && printf '%s\\n' "$answer" && exit;; esac;"""
-            f' sudo -n {view} "$SSH_ORIGINAL_COMMAND"',
-        ]
+        sudoers += f"%etcd-viewer ALL=(root) NOPASSWD: {view} *\n"
+        viewer = ["DisableForwarding yes", f'ForceCommand sudo -n {view} "$SSH_ORIGINAL_COMMAND"']
     # Only these blocks name the key files, so a viewer's key never works without its limits.
     key_file = f"AuthorizedKeysFile {keys}/%u"
     lines = ["Match Group etcd-viewer", key_file, "PermitTTY no", "PermitUserRC no", *viewer]

@@ -10,7 +10,12 @@ export const sourcesFile = "components/dist/agent.tar.gz.sources";
 const agentSourceFolders = ["scripts/agent", "components/contract", "scripts/machine/systemd"];
 
 /** The files of scripts/machine that the agent bundle carries. */
-export const agentScripts: readonly string[] = ["hide-debug.sh", "logins.py", "start-in-turn.py"];
+export const agentScripts: readonly string[] = [
+  "hide-debug.sh",
+  "launcher.sh",
+  "logins.py",
+  "start-in-turn.py",
+];
 
 /** Hashes all source files of the agent bundle. */
 export function sourcesHash(checkout: string): string {

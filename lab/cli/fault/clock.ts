@@ -41,6 +41,8 @@ export async function advanceAgentClocks(
       "-i",
       `s|/bin/node |&--require ${clockPreloadPath} |`,
       agentLauncherPath,
+      // The agent installs this copy when it starts.
+      "/opt/etcd-cluster/agent/launcher.sh",
     ]);
     await runOnMember(member, ["systemctl", "restart", "agent-boot.service"]);
   }

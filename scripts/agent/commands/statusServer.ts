@@ -1,27 +1,44 @@
 /** Lets the running agent answer `status`, which spares the caller loading another agent. */
 
 import { once } from "node:events";
-import { chmod, mkdir, rm } from "node:fs/promises";
+import { chmod, mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { createServer, type Server } from "node:http";
 import { dirname } from "node:path";
 
-/**
- * Answers every HTTP request on a Unix socket with a newly collected status. Callers run
- * `etcd-agent status` after any failure, and that command reports the reason.
- */
+import { paths } from "../adapters/os/paths.ts";
+import { writeFileDurably } from "../adapters/os/files.ts";
+
+/** Collects the status and saves it for the launcher. Concurrent callers share one collection. */
+export function createStatusCollector(
+  file: string,
+  collect: () => Promise<object>,
+): () => Promise<object> {
+  let pending: Promise<object> | undefined;
+  const collectAndSave = async (): Promise<object> => {
+    const status = await collect();
+    // Leave the health out: a command of an earlier release ignores the age, and would believe it.
+    await writeFile(`${file}.new`, JSON.stringify({ ...status, health: undefined }), {
+      mode: 0o600,
+    })
+      .then(() => rename(`${file}.new`, file))
+      .catch(() => undefined);
+    return status;
+  };
+  return async () => (pending ??= collectAndSave().finally(() => (pending = undefined)));
+}
+
+/** Installs scripts/machine/launcher.sh, which sends `status` to the socket. */
+export async function installLauncher(): Promise<void> {
+  const script = await readFile(`${paths.base}/agent/launcher.sh`, "utf8");
+  await writeFileDurably(paths.launcher, script, { mode: 0o755 });
+}
+
+/** Answers every HTTP request on a Unix socket with the status. */
 export async function serveStatus(socket: string, collect: () => Promise<object>): Promise<Server> {
-  let isCollecting = false;
   const server = createServer((_, response) => {
-    // Collect one status at a time: on a hung volume, each would keep one of the agent's threads.
-    if (isCollecting) {
-      response.writeHead(503).end();
-      return;
-    }
-    isCollecting = true;
     void collect()
       .then((status) => response.end(JSON.stringify(status)))
-      .catch(() => response.writeHead(500).end())
-      .finally(() => (isCollecting = false));
+      .catch(() => response.writeHead(500).end());
   });
   // Without a listener, a failure to accept a connection would end the agent.
   server.on("error", () => undefined);

@@ -14,7 +14,11 @@ import type { BackgroundTask } from "./taskRunner.ts";
 import { tickUpkeep, upkeepIntervalMs } from "./upkeepTimer.ts";
 import { probeVolumeOnce } from "./volumeWatch.ts";
 
-export function listBackgroundTasks(machine: Machine, archiver: LogArchiver): BackgroundTask[] {
+export function listBackgroundTasks(
+  machine: Machine,
+  archiver: LogArchiver,
+  saveStatus: () => Promise<unknown>,
+): BackgroundTask[] {
   const noSpace = new NoSpaceClearer(machine);
   const notices = new InstanceNoticeHandler(machine);
   const probeMs = 1000 * frozenEtcdProbePolicy.everySeconds;
@@ -30,6 +34,7 @@ export function listBackgroundTasks(machine: Machine, archiver: LogArchiver): Ba
     ["do upkeep", "etcdStarted", 5000, upkeepIntervalMs, (pause) => tickUpkeep(machine, pause)],
     ["follow AWS's notices", "etcdStarted", 0, 60_000, (pause) => notices.tick(pause), "logOnce"],
     ["update and reboot the OS", "etcdStarted", 0, 60_000, createOsUpdateTick(machine)],
+    ["save the status", "etcdStarted", 60_000, 60_000, saveStatus, "logOnce"],
     ["archive the log", "archiveOn", 0, 1000, () => archiver.tick(), "logOnce"],
   ];
 }

@@ -62,11 +62,11 @@ const chooseWaitPollSeconds = (waited: number): number => (waited < 120 ? 0.5 : 
  * exits once the member is healthy after an action, to free the memory that the action took (the
  * EC2 client, logs, databases).
  */
-export async function runMainLoop(): Promise<string> {
+export async function runMainLoop(saveStatus: () => Promise<unknown>): Promise<string> {
   const release = await readInstalledRelease();
   const machine = await loadMachineIdentity();
   const archiver = new LogArchiver(machine);
-  const setTaskCondition = createTaskRunner(listBackgroundTasks(machine, archiver));
+  const setTaskCondition = createTaskRunner(listBackgroundTasks(machine, archiver, saveStatus));
   const agent = new MemberAgent(machine, archiver, setTaskCondition);
   setTaskCondition("booted", true);
   await publishAgentState({ state: "starting" });

@@ -12,7 +12,7 @@ export type BackgroundTask = readonly [
   firstDelayMs: number,
   /** The pause after a tick has ended, unless that tick sets another. */
   intervalMs: number,
-  tick: (setPauseMs: (ms: number) => void) => Promise<void>,
+  tick: (setPauseMs: (ms: number) => void) => Promise<unknown>,
   repeatedFailure?: "logOnce",
 ];
 

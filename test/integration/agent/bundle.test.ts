@@ -37,6 +37,7 @@ describe("the agent's bundle", () => {
     assert.deepEqual(readdirSync(content).sort(), [
       "agent.js",
       "hide-debug.sh",
+      "launcher.sh",
       "lib",
       "logins.py",
       "package.json",

@@ -1,48 +1,82 @@
-/** Tests that `status` is answered by the running agent, and by another one whenever that fails. */
+/** Tests that the launcher starts no agent for `status` while one is running. */
 
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
-import { statusSocketPath } from "../../../components/contract/machinePaths.ts";
-import { serveStatus } from "../../../scripts/agent/commands/statusServer.ts";
-import { runningAgentStatusScript } from "../../../scripts/cli/remote/sshSession.ts";
+import { agentBinaryPath, statusSocketPath } from "../../../components/contract/machinePaths.ts";
+import {
+  createStatusCollector,
+  serveStatus,
+} from "../../../scripts/agent/commands/statusServer.ts";
 import { BootedAgent } from "../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
 import { waitFor } from "../../support/poll.ts";
+import { encodeRemoteCommand, repeatArgv } from "../../../components/contract/agentWire.ts";
 
-async function askSocket(socket: string): Promise<string> {
-  const script = runningAgentStatusScript.replace("sudo -n ", "").replace(statusSocketPath, socket);
-  return (await execa("sh", ["-c", `${script}; echo fallback`])).stdout;
-}
+const script = readFileSync(join(import.meta.dirname, "../../../scripts/machine/launcher.sh"));
+const view = (...argv: string[]) => ["view", encodeRemoteCommand(argv, { root: true })];
 
-test("every answer is new, and a collection that fails or hangs leads to the fallback", async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "etcd-status-"));
+test("only a missing or failing agent lets another start; a busy one gives its latest facts", async (t) => {
+  const root = mkdtempSync(join(tmpdir(), "etcd-status-"));
   t.after(() => {
-    rmSync(folder, { recursive: true });
+    rmSync(root, { recursive: true });
   });
-  const socket = join(folder, "socket");
-  assert.equal(await askSocket(socket), "fallback");
+  const [socket, saved] = [root + statusSocketPath, `${root}/run/etcd-cluster/status.json`];
+  for (const folder of ["opt/etcd-cluster/node/bin", "run/etcd-cluster"])
+    mkdirSync(join(root, folder), { recursive: true });
+  writeFileSync(`${root}/opt/etcd-cluster/node/bin/node`, '#!/bin/sh\necho "new $3"', {
+    mode: 0o755,
+  });
+  writeFileSync(`${root}/launcher`, script, { mode: 0o755 });
+  const launch = (args: string[]) =>
+    execa(`${root}/launcher`, args, { env: { ETCD_AGENT_ROOT: root } });
+  const ask = async (args = ["status"]) => (await launch(args)).stdout;
+  assert.equal(await ask(), "new status");
   writeFileSync(socket, "left by the last agent");
-  const collect = t.mock.fn((): Promise<object> => Promise.resolve({ text: "%s\n" }));
-  const server = await serveStatus(socket, collect);
+  assert.equal(await ask(), "new status");
+  const status = { text: "%s\n", health: "healthy" };
+  const collect = t.mock.fn((): Promise<object> => Promise.resolve(status));
+  const server = await serveStatus(socket, createStatusCollector(saved, collect));
   t.after(() => server.close());
   assert.equal(statSync(socket).mode & 0o777, 0o600);
 
+  assert.deepEqual(JSON.parse(await ask(view(agentBinaryPath, "status"))), status);
+  assert.equal(await ask(view(agentBinaryPath, "restart")), "new view");
+  const watch = launch(view(...repeatArgv, agentBinaryPath, "status"));
+  assert.deepEqual(JSON.parse(String(await once(watch.stdout, "data"))), status);
+  watch.stdout.destroy();
+  await watch;
+
+  collect.mock.resetCalls();
   collect.mock.mockImplementationOnce(() => Promise.reject(new Error("unreadable")));
-  assert.equal(await askSocket(socket), "fallback");
+  assert.equal(await ask(), "new status");
   let endHang: ((status: object) => void) | undefined;
   collect.mock.mockImplementationOnce(() => new Promise((resolve) => (endHang = resolve)));
-  assert.equal(await askSocket(socket), "fallback");
-  assert.equal(await askSocket(socket), "fallback");
+  utimesSync(saved, 0, 0);
+  const before = Date.now();
+  for (const answer of await Promise.all([ask(), ask()])) {
+    const { ageMs, ...facts } = JSON.parse(answer) as { ageMs: number };
+    assert.deepEqual(facts, { text: status.text });
+    assert.ok(before < ageMs && ageMs <= Date.now(), answer);
+  }
   assert.equal(collect.mock.callCount(), 2);
   endHang?.({ text: "outdated" });
-  assert.deepEqual(JSON.parse(await askSocket(socket)), { text: "%s\n" });
+  await waitFor("a new collection", 20, async () => (await ask()) === JSON.stringify(status));
 });
 
-test("the real agent answers as its command does, unless it or etcd hangs, or it is dead", async (t) => {
+test("the real agent installs the launcher, and answers as its command does", async (t) => {
   const cluster = new UpkeepCluster(1, 2 ** 25);
   await cluster.start();
   const agent = new BootedAgent(cluster, "m1");
@@ -50,18 +84,19 @@ test("the real agent answers as its command does, unless it or etcd hangs, or it
     await agent.stop();
     await cluster.stop();
   });
-  const socket = agent.at(statusSocketPath);
-  for (const pid of [agent.process.pid ?? NaN, cluster.pidOf("m1")]) {
+  const env = { ETCD_AGENT_ROOT: agent.at("") };
+  const ask = async () => (await execa(agent.at(agentBinaryPath), ["status"], { env })).stdout;
+  for (const [pid, whileFrozen] of [
+    [agent.process.pid ?? NaN, /^\{"ageMs":\d+000,.*"role":"leader"/],
+    [cluster.pidOf("m1"), /"health":"etcd does not answer/],
+  ] as const) {
     await waitFor("equal answers", 60, async () => {
-      const answer = await askSocket(socket);
+      const answer = await ask();
       assert.match(answer, /"health":"healthy"/);
       assert.equal(answer, await agent.status());
       return true;
     });
     process.kill(pid, "SIGSTOP");
-    assert.equal(await askSocket(socket), "fallback");
-    process.kill(pid, "SIGCONT");
+    assert.match(await ask().finally(() => process.kill(pid, "SIGCONT")), whileFrozen);
   }
-  await agent.stop();
-  assert.equal(await askSocket(socket), "fallback");
 });

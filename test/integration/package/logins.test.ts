@@ -10,9 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { agentBinaryPath } from "../../../components/contract/machinePaths.ts";
-import { runningAgentStatusScript } from "../../../scripts/cli/remote/sshSession.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
-import { encodeRemoteCommand } from "../../../components/contract/agentWire.ts";
 
 /** sudo only prints its arguments, and systemctl only reloads sshd. */
 const setup = String.raw`
@@ -112,24 +110,12 @@ try 'accounts left' grep -c ^op- /etc/passwd
   ]);
 });
 
-void test("a viewer's status goes to the running agent, with nothing that the viewer has sent", () => {
-  const status = encodeRemoteCommand([agentBinaryPath, "status"], { root: true });
-  const curl = /sudo -n (.*?)\)/.exec(runningAgentStatusScript)?.[1] ?? "";
+void test("sudo allows a viewer only the agent's `view`", () => {
   const lines = runOnMachine(String.raw`
 python3 $LOGINS "{\"operators\": {$(operator bob viewer)}}"
-await as op-bob bob true
-as op-bob bob "${status}"
-as op-bob bob "id; ${status}"
-sed -i '1a [ $2 != /usr/bin/curl ] || { echo half an answer; exit 28; }' /usr/local/bin/sudo
-as op-bob bob "${status}"
 grep viewer /etc/sudoers.d/etcd-cluster-operators
 `);
-  assert.deepEqual(lines, [
-    `sudo -n ${curl}`,
-    `sudo -n ${curl}`,
-    `sudo -n ${agentBinaryPath} view ${status}`,
-    `%etcd-viewer ALL=(root) NOPASSWD: ${agentBinaryPath} view *, ${curl}`,
-  ]);
+  assert.deepEqual(lines, [`%etcd-viewer ALL=(root) NOPASSWD: ${agentBinaryPath} view *`]);
 });
 
 void test("the bastion: a viewer reaches only the members' SSH port, until removed", () => {

@@ -2,6 +2,7 @@
 
 import { bootScriptResultPath } from "../../../../components/contract/bootScript.ts";
 import {
+  agentBinaryPath,
   etcdDataDirectory,
   pkiFiles,
   dataVolumeMountPoint,
@@ -80,6 +81,9 @@ export const paths = {
   /** What the agent is doing or waiting for, for `status`. */
   state: `${agentRootFolder}/run/etcd-cluster/state.json`,
   statusSocket: `${agentRootFolder}${statusSocketPath}`,
+  /** The latest status, which the launcher prints when the running agent is too busy to answer. */
+  savedStatus: `${agentRootFolder}/run/etcd-cluster/status.json`,
+  launcher: `${agentRootFolder}${agentBinaryPath}`,
   /**
    * Events that are not in the bucket yet. Not under /run, so that those before a reboot are not
    * lost.

@@ -9,7 +9,7 @@ jest.mock("etcd3", () => ({}));
 afterEach(() => jest.useRealTimers().restoreAllMocks());
 
 it("the agent's README shows the table", () => {
-  const rows = listBackgroundTasks({} as never, {} as never).map(
+  const rows = listBackgroundTasks({} as never, {} as never, jest.fn()).map(
     ([name, condition, first, every]) => `|${name}|${condition}|${first / 1000}|${every / 1000}|`,
   );
   const readme = readFileSync("scripts/agent/README.md", "utf8").replaceAll(/ *\| */g, "|");
