@@ -122,12 +122,30 @@ def install_role_rules():
     return write_if_changed(Path("/etc/ssh/sshd_config.d/20-etcd-cluster-operators.conf"), "\n".join(lines) + "\n")
 
 
+def disable_source_penalties():
+    """Keeps one person's refused key from blocking everyone at the same address.
+
+    Returns whether sshd has the option: before OpenSSH 9.8, it would not start with it.
+    This is not in bastion.sh, because a change of that file replaces the bastion.
+    """
+    setting = "PerSourcePenalties no"
+    is_known = subprocess.run(["sshd", "-G", "-o", setting], capture_output=True).returncode == 0
+    if is_known:
+        write_if_changed(Path("/etc/ssh/sshd_config.d/15-etcd-cluster-penalties.conf"), f"{setting}\n")
+    return is_known
+
+
+def configure_sshd():
+    # The bastion reloads even if no file has changed, in case the last run was interrupted.
+    must_reload = "members" in document and disable_source_penalties()
+    if operators:
+        must_reload |= install_role_rules() or any(not (keys / login).exists() for login in operators)
+    if must_reload and subprocess.run(["systemctl", "is-active", "--quiet", "ssh.service"]).returncode == 0:
+        run("systemctl", "reload", "ssh.service")
+
+
 def add_accounts():
     keys.mkdir(exist_ok=True)
-    is_new = any(not (keys / login).exists() for login in operators)
-    if install_role_rules() or is_new:
-        if subprocess.run(["systemctl", "is-active", "--quiet", "ssh.service"]).returncode == 0:
-            run("systemctl", "reload", "ssh.service")
     existing = {account.pw_name for account in pwd.getpwall() if account.pw_gecos.startswith(mark)}
     for login, operator in operators.items():
         if login not in existing:
@@ -149,5 +167,6 @@ with open("/run/etcd-cluster-logins.lock", "w", opener=lambda path, flags: os.op
     if "pulumiKey" in document:
         install_pulumi_key(document["pulumiKey"])
     remove_outdated_accounts()
+    configure_sshd()
     if operators:
         add_accounts()

@@ -145,3 +145,31 @@ try 'removed, tunnel ends' await test -e ended
     "removed, tunnel ends: 0",
   ]);
 });
+
+void test("the bastion blocks no address for refused keys, if its sshd has that option", () => {
+  const lines = runOnMachine(String.raw`
+apply() { python3 $LOGINS "{\"members\": [\"127.0.0.2\"], \"operators\": {$1}}" 2>&1; }
+apply ""
+await as admin old true
+for _ in 1 2 3 4 5 6; do as admin new true || true; done
+try 'after refused keys' as admin old true
+# The host has only one version of sshd, so true and false stand in for a new and an old one.
+printf '#!/bin/sh\n[ $1 != reload ] || echo reloaded\n' > /usr/local/bin/systemctl
+ln -s /usr/bin/true /usr/local/bin/sshd
+try 'new sshd' apply ""
+try 'new sshd, operators' apply "$(operator alice admin)"
+try 'setting' grep -rh Penalties /etc/ssh/sshd_config.d
+ln -sf /usr/bin/false /usr/local/bin/sshd
+rm /etc/ssh/sshd_config.d/*
+try 'old sshd' apply ""
+try 'setting' grep -rh Penalties /etc/ssh/sshd_config.d
+`);
+  assert.deepEqual(lines, [
+    "after refused keys: 0",
+    "new sshd: 0 reloaded",
+    "new sshd, operators: 0 reloaded",
+    "setting: 0 PerSourcePenalties no",
+    "old sshd: 0",
+    "setting: 1",
+  ]);
+});

@@ -125,7 +125,14 @@ const expected: readonly Intended[] = [
     op: "create",
     type: "command:remote:Command",
     names: /^etcd-(bastion|m[123])-logins$/,
-    reason: "nothing at AWS, and without operators nothing on the machine",
+    reason: "nothing at AWS, and without operators no account on the machine",
+  },
+  {
+    op: "update",
+    type: "command:remote:Command",
+    names: /^etcd-bastion-logins$/,
+    only: ["stdin"],
+    reason: "nothing at AWS: the bastion's sshd stops blocking an address after refused keys",
   },
   {
     op: "update",

@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { waitFor } from "../../../support/poll.ts";
 import { must, run } from "../../lab/support.ts";
 import type { ExampleStack } from "../harness/stack.ts";
 import { findMachinePid, readOutputs, runFrom, ssh, type ShopOutputs } from "./shop.ts";
@@ -123,14 +122,10 @@ async function trySshKey(outputs: ShopOutputs, { file }: CopiedKey, publicKey: s
   const hosts = [{ name: "bastion", address: outputs.bastionHost }, ...outputs.members];
   for (const { name, address } of hosts) {
     for (const login of ["admin", "op-lea"]) {
-      // After failed logins, the bastion drops an address for a while without looking at its key.
-      const { value: isAdmitted } = await waitFor(`${name} to judge the key`, 120, async () => {
-        const to = { host: address, login, keyFile: file };
-        const { code, stderr } = await ssh(outputs, to, "true");
-        if (code !== 0) assert.match(stderr, /Permission denied/);
-        return code === 0;
-      });
-      if (isAdmitted) found.push(`${login}@${name}`);
+      const to = { host: address, login, keyFile: file };
+      const { code, stderr } = await ssh(outputs, to, "true");
+      if (code !== 0) assert.match(stderr, /Permission denied/);
+      else found.push(`${login}@${name}`);
     }
     const scan = ["ssh-keyscan", "-t", "ed25519", name === "bastion" ? "127.0.0.1" : address];
     const known = outputs.memberHostKeys[name] ?? outputs.bastionHostKey;
