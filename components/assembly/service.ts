@@ -5,6 +5,7 @@ import type { ClusterMembers } from "../resources/members.ts";
 import { ClusterMonitoring } from "../resources/monitoring.ts";
 import type { ClusterContext } from "./context.ts";
 import type { ClusterInfrastructure } from "./foundation.ts";
+import type { ClusterMachines } from "./machines.ts";
 
 /** Registers the members with the load balancer and creates their DNS records. */
 export function publishMemberEndpoints(
@@ -35,7 +36,7 @@ export function publishMemberEndpoints(
 export function createMonitoring(
   context: ClusterContext,
   { bucket, balancer }: ClusterInfrastructure,
-  nodes: ClusterMembers,
+  { nodes, bastion }: ClusterMachines,
 ): ClusterMonitoring | undefined {
   const { name, args, options, tags, inside, partition, accountId } = context;
   const { region } = options;
@@ -54,6 +55,7 @@ export function createMonitoring(
           email: options.monitoring.email,
           verified: nodes.verified,
           balancerDimensions: balancer?.metricDimensions,
+          bastionId: bastion?.instanceId,
         },
         inside,
       )

@@ -134,7 +134,7 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
     const machines = createMachines(context, foundation, { parent: this, dependsOn });
     const { nodes } = machines;
     publishMemberEndpoints(context, foundation, nodes);
-    const monitoring = createMonitoring(context, foundation, nodes);
+    const monitoring = createMonitoring(context, foundation, machines);
     publishClusterDescription(context, foundation, machines);
     const outputs = collectClusterOutputs(context, foundation, machines, monitoring);
     nodeGroupInternals.set(this, { foundation, outputs });

@@ -33,6 +33,8 @@ export interface ClusterMonitoringArgs {
   verified: readonly pulumi.Resource[];
   /** The dimensions of the load balancer's metrics; undefined without a load balancer. */
   balancerDimensions: Record<string, pulumi.Input<string>> | undefined;
+  /** The instance id of the bastion; undefined unless the cluster creates one. */
+  bastionId: pulumi.Input<string> | undefined;
   tags: Record<string, pulumi.Input<string>>;
 }
 
@@ -41,6 +43,15 @@ const consoleHostsByPartition: Readonly<Record<string, string>> = {
   aws: "console.aws.amazon.com",
   "aws-cn": "console.amazonaws.cn",
   "aws-us-gov": "console.amazonaws-us-gov.com",
+};
+
+/**
+ * A new bastion has no metrics yet, so it gets a new alarm, which warms up. That alarm does not wait
+ * for the members: during a long rolling update, the old one would be raised for the old instance.
+ */
+const bastionAlarmOptions: pulumi.CustomResourceOptions = {
+  replaceOnChanges: ["dimensions"],
+  deleteBeforeReplace: true,
 };
 
 /**
@@ -53,8 +64,8 @@ const consoleHostsByPartition: Readonly<Record<string, string>> = {
  * 3. if configured, an e-mail subscription, which the owner of the address has to confirm;
  * 4. a dashboard with one row per question.
  *
- * CloudWatch charges for alarms, metrics and the dashboard; docs/costs.md has the sum. The bastion
- * and the NAT gateways are not monitored.
+ * CloudWatch charges for alarms, metrics and the dashboard; docs/costs.md has the sum. The NAT
+ * gateways are not monitored.
  */
 export class ClusterMonitoring extends pulumi.ComponentResource {
   /** ARN of the SNS topic for alarm notifications. */
@@ -87,11 +98,14 @@ export class ClusterMonitoring extends pulumi.ComponentResource {
             {
               ...(alarm as aws.cloudwatch.MetricAlarmArgs),
               ...(row.scope === "balancer" && { dimensions: args.balancerDimensions }),
+              ...(row.scope === "bastion" && { dimensions: { InstanceId: args.bastionId ?? "" } }),
               alarmActions: actions,
               okActions: actions,
               tags: { ...args.tags, severity: row.severity },
             },
-            { parent: this, dependsOn: waitForResources(args.verified) },
+            row.scope === "bastion"
+              ? { parent: this, ...bastionAlarmOptions }
+              : { parent: this, dependsOn: waitForResources(args.verified) },
           ),
       ),
     );

@@ -17,6 +17,7 @@ import { ImdsInstanceLookup } from "./instanceLookup.ts";
 import { MachineReconcileLoop } from "./reconcileLoop.ts";
 import type { MachineBackend } from "./machineBackend.ts";
 import { S3OutageInjector } from "./s3Outage.ts";
+import { buildStatusCheckData, statusCheckIntervalMs } from "./statusChecks.ts";
 import { UploadFaultInjector } from "./uploadFaults.ts";
 
 /** Where and how a lab runs. Tests pass their own ports and folders. */
@@ -49,6 +50,7 @@ export class LabDaemon {
   private readonly moto: MotoServer;
   private readonly servers: Server[] = [];
   private readonly announcements = new InstanceNoticeScheduler();
+  private statusCheckTimer: NodeJS.Timeout | undefined;
 
   private constructor(options: LabDaemonOptions, moto: MotoServer) {
     this.moto = moto;
@@ -112,6 +114,9 @@ export class LabDaemon {
       throw error;
     }
     lab.loop.start();
+    lab.statusCheckTimer = setInterval(() => {
+      lab.publishStatusChecks();
+    }, statusCheckIntervalMs).unref();
     return lab;
   }
 
@@ -121,9 +126,18 @@ export class LabDaemon {
 
   /** Stops the servers and moto. The machine backend destroys the machines separately. */
   async stop(): Promise<void> {
+    clearInterval(this.statusCheckTimer);
     await this.loop.stop();
     for (const server of this.servers) await closeHttpServer(server);
     await this.moto.stop();
+  }
+
+  private publishStatusChecks(): void {
+    const { world } = this.loop;
+    if (world === undefined) return;
+    const { getMetricStore, account } = this.assembly;
+    const data = buildStatusCheckData(world, new Date());
+    getMetricStore(world.region).add(data, account.metricDelaySeconds);
   }
 
   private imds(): InstanceMetadataService {

@@ -2,6 +2,7 @@
 
 import { EC2 } from "@aws-sdk/client-ec2";
 import { createDefaultAccount, type EmulatedAccountSettings } from "./account.ts";
+import type { MetricDataStore } from "./alarmEvaluation.ts";
 import { createAutoScalingRules } from "./autoscaling/api.ts";
 import { AutoScalingEngine } from "./autoscaling/engine.ts";
 import type { ScalingGroup } from "./autoscaling/model.ts";
@@ -17,7 +18,7 @@ import { AwsApiModelLoader } from "./apiModels/model.ts";
 import { MotoClients } from "./motoClients.ts";
 import { RegionOutageEmulator } from "./regionOutage.ts";
 import { S3ReplicationEmulator } from "./replication.ts";
-import { createAlarmStateRules } from "./rules/alarmStates.ts";
+import { createAlarmStateRules, createMetricStores } from "./rules/alarmStates.ts";
 import { createConsoleOutputRules } from "./rules/console.ts";
 import { statelessApiRules } from "./rules/index.ts";
 import { createAssumeRoleRules } from "./rules/sts.ts";
@@ -37,6 +38,8 @@ export interface AwsEmulator {
   readonly regions: RegionOutageEmulator;
   /** The account's quotas and offerings; changes take effect with the next call. */
   readonly account: EmulatedAccountSettings;
+  /** The data points on which a region's alarms are evaluated. */
+  readonly getMetricStore: (region: string) => MetricDataStore;
 }
 
 export interface AwsEmulatorOptions {
@@ -92,6 +95,7 @@ export function createAwsEmulator(options: AwsEmulatorOptions): AwsEmulator {
   const regions = new RegionOutageEmulator(options.region, clients);
   const propagation = new IamPropagationTracker();
   const replication = new S3ReplicationEmulator({ clients, policies, authorizer, weather, log });
+  const getMetricStore = createMetricStores();
   const front = new AwsApiFrontend({
     moto,
     credentials,
@@ -101,7 +105,7 @@ export function createAwsEmulator(options: AwsEmulatorOptions): AwsEmulator {
       ...statelessApiRules,
       ...createAssumeRoleRules(credentials),
       ...createAutoScalingRules(engine),
-      ...createAlarmStateRules(),
+      ...createAlarmStateRules(getMetricStore),
       ...createTargetGroupRules(),
       ...createConsoleOutputRules(options.readConsoleOutput ?? (() => Promise.resolve(""))),
       ...createReplicationApiRules(replication),
@@ -127,5 +131,5 @@ export function createAwsEmulator(options: AwsEmulatorOptions): AwsEmulator {
     },
     log,
   });
-  return { front, engine, credentials, calls, clients, account, weather, regions };
+  return { front, engine, credentials, calls, clients, account, weather, regions, getMetricStore };
 }

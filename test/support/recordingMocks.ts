@@ -31,6 +31,7 @@ export interface RecordedResource {
   readonly typedDependencies: readonly string[];
   readonly ignoreChanges: readonly string[];
   readonly deleteBeforeReplace: boolean;
+  readonly replaceOnChanges: readonly string[];
   readonly retainOnDelete: boolean;
   readonly protect: boolean;
 }
@@ -88,6 +89,7 @@ interface Request {
   getDependenciesList(): string[];
   getIgnorechangesList(): string[];
   getDeletebeforereplace(): boolean;
+  getReplaceonchangesList(): string[];
   getRetainondelete(): boolean;
   getProtect(): boolean;
 }
@@ -155,6 +157,7 @@ export async function record<T>(
         .map((urn) => `${urn.split("::").at(-2)?.split("$").at(-1) ?? ""} ${parseUrnName(urn)}`),
       ignoreChanges: request.getIgnorechangesList(),
       deleteBeforeReplace: request.getDeletebeforereplace(),
+      replaceOnChanges: request.getReplaceonchangesList(),
       retainOnDelete: request.getRetainondelete(),
       protect: request.getProtect(),
     });

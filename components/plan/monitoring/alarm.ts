@@ -8,6 +8,7 @@ export interface AlarmSettings {
   readonly size: number;
   readonly backendQuotaGiB: number;
   readonly loadBalancer: boolean;
+  readonly bastion: { readonly create: boolean };
   readonly monitoring: ResolvedMonitoringSettings;
   readonly backup: { readonly journalSeconds: number; readonly secondRegion: string | undefined };
 }
@@ -23,9 +24,10 @@ export type AlarmSeverity = (typeof AlarmSeverity)[keyof typeof AlarmSeverity];
 
 /**
  * Whose metric an alarm watches. `eachMember` makes one alarm per member; `acrossMembers` makes one
- * alarm on the largest of the members' values. `balancer` is a metric of AWS, not of the agents.
+ * alarm on the largest of the members' values. `balancer` and `bastion` have metrics of AWS, not of
+ * the agents.
  */
-export type AlarmMetricScope = "cluster" | "eachMember" | "acrossMembers" | "balancer";
+export type AlarmMetricScope = "cluster" | "eachMember" | "acrossMembers" | "balancer" | "bastion";
 
 /** One alarm, independent of CloudWatch and Prometheus. */
 export interface AlarmDefinition {

@@ -2,7 +2,7 @@
  * The table of alarms, from which CloudWatch alarms, Prometheus rules, runbooks and the dashboard's
  * thresholds are generated. "Mixin" below is etcd's own monitoring mixin.
  * Cluster-wide alarms use metrics that every member sends, so one dead machine does not raise them.
- * Missing data raises only the alarms that say that members are down.
+ * Missing data raises only the alarms that say that machines are down.
  */
 
 import { computeQuorumSize } from "../network/layout.ts";
@@ -20,6 +20,7 @@ export function defineAlarms(settings: AlarmSettings): AlarmDefinition[] {
     ...defineMemberAlarms(settings),
     dataLossAlarm,
     ...(settings.loadBalancer ? [defineBalancerAlarm(settings)] : []),
+    ...(settings.bastion.create ? [bastionAlarm] : []),
     ...defineDiskAlarms(settings),
     ...defineBackupAlarms(settings),
   ];
@@ -253,3 +254,23 @@ function defineBalancerAlarm({ clusterName }: AlarmSettings): AlarmDefinition {
     prometheus: `max(aws_networkelb_healthy_host_count_maximum{load_balancer=~"net/${clusterName}/.+"}) < 1`,
   };
 }
+
+const bastionAlarm: AlarmDefinition = {
+  key: "bastion-down",
+  severity: AlarmSeverity.warning,
+  meaning:
+    "The bastion fails EC2's status checks, or EC2 reports none. etcd does not need it, but `pulumi up` and the commands that use SSH do.",
+  action:
+    "If it is stopped, start it in EC2; if it is running, stop and start it. If it was terminated, run `pulumi up --refresh`. While its zone is down, reach the members with `--jump-host` (docs/runbooks/diagnose.md#without-the-bastion).",
+  metric: "StatusCheckFailed",
+  // EC2 sends no status checks for an instance that is stopped or gone.
+  missingData: "breaching",
+  scope: "bastion",
+  statistic: "Maximum",
+  comparison: ">",
+  threshold: 0,
+  unit: "no or yes",
+  // Ten minutes is longer than a reboot or a change of the instance type takes.
+  periodSeconds: secondsPerMinute,
+  periods: 10,
+};

@@ -98,10 +98,11 @@ function buildAlarmMetricArgs(
   { clusterName: cluster, size }: AlarmSettings,
   member: string | undefined,
 ): Partial<CloudWatchAlarmArgs> {
-  if (alarm.scope === "balancer") {
-    // The caller adds the dimensions, which are known only once the load balancer exists.
+  if (alarm.scope === "balancer" || alarm.scope === "bastion") {
+    // The caller adds the dimensions, which are known only once the resource exists.
     const { metric: metricName, statistic, periodSeconds: period } = alarm;
-    return { namespace: "AWS/NetworkELB", metricName, statistic, period };
+    const namespace = alarm.scope === "balancer" ? "AWS/NetworkELB" : "AWS/EC2";
+    return { namespace, metricName, statistic, period };
   }
   const metric = (memberName: string | undefined): CloudWatchAlarmMetric => ({
     namespace: metricNamespace,

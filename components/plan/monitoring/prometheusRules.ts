@@ -43,9 +43,10 @@ function defineSilenceAlert({ clusterName }: AlarmSettings): PrometheusAlert {
  * (docs/clients.md); the agents' metrics come through prometheus/cloudwatch_exporter.
  */
 export function formatPrometheusRules(settings: AlarmSettings): string {
-  const alerts = defineAlarms(settings).map((row) =>
-    convertAlarmToAlert(row, settings.clusterName),
-  );
+  // The bastion's metric has only an instance id as its label, which these rules cannot know.
+  const alerts = defineAlarms(settings)
+    .filter(({ scope }) => scope !== "bastion")
+    .map((row) => convertAlarmToAlert(row, settings.clusterName));
   const rules = [...alerts, defineSilenceAlert(settings)].flatMap((alarm) => {
     const name = alarm.key.replace(/(^|-)([a-z])/g, (_, __, letter: string) =>
       letter.toUpperCase(),

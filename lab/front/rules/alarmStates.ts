@@ -131,16 +131,21 @@ function addAlarmStates(
   };
 }
 
-/** Builds the rules for metrics and alarms, which share each region's data points. */
-export function createAlarmStateRules(
-  now: () => number = () => Date.now() / 1000,
-): ApiRulesByOperation {
+/** Returns a function that gives each region's data points. */
+export function createMetricStores(): (region: string) => MetricDataStore {
   const published = new Map<string, MetricDataStore>();
-  const getRegionStore = (region: string): MetricDataStore => {
+  return (region) => {
     const known = published.get(region) ?? new MetricDataStore(metricRetentionSeconds);
     published.set(region, known);
     return known;
   };
+}
+
+/** Builds the rules for metrics and alarms, which share each region's data points. */
+export function createAlarmStateRules(
+  getRegionStore: (region: string) => MetricDataStore,
+  now: () => number = () => Date.now() / 1000,
+): ApiRulesByOperation {
   const origins = new Map<string, AlarmOrigin>();
   // An alarm from before a restart of the lab counts as created at the restart.
   const restored: AlarmOrigin = { createdAt: now() };

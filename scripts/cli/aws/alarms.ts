@@ -6,12 +6,12 @@ import { getAwsClientConfig, type AwsRetryMode } from "./credentials.ts";
 import { sanitizeToOneLine } from "../terminal/untrustedText.ts";
 
 /**
- * Whether an alarm watches this cluster's metrics, or its load balancer's. The alarm's name is not
- * enough to tell, because one cluster's name may be a prefix of another's.
+ * Whether an alarm watches this cluster's metrics, its load balancer or its bastion. The start of
+ * the alarm's name is not enough to tell, because one cluster's name may be a prefix of another's.
  */
 export function isClusterAlarm(
   cluster: string,
-  { Dimensions = [], Metrics = [] }: MetricAlarm,
+  { AlarmName, Dimensions = [], Metrics = [] }: MetricAlarm,
 ): boolean {
   const all = [
     ...Dimensions,
@@ -20,6 +20,7 @@ export function isClusterAlarm(
   return all.some(
     ({ Name, Value = "" }) =>
       (Name === "Cluster" && Value === cluster) ||
+      (Name === "InstanceId" && AlarmName === `${cluster}-bastion-down`) ||
       (Name === "LoadBalancer" && Value.startsWith(`net/${cluster}/`)),
   );
 }

@@ -51,6 +51,10 @@ describe("monitoring", () => {
               TargetGroup: "targetgroup/etcd-client/4567",
             },
           }),
+          ...(row.key === "bastion-down" && {
+            namespace: "AWS/EC2",
+            dimensions: { InstanceId: "etcd-bastion-id" },
+          }),
           alarmActions: [topicArn],
           okActions: [topicArn],
           tags: { team: "storage", "etcd-cluster:cluster": "etcd", severity: row.severity },
@@ -62,14 +66,21 @@ describe("monitoring", () => {
     );
   });
 
-  test("no alarm is created before all members are verified; nothing waits for an alarm", () => {
+  test("a new bastion gets a new alarm of the same name", () => {
+    expect(cluster.find(types.alarm, "etcd-monitoring-bastion-down")).toMatchObject({
+      replaceOnChanges: ["dimensions"],
+      deleteBeforeReplace: true,
+    });
+  });
+
+  test("no alarm about the members is created before all are verified; nothing waits for an alarm", () => {
     const at = (test: (name: string, type: string) => boolean): number[] =>
       cluster.resources.flatMap(({ name, type }, index) => (test(name, type) ? [index] : []));
     const verified = at((name) => name.endsWith("-verify"));
     expect(verified).toHaveLength(3);
-    expect(Math.min(...at((_, type) => type === types.alarm))).toBeGreaterThan(
-      Math.max(...verified),
-    );
+    expect(
+      Math.min(...at((name, type) => type === types.alarm && !name.endsWith("-bastion-down"))),
+    ).toBeGreaterThan(Math.max(...verified));
     const waiting = cluster.resources.filter(
       ({ typedDependencies, type }) =>
         // What protects the cluster depends on everything.

@@ -38,7 +38,7 @@ const basisOf = (size: number): AlarmSettings =>
 const basis = basisOf(3);
 /** The alarms on the agents' metrics. */
 const made = (of: AlarmSettings) =>
-  defineAlarms({ ...of, loadBalancer: false }).flatMap((row) =>
+  defineAlarms({ ...of, loadBalancer: false, bastion: { create: false } }).flatMap((row) =>
     buildCloudWatchAlarms(row, of).map(({ alarm }) => alarm),
   );
 
@@ -514,6 +514,7 @@ describe("Prometheus's rules", () => {
     }[];
   }
   const text = formatPrometheusRules(basis);
+  const rows = defineAlarms(basis).filter(({ key }) => key !== "bastion-down");
 
   /** What Prometheus's own grammar does not understand of an expression. */
   function wrongIn(expr: string): string[] {
@@ -548,9 +549,7 @@ describe("Prometheus's rules", () => {
       rules.filter(({ expr }) => expr.includes('job="etcd"')).map(({ alert }) => alert),
     );
     const exported = [...page.matchAll(/aws_metric_name: (\w+)/g)].map(([, name]) => name);
-    const needed = defineAlarms(basis).filter(
-      ({ prometheus }) => !prometheus?.includes('job="etcd"'),
-    );
+    const needed = rows.filter(({ prometheus }) => !prometheus?.includes('job="etcd"'));
     expect(exported.sort()).toEqual(needed.map(({ metric }) => metric).sort());
   });
 
@@ -563,16 +562,14 @@ describe("Prometheus's rules", () => {
     ]);
   });
 
-  test("as YAML, one for every row of the table, and one for silent agents", () => {
+  test("as YAML, one for every row but the bastion's, and one for silent agents", () => {
     expect(
       readFileSync(join(import.meta.dirname, "../../../docs/prometheus-rules.yml"), "utf8"),
     ).toBe(text);
     const { groups } = parse(text) as Rules;
     expect(groups).toHaveLength(1);
     expect(groups[0]?.rules.map(({ annotations }) => annotations["runbook"])).toEqual(
-      [...defineAlarms(basis), { key: "member-down" }].map(
-        ({ key }) => `docs/operations.md#${key}`,
-      ),
+      [...rows, { key: "member-down" }].map(({ key }) => `docs/operations.md#${key}`),
     );
     for (const rule of groups[0]?.rules ?? []) {
       expect(rule.alert).toMatch(/^Etcd([A-Z][a-z]+)+$/);

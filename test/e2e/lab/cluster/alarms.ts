@@ -18,6 +18,7 @@ export function alarmsTests(): void {
       });
       assertOnlyToleratedAlarms(stdout);
       assert.match(stdout, /^no-leader /m);
+      assert.match(stdout, /^bastion-down /m);
       return !stdout.includes("INSUFFICIENT_DATA") || undefined;
     };
     await poll(areAllEvaluated, 60 * alarmWarmUpMinutes, 10_000);

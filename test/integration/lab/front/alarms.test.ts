@@ -146,6 +146,9 @@ group("the operator's table", () => {
     const of = (cluster: string) => [{ Name: "Cluster", Value: cluster }];
     assert.equal(isClusterAlarm("c", { Dimensions: of("c") }), true);
     assert.equal(isClusterAlarm("c", { Dimensions: of("c-2") }), false);
+    const Dimensions = [{ Name: "InstanceId", Value: "i-1" }];
+    assert.equal(isClusterAlarm("c", { AlarmName: "c-bastion-down", Dimensions }), true);
+    assert.equal(isClusterAlarm("c", { AlarmName: "c-2-bastion-down", Dimensions }), false);
     const stat = { Metric: { Dimensions: of("c") }, Period: 60, Stat: "Maximum" };
     assert.equal(isClusterAlarm("c", { Metrics: [{ Id: "found", MetricStat: stat }] }), true);
   });
