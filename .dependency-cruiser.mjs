@@ -133,7 +133,13 @@ export default {
       comment: "components/contract is read by the component and by agents, and imports neither.",
       severity: "error",
       from: { path: "^components/contract/" },
-      to: { pathNot: ["^components/contract/", "(^|/)node_modules/zod/", "^(node:)?crypto$"] },
+      to: {
+        pathNot: [
+          "^components/contract/",
+          "(^|/)node_modules/zod/",
+          "^(node:)?(crypto|timers/promises)$",
+        ],
+      },
     },
     {
       name: "plan-is-pure",

@@ -6,14 +6,14 @@ import { mkdir, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { Readable, Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { setTimeout as sleep } from "node:timers/promises";
 
 import { errorMessage } from "../contract/errorMessage.ts";
 import type { SettingProblem } from "../contract/problems.ts";
+import { describeFailures, withRetries } from "../contract/retry.ts";
 import { redactUrl, type ArtifactSource } from "../plan/machine/artifacts.ts";
 import { getCachePath, hashFile } from "./fileHash.ts";
 
-const retryDelaysMs = [1000, 3000];
+const retryPolicy = { pausesMs: [1000, 3000] };
 
 /** Downloads in progress in this process, by destination path. */
 const pendingDownloads = new Map<string, ReturnType<typeof download>>();
@@ -64,7 +64,8 @@ async function fetchAndVerifyArtifact(
   }
   try {
     // Share one download between all clusters of the program, which start concurrently.
-    const pending = pendingDownloads.get(file) ?? withRetries(() => download(url, file, sha256));
+    const pending =
+      pendingDownloads.get(file) ?? withRetries(retryPolicy, () => download(url, file, sha256));
     pendingDownloads.set(file, pending);
     const got = await pending.finally(() => pendingDownloads.delete(file));
     return got.sha256 === sha256
@@ -79,7 +80,7 @@ async function fetchAndVerifyArtifact(
       {
         path: `${at}.url`,
         value: redactUrl(url),
-        rule: `it cannot be fetched: ${describeFetchError(error)}`,
+        rule: `it cannot be fetched: ${describeFailures(error, describeFetchError)}`,
         remedy: `try again later, or download the file yourself and set ${at}.path to it. Behind a proxy, Node needs NODE_USE_ENV_PROXY=1`,
       },
     ];
@@ -120,17 +121,6 @@ async function download(url: string, file: string, sha256: string) {
   } finally {
     await rm(part, { force: true });
   }
-}
-
-async function withRetries<T>(attempt: () => Promise<T>): Promise<T> {
-  for (const pause of retryDelaysMs) {
-    try {
-      return await attempt();
-    } catch {
-      await sleep(pause);
-    }
-  }
-  return attempt();
 }
 
 /** fetch only says "fetch failed"; the useful message is in the error's `cause`. */

@@ -39,7 +39,7 @@ import type { BackupCandidate, GenerationSeed } from "../decisions/facts.ts";
 type BucketLister = Pick<Bucket, "keys" | "list">;
 
 /** A throttled listing is retried only this long, because the agent's main loop waits for it. */
-const listRetryMs = 5000;
+const listRetrySeconds = 5;
 
 export const emptyObjectSha256 = createHash("sha256").digest("hex");
 
@@ -83,7 +83,7 @@ export async function listArchive(
         ? `${bucketKeys.recentArchive(member)}g`
         : bucketKeys.lastingArchive(member);
       const range = { after: buildArchiveStartKey(member, after, isRecent), isPast: endsListing };
-      return retryWhileThrottled(() => bucket.list(prefix, range), listRetryMs);
+      return retryWhileThrottled(() => bucket.list(prefix, range), listRetrySeconds);
     }),
   );
   const objects = listings
@@ -141,7 +141,7 @@ export async function readReportedLeaders(
       try {
         const keys = await retryWhileThrottled(
           () => bucket.keys(buildLeaderReportPrefix(member, generation)),
-          listRetryMs,
+          listRetrySeconds,
         );
         return keys.flatMap((key) => parseLeaderReportKey(key) ?? []);
       } catch (error) {

@@ -3,11 +3,11 @@
 import { join } from "node:path";
 
 import type { ReplayMismatch } from "../../../components/contract/replayMismatch.ts";
+import { NonRetryableError } from "../../../components/contract/retry.ts";
 import { bucketKeys } from "../../../components/contract/storage.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { BadObjectError } from "../adapters/aws/objectStore.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
-import { NonRetryableError } from "../adapters/os/retry.ts";
 import { listArchiveAfter, readReportedLeaders, attachArchivedLog } from "./list.ts";
 import { listBackupFacts, fetchBackup, fetchVerifiedSnapshot } from "../backup/store.ts";
 import type { ClusterRecord } from "../cluster/record.ts";

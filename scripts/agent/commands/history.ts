@@ -9,6 +9,7 @@ import {
   type AgentCommandOptions,
 } from "../../../components/contract/agentApi.ts";
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { NonRetryableError } from "../../../components/contract/retry.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { withEtcdClient } from "../adapters/etcd/client.ts";
 import { saveSnapshotUnlessDefragmenting } from "../adapters/etcd/snapshot.ts";
@@ -17,7 +18,6 @@ import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
 import { withLock } from "../adapters/os/lock.ts";
 import { logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
-import { NonRetryableError } from "../adapters/os/retry.ts";
 import { isVolumeMounted, readVolumeIdInUse } from "../adapters/volume/device.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import { assertFreeSpace, withWorkFolder } from "../adapters/volume/scratch.ts";

@@ -8,6 +8,7 @@ import {
   migrationRevisionBump,
   type DatabaseFileSummary,
 } from "../../../components/contract/migrationData.ts";
+import { NonRetryableError } from "../../../components/contract/retry.ts";
 import { bucketKeys } from "../../../components/contract/storage.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
@@ -19,7 +20,6 @@ import { MalformedProtobuf } from "../adapters/datadir/wal/protobuf.ts";
 import { saveSnapshot } from "../adapters/etcd/snapshot.ts";
 import { loadApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
-import { NonRetryableError } from "../adapters/os/retry.ts";
 import type { LogPosition } from "../cluster/logPosition.ts";
 import type { ReplayWorkDir } from "../archive/replay.ts";
 import type { SnapshotFile } from "../archive/newestSnapshot.ts";

@@ -5,6 +5,7 @@
 
 import { z } from "zod";
 
+import { NonRetryableError } from "../../../components/contract/retry.ts";
 import { bucketKeys } from "../../../components/contract/storage.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { readDatabase } from "../adapters/datadir/database.ts";
@@ -16,7 +17,6 @@ import {
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
 import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
 import { paths } from "../adapters/os/paths.ts";
-import { NonRetryableError } from "../adapters/os/retry.ts";
 import { sumArchivedLogBytes } from "../cluster/logArchive.ts";
 import type { LogPosition } from "../cluster/logPosition.ts";
 import { storedSourceSchema, type ClusterRecord } from "../cluster/record.ts";

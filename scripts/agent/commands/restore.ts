@@ -1,13 +1,11 @@
 /** The command `restore`: begins the next generation at an operator's request. */
 
-import { setTimeout as sleep } from "node:timers/promises";
-
+import { NonRetryableError, withRetries } from "../../../components/contract/retry.ts";
 import { readAttestations, readMemberReports } from "../adapters/aws/reportStore.ts";
 import { readAgentTls } from "../adapters/etcd/client.ts";
 import { loadMachineIdentity, type Machine } from "../adapters/machine/desiredState.ts";
 import { withLock } from "../adapters/os/lock.ts";
 import { logLine } from "../adapters/os/log.ts";
-import { NonRetryableError } from "../adapters/os/retry.ts";
 import type { RollCallAttestation } from "../cluster/memberReports.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
 import { withRollCallOpened } from "../cluster/recordChanges.ts";
@@ -56,22 +54,15 @@ export async function runOperatorRestore(request: OperatorRestoreOptions): Promi
   if (request.confirm !== undefined && request.confirm !== machine.cluster) {
     throw new NonRetryableError(`this is the cluster ${machine.cluster}, not ${request.confirm}`);
   }
-  const end = performance.now() + request.timeoutSeconds * 1000;
-  for (;;) {
-    const answer = await withLock(
-      () => attemptRestore(machine, gatherer, request),
-      request.timeoutSeconds,
-    );
-    if (answer !== "waiting") {
-      return answer;
-    }
-    if (performance.now() > end) {
-      throw new Error(
-        `not all members answered the roll call within ${request.timeoutSeconds} s; fence those that cannot, or try again`,
-      );
-    }
-    await sleep(1000);
-  }
+  const { timeoutSeconds } = request;
+  const isPending = (answer: unknown): boolean => answer === "waiting";
+  const answer = await withRetries({ timeoutSeconds, pauseMs: 1000, isPending }, () =>
+    withLock(() => attemptRestore(machine, gatherer, request), timeoutSeconds),
+  );
+  if (answer !== "waiting") return answer;
+  throw new Error(
+    `not all members answered the roll call within ${timeoutSeconds} s; fence those that cannot, or try again`,
+  );
 }
 
 async function attemptRestore(

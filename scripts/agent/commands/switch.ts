@@ -8,6 +8,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import type { AgentResponse } from "../../../components/contract/agentApi.ts";
+import { NonRetryableError } from "../../../components/contract/retry.ts";
 import { requireClusterRecord, writeClusterRecord } from "../adapters/aws/recordStore.ts";
 import { readAttestations } from "../adapters/aws/reportStore.ts";
 import { hasClientWritesAfter } from "../adapters/datadir/wal/clientWrites.ts";
@@ -23,7 +24,6 @@ import {
 import { withFailpoints } from "../adapters/os/failpoint.ts";
 import { withLock } from "../adapters/os/lock.ts";
 import { paths } from "../adapters/os/paths.ts";
-import { NonRetryableError } from "../adapters/os/retry.ts";
 import { isVolumeAttached, readVolumeIdInUse } from "../adapters/volume/device.ts";
 import { assertFreeSpace } from "../adapters/volume/scratch.ts";
 import { listBackupFacts } from "../backup/store.ts";

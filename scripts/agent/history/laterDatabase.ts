@@ -7,11 +7,11 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { verboseLinePrefix } from "../../../components/contract/events.ts";
+import { withRetries } from "../../../components/contract/retry.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { BboltReader } from "../adapters/datadir/bbolt.ts";
 import { readCompaction, readDatabase } from "../adapters/datadir/database.ts";
 import { describeError } from "../adapters/os/log.ts";
-import { retryUntilTimeout } from "../adapters/os/retry.ts";
 import type { ReplayWorkDir } from "../archive/replay.ts";
 import type { BackupInfo } from "../cluster/backupKey.ts";
 import { findGaplessLog, sumArchivedLogBytes } from "../cluster/logArchive.ts";
@@ -108,9 +108,7 @@ export async function fetchLaterDatabase(
       if (findGaplessLog(backup.rank, listed.backup.journal).end.index >= last) return listed;
       throw new Error(`the log archive does not reach its entry ${last}`);
     };
-    const window = await retryUntilTimeout(live?.uploadSeconds ?? 0, listWholeLog, {
-      pauseMs: 500,
-    });
+    const window = await withRetries({ timeoutSeconds: live?.uploadSeconds ?? 0 }, listWholeLog);
     return { file, revision: Number(revision), compactRevision, window };
   } catch (error) {
     await discardLaterDatabase(file, workDir, error);

@@ -2,8 +2,8 @@
 
 import type { AgentResponse } from "../../../components/contract/agentApi.ts";
 import { describePointMismatch } from "../../../components/contract/pastKeys.ts";
+import { NonRetryableError } from "../../../components/contract/retry.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
-import { NonRetryableError } from "../adapters/os/retry.ts";
 import { findBoundaryChanges } from "./keyChanges.ts";
 import type { HistoryWorkDir } from "./laterDatabase.ts";
 import type { ClusterRoster } from "./logWindow.ts";

@@ -7,9 +7,9 @@ import {
   describePointMismatch,
   type PointMismatch,
 } from "../../../components/contract/pastKeys.ts";
+import { NonRetryableError } from "../../../components/contract/retry.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { retryWhileThrottled } from "../adapters/aws/throttling.ts";
-import { NonRetryableError } from "../adapters/os/retry.ts";
 import { fetchObjectReadings } from "../archive/download.ts";
 import { listBackups } from "../backup/store.ts";
 import type { LogArchiveObject } from "../cluster/archiveKey.ts";

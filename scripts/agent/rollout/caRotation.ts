@@ -13,7 +13,7 @@ import {
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
 import { tcpPorts } from "../../../components/contract/ports.ts";
 import { formatProblem } from "../../../components/contract/problems.ts";
-import { NonRetryableError } from "../adapters/os/retry.ts";
+import { NonRetryableError } from "../../../components/contract/retry.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { splitPemCertificates } from "../adapters/machine/tlsFiles.ts";
 import type { ClusterRecord } from "../cluster/record.ts";

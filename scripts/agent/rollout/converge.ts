@@ -2,6 +2,7 @@
 
 import { toCanonicalJson } from "../../../components/contract/canonicalJson.ts";
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { NonRetryableError } from "../../../components/contract/retry.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { enableOrCancelDowngrade } from "../adapters/etcd/etcdctl.ts";
 import { describeAgentState } from "../adapters/machine/agentState.ts";
@@ -25,7 +26,6 @@ import { withFailpoints } from "../adapters/os/failpoint.ts";
 import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
-import { NonRetryableError } from "../adapters/os/retry.ts";
 import { queryEtcdServiceState, restartEtcd, startEtcd } from "../adapters/os/systemd.ts";
 import { readVolumeIdInUse } from "../adapters/volume/device.ts";
 import { growToDesiredSize } from "../adapters/volume/grow.ts";

@@ -4,6 +4,7 @@
  */
 
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { NonRetryableError, withRetries } from "../../../components/contract/retry.ts";
 import { readInstanceId, readAmiAndInstanceType } from "../adapters/aws/imds.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { collectMemberAnswers, withEtcdClient } from "../adapters/etcd/client.ts";
@@ -15,7 +16,6 @@ import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { runOrThrow, runProgram } from "../adapters/os/process.ts";
-import { NonRetryableError, retryUntilTimeout } from "../adapters/os/retry.ts";
 import { queryEtcdServiceState, stopEtcd } from "../adapters/os/systemd.ts";
 import { readVolumeIdInUse } from "../adapters/volume/device.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
@@ -112,7 +112,7 @@ export async function drainAndTerminate(
     reason: `terminating this machine, so that its group launches a replacement: ${because}`,
   });
   if (isActive) {
-    const view = await retryUntilTimeout(recordReadTimeoutSeconds, () =>
+    const view = await withRetries({ timeoutSeconds: recordReadTimeoutSeconds }, () =>
       requireClusterRecord(machine.bucket),
     ).catch((error: unknown) => {
       logLine(`stopping etcd without handing over: ${describeError(error)}`);
@@ -124,11 +124,11 @@ export async function drainAndTerminate(
     }
     // Take the lock again, as it may have expired. Continue without it if that fails: there is no
     // lock without a quorum, and the cluster may need this machine's replacement to regain one.
-    await retryUntilTimeout(updateLockWaitSeconds, () => acquireUpdateLock(config)).catch(
-      (error: unknown) => {
-        logLine(`stopping etcd without the lock: ${describeError(error)}`);
-      },
-    );
+    await withRetries({ timeoutSeconds: updateLockWaitSeconds }, () =>
+      acquireUpdateLock(config),
+    ).catch((error: unknown) => {
+      logLine(`stopping etcd without the lock: ${describeError(error)}`);
+    });
   }
   await runProgram("systemctl", ["stop", "etcd-upkeep.service"]);
   // Check the quorum again, as the steps above may have been slow. No AWS call follows before etcd

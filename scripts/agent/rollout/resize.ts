@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { NonRetryableError } from "../../../components/contract/retry.ts";
 import { requireClusterRecord, writeClusterRecord } from "../adapters/aws/recordStore.ts";
 import {
   readAgentTls,
@@ -17,7 +18,6 @@ import {
 import { withFailpoints } from "../adapters/os/failpoint.ts";
 import { withLock } from "../adapters/os/lock.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
-import { NonRetryableError } from "../adapters/os/retry.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import { takeBackup } from "../backup/take.ts";
 import { nameMemberEntries } from "../cluster/memberList.ts";

@@ -4,6 +4,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { NonRetryableError, withRetries } from "../../../components/contract/retry.ts";
 import { readInstanceId } from "../adapters/aws/imds.ts";
 import { readClusterRecord } from "../adapters/aws/recordStore.ts";
 import {
@@ -22,7 +23,6 @@ import { readFileIfExists } from "../adapters/os/files.ts";
 import { withLock } from "../adapters/os/lock.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
-import { NonRetryableError, retryUntilTimeout } from "../adapters/os/retry.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
 import { getRoster, type RosterMember } from "../cluster/record.ts";
 import { convergeMember, type ConvergeMode, type ConvergeOutcome } from "./converge.ts";
@@ -84,8 +84,10 @@ export async function updateMember(
 ): Promise<MemberUpdateResult> {
   const end = performance.now() + timeoutSeconds * 1000;
   const left = (): number => Math.max(0, (end - performance.now()) / 1000);
-  const machine = await retryUntilTimeout(left(), loadMachineIdentity);
-  const desired = await retryUntilTimeout(left(), () => loadDesiredState(machine, sha256));
+  const machine = await withRetries({ timeoutSeconds: left() }, loadMachineIdentity);
+  const desired = await withRetries({ timeoutSeconds: left() }, () =>
+    loadDesiredState(machine, sha256),
+  );
   const answer = { member: machine.member, configSha256: sha256 };
   if (mode === "repair") {
     // Only `repair` runs on every member even if another one is down.
@@ -112,7 +114,10 @@ export async function updateMember(
     await refusal.look();
     return member.check(await readCurrentRoster(machine, desired));
   };
-  const status = await retryUntilTimeout(left(), checkReady, { onFailure: createDedupingLogger() });
+  const status = await withRetries(
+    { timeoutSeconds: left(), onRetry: createDedupingLogger() },
+    checkReady,
+  );
   if (mode === "bootstrap") {
     // Release the update lock that the previous machine took. If this machine has been told to shut
     // down since, it holds the lock itself and keeps it.
@@ -173,7 +178,7 @@ async function repairIfDown(
     }
   };
   try {
-    await retryUntilTimeout(seconds, attempt, { onFailure: createDedupingLogger() });
+    await withRetries({ timeoutSeconds: seconds, onRetry: createDedupingLogger() }, attempt);
   } catch (error) {
     if ((await readAgentState())?.state === "refused" && !(await isMemberInService(machine))) {
       throw error;
@@ -195,9 +200,10 @@ async function isMemberInService({ bucket, member }: Machine): Promise<boolean> 
 }
 
 /** Returns a logger that skips a message if it repeats the previous one. */
-function createDedupingLogger(): (reason: string) => void {
+function createDedupingLogger(): (cause: unknown) => void {
   let output = "";
-  return (reason) => {
+  return (cause) => {
+    const reason = describeError(cause);
     if (reason !== output) {
       output = reason;
       logLine(reason);
@@ -219,7 +225,7 @@ async function convergeWhenAllowed(
   };
   let deadline: number | undefined;
   for (;;) {
-    const outcome = await retryUntilTimeout(left(), attempt, { onFailure: logProgress });
+    const outcome = await withRetries({ timeoutSeconds: left(), onRetry: logProgress }, attempt);
     if (outcome.kind !== "wait") {
       return outcome;
     }

@@ -3,6 +3,7 @@
  * 3.7 panics at the v2 requests that 3.5 has written. A quiet cluster keeps them for months.
  */
 
+import { withRetries } from "../../../components/contract/retry.ts";
 import {
   parseRaftEntry,
   parseSnapshotRecord,
@@ -13,7 +14,6 @@ import { isV2Request } from "../adapters/datadir/wal/request.ts";
 import { withEtcdClient } from "../adapters/etcd/client.ts";
 import { logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
-import { retryUntilTimeout } from "../adapters/os/retry.ts";
 
 /** Entries after which etcd takes a snapshot, and how many are sent at once. */
 const entriesPerSnapshot = 10_000;
@@ -42,7 +42,7 @@ export async function snapshotPastV2Requests(address: string): Promise<void> {
       await Promise.all(Array.from({ length: concurrentRequests }, () => etcd.alarms()));
     }
   });
-  await retryUntilTimeout(30, async () => {
+  await withRetries({ timeoutSeconds: 30 }, async () => {
     if (await wouldReplayV2Requests(paths.writeAheadLog)) {
       throw new Error("etcd has taken no snapshot, and 3.7 could not replay its log");
     }

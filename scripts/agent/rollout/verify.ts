@@ -6,6 +6,7 @@
 import { randomUUID } from "node:crypto";
 
 import type { AgentResponse } from "../../../components/contract/agentApi.ts";
+import { withRetries } from "../../../components/contract/retry.ts";
 import { readClusterRecord } from "../adapters/aws/recordStore.ts";
 import {
   queryAuthStatus,
@@ -16,7 +17,6 @@ import {
 } from "../adapters/etcd/client.ts";
 import { loadApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
 import { describeError } from "../adapters/os/log.ts";
-import { retryUntilTimeout } from "../adapters/os/retry.ts";
 import type { HashKvResult, MemberStatus } from "../cluster/memberList.ts";
 import { getRoster, type RecordReadResult, type RosterMember } from "../cluster/record.ts";
 import { findHealthProblems, type HealthObservation } from "../decisions/health.ts";
@@ -150,5 +150,5 @@ export async function verifyMember(timeoutSeconds: number): Promise<VerifyResult
       access: access.enabled,
     });
   };
-  return retryUntilTimeout(timeoutSeconds, attempt, { pauseMs: 1000 });
+  return withRetries({ timeoutSeconds, pauseMs: 1000 }, attempt);
 }

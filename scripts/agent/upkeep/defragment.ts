@@ -5,9 +5,9 @@ import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { tcpPorts } from "../../../components/contract/ports.ts";
+import { withRetries } from "../../../components/contract/retry.ts";
 import type { DefragAction } from "../decisions/defragment.ts";
 import { hasNoSpaceAlarm } from "../decisions/noSpace.ts";
-import { retryUntilTimeout } from "../adapters/os/retry.ts";
 import {
   readAgentTls,
   withEtcdClient,
@@ -84,7 +84,7 @@ export async function defragmentMember(
   const started = performance.now();
   const after = await callMember(target, tls, async (etcd) => {
     await etcd.defragment(computeDefragTimeoutMs(target.dbBytes));
-    return retryUntilTimeout(postDefragHealthTimeoutSeconds, async () => {
+    return withRetries({ timeoutSeconds: postDefragHealthTimeoutSeconds }, async () => {
       await etcd.linearizableRead();
       return etcd.status();
     });

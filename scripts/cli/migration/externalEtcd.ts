@@ -2,6 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
+import { describeFailures } from "../../../components/contract/retry.ts";
 import { UsageError } from "../terminal/errors.ts";
 import {
   FailoverEtcdClient,
@@ -125,15 +126,17 @@ function explainUnreachableEndpoint(endpoint: string, error: unknown): string {
 
 /** Adds the endpoint and advice to an etcd or gRPC error. Other errors are returned unchanged. */
 export function explainEtcdError(error: unknown, other: EtcdConnectionConfig | undefined): unknown {
-  const endpoint = error instanceof Error ? endpointByError.get(error) : undefined;
-  if (!(error instanceof Error) || endpoint === undefined) return error;
-  const reason = error.message.replace(/^\d+ [A-Z_]+: |\n.*/gs, "");
-  const cause = isPermissionError(error)
-    ? "its user has lost the role root"
-    : findConnectionHint(error);
-  const message = other?.endpoints.includes(endpoint)
-    ? `${endpoint}: ${cause ?? `a request failed (${reason}): see that etcd's log`}`
-    : `a request to the cluster failed (${reason}): see \`etcd-cluster status\``;
+  if (!endpointByError.has(error as object)) return error;
+  const message = describeFailures(error, (each) => {
+    const endpoint = endpointByError.get(each as object) ?? "";
+    const reason = (each as Error).message.replace(/^\d+ [A-Z_]+: |\n.*/gs, "");
+    const cause = isPermissionError(each)
+      ? "its user has lost the role root"
+      : findConnectionHint(each);
+    return other?.endpoints.includes(endpoint)
+      ? `${endpoint}: ${cause ?? `a request failed (${reason}): see that etcd's log`}`
+      : `a request to the cluster failed (${reason}): see \`etcd-cluster status\``;
+  });
   return new Error(message, { cause: error });
 }
 

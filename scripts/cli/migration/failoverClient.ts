@@ -1,10 +1,10 @@
 /** An etcd client for migrations and reverts, which fails over between endpoints. */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { InterceptingCall, type Interceptor } from "@grpc/grpc-js";
 import { noop } from "cockatiel";
 import { Etcd3, isRecoverableError, type IKeyValue, type IOptions } from "etcd3";
 import { agentKeyPrefix } from "../../../components/contract/migrationData.ts";
+import { withRetries } from "../../../components/contract/retry.ts";
 import {
   createScanCursor,
   advanceScanCursor,
@@ -114,8 +114,8 @@ export class FailoverEtcdClient {
     operation: (client: Etcd3) => Promise<T>,
     signal: AbortSignal = this.#signal,
   ): Promise<T> {
-    const end = performance.now() + etcdCallTimeoutsMs.call;
-    for (;;) {
+    const limit = { timeoutSeconds: etcdCallTimeoutsMs.call / 1000, pauseMs: 200 };
+    return withRetries({ ...limit, isTransient: isTransientEtcdError, signal }, async () => {
       signal.throwIfAborted();
       const at = this.#at % this.#clients.length;
       const [client, endpoint] = [this.#clients[at], this.access.endpoints[at]];
@@ -123,17 +123,14 @@ export class FailoverEtcdClient {
       try {
         return await operation(client);
       } catch (error) {
-        if (!isTransientEtcdError(error) || performance.now() > end) {
-          endpointByError.set(error as object, endpoint);
-          throw error;
-        }
+        endpointByError.set(error as object, endpoint);
         if (isStaleTokenError(error) && this.#clients[at] === client) {
           this.#retired.push(...this.#clients.splice(at, 1, this.#connect(endpoint)));
         }
-        this.#at += 1;
-        await sleep(200, undefined, { signal });
+        if (isTransientEtcdError(error)) this.#at += 1;
+        throw error;
       }
-    }
+    });
   }
 
   /** The newest revision, confirmed by a quorum. */

@@ -3,8 +3,8 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { connect, createServer, type AddressInfo } from "node:net";
-import { setTimeout as sleep } from "node:timers/promises";
 import { tcpPorts } from "../../../components/contract/ports.ts";
+import { withRetries } from "../../../components/contract/retry.ts";
 import {
   requireClientTls,
   type ClientTlsCredentials,
@@ -70,18 +70,12 @@ async function openMemberTunnels(
 }
 
 async function waitForLocalPort(port: number): Promise<void> {
-  const end = performance.now() + 20_000;
-  while (performance.now() < end) {
+  await withRetries({ timeoutSeconds: 20, pauseMs: 25 }, () => {
     const socket = connect(port, "127.0.0.1");
-    const isOpen = await once(socket, "connect").then(
-      () => true,
-      () => false,
-    );
-    socket.destroy();
-    if (isOpen) return;
-    await sleep(25);
-  }
-  throw new Error("the bastion accepts the login, but no tunnel opened within 20 s");
+    return once(socket, "connect").finally(() => socket.destroy());
+  }).catch(() => {
+    throw new Error("the bastion accepts the login, but no tunnel opened within 20 s");
+  });
 }
 
 async function findFreeLocalPorts(count: number): Promise<number[]> {

@@ -1,6 +1,6 @@
 /** Waits for a condition, and reports what is still missing. */
 
-import { setTimeout as sleep } from "node:timers/promises";
+import { withRetries } from "../../../components/contract/retry.ts";
 import { progressReporter } from "./progress.ts";
 
 /** The result of one poll: the awaited value, or a text that says what is still pending. */
@@ -19,19 +19,20 @@ export function pollWithProgress<T>(
 ): Promise<{ done: T; elapsed: string }> {
   return progressReporter.during("waiting", async () => {
     const started = performance.now();
+    const formatElapsed = (): string => `${((performance.now() - started) / 1000).toFixed(0)} s`;
     let reported = "";
-    for (;;) {
+    const isPending = (now: PollResult<T>): boolean => "still" in now;
+    const policy = { timeoutSeconds: seconds, pauseMs: 1000, isPending };
+    const last = await withRetries(policy, async () => {
       const now = await poll();
-      const past = (performance.now() - started) / 1000;
-      const elapsed = `${past.toFixed(0)} s`;
-      if ("done" in now) return { done: now.done, elapsed };
-      if (past > seconds) throw new Error(timeoutMessage(now.still, elapsed));
-      if (now.still !== reported) {
+      if ("still" in now && now.still !== reported) {
+        reported = now.still;
         progressReporter.clear();
-        process.stderr.write(`${now.still} (${elapsed})\n`);
+        process.stderr.write(`${reported} (${formatElapsed()})\n`);
       }
-      reported = now.still;
-      await sleep(1000);
-    }
+      return now;
+    });
+    if ("done" in last) return { done: last.done, elapsed: formatElapsed() };
+    throw new Error(timeoutMessage(last.still, formatElapsed()));
   });
 }

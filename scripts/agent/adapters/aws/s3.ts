@@ -5,12 +5,12 @@ import { createReadStream, createWriteStream } from "node:fs";
 import { rename, rm, stat } from "node:fs/promises";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { setTimeout as sleep } from "node:timers/promises";
 
 import type { GetObjectCommandOutput, PutObjectCommandInput } from "@aws-sdk/client-s3";
 
+import { wasRetried, withRetries } from "../../../../components/contract/retry.ts";
 import { s3TransferTimeoutMs, type AwsClients } from "./clients.ts";
-import { getHttpStatus, retryWhileThrottled } from "./throttling.ts";
+import { getHttpStatus } from "./throttling.ts";
 import { listObjects, maxListedKeys, type ObjectKeyRange, type ObjectListing } from "./listing.ts";
 import { BadObjectError, type ObjectStore, type PutCondition } from "./objectStore.ts";
 
@@ -72,16 +72,15 @@ export class Bucket implements ObjectStore {
    * objects that it cannot find yet.
    */
   async #found<T>(key: string, read: () => Promise<T>): Promise<T> {
-    for (let wait = 250; ; wait *= 2) {
-      try {
-        return await read();
-      } catch (error) {
+    const isPending = (result: T | undefined): boolean => result === undefined;
+    const found = await withRetries({ pausesMs: [250, 500, 1000, 2000], isPending }, () =>
+      read().catch(async (error: unknown) => {
         if (getHttpStatus(error) !== 404 || !(await this.#isListed(key))) throw error;
-        if (wait > 2000)
-          throw new Error(`S3 lists ${key} but does not find it yet`, { cause: error });
-        await sleep(wait);
-      }
-    }
+        return undefined;
+      }),
+    );
+    if (found === undefined) throw new Error(`S3 lists ${key} but does not find it yet`);
+    return found;
   }
 
   /** One request is enough: longer keys with the same prefix sort after the exact key. */
@@ -259,24 +258,17 @@ export class Bucket implements ObjectStore {
     const { PutObjectCommand } = await import("./sdk/s3.ts");
     const s3 = await this.#clients.s3();
     const abortSignal = AbortSignal.timeout(s3TransferTimeoutMs);
-    for (let wait = 250; ; wait *= 2) {
-      try {
-        const Body = createReadStream(file);
-        await s3.send(new PutObjectCommand({ ...object, Body }), {
-          requestTimeout: s3TransferTimeoutMs,
-          abortSignal,
-        });
-        return "done";
-      } catch (error) {
-        const isTransient = (getHttpStatus(error) ?? 500) >= 500 && !abortSignal.aborted;
-        if (!isTransient || wait > 4000) throw error;
-        await sleep(wait);
-        // Perhaps only the answer was lost. Sending gigabytes again to find out would prolong an
-        // outage.
-        if (await retryWhileThrottled(() => this.#isListed(key)).catch(() => false))
-          return "refused";
-      }
-    }
+    const isTransient = (error: unknown): boolean =>
+      (getHttpStatus(error) ?? 500) >= 500 && !abortSignal.aborted && !wasRetried(error);
+    const pausesMs = [250, 1000, 4000, 10_000, 15_000];
+    return withRetries({ pausesMs, isTransient }, async (retries) => {
+      // Perhaps only the answer was lost. Sending gigabytes again to find out would prolong an
+      // outage.
+      if (retries > 0 && (await this.#isListed(key))) return "refused";
+      const put = new PutObjectCommand({ ...object, Body: createReadStream(file) });
+      await s3.send(put, { requestTimeout: s3TransferTimeoutMs, abortSignal });
+      return "done";
+    });
   }
 
   /**

@@ -1,29 +1,16 @@
 /** Retries requests while S3 is busy. */
 
-import { setTimeout as sleep } from "node:timers/promises";
-
-/** How long a throttled request is retried by default, and the pause between attempts. */
-const throttleRetryTimeoutMs = 30_000;
-const throttleRetryDelayMs = 250;
+import { wasRetried, withRetries } from "../../../../components/contract/retry.ts";
 
 /**
  * Retries a request while S3 answers 503 or 500. That may last for seconds, and the SDK gives up
  * after one second. Use this for work of many requests, where one failure would restart all of it.
- * Other errors are thrown at once.
+ * Other errors are thrown at once, as is one that an inner retry has given up on.
  */
-export async function retryWhileThrottled<T>(
-  request: () => Promise<T>,
-  milliseconds = throttleRetryTimeoutMs,
-): Promise<T> {
-  const end = performance.now() + milliseconds;
-  for (;;) {
-    try {
-      return await request();
-    } catch (error) {
-      if ((getHttpStatus(error) ?? 0) < 500 || performance.now() > end) throw error;
-      await sleep(throttleRetryDelayMs);
-    }
-  }
+export function retryWhileThrottled<T>(request: () => Promise<T>, timeoutSeconds = 30): Promise<T> {
+  const isTransient = (error: unknown): boolean =>
+    (getHttpStatus(error) ?? 0) >= 500 && !wasRetried(error);
+  return withRetries({ timeoutSeconds, pauseMs: 250, isTransient }, request);
 }
 
 /** HTTP status of a failed call, if there was an answer. */

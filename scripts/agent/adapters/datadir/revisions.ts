@@ -7,7 +7,7 @@ import { emptyBuffer, ProtobufReader } from "./wal/protobuf.ts";
 import { crc32c } from "./wal/crc32c.ts";
 import type { AgentResponse } from "../../../../components/contract/agentApi.ts";
 import { keysResponseLimits } from "../../../../components/contract/pastKeys.ts";
-import { NonRetryableError } from "../os/retry.ts";
+import { NonRetryableError } from "../../../../components/contract/retry.ts";
 
 /**
  * Reads from etcd's database what the revisions after `after` have changed. They must not have been

@@ -9,8 +9,8 @@ import { request } from "node:http";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { NonRetryableError, withRetries } from "../../../../components/contract/retry.ts";
 import { readDatabase } from "../datadir/database.ts";
-import { NonRetryableError, retryUntilTimeout } from "../os/retry.ts";
 
 /**
  * Seconds for reading the log and applying its entries; etcd applies tens of thousands a second.
@@ -58,22 +58,18 @@ export async function replayWalInSandbox(options: WalReplayOptions): Promise<voi
     ended = new Error(`etcd ended with ${code ?? signal ?? "?"}: ${extractExitReason(output)}`);
   });
   try {
-    await retryUntilTimeout(
-      walReplayTimeoutSeconds,
-      async () => {
-        if (ended !== undefined) {
-          throw new NonRetryableError(ended.message);
-        }
-        const index = await queryMetric(options.folder, "etcd_server_proposals_applied_total");
-        if (index < options.index) {
-          // Each look at the metrics costs etcd milliseconds, so wait for the entries that are left.
-          const left = index === 0n ? 0 : Number(options.index - index);
-          await sleep(Math.min(left / maxEntriesPerMs, 2000));
-          throw new Error(`etcd has applied ${index} of ${options.index} entries`);
-        }
-      },
-      { pauseMs: 100 },
-    );
+    await withRetries({ timeoutSeconds: walReplayTimeoutSeconds, pauseMs: 100 }, async () => {
+      if (ended !== undefined) {
+        throw new NonRetryableError(ended.message);
+      }
+      const index = await queryMetric(options.folder, "etcd_server_proposals_applied_total");
+      if (index < options.index) {
+        // Each look at the metrics costs etcd milliseconds, so wait for the entries that are left.
+        const left = index === 0n ? 0 : Number(options.index - index);
+        await sleep(Math.min(left / maxEntriesPerMs, 2000));
+        throw new Error(`etcd has applied ${index} of ${options.index} entries`);
+      }
+    });
     await waitUntilEntriesSaved(options);
   } finally {
     await stopReplayEtcd(child);
@@ -98,12 +94,12 @@ async function waitUntilEntriesSaved({
     const { revision = 1n } = await readDatabase(database);
     if (revision < applied) throw new Error(`etcd has saved ${revision} of ${applied} revisions`);
   };
-  await retryUntilTimeout(60, hasRevision, { pauseMs: 50 });
+  await withRetries({ timeoutSeconds: 60, pauseMs: 50 }, hasRevision);
   const isSaved = async (): Promise<void> => {
     const { consistentIndex } = await readDatabase(database);
     if (consistentIndex < index) throw new Error("not saved yet");
   };
-  await retryUntilTimeout(isForced === true ? 60 : 1, isSaved, { pauseMs: 50 }).catch(
+  await withRetries({ timeoutSeconds: isForced === true ? 60 : 1, pauseMs: 50 }, isSaved).catch(
     () => undefined,
   );
 }

@@ -10,11 +10,11 @@ import { join } from "node:path";
 
 import { z } from "zod";
 
+import { withRetries } from "../../../../components/contract/retry.ts";
 import type { KeyCountAndHash } from "../../cluster/memberList.ts";
 import { paths } from "../os/paths.ts";
 import { BadObjectError } from "../aws/objectStore.ts";
 import { isInputFailure, lowPriorityPrefix, runOrThrow } from "../os/process.ts";
-import { retryUntilTimeout } from "../os/retry.ts";
 
 /** Long enough for etcd to start on the largest restored database. */
 const etcdStartTimeoutSeconds = 300;
@@ -107,7 +107,7 @@ async function queryKeyCountAndHash(
       ],
       { timeoutSeconds: etcdctlTimeoutSeconds + 10 },
     );
-  await retryUntilTimeout(etcdStartTimeoutSeconds, async () =>
+  await withRetries({ timeoutSeconds: etcdStartTimeoutSeconds }, async () =>
     etcdctl("json", "endpoint", "status"),
   );
   // Snapshots contain alarms, and CORRUPT would make etcd refuse every read.

@@ -3,10 +3,10 @@
 import { rm } from "node:fs/promises";
 import { uptime } from "node:os";
 
+import { NonRetryableError } from "../../../../components/contract/retry.ts";
 import { readFileIfExists, writeFileDurably } from "../os/files.ts";
 import { logLine } from "../os/log.ts";
 import { paths } from "../os/paths.ts";
-import { NonRetryableError } from "../os/retry.ts";
 import { readEarliestCertificateExpiry } from "./tlsFiles.ts";
 import { recordEventIfChanged, recordEvent } from "./eventSpool.ts";
 

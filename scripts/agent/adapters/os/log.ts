@@ -2,6 +2,7 @@
 
 import { explainAccessDenied } from "../../../../components/contract/denial.ts";
 import { errorMessage } from "../../../../components/contract/errorMessage.ts";
+import { describeFailures } from "../../../../components/contract/retry.ts";
 
 /**
  * Logs progress to stderr, one line each. stdout is for the one line of JSON that a command prints.
@@ -15,5 +16,5 @@ export function logLine(message: string): void {
  * remedy.
  */
 export function describeError(error: unknown): string {
-  return explainAccessDenied(errorMessage(error));
+  return describeFailures(error, (each) => explainAccessDenied(errorMessage(each)));
 }

@@ -3,11 +3,10 @@
  * still be writing.
  */
 
-import { setTimeout as sleep } from "node:timers/promises";
-
 import type { Volume } from "@aws-sdk/client-ec2";
 
 import type { MemberConfig } from "../../../../components/contract/memberConfig.ts";
+import { withRetries } from "../../../../components/contract/retry.ts";
 import { hungOnInstanceTagKey, ownerTagKeys } from "../../../../components/contract/tags.ts";
 import {
   chooseVolumeLossSeconds,
@@ -322,10 +321,9 @@ export class VolumeFinder {
 
   async #awaitDevice(volumeId: string): Promise<VolumeAttachResult> {
     pendingVolumeState = { volumeId, phase: "attaching" };
-    for (let tries = 0; tries < 200; tries += 1) {
-      if (await isVolumeAttached(volumeId)) return { kind: "attached", volumeId };
-      await sleep(100);
-    }
+    const policy = { timeoutSeconds: 20, pauseMs: 100, isPending: (isThere: boolean) => !isThere };
+    const isAttached = await withRetries(policy, () => isVolumeAttached(volumeId));
+    if (isAttached) return { kind: "attached", volumeId };
     return createNotAttachableResult(
       volumeId,
       "EC2 reports it as attached, but the device does not appear",

@@ -4,8 +4,8 @@
  * authority's certificate.
  */
 
+import { NonRetryableError } from "../../../../components/contract/retry.ts";
 import { refuseBadCaRotation } from "../../../../scripts/agent/rollout/caRotation.ts";
-import { NonRetryableError } from "../../../../scripts/agent/adapters/os/retry.ts";
 import { config } from "../config.ts";
 
 function wanted(authorities: string) {

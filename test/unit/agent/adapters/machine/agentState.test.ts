@@ -1,11 +1,11 @@
 /** Tests when a command that waits for the agent gives up. */
 
+import { NonRetryableError } from "../../../../../components/contract/retry.ts";
 import {
   AgentRefusalWatch,
   type AgentState,
 } from "../../../../../scripts/agent/adapters/machine/agentState.ts";
 import { readFileIfExists } from "../../../../../scripts/agent/adapters/os/files.ts";
-import { NonRetryableError } from "../../../../../scripts/agent/adapters/os/retry.ts";
 
 jest.mock("../../../../../scripts/agent/adapters/os/files.ts", () => ({
   readFileIfExists: jest.fn(),
