@@ -184,7 +184,8 @@ async function startEtcdOnSnapshot(
   const dataDirectory = join(folder, "data");
   await restoreForDrill({ key: "the log", revision }, file, dataDirectory);
   await rm(file);
-  const answer = await inspectRestoredData(folder, dataDirectory, paths.etcdFolder, revision);
+  const folders = { folder, dataDirectory, etcdFolder: paths.etcdFolder };
+  const answer = await inspectRestoredData(folders, revision);
   await rm(dataDirectory, { recursive: true });
   return answer;
 }

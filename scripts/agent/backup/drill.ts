@@ -10,9 +10,9 @@ import type { EtcdEndpoint } from "../adapters/etcd/client.ts";
 import {
   inspectRestoredData,
   drillMemberName,
-  drillPeerUrl,
   RestoredEtcdStartError,
 } from "../adapters/etcd/restoredEtcd.ts";
+import { sandboxPeerUrl } from "../adapters/etcd/sandbox.ts";
 import { restoreSnapshot } from "../adapters/etcd/snapshot.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
@@ -105,12 +105,8 @@ async function testRestoreBackup(
     return checkDownloadedFile(file, backup.sha256, async () => {
       await rm(dataDirectory, { recursive: true, force: true });
       await restoreForDrill(backup, file, dataDirectory);
-      const answer = await inspectRestoredData(
-        folder,
-        dataDirectory,
-        paths.etcdFolder,
-        backup.revision,
-      );
+      const folders = { folder, dataDirectory, etcdFolder: paths.etcdFolder };
+      const answer = await inspectRestoredData(folders, backup.revision);
       const { against, problem } = compareRestoredKeys(answer, [
         [
           "live",
@@ -139,8 +135,8 @@ export async function restoreForDrill(
     bump: 0,
     token: drillMemberName,
     member: drillMemberName,
-    initialCluster: `${drillMemberName}=${drillPeerUrl}`,
-    peerUrl: drillPeerUrl,
+    initialCluster: `${drillMemberName}=${sandboxPeerUrl}`,
+    peerUrl: sandboxPeerUrl,
   });
   const { revision = 1n } = await readDatabase(join(dataDirectory, "member", "snap", "db"));
   if (Number(revision) !== backup.revision) {

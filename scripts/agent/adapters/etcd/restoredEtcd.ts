@@ -1,11 +1,5 @@
-/**
- * Runs a separate etcd for the restore drill. It has no network, its sockets are files in its
- * folder, it does not sync its writes, and it has the lowest priority. It ends with the process
- * that started it.
- */
+/** Reads a restored backup with a sandboxed etcd, for the restore drill. */
 
-import { spawn, type ChildProcess } from "node:child_process";
-import { once } from "node:events";
 import { join } from "node:path";
 
 import { z } from "zod";
@@ -14,7 +8,8 @@ import { withRetries } from "../../../../components/contract/retry.ts";
 import type { KeyCountAndHash } from "../../cluster/memberList.ts";
 import { paths } from "../os/paths.ts";
 import { BadObjectError } from "../aws/objectStore.ts";
-import { isInputFailure, lowPriorityPrefix, runOrThrow } from "../os/process.ts";
+import { isInputFailure, runOrThrow } from "../os/process.ts";
+import { SandboxExitError, withSandboxedEtcd, type SandboxFolders } from "./sandbox.ts";
 
 /** Long enough for etcd to start on the largest restored database. */
 const etcdStartTimeoutSeconds = 300;
@@ -33,9 +28,6 @@ const drillSocketName = "localhost";
 
 const { clientCa, agentCertificate, agentKey, serverCertificate, serverKey } = paths.pkiFiles;
 
-/** A peer URL needs a port, but nothing listens on it. */
-export const drillPeerUrl = "http://127.0.0.1:2380";
-
 const hashKvOutputSchema = z
   .array(
     z.object({
@@ -52,40 +44,28 @@ export class RestoredEtcdStartError extends BadObjectError {}
 
 /** Starts etcd on a restored data directory, reads what it has at a revision, and stops it. */
 export async function inspectRestoredData(
-  folder: string,
-  dataDirectory: string,
-  etcdFolder: string,
+  folders: SandboxFolders,
   revision: number,
 ): Promise<KeyCountAndHash> {
-  const output: Buffer[] = [];
-  const child = spawnDrillEtcd(folder, dataDirectory, etcdFolder);
-  child.stderr?.on("data", (chunk: Buffer) => {
-    output.push(chunk);
-    // Keep only the last lines, which say why etcd exited.
-    if (output.length > 50) output.shift();
+  const flags = [
+    `--listen-client-urls=unixs://${drillSocketName}`,
+    "--client-cert-auth",
+    `--trusted-ca-file=${clientCa}`,
+    `--cert-file=${serverCertificate}`,
+    `--key-file=${serverKey}`,
+  ];
+  return withSandboxedEtcd({ ...folders, name: drillMemberName, flags, isDrill: true }, (signal) =>
+    queryKeyCountAndHash(folders, revision, signal),
+  ).catch((error: unknown) => {
+    const isDataBad = error instanceof SandboxExitError && isInputFailure(error.ran);
+    throw isDataBad ? new RestoredEtcdStartError(error.message) : error;
   });
-  const ended = new Promise<never>((_, reject) => {
-    child.on("error", reject);
-    child.on("exit", (code, signal) => {
-      const stderr = Buffer.concat(output).toString();
-      const reason = stderr.trim().split("\n").slice(-3).join("; ").slice(-1000);
-      const message = `etcd ended with ${code ?? signal ?? "?"}: ${reason}`;
-      const verdict = isInputFailure({ code: code ?? -1, stderr });
-      reject(verdict ? new RestoredEtcdStartError(message) : new Error(message));
-    });
-  });
-  try {
-    return await Promise.race([queryKeyCountAndHash(folder, etcdFolder, revision), ended]);
-  } finally {
-    ended.catch(() => undefined);
-    await killDrillEtcd(child);
-  }
 }
 
 async function queryKeyCountAndHash(
-  folder: string,
-  etcdFolder: string,
+  { folder, etcdFolder }: SandboxFolders,
   revision: number,
+  signal: AbortSignal,
 ): Promise<KeyCountAndHash> {
   const etcdctl = async (format: "json" | "fields", ...args: readonly string[]): Promise<string> =>
     runOrThrow(
@@ -105,9 +85,9 @@ async function queryKeyCountAndHash(
         format,
         ...args,
       ],
-      { timeoutSeconds: etcdctlTimeoutSeconds + 10 },
+      { timeoutSeconds: etcdctlTimeoutSeconds + 10, signal },
     );
-  await withRetries({ timeoutSeconds: etcdStartTimeoutSeconds }, async () =>
+  await withRetries({ timeoutSeconds: etcdStartTimeoutSeconds, signal }, async () =>
     etcdctl("json", "endpoint", "status"),
   );
   // Snapshots contain alarms, and CORRUPT would make etcd refuse every read.
@@ -132,59 +112,4 @@ async function queryKeyCountAndHash(
   }
   const { hash, compact_revision: compacted } = found.HashKV;
   return { keys: Number(keys), hash: String(hash), compactRevision: String(compacted) };
-}
-
-function spawnDrillEtcd(folder: string, dataDirectory: string, etcdFolder: string): ChildProcess {
-  const [first, ...rest] = lowPriorityPrefix;
-  return spawn(
-    first,
-    [
-      ...rest,
-      "unshare",
-      "--net",
-      "--",
-      "setpriv",
-      "--pdeathsig",
-      "KILL",
-      "--",
-      join(etcdFolder, "etcd"),
-      "--name",
-      drillMemberName,
-      "--data-dir",
-      dataDirectory,
-      "--listen-client-urls",
-      `unixs://${drillSocketName}`,
-      "--client-cert-auth",
-      "--trusted-ca-file",
-      clientCa,
-      "--cert-file",
-      serverCertificate,
-      "--key-file",
-      serverKey,
-      "--advertise-client-urls",
-      "http://127.0.0.1:2379",
-      "--listen-peer-urls",
-      "unix://peer.sock",
-      "--initial-advertise-peer-urls",
-      drillPeerUrl,
-      "--initial-cluster",
-      `${drillMemberName}=${drillPeerUrl}`,
-      "--quota-backend-bytes",
-      "-1",
-      "--unsafe-no-fsync",
-      "--log-level",
-      "warn",
-    ],
-    { cwd: folder, env: { PATH: process.env["PATH"] }, stdio: ["ignore", "ignore", "pipe"] },
-  );
-}
-
-async function killDrillEtcd(child: ChildProcess): Promise<void> {
-  if (child.exitCode !== null || child.signalCode !== null || child.pid === undefined) {
-    return;
-  }
-  const exit = once(child, "exit");
-  // SIGKILL is safe, because the drill's data is discarded.
-  child.kill("SIGKILL");
-  await exit;
 }

@@ -1,0 +1,93 @@
+/**
+ * Runs a separate etcd on a copy of the data. It has no network, its sockets are files in its
+ * folder, and it ends with the process that started it.
+ */
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { join } from "node:path";
+
+import { lowPriorityPrefix, type ProgramResult } from "../os/process.ts";
+
+/** Advertised URLs need ports, but nothing listens on them. */
+export const sandboxPeerUrl = "http://127.0.0.1:2380";
+
+const isolationPrefix = ["unshare", "--net", "--", "setpriv", "--pdeathsig", "KILL", "--"];
+
+export interface SandboxFolders {
+  readonly dataDirectory: string;
+  /** Folder for the sockets, and the process's working directory. */
+  readonly folder: string;
+  /** The folder with the etcd program. */
+  readonly etcdFolder: string;
+}
+
+interface SandboxOptions extends SandboxFolders {
+  readonly name: string;
+  readonly flags: readonly string[];
+  readonly env?: Readonly<Record<string, string>>;
+  /** For a test whose data is discarded: etcd has the lowest priority, and is killed at the end. */
+  readonly isDrill?: boolean;
+}
+
+/** etcd exited by itself. Quotes its error, or the first line of a panic without the stack. */
+export class SandboxExitError extends Error {
+  readonly ran: Pick<ProgramResult, "code" | "stderr">;
+
+  constructor(code: number | null, signal: string | null, stderr: string) {
+    const lines = stderr.trim().split("\n");
+    const errors = lines.filter((line) => /^panic: |"level":"(error|panic|fatal)"/.test(line));
+    const reason = (errors.length > 0 ? errors : lines).slice(-2).join("; ").slice(0, 1000);
+    super(`etcd ended with ${code ?? signal ?? "?"}: ${reason}`);
+    this.ran = { code: code ?? -1, stderr };
+  }
+}
+
+/** Runs etcd during `use`. If etcd exits, the signal aborts, and the exit is thrown as the cause. */
+export async function withSandboxedEtcd<T>(
+  options: SandboxOptions,
+  use: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const [program = "", ...args] = [
+    ...(options.isDrill === true ? lowPriorityPrefix : []),
+    ...isolationPrefix,
+    join(options.etcdFolder, "etcd"),
+    `--name=${options.name}`,
+    `--data-dir=${options.dataDirectory}`,
+    "--log-level=warn",
+    "--advertise-client-urls=http://127.0.0.1:2379",
+    "--listen-peer-urls=unix://peer.sock",
+    `--initial-advertise-peer-urls=${sandboxPeerUrl}`,
+    `--initial-cluster=${options.name}=${sandboxPeerUrl}`,
+    // Disable the quota, because a NOSPACE alarm would stop a replay.
+    "--quota-backend-bytes=-1",
+    // No fsync is needed: after a power failure the copy is made again.
+    "--unsafe-no-fsync",
+    ...options.flags,
+  ];
+  const child = spawn(program, args, {
+    cwd: options.folder,
+    env: { PATH: process.env["PATH"], ...options.env },
+    stdio: ["ignore", "ignore", "pipe"],
+  });
+  const output: Buffer[] = [];
+  child.stderr.on("data", (chunk: Buffer) => {
+    // Keep only the last lines, which say why etcd exited.
+    if (output.push(chunk) > 50) output.shift();
+  });
+  const exit = new AbortController();
+  const abort = exit.abort.bind(exit);
+  const ended = once(child, "exit").then(() => {
+    abort(new SandboxExitError(child.exitCode, child.signalCode, Buffer.concat(output).toString()));
+  }, abort);
+  try {
+    return await use(exit.signal);
+  } catch (error) {
+    throw exit.signal.reason ?? error;
+  } finally {
+    if (child.pid !== undefined) child.kill(options.isDrill === true ? "SIGKILL" : "SIGTERM");
+    const late = setTimeout(() => child.kill("SIGKILL"), 60_000);
+    await ended;
+    clearTimeout(late);
+  }
+}
