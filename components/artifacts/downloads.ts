@@ -9,7 +9,7 @@ import { pipeline } from "node:stream/promises";
 
 import { errorMessage } from "../contract/errorMessage.ts";
 import type { SettingProblem } from "../contract/problems.ts";
-import { describeFailures, withRetries } from "../contract/retry.ts";
+import { describeFailures, NonRetryableError, withRetries } from "../contract/retry.ts";
 import { redactUrl, type ArtifactSource } from "../plan/machine/artifacts.ts";
 import { getCachePath, hashFile } from "./fileHash.ts";
 
@@ -100,7 +100,9 @@ async function download(url: string, file: string, sha256: string) {
   const response = await fetch(url);
   if (!response.ok || response.body === null) {
     await response.body?.cancel();
-    throw new Error(`the server answers ${response.status} ${response.statusText}`.trim());
+    const message = `the server answers ${response.status} ${response.statusText}`.trim();
+    const isTransient = response.status >= 500 || [408, 429].includes(response.status);
+    throw isTransient ? new Error(message) : new NonRetryableError(message);
   }
   const hash = createHash("sha256");
   let bytes = 0;

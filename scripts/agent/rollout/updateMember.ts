@@ -7,6 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { NonRetryableError, withRetries } from "../../../components/contract/retry.ts";
 import { readInstanceId } from "../adapters/aws/imds.ts";
 import { readClusterRecord } from "../adapters/aws/recordStore.ts";
+import { retryWhileBooting } from "../adapters/aws/throttling.ts";
 import {
   readAgentState,
   describeAgentState,
@@ -84,10 +85,8 @@ export async function updateMember(
 ): Promise<MemberUpdateResult> {
   const end = performance.now() + timeoutSeconds * 1000;
   const left = (): number => Math.max(0, (end - performance.now()) / 1000);
-  const machine = await withRetries({ timeoutSeconds: left() }, loadMachineIdentity);
-  const desired = await withRetries({ timeoutSeconds: left() }, () =>
-    loadDesiredState(machine, sha256),
-  );
+  const machine = await retryWhileBooting(left(), loadMachineIdentity);
+  const desired = await retryWhileBooting(left(), () => loadDesiredState(machine, sha256));
   const answer = { member: machine.member, configSha256: sha256 };
   if (mode === "repair") {
     // Only `repair` runs on every member even if another one is down.

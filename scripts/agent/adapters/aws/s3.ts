@@ -310,7 +310,8 @@ export class Bucket implements ObjectStore {
       if (error instanceof Error && error.name === "InvalidRequest") {
         throw new BadObjectError(`${key} cannot be read: ${error.message}`);
       }
-      throw isNoSuchKey(error) ? new BadObjectError(`${key} does not exist`) : error;
+      if (!isNoSuchKey(error)) throw error;
+      throw new BadObjectError(`${key} does not exist`, { cause: error });
     });
     const hash = createHash("sha256");
     const body = getBodyStream(object, key);

@@ -6,6 +6,7 @@ import {
   parseMemberConfig,
   type MemberConfig,
 } from "../../../../components/contract/memberConfig.ts";
+import { NonRetryableError } from "../../../../components/contract/retry.ts";
 import { followWantedPointer, bucketKeys } from "../../../../components/contract/storage.ts";
 import { createAwsClients, type AwsClients } from "../aws/clients.ts";
 import { Bucket } from "../aws/s3.ts";
@@ -78,7 +79,9 @@ export async function fetchDesiredStateJson(machine: Machine, sha256: string): P
     throw new Error(`the bucket has no desired state ${sha256} for ${machine.member}`);
   }
   if (computeSha256(text) !== sha256) {
-    throw new Error(`the desired state named ${sha256} has the hash ${computeSha256(text)}`);
+    throw new NonRetryableError(
+      `the desired state named ${sha256} has the hash ${computeSha256(text)}`,
+    );
   }
   await writeFileDurably(copy, text);
   return text;
@@ -100,7 +103,7 @@ export function matchesLocalArchitecture({ machine }: ArchitectureSpec): boolean
 export async function loadDesiredState(machine: Machine, sha256: string): Promise<DesiredState> {
   const config = parseMemberConfig(await fetchDesiredStateJson(machine, sha256), sha256);
   if (config.cluster !== machine.cluster || config.member !== machine.member) {
-    throw new Error(
+    throw new NonRetryableError(
       `the desired state is for ${config.member} of ${config.cluster}, but this is ${machine.member} of ${machine.cluster}`,
     );
   }
