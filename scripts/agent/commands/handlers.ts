@@ -8,7 +8,8 @@ import {
   type AgentCommandOptions,
   type MismatchedFieldPaths,
 } from "../../../components/contract/agentApi.ts";
-import { withTimeout, retryUntilTimeout } from "../adapters/os/retry.ts";
+import { retryWhileBooting } from "../adapters/aws/throttling.ts";
+import { withTimeout } from "../adapters/os/retry.ts";
 import type { RestoreCutoff } from "../decisions/facts.ts";
 import { parseCommandOptions, UsageError } from "./options.ts";
 
@@ -28,7 +29,7 @@ export class ChildExitCode {
 async function delegateToDesiredAgent(config: string, limit: number): Promise<number | undefined> {
   const { loadMachineIdentity } = await import("../adapters/machine/desiredState.ts");
   const { rerunWithDesiredAgent } = await import("../adapters/machine/selfUpdate.ts");
-  return retryUntilTimeout(limit, async () =>
+  return retryWhileBooting(limit, async () =>
     rerunWithDesiredAgent(await loadMachineIdentity(), config),
   );
 }
@@ -200,7 +201,7 @@ export const commandHandlers: Readonly<Record<AgentCommandName, CommandHandler>>
   logins: defineHandler("logins", async () => {
     const { syncLogins } = await import("../adapters/machine/logins.ts");
     const { loadMachineIdentity } = await import("../adapters/machine/desiredState.ts");
-    const logins = await retryUntilTimeout(60, async () =>
+    const logins = await retryWhileBooting(60, async () =>
       syncLogins(await loadMachineIdentity(), "always"),
     );
     if (logins === undefined) {

@@ -1,8 +1,6 @@
 /** The command `resize`: adds and removes members. */
 
-import { setTimeout as sleep } from "node:timers/promises";
-
-import { NonRetryableError } from "../../../components/contract/retry.ts";
+import { NonRetryableError, withRetries } from "../../../components/contract/retry.ts";
 import { requireClusterRecord, writeClusterRecord } from "../adapters/aws/recordStore.ts";
 import {
   readAgentTls,
@@ -17,7 +15,7 @@ import {
 } from "../adapters/machine/desiredState.ts";
 import { withFailpoints } from "../adapters/os/failpoint.ts";
 import { withLock } from "../adapters/os/lock.ts";
-import { describeError, logLine } from "../adapters/os/log.ts";
+import { createDedupingLogger, describeError } from "../adapters/os/log.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import { takeBackup } from "../backup/take.ts";
 import { nameMemberEntries } from "../cluster/memberList.ts";
@@ -77,22 +75,20 @@ export async function resizeCluster(
     );
   }
   const end = performance.now() + timeoutSeconds * 1000;
-  const attempt = new ResizeRun(machine, desired);
-  let output = "";
-  for (;;) {
-    const seen = await attempt.next(timeoutSeconds);
-    if ("resized" in seen) {
-      return seen.resized;
+  const run = new ResizeRun(machine, desired);
+  const log = createDedupingLogger();
+  return withRetries({ timeoutSeconds, pauseMs: 1000, onRetry: log }, async () => {
+    for (;;) {
+      const done = await run.next(timeoutSeconds);
+      if (typeof done !== "string") return done;
+      if (performance.now() > end) throw new Error(done);
+      log(done);
     }
-    if (seen.words !== output) {
-      output = seen.words;
-      logLine(output);
-    }
-    if (performance.now() > end) {
-      throw new Error(`the cluster was not resized within ${timeoutSeconds} s: ${seen.words}`);
-    }
-    await sleep(seen.changed ? 0 : 1000);
-  }
+  }).catch((error: unknown) => {
+    if (error instanceof NonRetryableError) throw error;
+    const reason = describeError(error);
+    throw new Error(`the cluster was not resized within ${timeoutSeconds} s: ${reason}`);
+  });
 }
 
 /** Parses `--members`: `m1=10.42.0.4=vol-0123abcd,…` */
@@ -115,35 +111,20 @@ class ResizeRun {
     this.#desired = desired;
   }
 
-  /** Takes the next step. Returns what was done, or what it waits for. */
-  async next(
-    lockSeconds: number,
-  ): Promise<{ resized: ResizeResult } | { words: string; changed: boolean }> {
-    try {
-      const { next, record } = await withLock(() => this.#step(), lockSeconds);
-      if (next.kind === "done") {
-        const roster = record.roster.map(({ name }) => name);
-        return { resized: { generation: record.generation, roster } };
-      }
-      if (next.kind === "refuse") {
-        return { words: this.#refused(next), changed: false };
-      }
-      this.#unwellSince = undefined;
-      if (this.#needsBackup(next)) {
-        // Back up outside the lock: a large backup takes long, and must not block the main loop.
-        const { key } = await takeBackup(this.#machine, "planned");
-        this.#backedUp = true;
-        return { words: `took a backup before the change: ${key}`, changed: true };
-      }
-      return next.kind === "wait"
-        ? { words: `waiting for ${next.needs}`, changed: false }
-        : { words: describeResizeStep(next), changed: true };
-    } catch (error) {
-      if (error instanceof NonRetryableError) {
-        throw error;
-      }
-      return { words: `retrying: ${describeError(error)}`, changed: false };
+  /** Takes the next step. Returns the result or what was done, and throws what it waits for. */
+  async next(lockSeconds: number): Promise<ResizeResult | string> {
+    const { next, record } = await withLock(() => this.#step(), lockSeconds);
+    if (next.kind === "done") {
+      return { generation: record.generation, roster: record.roster.map(({ name }) => name) };
     }
+    if (next.kind === "refuse") throw new Error(this.#refused(next));
+    this.#unwellSince = undefined;
+    if (next.kind === "wait") throw new Error(`waiting for ${next.needs}`);
+    if (!this.#needsBackup(next)) return describeResizeStep(next);
+    // Back up outside the lock: a large backup takes long, and must not block the main loop.
+    const { key } = await takeBackup(this.#machine, "planned");
+    this.#backedUp = true;
+    return `took a backup before the change: ${key}`;
   }
 
   #needsBackup({ kind }: ResizeStep): boolean {

@@ -22,7 +22,7 @@ import {
 import { applyRevokedClients } from "../adapters/machine/revokedClients.ts";
 import { readFileIfExists } from "../adapters/os/files.ts";
 import { withLock } from "../adapters/os/lock.ts";
-import { describeError, logLine } from "../adapters/os/log.ts";
+import { createDedupingLogger, describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
 import { getRoster, type RosterMember } from "../cluster/record.ts";
@@ -196,18 +196,6 @@ async function isMemberInService({ bucket, member }: Machine): Promise<boolean> 
   return view.kind === "present"
     ? view.record.formed && view.record.roster.some(({ name }) => name === member)
     : view.kind === "unreachable";
-}
-
-/** Returns a logger that skips a message if it repeats the previous one. */
-function createDedupingLogger(): (cause: unknown) => void {
-  let output = "";
-  return (cause) => {
-    const reason = describeError(cause);
-    if (reason !== output) {
-      output = reason;
-      logLine(reason);
-    }
-  };
 }
 
 async function convergeWhenAllowed(

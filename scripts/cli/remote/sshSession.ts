@@ -8,7 +8,6 @@ import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
-import { setTimeout as sleep } from "node:timers/promises";
 import { execa as execaAsIs, type Options } from "execa";
 import type { z } from "zod";
 import { agentBinaryPath } from "../../../components/contract/machinePaths.ts";
@@ -21,6 +20,7 @@ import { CommandRefusedError, UsageError } from "../terminal/errors.ts";
 import { hasSshAccess, requireMember, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { bastionHostAlias, writeSshFiles } from "./sshFiles.ts";
 import { encodeRemoteCommand, repeatArgv } from "../../../components/contract/agentWire.ts";
+import { withRetries } from "../../../components/contract/retry.ts";
 
 // ssh starts the jump through the bastion with $SHELL, which may be `nologin`.
 const execaWithPosixShell = execaAsIs({ env: { SHELL: "/bin/sh" } });
@@ -47,8 +47,6 @@ export const sshFailureExitCode = 255;
 
 /** Length limit for one line of an agent's output; valid lines are far shorter. */
 const maxAgentLineLength = 64 * 1024;
-
-const maxSshAttempts = 5;
 
 /** Whether sshd closed the connection before the login, as it does under too many connections. */
 function wasDroppedBeforeLogin({ code, stderr }: RemoteCommandResult): boolean {
@@ -177,11 +175,10 @@ export class SshSession {
     timeoutSeconds: number,
     onOutput?: (text: string) => void,
   ): Promise<RemoteCommandResult> {
-    for (let attempt = 1; ; attempt += 1) {
-      const outcome = await this.runOnce(host, command, timeoutSeconds, onOutput);
-      if (attempt === maxSshAttempts || !wasDroppedBeforeLogin(outcome)) return outcome;
-      await sleep(attempt * 500 * (1 + Math.random()));
-    }
+    const pausesMs = [500, 1000, 1500, 2000].map((ms) => ms * (1 + Math.random()));
+    return withRetries({ pausesMs, isPending: wasDroppedBeforeLogin }, () =>
+      this.runOnce(host, command, timeoutSeconds, onOutput),
+    );
   }
 
   private async runOnce(

@@ -1,8 +1,8 @@
 /** Runs the agent's `verify` command on a member. */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import type { z } from "zod";
 import { verifyResponseSchema } from "../../../components/contract/agentResponses.ts";
+import { withRetries } from "../../../components/contract/retry.ts";
 import {
   parseAgentAnswer,
   explainRemoteFailure,
@@ -37,13 +37,12 @@ export async function callAgentVerify(
   seconds: number,
 ): Promise<MemberVerifyResult> {
   const end = performance.now() + seconds * 1000;
-  for (;;) {
+  const isPending = ({ code }: RemoteCommandResult): boolean => code === sshFailureExitCode;
+  const outcome = await withRetries({ timeoutSeconds: seconds, pauseMs: 1000, isPending }, () => {
     const left = Math.max(1, Math.ceil((end - performance.now()) / 1000));
-    const outcome = await sendAgentCommand(session, member, "verify", { "timeout-seconds": left });
-    if (outcome.code !== sshFailureExitCode || performance.now() >= end)
-      return parseVerifyResult(member, outcome);
-    await sleep(1000);
-  }
+    return sendAgentCommand(session, member, "verify", { "timeout-seconds": left });
+  });
+  return parseVerifyResult(member, outcome);
 }
 
 /** Returns an error message if the verified members report different etcd cluster ids. */

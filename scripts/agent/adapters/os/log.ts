@@ -18,3 +18,13 @@ export function logLine(message: string): void {
 export function describeError(error: unknown): string {
   return describeFailures(error, (each) => explainAccessDenied(errorMessage(each)));
 }
+
+/** Returns a logger that skips a message or error if it repeats the previous one. */
+export function createDedupingLogger(): (cause: unknown) => void {
+  let previous = "";
+  return (cause) => {
+    const reason = describeError(cause);
+    if (reason !== previous) logLine(reason);
+    previous = reason;
+  };
+}

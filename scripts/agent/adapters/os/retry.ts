@@ -1,15 +1,6 @@
-/** Retries and time limits. */
+/** Time limits. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-
-import { withRetries } from "../../../../components/contract/retry.ts";
-
-export { NonRetryableError } from "../../../../components/contract/retry.ts";
-
-export const retryUntilTimeout = <T>(
-  timeoutSeconds: number,
-  attempt: () => Promise<T>,
-): Promise<T> => withRetries({ timeoutSeconds }, attempt);
 
 /**
  * Throws if an action exceeds its timeout. The action is not cancelled, so use this only when the
