@@ -8,11 +8,12 @@ import {
   readFileSync,
   rmSync,
   statSync,
+  symlinkSync,
   utimesSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
 import { agentBinaryPath, statusSocketPath } from "../../../components/contract/machinePaths.ts";
@@ -79,6 +80,7 @@ test("only a missing or failing agent lets another start; a busy one gives its l
 test("the real agent installs the launcher, and answers as its command does", async (t) => {
   const cluster = new UpkeepCluster(1, 2 ** 25);
   await cluster.start();
+  symlinkSync(dirname(cluster.agentProgram), join(cluster.root("m1"), "opt/etcd-cluster/agent"));
   const agent = new BootedAgent(cluster, "m1");
   t.after(async () => {
     await agent.stop();
