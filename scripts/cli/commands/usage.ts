@@ -24,8 +24,17 @@ function formatCountCells({ keys, liveBytes, oldBytes, writes }: UsageCounts): s
   return [String(keys), formatByteSize(liveBytes), formatByteSize(oldBytes), String(writes)];
 }
 
+function describeLeases(leases: KeyspaceUsage["leases"]): string[] {
+  if (leases === undefined)
+    return ["Leases: not known, because the agent is of an earlier release."];
+  const { count, bytes } = leases;
+  return count === 0
+    ? []
+    : [`Leases in the whole database: ${count} (${formatByteSize(bytes)}), not in the total.`];
+}
+
 function formatUsageTables(usage: KeyspaceUsage): string {
-  const { prefixes, largestKeys, revision, compactRevision } = usage;
+  const { prefixes, largestKeys, revision, compactRevision, leases } = usage;
   const rows = prefixes.slice(0, maxTableRows).map((group) => {
     const name = formatKeyOrValue(decodeKey(group.prefix));
     const note = name === "" ? "(top level)" : group.direct ? " (direct keys)" : "";
@@ -44,6 +53,7 @@ function formatUsageTables(usage: KeyspaceUsage): string {
       [...rows, [...formatCountCells(usage.total), label]],
     ),
     ...(keyRows.length === 0 ? [] : [formatTable(["SIZE", "LARGEST KEYS"], keyRows)]),
+    ...describeLeases(leases),
     `At revision ${revision}. OLD revisions and WRITES are those since the ${since}.`,
   ].join("\n\n");
 }

@@ -93,7 +93,12 @@ async function assertUsage(compacted: number, views: readonly (readonly [string,
       .sort((a, b) => b.liveBytes + b.oldBytes - a.liveBytes - a.oldBytes);
     assert.ok(prefixes.length > 0);
     const fixed = { member: "m1", revision, compactRevision: compacted, depth, omitted: 0 };
-    assert.deepEqual(usage, { ...fixed, total: sum(own), prefixes });
+    assert.deepEqual(usage, {
+      ...fixed,
+      total: sum(own),
+      leases: { count: 0, bytes: 0 },
+      prefixes,
+    });
     const sizes = live.filter(({ key }) => key.startsWith(utf8(prefix))).map(({ size }) => size);
     assert.deepEqual(
       largestKeys.map(({ keyBase64 }) => live.find(({ key }) => key === atob(keyBase64))?.size),
@@ -163,6 +168,16 @@ test(`the sums are etcdctl's, before and after a compaction (SEED=${seed})`, asy
     ["/app", 3],
     ["/café/", 1],
   ]);
+});
+
+test("leases are counted, although no key has them", async () => {
+  const ids = Array.from({ length: 512 }, (_, at) => 1000 + at);
+  await Promise.all(ids.map(async (ID) => client.leaseClient.leaseGrant({ ID, TTL: 9000 })));
+  // Each has a key of 8 bytes, and 3 bytes each for its id and its TTL.
+  assert.match(
+    (await runUsage(cluster)).stdout,
+    /^Leases in the whole database: 512 \(7\.0 KiB\), not in the total\.$/m,
+  );
 });
 
 test("it works during NOSPACE", async () => {

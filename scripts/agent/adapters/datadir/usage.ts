@@ -45,10 +45,22 @@ export async function measureUsage(
     compactRevision,
     depth,
     total,
+    leases: await BboltReader.with(file, countLeases),
     prefixes: listed.map((group) => ({ ...group, prefix: toBase64(group.prefix) })),
     omitted: groups.length - listed.length,
     largestKeys: largest.map(({ key, bytes }) => ({ key: toBase64(key), bytes })),
   };
+}
+
+async function countLeases(bolt: BboltReader): Promise<KeyspaceUsage["leases"]> {
+  const leases = { count: 0, bytes: 0 };
+  for await (const page of (await bolt.bucket("lease"))?.backwards() ?? []) {
+    for (const { key, value } of page) {
+      leases.count += 1;
+      leases.bytes += key.length + value.length;
+    }
+  }
+  return leases;
 }
 
 interface RevisionCounts {
