@@ -60,6 +60,23 @@ export const statusResponseSchema = z.object({
   isCertificateExpired: z.boolean().optional(),
   /** `healthy`, or the reason why the member is unhealthy. */
   health: z.string().optional(),
+  /** etcd may or may not serve, and `health` says why the agent cannot tell. */
+  isHealthUnknown: z.boolean().optional(),
+  /** Why etcd's program cannot be executed. */
+  etcdFailure: z.string().optional(),
+  /** etcd's member list: confirmed by a quorum if the member has one, and otherwise its own. */
+  etcdMembers: z
+    .array(
+      z.object({
+        id: etcdIdSchema,
+        name: z.string(),
+        peerUrls: z.array(z.string()),
+        isLearner: z.boolean(),
+      }),
+    )
+    .optional(),
+  /** The facts that could not be read, each with the reason. */
+  unknown: z.record(shellSafeWordSchema, z.string()).optional(),
   /** The agent's last report of what it is doing. */
   agent: z
     .object({

@@ -8,25 +8,21 @@ import { type AgentState, readAgentState } from "../adapters/machine/agentState.
 import { readBootScriptNotice } from "../adapters/machine/bootScript.ts";
 import { readVolumeIdInUse } from "../adapters/volume/device.ts";
 import { listDivergedCopies } from "../adapters/volume/divergedCopies.ts";
-import { withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
-import { readFileIfExists } from "../adapters/os/files.ts";
+import { isErrno, readFileIfExists } from "../adapters/os/files.ts";
 import { loadCachedApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
 import { readEarliestCertificateExpiry } from "../adapters/machine/tlsFiles.ts";
 import { readInstanceId } from "../adapters/aws/imds.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { describeError } from "../adapters/os/log.ts";
-import { queryEtcdServiceState } from "../adapters/os/systemd.ts";
+import { cacheAsync, memoizeAsync } from "../adapters/os/memoize.ts";
+import { ProgramFailed, runProgram } from "../adapters/os/process.ts";
+import { EtcdServiceWatch, type ServiceState } from "../adapters/os/systemd.ts";
 import { hasDefragmentationFile } from "../upkeep/defragment.ts";
 import { readNoSpaceState, readUpkeepState, type UpkeepState } from "../upkeep/upkeepState.ts";
+import { queryEtcdStatus } from "./etcdStatus.ts";
 
 type StatusAnswer = AgentResponse<"status">;
-
-/** The fields of `status` that come from etcd. */
-type EtcdStatusFields = Pick<
-  StatusAnswer,
-  "memberId" | "clusterId" | "role" | "version" | "revision" | "dbSizeBytes" | "health"
->;
 
 type UpkeepStatusFields = UpkeepState & { readonly budget: UpkeepState["defragmentation"] };
 
@@ -35,29 +31,71 @@ interface MachineStatus extends StatusAnswer {
   readonly name: string;
   readonly zone: string;
   readonly address: string;
-  readonly service: Awaited<ReturnType<typeof queryEtcdServiceState>>;
+  readonly service: ServiceState;
   readonly configSha256: string | undefined;
   readonly agent: AgentState | undefined;
   readonly upkeep?: UpkeepStatusFields;
 }
 
+const factTimeoutSeconds = 5;
+
+/** `status --watch` asks every two seconds, so costly facts that seldom change are kept. */
+const costlyFactLifetimeMs = 30_000;
+
+const readOwnInstanceId = memoizeAsync(readInstanceId);
+const readCertificateExpiry = cacheAsync(readEarliestCertificateExpiry, costlyFactLifetimeMs);
+const readEtcdFailure = cacheAsync(findEtcdProgramFailure, costlyFactLifetimeMs);
+const serviceWatch = new EtcdServiceWatch();
+
+/** One read at a time: on a hung volume, each would keep one of the agent's threads. */
+const readVolume = cacheAsync(
+  async () => ({ ...(await readVolumeFacts()), ...(await readDivergedCopies()) }),
+  0,
+);
+
 /**
  * Collects what `status` prints about this machine and its member, whatever state they are in. A
- * value that is unknown is left out, or replaced by the reason.
+ * fact that cannot be read in time is left out, and `unknown` has the reason.
  */
 export async function collectMachineStatus(): Promise<MachineStatus> {
-  const machine = await loadMachineIdentity();
-  const { config } = await loadCachedApprovedState(machine);
-  const [instance, agent, notice, service, applied, volume, upkeep, etcd] = await Promise.all([
-    readInstanceId().catch(() => undefined),
-    readAgentState(),
-    readFileIfExists(paths.notice),
-    queryEtcdServiceState(),
-    readFileIfExists(paths.applied),
-    readVolumeIdInUse(),
-    readUpkeepStatus(),
-    queryEtcdStatus(config.address),
-  ]);
+  const { config } = await loadCachedApprovedState(await loadMachineIdentity());
+  const unknown: Record<string, string> = {};
+  const settle = async <T>(fact: string, read: Promise<T>): Promise<T | undefined> => {
+    let timer: NodeJS.Timeout | undefined;
+    const late = new Promise<never>((_, reject) => {
+      timer = setTimeout(reject, 1000 * factTimeoutSeconds, "no answer in time");
+    });
+    try {
+      return await Promise.race([read, late]);
+    } catch (error) {
+      unknown[fact] = describeError(error);
+      return undefined;
+    } finally {
+      clearTimeout(timer);
+    }
+  };
+  const agent = await settle("agent", readAgentState());
+  const isHanging = agent?.wait === "volumeHangs";
+  const [instanceId, notice, bootScript, applied, volumeId, volume, upkeep, expiry, etcd] =
+    await Promise.all([
+      settle("instanceId", readOwnInstanceId()),
+      settle("notice", readFileIfExists(paths.notice)),
+      settle("bootScript", readBootScriptNotice()),
+      settle("configSha256", readFileIfExists(paths.applied)),
+      settle(
+        "volumeId",
+        readVolumeIdInUse().then((id) => id ?? config.volume.id),
+      ),
+      isHanging ? undefined : settle("volume", readVolume()),
+      settle("upkeep", readUpkeepStatus()),
+      settle("certificates", readCertificateExpiry()),
+      queryEtcdStatus(config.address),
+    ]);
+  // The cached state would make an etcd that is stopping look frozen.
+  const watch = etcd.role === undefined ? new EtcdServiceWatch() : serviceWatch;
+  const service = await settle("service", watch.look());
+  const isRestarting = service?.state === "activating" && service.restarts > 0;
+  const etcdFailure = isRestarting ? await settle("etcdFailure", readEtcdFailure()) : undefined;
   const turn = config.maintenanceWindow === undefined ? "its turn" : "the maintenance window";
   const reboot =
     config.rebootForUpdates === true
@@ -66,39 +104,54 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
   const notices = [
     notice?.trim() ?? [],
     existsSync(paths.rebootRequired) ? reboot : [],
-    (await readBootScriptNotice()) ?? [],
+    bootScript ?? [],
   ].flat();
   return {
     name: config.member,
     zone: config.zone,
     address: config.address,
-    instanceId: instance,
-    volumeId: volume ?? config.volume.id,
+    instanceId,
+    volumeId,
     agent,
     ...(notices.length === 0 ? {} : { notice: notices.join("; ") }),
-    service,
+    service: service?.state ?? "unknown",
+    etcdFailure,
     configSha256: applied?.trim(),
     ...(upkeep === undefined ? {} : { upkeep }),
     quotaBytes: getQuotaBytes(config),
-    isCertificateExpired: ((await readEarliestCertificateExpiry()) ?? Infinity) < Date.now(),
-    ...(agent?.wait === "volumeHangs"
-      ? {}
-      : { ...(await readVolumeFacts()), ...(await readDivergedCopies()) }),
+    isCertificateExpired: expiry === undefined ? undefined : expiry < Date.now(),
+    ...volume,
     ...etcd,
     // A hung volume overrides etcd's health, because etcd may still answer reads.
-    ...(agent?.wait === "volumeHangs" ? { health: "its volume hangs" } : {}),
+    ...(isHanging ? { health: "its volume hangs" } : {}),
+    ...(Object.keys(unknown).length === 0 ? {} : { unknown }),
   };
 }
 
-/** Returns no facts while the volume is unmounted or unreadable. */
+/** Runs the program, because systemd shows a failed start only until the next one, 0.3 s later. */
+async function findEtcdProgramFailure(): Promise<string | undefined> {
+  const program = `${paths.etcdFolder}/etcd`;
+  const signal = AbortSignal.timeout(1000 * factTimeoutSeconds);
+  try {
+    const ran = await runProgram(program, ["--version"], { signal });
+    return ran.code === 0 && ran.stdout !== ""
+      ? undefined
+      : new ProgramFailed(program, ran).message;
+  } catch (error) {
+    return signal.aborted ? undefined : describeError(error);
+  }
+}
+
+/** Returns no facts while the volume is unmounted. */
 async function readVolumeFacts(): Promise<Pick<StatusAnswer, "freeBytes" | "isDefragmenting">> {
   try {
     const [mount, root] = await Promise.all([stat(paths.mount), stat("/")]);
     if (mount.dev === root.dev) return {};
     const { bavail, bsize } = await statfs(paths.mount);
     return { freeBytes: bavail * bsize, isDefragmenting: await hasDefragmentationFile() };
-  } catch {
-    return {};
+  } catch (error) {
+    if (isErrno(error, "ENOENT")) return {};
+    throw error;
   }
 }
 
@@ -125,34 +178,4 @@ async function readUpkeepStatus(): Promise<UpkeepStatusFields | undefined> {
   return at === undefined
     ? undefined
     : { ...upkeep, ...noSpace, at, problems, defragmentation, budget: defragmentation };
-}
-
-async function queryEtcdStatus(address: string): Promise<EtcdStatusFields> {
-  try {
-    // One missed deadline on a busy machine must not look like a frozen etcd.
-    return await withEtcdClient(address, 2000, readEndpointStatus).catch(async () =>
-      withEtcdClient(address, 3000, readEndpointStatus),
-    );
-  } catch (error) {
-    return { health: `etcd does not answer: ${describeError(error)}` };
-  }
-}
-
-async function readEndpointStatus(endpoint: EtcdEndpoint): Promise<EtcdStatusFields> {
-  const facts = await endpoint.status();
-  const role = facts.isLearner ? "learner" : facts.leader === facts.id ? "leader" : "follower";
-  // Listing members needs a quorum but no permission, so it works with access control on.
-  const health = await endpoint.memberList().then(
-    () => (facts.errors.length === 0 ? "healthy" : facts.errors.join("; ")),
-    (error: unknown) => `no quorum: ${describeError(error)}`,
-  );
-  return {
-    memberId: facts.id,
-    clusterId: facts.clusterId,
-    role: facts.leader === undefined && !facts.isLearner ? "no leader" : role,
-    version: facts.version,
-    revision: Number(facts.revision),
-    dbSizeBytes: facts.dbSizeBytes,
-    health,
-  };
 }

@@ -21,6 +21,7 @@ export * from "../../../scripts/agent/adapters/volume/filesystem.ts";
 export * from "../../../scripts/agent/adapters/volume/scratch.ts";
 export * from "../../../scripts/agent/archive/list.ts";
 export * from "../../../scripts/agent/backup/store.ts";
+export * from "../../../scripts/agent/commands/status.ts";
 export * from "../../../scripts/agent/member/learner.ts";
 export * from "../../../scripts/agent/member/peers.ts";
 export * from "../../../scripts/agent/member/runAction.ts";

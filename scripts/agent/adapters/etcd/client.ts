@@ -31,8 +31,12 @@ import { paths } from "../os/paths.ts";
  * Replaces etcd's "permission denied": the agent always has the permissions that it needs, unless
  * they were removed by hand.
  */
-const accessDeniedMessage =
+export const accessDeniedMessage =
   "etcd's access control was changed by hand and now refuses the agent, which can take no backup and repair nothing: run `etcdctl auth disable` as a user with the role root; to use access control, set accessControl in the stack";
+
+/** etcd answers an administrative call with "user not found" if the agent's user was deleted. */
+export const isAccessDenied = (error: unknown): boolean =>
+  error instanceof EtcdPermissionDeniedError || error instanceof EtcdUserNotFoundError;
 
 export interface ClientTls {
   readonly ca: Buffer;
@@ -69,10 +73,7 @@ export async function withEtcdClient<T>(
   try {
     return await action(endpoint);
   } catch (error) {
-    // etcd answers an administrative call with "user not found" if the agent's user was deleted.
-    throw error instanceof EtcdPermissionDeniedError || error instanceof EtcdUserNotFoundError
-      ? new Error(accessDeniedMessage, { cause: error })
-      : error;
+    throw isAccessDenied(error) ? new Error(accessDeniedMessage, { cause: error }) : error;
   } finally {
     endpoint.close();
   }
@@ -132,8 +133,8 @@ export class EtcdEndpoint {
   }
 
   /** The member's status, from this member alone, with or without a quorum. */
-  async status(): Promise<MemberStatus> {
-    const status = await this.#client.maintenance.status(this.#bounded());
+  async status(milliseconds?: number): Promise<MemberStatus> {
+    const status = await this.#client.maintenance.status(this.#bounded(milliseconds));
     return {
       id: toHexId(status.header.member_id),
       clusterId: toHexId(status.header.cluster_id),
@@ -157,10 +158,16 @@ export class EtcdEndpoint {
 
   /**
    * The member list, confirmed by a quorum, with the cluster's id. Works even while alarms are
-   * raised.
+   * raised. Unless `linearizable`, it is this member's own list, which may be outdated.
    */
-  async memberList(): Promise<MemberList> {
-    const list = await this.#client.cluster.memberList({ linearizable: true }, this.#bounded());
+  async memberList({
+    linearizable = true,
+    milliseconds = this.#deadlineMs,
+  } = {}): Promise<MemberList> {
+    const list = await this.#client.cluster.memberList(
+      { linearizable },
+      this.#bounded(milliseconds),
+    );
     return {
       clusterId: toHexId(list.header.cluster_id),
       members: list.members.map(({ ID, name, peerURLs, isLearner }) => ({

@@ -11,8 +11,8 @@ import { collectMachineStatus } from "../../../../scripts/agent/commands/status.
 jest.mock("../../../../scripts/agent/adapters/aws/imds.ts", () => ({
   readInstanceId: () => Promise.resolve("i-1"),
 }));
-jest.mock("../../../../scripts/agent/adapters/etcd/client.ts", () => ({
-  withEtcdClient: () => Promise.resolve({}),
+jest.mock("../../../../scripts/agent/commands/etcdStatus.ts", () => ({
+  queryEtcdStatus: () => Promise.resolve({}),
 }));
 jest.mock("../../../../scripts/agent/adapters/machine/agentState.ts", () => ({
   readAgentState: jest.fn(),
@@ -28,10 +28,12 @@ jest.mock("../../../../scripts/agent/adapters/os/files.ts", () => ({
   readFileIfExists: jest.fn(),
 }));
 jest.mock("../../../../scripts/agent/adapters/os/systemd.ts", () => ({
-  queryEtcdServiceState: jest.fn(),
+  EtcdServiceWatch: class {
+    look = jest.fn();
+  },
 }));
 jest.mock("../../../../scripts/agent/adapters/volume/device.ts", () => ({
-  readVolumeIdInUse: jest.fn(),
+  readVolumeIdInUse: () => Promise.resolve("vol-1"),
 }));
 jest.mock("../../../../scripts/agent/upkeep/upkeepState.ts", () => ({
   readUpkeepState: jest.fn(),
