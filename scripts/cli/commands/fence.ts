@@ -11,9 +11,8 @@ import { exitCodes, printResult, printProgress } from "../terminal/output.ts";
 import type { OperatorConfirmation } from "../terminal/confirmation.ts";
 import { formatCliCommand } from "../stack/pulumi.ts";
 import { diagnoseCluster } from "../status/diagnosis.ts";
-import { describeRemainingQuorum } from "../status/advice.ts";
-import { gatherMemberStatuses } from "../status/examine.ts";
-import { SshSession } from "../remote/sshSession.ts";
+import { describeRemainingQuorum } from "../status/quorum.ts";
+import { gatherStatusesBySshOrMetrics } from "../status/examine.ts";
 
 /**
  * Says what fencing does to the quorum, and fences if that is confirmed. Returns whether it was.
@@ -31,8 +30,8 @@ export async function confirmAndFence(
   printProgress(
     `fencing terminates the machines of ${names.join(", ")} and launches no others; the volumes stay`,
   );
-  const rows = await gatherMemberStatuses(new SshSession(stack), stack.members);
-  printProgress(describeRemainingQuorum(diagnoseCluster({ members: rows }).members, names));
+  const rows = await gatherStatusesBySshOrMetrics(stack);
+  printProgress(describeRemainingQuorum(diagnoseCluster({ members: rows }), names));
   if (!(await confirmation.ask(cluster, "fence"))) return false;
   await fenceMembers(members, seconds);
   return true;

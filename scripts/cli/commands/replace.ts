@@ -4,7 +4,7 @@ import { getAwsClientConfig, identifyCaller } from "../aws/credentials.ts";
 import type { SshSession } from "../remote/sshSession.ts";
 import { callAgentVerify } from "../remote/verification.ts";
 import { getClusterName, requireMember, type StackMember } from "../stack/outputs.ts";
-import { describeMemberCondition, describeRemainingQuorum } from "../status/advice.ts";
+import { describeMemberCondition } from "../status/advice.ts";
 import {
   chooseReplacementMethod,
   diagnoseCluster,
@@ -13,6 +13,7 @@ import {
 } from "../status/diagnosis.ts";
 import { gatherMemberStatuses } from "../status/examine.ts";
 import { queryMemberStatus, queryGroupInstance } from "../status/members.ts";
+import { describeRemainingQuorum } from "../status/quorum.ts";
 import type { OperatorConfirmation } from "../terminal/confirmation.ts";
 import { CommandRefusedError } from "../terminal/errors.ts";
 import { exitCodes, printResult, printProgress } from "../terminal/output.ts";
@@ -39,12 +40,12 @@ async function selectMember(wanted: string): Promise<SelectedMember> {
   const { stack, session } = await openCluster();
   const member = requireMember(stack, wanted);
   const examine: SelectedMember["examine"] = async () => {
-    const { members } = diagnoseCluster({
+    const diagnosis = diagnoseCluster({
       members: await gatherMemberStatuses(session, stack.members),
     });
-    const own = members.find(({ row }) => row.name === member.name);
+    const own = diagnosis.members.find(({ row }) => row.name === member.name);
     if (own === undefined) throw new Error(`${member.name} was not examined`);
-    return { ...own, rest: describeRemainingQuorum(members, [member.name]) };
+    return { ...own, rest: describeRemainingQuorum(diagnosis, [member.name]) };
   };
   return { cluster: getClusterName(stack), member, session, examine };
 }

@@ -6,28 +6,15 @@ import { readClusterNameTag, fenceMembers, unfenceMembers } from "../aws/fencing
 import { callAgentVerify } from "../remote/verification.ts";
 import { resolveMemberNames } from "../stack/outputs.ts";
 import { formatCliCommand, addStackFlagsToCommands } from "../stack/pulumi.ts";
-import {
-  listDivergedCopyNotes,
-  queryMemberStatus,
-  type MemberStatusRow,
-} from "../status/members.ts";
+import { diagnoseCluster } from "../status/diagnosis.ts";
+import { gatherMemberStatuses } from "../status/examine.ts";
+import { listDivergedCopyNotes } from "../status/members.ts";
+import { describeRemainingQuorum, describeVolumeLossRisk } from "../status/quorum.ts";
 import type { OperatorConfirmation } from "../terminal/confirmation.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { exitCodes, printResult, printProgress } from "../terminal/output.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";
 import { openCluster } from "../remote/openCluster.ts";
-
-function hasQuorumWithout(rows: readonly MemberStatusRow[], names: readonly string[]): boolean {
-  const healthy = rows.filter(({ name, health }) => health === "healthy" && !names.includes(name));
-  return healthy.length * 2 > rows.length;
-}
-
-/** Says whether abandoning these members' volumes can lose writes. */
-function describeDataLossRisk(rows: readonly MemberStatusRow[], names: readonly string[]): string {
-  return hasQuorumWithout(rows, names)
-    ? "the other members have a quorum and all data, so nothing is lost"
-    : "the other members have NO QUORUM: the cluster continues from the newest copy that is left, on a volume or in the bucket. Writes that only these volumes hold are LOST";
-}
 
 /** Finds a member's data volumes by tag, including any that is not in Pulumi's state yet. */
 async function listMemberDataVolumes(ec2: EC2, cluster: string, member: string): Promise<string[]> {
@@ -50,15 +37,15 @@ export async function runReplaceVolumeCommand(
   const { stack, session } = await openCluster();
   const cluster = await readClusterNameTag(stack.members);
   confirmation.check(cluster);
-  const rows = await Promise.all(
-    stack.members.map(async (member) => queryMemberStatus(session, member)),
-  );
+  const rows = await gatherMemberStatuses(session, stack.members);
   const hanging = rows.flatMap(({ name, agent }) => (agent?.wait === "volumeHangs" ? [name] : []));
   const members = resolveMemberNames(stack, named.length > 0 ? named : hanging);
   if (members.length === 0) throw new UsageError("no member reports a volume that hangs: name one");
   const names = members.map(({ name }) => name);
-  const isServing = (row: MemberStatusRow): boolean => row.health === "healthy";
-  if (rows.filter(isServing).length * 2 > rows.length && !hasQuorumWithout(rows, names)) {
+  const diagnosis = diagnoseCluster({ members: rows });
+  printProgress(`without ${names.join(", ")}, ${describeRemainingQuorum(diagnosis, names)}`);
+  const risk = describeVolumeLossRisk(diagnosis, names);
+  if (risk === undefined) {
     throw new Error(
       `${cluster} serves, and would have no quorum without ${names.join(", ")}: replace one volume at a time, while all other members are healthy`,
     );
@@ -72,7 +59,7 @@ export async function runReplaceVolumeCommand(
       `${name} gets another machine and an empty volume; kept in EC2: ${volumes[at]?.join(", ") || "nothing"}`,
     );
   }
-  printResult(describeDataLossRisk(rows, names));
+  printResult(risk);
   for (const note of listDivergedCopyNotes(rows.filter(({ name }) => names.includes(name)))) {
     printResult(addStackFlagsToCommands(note));
   }

@@ -1,7 +1,6 @@
 /** `status`: shows the cluster's health, each member, and what to do next. */
 
-import { SshSession } from "../remote/sshSession.ts";
-import { getClusterName, hasSshAccess, readStackOutputs } from "../stack/outputs.ts";
+import { getClusterName, readStackOutputs } from "../stack/outputs.ts";
 import { getTargetCluster, describeTargetCluster } from "../stack/target.ts";
 import {
   describeMemberCondition,
@@ -10,20 +9,16 @@ import {
 } from "../status/advice.ts";
 import { findNextCertificateExpiry } from "../status/certificates.ts";
 import { diagnoseCluster } from "../status/diagnosis.ts";
-import { gatherMemberStatuses } from "../status/examine.ts";
+import { gatherStatusesBySshOrMetrics } from "../status/examine.ts";
+import { summarizeQuorum } from "../status/quorum.ts";
 import { formatStatusDetails, wrapText } from "../status/report.ts";
 import { colourByHealth, exitCodes, printResult, printJson } from "../terminal/output.ts";
 
 export async function runStatusCommand(json: boolean, verbose: boolean): Promise<number> {
   const stack = await readStackOutputs();
   const cluster = getClusterName(stack);
-  const session = hasSshAccess(stack) && new SshSession(stack, "viewer");
   const [members, alarms, bucket] = await Promise.all([
-    session
-      ? session.withSharedBastion(async () => gatherMemberStatuses(session, stack.members))
-      : import("../status/metrics.ts").then(async ({ gatherStatusesFromMetrics }) =>
-          gatherStatusesFromMetrics(cluster, stack.members),
-        ),
+    gatherStatusesBySshOrMetrics(stack),
     import("../aws/alarms.ts").then(async ({ readRaisedAlarms }) => readRaisedAlarms(cluster)),
     import("../status/bucket.ts").then(async ({ readBucketStatus }) => readBucketStatus(stack)),
   ]);
@@ -43,6 +38,7 @@ export async function runStatusCommand(json: boolean, verbose: boolean): Promise
     }));
     const facts = {
       members: rows,
+      quorum: summarizeQuorum(diagnosis),
       alarms,
       bucket,
       deletionProtection,

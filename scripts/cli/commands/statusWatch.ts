@@ -24,6 +24,7 @@ import {
 import { colourByHealth } from "../terminal/output.ts";
 import { describeMemberCondition, listSuggestedCommands } from "../status/advice.ts";
 import { diagnoseCluster } from "../status/diagnosis.ts";
+import { listMembershipNotes } from "../status/quorum.ts";
 import { openCluster } from "../remote/openCluster.ts";
 
 /** A member counts as unresponsive after this long. Its agent takes up to 5 s when etcd hangs. */
@@ -144,7 +145,13 @@ export function buildClusterView(
   const [next] = seen.some(({ isAsked }) => isAsked)
     ? []
     : listSuggestedCommands(diagnosis, findings);
-  return { members, alarms, next: next && (next.isWait ? next.why : next.command) };
+  const membershipNotes = listMembershipNotes(diagnosis);
+  return {
+    members,
+    alarms,
+    membershipNotes,
+    next: next && (next.isWait ? next.why : next.command),
+  };
 }
 
 /** Once a second, passes the cluster's state and its changes to `show`. */

@@ -5,9 +5,6 @@ import { formatAwsCommand } from "../aws/credentials.ts";
 import { getTargetCluster } from "../stack/target.ts";
 import { countDaysUntilExpiry } from "./certificates.ts";
 import {
-  isMajority,
-  isHealthUnknown,
-  isInQuorum,
   type MemberCondition,
   type ClusterDiagnosis,
   type ClusterStatusFacts,
@@ -58,6 +55,7 @@ const memberConditionLabels: Readonly<Record<MemberCondition, string>> = {
   agentSlow: "its agent is slow",
   agentFails: "its agent is failing",
   noMetrics: "sends no metrics",
+  unknown: "not known",
   waiting: "waiting",
   etcdDown: "etcd is down",
   starting: "starting",
@@ -101,7 +99,8 @@ export function describeMemberCondition({
 /** A sentence about the cause, from the agent or AWS, if there is one. */
 export function explainMemberCondition({ cause, row }: MemberDiagnosis): string | undefined {
   if (cause === "booting") return `its boot is waiting: ${row.boot ?? ""}`;
-  if (cause === "noMachine" || cause === "agentSlow") return row.health;
+  if (cause === "noMachine" || cause === "agentSlow" || cause === "unknown") return row.health;
+  if (row.etcdFailure !== undefined) return `etcd cannot be executed: ${row.etcdFailure}`;
   if (cause === "agentFails") return row.agent?.reason ?? row.health;
   // In these states the agent reports only a missing quorum, which would mislead the operator.
   const isMisleading = ["healthy", "frozen", "defragmenting", "etcdDown"].includes(cause);
@@ -171,12 +170,22 @@ function suggestMemberCommands({ cause, row, isDispensable }: MemberDiagnosis): 
     agentSlow: [logs, ...replace],
     agentFails: [logs, ...replace],
     waiting: byWait[agentWaitLabels.get(row.agent?.wait ?? "")?.[1] ?? "runbook"],
-    etcdDown: [logs, ...replace],
+    etcdDown:
+      row.etcdFailure === undefined
+        ? [logs, ...replace]
+        : [
+            logs,
+            suggestCommand(
+              `replace ${name}`,
+              "a new machine installs etcd again, and keeps the data",
+            ),
+          ],
     starting: [suggestWaiting("this ends by itself"), logs],
     catchingUp: [suggestWaiting("this ends by itself"), logs],
     cutOff: [suggestWaiting("it rejoins when the network is back"), logs, ...replace],
     noQuorum: [suggestCommand("runbook no-leader", "what brings a quorum back"), logs],
     noMetrics: withoutSsh,
+    unknown: row.contact === "metrics" ? withoutSsh : [logs],
     unhealthy: withoutSsh,
     healthy: [],
   };
@@ -192,6 +201,11 @@ function suggestWarningFix(warning: ClusterWarning): {
       return {
         words: `the certificate ${warning.name} has expired`,
         next: suggestCertificateRenewal(),
+      };
+    case "membersUnexpected":
+      return {
+        words: "etcd has a member that is not in the stack",
+        next: suggestCommand("runbook members-unexpected", "how to remove it, or finish a resize"),
       };
     case "drillFailed":
       return {
@@ -262,32 +276,20 @@ export function summarizeClusterHealth(
   const who = members.filter((each) => sick.includes(each)).map(({ row }) => row.name);
   const areAll = (wanted: MemberCondition): boolean =>
     members.every(({ cause }) => cause === wanted);
-  const silence = areAll("noMetrics") ? "sends no metrics" : "has no agent that answers";
+  const silence = areAll("noMetrics")
+    ? "sends no metrics"
+    : members.some(({ cause, row }) => cause === "unknown" || row.ageMs !== undefined)
+      ? "reports too little"
+      : "has no agent that answers";
   const words: Readonly<Record<ClusterHealthVerdict, string>> = {
     healthy: but === "" ? `is healthy: ${count}` : `serves (${count}), but ${but}`,
     degraded: `serves, but ${who.join(", ")} ${be(who)} not healthy`,
     databaseFull: "accepts no writes: its database is full",
     corrupt: "accepts no writes: etcd has raised its CORRUPT alarm",
     split: "has members in different etcd clusters",
-    down: "is down: it has no quorum",
+    down: areAll("etcdDown") ? "is down: etcd does not run" : "is down: it has no quorum",
     maybeDown: "may be down: no member that answers has a quorum",
     unknown: `${areAll("noSsh") ? "cannot be reached by SSH" : silence}, so it is not known whether it serves`,
   };
   return `${cluster} ${words[verdict]}.`;
-}
-
-/** Says how many members keep serving if the named ones stop, and whether that is a quorum. */
-export function describeRemainingQuorum(
-  all: readonly MemberDiagnosis[],
-  names: readonly string[],
-): string {
-  const rest = all.filter(({ row }) => !names.includes(row.name));
-  const [voting, unknown] = [rest.filter(isInQuorum).length, rest.filter(isHealthUnknown).length];
-  const sick = rest.filter((each) => !isInQuorum(each));
-  const reasons = sick
-    .map((each) => `${each.row.name}: ${describeMemberCondition(each)}`)
-    .join("; ");
-  const risk = isMajority(voting + unknown, all.length) ? "may stop" : "stops";
-  const effect = isMajority(voting, all.length) ? "" : `: the cluster ${risk} serving`;
-  return `that leaves ${voting} of ${all.length} members serving${reasons && ` (${reasons})`}${effect}`;
 }

@@ -1,6 +1,6 @@
 /** Reads a cluster's generation, reports, notices and restorable period from its bucket. */
 
-import { ListObjectsV2Command, S3Client } from "@aws-sdk/client-s3";
+import { NoSuchKey, paginateListObjectsV2, S3Client } from "@aws-sdk/client-s3";
 import { z } from "zod";
 import { errorMessage } from "../../../components/contract/errorMessage.ts";
 import { bucketKeys } from "../../../components/contract/storage.ts";
@@ -21,6 +21,8 @@ export interface RestorablePeriod {
   readonly latest: number;
 }
 
+type BucketFact = "withoutQuorum" | "lastBackupAt" | "restorable" | "possibleDataLoss";
+
 /** The cluster's status according to its bucket, or the error that prevented reading it. */
 export type BackupBucketStatus =
   | {
@@ -32,12 +34,14 @@ export type BackupBucketStatus =
       readonly restorable: RestorablePeriod | null;
       /** The last week's automatic steps that may have lost acknowledged writes, newest first. */
       readonly possibleDataLoss: readonly PossibleDataLoss[];
+      /** Why a fact could not be read. Its field is then null, or an incomplete list. */
+      readonly unknown?: Readonly<Partial<Record<BucketFact, string>>>;
     }
   | { readonly problem: string };
 
 const quorumLossReportSchema = z.object({ epoch: z.int(), holds: z.string() });
 
-/** Never throws: an S3 error is returned as `problem`, for `status` to show. */
+/** Never throws: an S3 error is returned in `unknown` or as `problem`, for `status` to show. */
 export async function readBucketStatus(stack: ClusterStackOutputs): Promise<BackupBucketStatus> {
   const client = new S3Client({
     ...getAwsClientConfig("quick"),
@@ -52,36 +56,64 @@ export async function readBucketStatus(stack: ClusterStackOutputs): Promise<Back
     const bucket = requireBackupBucket(stack);
     const record = await readRecordSummary(client, bucket);
     const { generation, phase, epoch } = record;
+    const unknown: Partial<Record<BucketFact, string>> = {};
+    const markUnknown =
+      (fact: BucketFact) =>
+      (error: unknown): undefined => {
+        unknown[fact] = errorMessage(error);
+      };
     const reports = stack.members.map(async ({ name }) => {
       const report = await readJsonObject(
         client,
         bucket,
         bucketKeys.report(name),
         quorumLossReportSchema,
-      ).catch(() => undefined);
+      ).catch((error: unknown): undefined => {
+        const isAbsent = error instanceof Error && error.cause instanceof NoSuchKey;
+        if (!isAbsent) markUnknown("withoutQuorum")(error);
+      });
       return report !== undefined && report.epoch === epoch && report.holds !== "withdrawn"
         ? [name]
         : [];
     });
-    const [backups, possibleDataLoss] = await Promise.all([
-      listBucketBackups(client, bucket, generation),
-      readPossibleDataLoss(client, bucket, record),
+    const listing = listBucketBackups(client, bucket, generation);
+    const period = listing.then(async (backups) => {
+      const ends = stack.members.map(async ({ name }) =>
+        findLogArchiveEnds(client, bucket, name, backups[0]),
+      );
+      return findRestorablePeriod(backups, (await Promise.all(ends)).flat());
+    });
+    const [[newest] = [], restorable = null, possibleDataLoss = []] = await Promise.all([
+      listing.catch(markUnknown("lastBackupAt")),
+      period.catch(markUnknown("restorable")),
+      readPossibleDataLoss(client, bucket, record).catch(markUnknown("possibleDataLoss")),
     ]);
-    const [newest] = backups;
-    const ends = stack.members.map(async ({ name }) =>
-      findLogArchiveEnds(client, bucket, name, newest),
-    );
+    const withoutQuorum = (await Promise.all(reports)).flat();
     return {
       generation,
       isRollCall: phase === "rollCall",
-      restorable: findRestorablePeriod(backups, (await Promise.all(ends)).flat()),
-      withoutQuorum: (await Promise.all(reports)).flat(),
+      restorable,
+      withoutQuorum,
       lastBackupAt: newest === undefined ? null : Date.parse(newest.takenAt),
       possibleDataLoss,
+      ...(Object.keys(unknown).length === 0 ? {} : { unknown }),
     };
   } catch (error) {
     return { problem: errorMessage(error) };
   }
+}
+
+/** S3 answers with empty pages while it skips the delete markers of expired objects. */
+async function findFirstKey(
+  client: S3Client,
+  Bucket: string,
+  Prefix: string,
+): Promise<string | undefined> {
+  for await (const page of paginateListObjectsV2({ client, pageSize: 1 }, { Bucket, Prefix })) {
+    const key = page.Contents?.[0]?.Key;
+    if (key !== undefined) return key;
+  }
+  return undefined;
 }
 
 /** Finds a member's oldest and newest log archive objects, without listing those in between. */
@@ -98,11 +130,11 @@ async function findLogArchiveEnds(
     [bucketKeys.lastingArchive(member), bucketKeys.journal(member)],
     [bucketKeys.recentArchive(member), bucketKeys.recentArchive(member)],
   ] as const) {
-    const first = await client.send(new ListObjectsV2Command({ Bucket, Prefix, MaxKeys: 1 }));
+    const first = await findFirstKey(client, Bucket, Prefix);
     const last: string | undefined = (
       await listBucketObjects(client, Bucket, Prefix, folder + after)
     ).at(-1)?.Key;
-    keys.push(first.Contents?.[0]?.Key, last);
+    keys.push(first, last);
     after = last?.slice(folder.length) ?? after;
   }
   return keys.filter((key) => key !== undefined);

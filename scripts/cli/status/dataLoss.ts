@@ -1,6 +1,6 @@
 /** Reads the last week's notices of possible data loss from the bucket. */
 
-import { ListObjectsV2Command, type S3Client } from "@aws-sdk/client-s3";
+import type { S3Client } from "@aws-sdk/client-s3";
 import { errorMessage } from "../../../components/contract/errorMessage.ts";
 import {
   buildLossNoticeKey,
@@ -12,7 +12,7 @@ import {
   type LossNoticeId,
 } from "../../../components/contract/lossNotices.ts";
 import { allMemberNames, bucketKeys } from "../../../components/contract/storage.ts";
-import { readJsonObject } from "../aws/backups.ts";
+import { listBucketObjects, readJsonObject } from "../aws/backups.ts";
 
 /** An automatic step that may have lost acknowledged writes, as in `status --json`. */
 export interface PossibleDataLoss {
@@ -44,8 +44,8 @@ export async function readPossibleDataLoss(
     allMemberNames.map(async (member) => {
       const Prefix = bucketKeys.lossNotices(member);
       const StartAfter = buildLossNoticePrefix(member, now - week);
-      const page = await client.send(new ListObjectsV2Command({ Bucket, Prefix, StartAfter }));
-      return (page.Contents ?? []).flatMap(({ Key }) => Key ?? []);
+      const objects = await listBucketObjects(client, Bucket, Prefix, StartAfter);
+      return objects.flatMap(({ Key }) => Key ?? []);
     }),
   );
   const all = selectLossNotices(listings.flat(), record, now, week);

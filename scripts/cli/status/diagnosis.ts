@@ -4,6 +4,7 @@ import type { RaisedAlarms } from "../aws/alarms.ts";
 import type { BackupBucketStatus } from "./bucket.ts";
 import type { CertificateExpiry } from "./certificates.ts";
 import { pickNewest, type MemberInstanceStatus, type MemberStatusRow } from "./members.ts";
+import { findClusterMembership, hasEverStarted, type ClusterMembership } from "./membership.ts";
 
 /** A member's status, with AWS's view of its instance if the agent did not answer. */
 export type MemberStatusWithInstance = MemberStatusRow & MemberInstanceStatus;
@@ -34,6 +35,7 @@ const memberConditionsByPriority = [
   "agentSlow",
   "agentFails",
   "noMetrics",
+  "unknown",
   "waiting",
   "etcdDown",
   "starting",
@@ -49,7 +51,7 @@ export type MemberCondition = (typeof memberConditionsByPriority)[number];
 export interface MemberDiagnosis {
   readonly row: MemberStatusWithInstance;
   readonly cause: MemberCondition;
-  /** Whether a quorum of the other members serves. */
+  /** Whether the other members that serve are a majority of etcd's voters. */
   readonly isDispensable: boolean;
   readonly areOthersHealthy: boolean;
 }
@@ -60,6 +62,7 @@ export type ClusterHealthVerdict =
 /** A problem that does not stop the cluster from serving. */
 export type ClusterWarning =
   | { readonly kind: "certificateExpired"; readonly name: string }
+  | { readonly kind: "membersUnexpected" }
   | { readonly kind: "drillFailed" }
   | { readonly kind: "upkeepFailed"; readonly member: string; readonly task: string };
 
@@ -67,6 +70,7 @@ export interface ClusterDiagnosis {
   readonly verdict: ClusterHealthVerdict;
   /** All members, in the stack's order. */
   readonly members: readonly MemberDiagnosis[];
+  readonly membership: ClusterMembership;
   /** The unhealthy members, the likeliest root cause first. */
   readonly sick: readonly MemberDiagnosis[];
   readonly warnings: readonly ClusterWarning[];
@@ -83,25 +87,45 @@ export const isMajority = (count: number, all: number): boolean => count * 2 > a
 
 /** Whether the member is part of a quorum now. It still is under a NOSPACE or CORRUPT alarm. */
 export const isInQuorum = ({ row }: { readonly row: MemberStatusWithInstance }): boolean =>
-  ["healthy", "databaseFull", "corrupt"].includes(classifyMemberCondition(row, false));
+  row.isWithoutQuorum !== true &&
+  ["healthy", "databaseFull", "corrupt"].includes(classifyMemberCondition(row));
 
-/** Whether the member's agent gave no status, so that its etcd may or may not be serving. */
-export const isHealthUnknown = ({ cause }: MemberDiagnosis): boolean =>
-  ["noSsh", "agentSlow", "agentFails", "noMetrics"].includes(cause);
+/** Whether the member's etcd may or may not be serving. */
+const isHealthUnknown = ({ row }: { readonly row: MemberStatusWithInstance }): boolean =>
+  ["noSsh", "agentSlow", "agentFails", "noMetrics", "unknown"].includes(
+    classifyMemberCondition(row),
+  );
+
+/** Counts the voters among these members that serve, and all others that may. */
+export function countVotes(
+  members: readonly { readonly row: MemberStatusWithInstance }[],
+  { withoutVote, unexpected }: ClusterMembership,
+): { readonly serving: number; readonly unknown: number } {
+  const voters = members.filter(({ row }) => !withoutVote.includes(row.name));
+  const unasked = unexpected.filter((each) => !each.isLearner && hasEverStarted(each));
+  return {
+    serving: voters.filter(isInQuorum).length,
+    unknown: voters.filter(isHealthUnknown).length + unasked.length,
+  };
+}
 
 export function diagnoseCluster(
   { members: rows, alarms, expiry }: ClusterStatusFacts,
   now = Date.now(),
 ): ClusterDiagnosis {
+  const membership = findClusterMembership(
+    rows,
+    rows.filter((row) => isInQuorum({ row })),
+  );
   const members = rows.map((row) => {
-    const others = rows.filter((each) => each !== row && isInQuorum({ row: each })).length;
-    const isDispensable = isMajority(others, rows.length);
-    const areOthersHealthy = rows.every((each) => each === row || each.health === "healthy");
+    const others = rows.flatMap((each) => (each === row ? [] : { row: each }));
+    const { serving } = countVotes(others, membership);
     return {
       row,
-      cause: classifyMemberCondition(row, others > 0),
-      isDispensable,
-      areOthersHealthy,
+      cause: classifyMemberCondition(row, serving > 0, membership.voters === 1),
+      isDispensable: isMajority(serving, membership.voters),
+      areOthersHealthy:
+        membership.unexpected.length === 0 && others.every((each) => each.row.health === "healthy"),
     };
   });
   const sick = members
@@ -110,11 +134,11 @@ export function diagnoseCluster(
       (a, b) =>
         memberConditionsByPriority.indexOf(a.cause) - memberConditionsByPriority.indexOf(b.cause),
     );
-  const verdict = classifyClusterHealth(members);
-  const warnings = listClusterWarnings(rows, expiry, now);
+  const verdict = classifyClusterHealth(members, membership);
+  const warnings = listClusterWarnings(rows, membership, expiry, now);
   const isHealthy = verdict === "healthy" && warnings.length === 0;
   const isAllWell = isHealthy && (alarms?.raised ?? []).length === 0;
-  return { verdict, members, sick, warnings, healthy: isHealthy, isAllWell };
+  return { verdict, members, membership, sick, warnings, healthy: isHealthy, isAllWell };
 }
 
 /**
@@ -126,7 +150,8 @@ export function chooseReplacementMethod(member: MemberDiagnosis): "agent" | "ec2
   if (isInQuorum(member) || cause === "etcdDown") return "agent";
   if (cause === "fenced" || cause === "noMachine") return "refuse";
   // If etcd is stopped, replacing the instance cannot cost the cluster a vote.
-  const isStopped = row.contact === "answers" && row.service !== "active";
+  const isStopped =
+    row.contact === "answers" && row.service !== "active" && row.service !== "unknown";
   if (isDispensable && cause === "agentFails") return "ec2";
   if (isStopped && cause !== "volumeHangs") return "agent";
   return isDispensable ? "ec2" : "refuse";
@@ -134,7 +159,8 @@ export function chooseReplacementMethod(member: MemberDiagnosis): "agent" | "ec2
 
 function classifyMemberCondition(
   row: MemberStatusWithInstance,
-  doOthersServe: boolean,
+  doOthersServe = false,
+  isOnlyVoter = false,
 ): MemberCondition {
   const { contact, health, agent, role, service } = row;
   if (health === "healthy") return "healthy";
@@ -145,8 +171,10 @@ function classifyMemberCondition(
   // etcd reports its alarms in protobuf's text format, and agents of every release pass that on.
   if (health.includes("alarm:CORRUPT")) return "corrupt";
   if (health.includes("alarm:NOSPACE")) return "databaseFull";
-  if (contact === "metrics") return "unhealthy";
   if (agent?.wait === "volumeHangs") return "volumeHangs";
+  if (row.isHealthUnknown === true) return "unknown";
+  if (contact === "metrics") return "unhealthy";
+  if (row.etcdFailure !== undefined) return "etcdDown";
   if (row.isCertificateExpired) return "certificateExpired";
   if (role === null && (row.freeBytes ?? Infinity) < walSegmentBytes) return "diskFull";
   if (agent?.state === "refused") return "refuses";
@@ -159,11 +187,17 @@ function classifyMemberCondition(
   if (role === "learner") return "catchingUp";
   if (role !== null) return doOthersServe ? "cutOff" : "noQuorum";
   if (agent?.state === "starting") return "starting";
+  if (service === "unknown") return "unknown";
   // A starting etcd does not answer clients until it has a quorum.
-  return service === "activating" && isSymptom && !doOthersServe ? "noQuorum" : "etcdDown";
+  return service === "activating" && isSymptom && !doOthersServe && !isOnlyVoter
+    ? "noQuorum"
+    : "etcdDown";
 }
 
-function classifyClusterHealth(members: readonly MemberDiagnosis[]): ClusterHealthVerdict {
+function classifyClusterHealth(
+  members: readonly MemberDiagnosis[],
+  membership: ClusterMembership,
+): ClusterHealthVerdict {
   const count = (wanted: MemberCondition): number =>
     members.filter(({ cause }) => cause === wanted).length;
   if (new Set(members.flatMap(({ row }) => row.clusterId ?? [])).size > 1) return "split";
@@ -172,11 +206,14 @@ function classifyClusterHealth(members: readonly MemberDiagnosis[]): ClusterHeal
   if (count("corrupt") > 0) return "corrupt";
   if (count("databaseFull") > 0) return "databaseFull";
   if (count("healthy") > 0) return "degraded";
-  return isMajority(members.filter(isHealthUnknown).length, members.length) ? "maybeDown" : "down";
+  return isMajority(countVotes(members, membership).unknown, membership.voters)
+    ? "maybeDown"
+    : "down";
 }
 
 function listClusterWarnings(
   rows: readonly MemberStatusWithInstance[],
+  { unexpected }: ClusterMembership,
   expiry: CertificateExpiry | undefined,
   now: number,
 ): ClusterWarning[] {
@@ -185,7 +222,10 @@ function listClusterWarnings(
     ({ at }) => at,
   );
   const isExpired = expiry !== undefined && expiry.endsAt < now;
+  const hasMoreMembers =
+    unexpected.length > 0 || rows.some(({ memberCount = 0 }) => memberCount > rows.length);
   return [
+    ...(hasMoreMembers ? [{ kind: "membersUnexpected" } as const] : []),
     ...(isExpired ? [{ kind: "certificateExpired", name: expiry.name } as const] : []),
     ...(drill?.ok === false ? [{ kind: "drillFailed" } as const] : []),
     ...rows.flatMap(({ name: member, upkeep }) =>

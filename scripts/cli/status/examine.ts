@@ -1,9 +1,26 @@
 /** Gathers the facts about members from their agents, and from AWS if those do not answer. */
 
-import type { SshSession } from "../remote/sshSession.ts";
-import type { StackMember } from "../stack/outputs.ts";
+import { SshSession } from "../remote/sshSession.ts";
+import {
+  getClusterName,
+  hasSshAccess,
+  type ClusterStackOutputs,
+  type StackMember,
+} from "../stack/outputs.ts";
 import type { MemberStatusWithInstance } from "./diagnosis.ts";
 import { queryMemberStatus, queryGroupInstance } from "./members.ts";
+
+/** Needs no more than a viewer's login, and reads the members' metrics if there is none. */
+export async function gatherStatusesBySshOrMetrics(
+  stack: ClusterStackOutputs,
+): Promise<MemberStatusWithInstance[]> {
+  if (!hasSshAccess(stack)) {
+    const { gatherStatusesFromMetrics } = await import("./metrics.ts");
+    return gatherStatusesFromMetrics(getClusterName(stack), stack.members);
+  }
+  const session = new SshSession(stack, "viewer");
+  return session.withSharedBastion(async () => gatherMemberStatuses(session, stack.members));
+}
 
 export async function gatherMemberStatuses(
   session: SshSession,

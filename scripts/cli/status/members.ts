@@ -23,7 +23,10 @@ export interface MemberStatusRow {
   readonly zone: string;
   readonly address: string;
   readonly instanceId: string | null;
+  /** The volume that the agent reports; without its answer, the stack's. */
   readonly volumeId: string;
+  /** The stack's volume, if the agent reports another. */
+  readonly stackVolumeId?: string | undefined;
   readonly memberId: string | null;
   readonly clusterId: string | null;
   /** `leader`, `follower`, `learner`, or null. */
@@ -38,6 +41,19 @@ export interface MemberStatusRow {
   readonly contact: "answers" | "noSsh" | "agentSlow" | "agentFails" | "metrics" | "noMetrics";
   /** For facts from metrics: the start of the minute in which they were sent, in epoch ms. */
   readonly reportedAt?: number;
+  /** For facts from metrics: the length of etcd's member list. */
+  readonly memberCount?: number | undefined;
+  /** For facts from metrics, which report an alarm with or without a quorum. */
+  readonly isWithoutQuorum?: boolean;
+  /** Age of the facts, if the agent was too busy to collect new ones. */
+  readonly ageMs?: number | undefined;
+  /** The facts that could not be read, each with the reason. */
+  readonly unknown?: AgentStatusAnswer["unknown"];
+  readonly etcdMembers?: AgentStatusAnswer["etcdMembers"];
+  /** Why etcd's program cannot be executed. */
+  readonly etcdFailure?: string | undefined;
+  /** etcd may or may not serve, and `health` says why that is not known. */
+  readonly isHealthUnknown?: boolean | undefined;
   /** systemd's state of etcd.service. */
   readonly service: string | null;
   readonly isDefragmenting: boolean;
@@ -64,6 +80,25 @@ export interface MemberInstanceStatus {
   readonly boot?: string | undefined;
 }
 
+/** Older facts say nothing about a member's present health. */
+const maxFactAgeMs = 30_000;
+
+/** Removes the facts by which a verdict or a plan would count on the member. */
+function withdrawOutdatedFacts(row: MemberStatusRow): MemberStatusRow {
+  return {
+    ...row,
+    contact: "agentSlow",
+    health: `its health is not known${row.role === null ? "" : `; its last role: ${row.role}`}`,
+    clusterId: null,
+    role: null,
+    revision: null,
+    service: null,
+    agent: null,
+    etcdMembers: undefined,
+    etcdFailure: undefined,
+  };
+}
+
 /** Combines a member's stack outputs with the output of its agent's `status` command. */
 export function buildMemberStatusRow(
   member: StackMember,
@@ -77,12 +112,14 @@ export function buildMemberStatusRow(
   const isSilent = outcome.code === sshFailureExitCode || outcome.timedOut;
   const silent = isSilent ? "unreachable: " : "";
   const failure = isSilent ? "noSsh" : "agentFails";
-  return {
+  const { volumeId = member.volumeId } = known;
+  const row: MemberStatusRow = {
     name: member.name,
     zone: member.zone,
     address: member.address,
     instanceId: known.instanceId ?? null,
-    volumeId: member.volumeId,
+    volumeId,
+    stackVolumeId: volumeId === member.volumeId ? undefined : member.volumeId,
     memberId: known.memberId ?? null,
     clusterId: known.clusterId ?? null,
     role: known.role ?? null,
@@ -100,7 +137,15 @@ export function buildMemberStatusRow(
     notice: known.notice ?? null,
     ...(known.divergedCopies && { divergedCopies: known.divergedCopies }),
     upkeep: known.upkeep === undefined ? null : { ...known.upkeep, ...bothNames },
+    ageMs: known.ageMs,
+    unknown: known.unknown,
+    etcdMembers: known.etcdMembers,
+    etcdFailure: known.etcdFailure,
+    isHealthUnknown: known.isHealthUnknown,
   };
+  const { ageMs, health } = known;
+  const isOutdated = ageMs !== undefined && (ageMs > maxFactAgeMs || health === undefined);
+  return isOutdated ? withdrawOutdatedFacts(row) : row;
 }
 
 /** Formats an agent's state, such as `waiting (volume): …`. */
@@ -161,12 +206,30 @@ export function listDivergedCopyNotes(rows: readonly MemberStatusRow[]): string[
   );
 }
 
+/** Names the facts that are old or unknown, and the volumes that are not the stack's. */
+export function listFactNotes(rows: readonly MemberStatusRow[]): string[] {
+  return rows.flatMap(({ name, ageMs, unknown = {}, volumeId, stackVolumeId }) => [
+    ...(ageMs === undefined
+      ? []
+      : [`${name}: its agent is busy, and its facts are ${Math.ceil(ageMs / 1000)} s old`]),
+    ...Object.entries(unknown).map(([fact, why]) => `${name}: not known (${fact}): ${why}`),
+    ...(stackVolumeId === undefined
+      ? []
+      : [
+          `${name} has the volume ${volumeId}, not the stack's ${stackVolumeId}: \`etcd-cluster runbook after-a-volume-was-lost\``,
+        ]),
+  ]);
+}
+
 /**
  * Lists the notes below the status table: what agents wait for, AWS's notices, the last backup and
  * restore drill, and failed upkeep tasks.
  */
 export function listStatusNotes(rows: readonly MemberStatusRow[], now: number): string[] {
-  const waits = rows.flatMap(({ name, agent }) => {
+  const waits = rows.flatMap(({ name, agent, role, etcdFailure }) => {
+    if (etcdFailure !== undefined) return [`${name}: etcd cannot be executed: ${etcdFailure}`];
+    // A single member lacks a quorum only because its etcd does not answer.
+    if (rows.length === 1 && role === null && agent?.wait === "quorum") return [];
     if (agent === null || agent.state === "running") return [];
     return agent.state === "refused"
       ? [`${name} refuses to continue: ${agent.reason ?? "no reason given"}`]
@@ -175,7 +238,13 @@ export function listStatusNotes(rows: readonly MemberStatusRow[], now: number): 
   const notices = rows.flatMap(({ name, notice }) =>
     notice === null ? [] : [`${name}: ${notice}`],
   );
-  return [...waits, ...notices, ...listDivergedCopyNotes(rows), ...formatUpkeepNotes(rows, now)];
+  return [
+    ...listFactNotes(rows),
+    ...waits,
+    ...notices,
+    ...listDivergedCopyNotes(rows),
+    ...formatUpkeepNotes(rows, now),
+  ];
 }
 
 const isLaunchProcessSuspended = ({ SuspendedProcesses = [] }: AutoScalingGroup): boolean =>
@@ -212,7 +281,10 @@ export async function queryGroupInstance(
     );
     if (group === undefined) return {};
     if (group.DesiredCapacity === 0) return { health: "no machine: fenced", isFenced: true };
-    const instanceId = group.Instances?.[0]?.InstanceId;
+    // During a replacement, the group lists the old instance beside the new one.
+    const { Instances = [] } = group;
+    const staying = Instances.find(({ LifecycleState }) => !LifecycleState?.startsWith("Terminat"));
+    const instanceId = (staying ?? Instances[0])?.InstanceId;
     if (instanceId !== undefined) return { instanceId };
     const { Activities = [] } = await client.send(
       new sdk.DescribeScalingActivitiesCommand({ AutoScalingGroupName: groupName }),

@@ -1,11 +1,12 @@
 /** Gathers the facts about members without SSH, from the metrics that they send every minute. */
 
 import { CloudWatch, type Datapoint } from "@aws-sdk/client-cloudwatch";
+import { errorMessage } from "../../../components/contract/errorMessage.ts";
 import { metricNamespace } from "../../../components/contract/tags.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";
 import type { StackMember } from "../stack/outputs.ts";
 import type { MemberStatusWithInstance } from "./diagnosis.ts";
-import { buildMemberStatusRow, queryGroupInstance } from "./members.ts";
+import { buildMemberStatusRow, pickNewest, queryGroupInstance } from "./members.ts";
 
 /** A member that has sent nothing for this long is silent: one report may be late or lost. */
 const maxMetricAgeMs = 180_000;
@@ -18,14 +19,18 @@ const statisticsByMetric = {
   corrupt: "Maximum",
   dbSize: "Maximum",
   quota: "Minimum",
+  memberCount: "Maximum",
 } as const;
 
 type MetricName = keyof typeof statisticsByMetric;
 
-/** One member's recent data points, by metric. */
-type MemberMetrics = ReadonlyMap<string, readonly Datapoint[]>;
+/** One member's newest data point of each metric, or why the metric cannot be read. */
+type MemberMetrics = ReadonlyMap<string, Datapoint | string | undefined>;
 
-/** Builds a member's status from the last minute in which it reported its health. */
+/** The metrics without which a member is not known to be healthy. */
+const healthMetrics = ["healthy", "noSpace", "corrupt"] as const;
+
+/** CloudWatch shows the metrics of one report at different times, so their minutes may differ. */
 function buildRowFromMetrics(member: StackMember, all: MemberMetrics): MemberStatusWithInstance {
   const blank = buildMemberStatusRow(member, {
     code: 0,
@@ -33,27 +38,36 @@ function buildRowFromMetrics(member: StackMember, all: MemberMetrics): MemberSta
     stderr: "",
     timedOut: false,
   });
-  const times = (all.get("healthy") ?? []).flatMap(({ Timestamp }) => Timestamp?.getTime() ?? []);
-  if (times.length === 0) return { ...blank, contact: "noMetrics", health: "sends no metrics" };
-  const reportedAt = Math.max(...times);
+  if (all.get("healthy") === undefined)
+    return { ...blank, contact: "noMetrics", health: "sends no metrics" };
+  const getPoint = (name: MetricName): Datapoint => {
+    const point = all.get(name);
+    return typeof point === "object" ? point : {};
+  };
   const read = (name: MetricName): number | null =>
-    all.get(name)?.find(({ Timestamp }) => Timestamp?.getTime() === reportedAt)?.[
-      statisticsByMetric[name]
-    ] ?? null;
-  const isHealthy = read("healthy") === 1;
+    getPoint(name)[statisticsByMetric[name]] ?? null;
+  const times = healthMetrics.flatMap((name) => getPoint(name).Timestamp?.getTime() ?? []);
+  const [missing] = healthMetrics.flatMap((name) => {
+    const point = all.get(name) ?? "it has no recent value";
+    return typeof point === "string" ? `the metric ${name} is not known: ${point}` : [];
+  });
+  const isWithoutQuorum = read("healthy") === 0;
   // The alarms are written as etcd reports them, which is what the diagnosis knows.
   const problems = [
     ...(read("corrupt") === 1 ? ["alarm:CORRUPT"] : []),
     ...(read("noSpace") === 1 ? ["alarm:NOSPACE"] : []),
-    ...(isHealthy ? [] : ["it answers no linearizable read"]),
+    ...(isWithoutQuorum ? ["it answers no linearizable read"] : []),
   ];
   const role = read("isLeader") === 1 ? "leader" : "follower";
   return {
     ...blank,
     contact: "metrics",
-    reportedAt,
-    health: problems.join("; ") || "healthy",
-    role: isHealthy ? role : null,
+    ...(times.length === 0 ? {} : { reportedAt: Math.min(...times) }),
+    health: problems.join("; ") || (missing ?? "healthy"),
+    isHealthUnknown: problems.length === 0 && missing !== undefined,
+    isWithoutQuorum,
+    role: read("healthy") === 1 && read("isLeader") !== null ? role : null,
+    memberCount: read("memberCount") ?? undefined,
     dbSizeBytes: read("dbSize"),
     quotaBytes: read("quota"),
   };
@@ -62,7 +76,7 @@ function buildRowFromMetrics(member: StackMember, all: MemberMetrics): MemberSta
 async function readMemberMetrics(cluster: string, member: string): Promise<MemberMetrics> {
   const [client, now] = [new CloudWatch(getAwsClientConfig()), Date.now()];
   const series = Object.entries(statisticsByMetric).map(async ([MetricName, statistic]) => {
-    const { Datapoints = [] } = await client.getMetricStatistics({
+    const answer = client.getMetricStatistics({
       Namespace: metricNamespace,
       MetricName,
       Dimensions: [
@@ -74,7 +88,11 @@ async function readMemberMetrics(cluster: string, member: string): Promise<Membe
       Period: 60,
       Statistics: [statistic],
     });
-    return [MetricName, Datapoints] as const;
+    const newest = await answer.then(
+      ({ Datapoints = [] }) => pickNewest(Datapoints, ({ Timestamp }) => Number(Timestamp))[0],
+      errorMessage,
+    );
+    return [MetricName, newest] as const;
   });
   return new Map(await Promise.all(series));
 }

@@ -13,7 +13,8 @@ import type {
   MemberStatusWithInstance,
   ClusterStatusFacts,
 } from "./diagnosis.ts";
-import { pickNewest, listDivergedCopyNotes, listStatusNotes } from "./members.ts";
+import { pickNewest, listDivergedCopyNotes, listFactNotes, listStatusNotes } from "./members.ts";
+import { describeQuorum, listMembershipNotes } from "./quorum.ts";
 import { addStackFlagsToCommands } from "../stack/pulumi.ts";
 import { getTargetCluster } from "../stack/target.ts";
 
@@ -72,12 +73,14 @@ function formatBucketSummary(
   bucket: Exclude<BackupBucketStatus, { problem: string }>,
   now: number,
 ): string {
-  const { generation, isRollCall, withoutQuorum, lastBackupAt } = bucket;
+  const { generation, isRollCall, withoutQuorum, lastBackupAt, unknown = {} } = bucket;
+  const nobody = "withoutQuorum" in unknown ? "it is not known who has" : "no member has";
+  const noBackup = "lastBackupAt" in unknown ? "last backup not known" : "no backup";
   const quorum = isRollCall
     ? "a roll call is open"
-    : `${withoutQuorum.join(", ") || "no member has"} reported a lost quorum`;
+    : `${withoutQuorum.join(", ") || nobody} reported a lost quorum`;
   const backup =
-    lastBackupAt === null ? "no backup" : `last backup ${formatTimeAgo(lastBackupAt, now)}`;
+    lastBackupAt === null ? noBackup : `last backup ${formatTimeAgo(lastBackupAt, now)}`;
   return `the bucket says: generation ${generation}; ${quorum}; ${backup}`;
 }
 
@@ -85,6 +88,8 @@ const formatUtcSecond = (time: number): string => new Date(time).toISOString().r
 
 function describePossibleDataLoss({ bucket }: ClusterStatusFacts, verbose: boolean): string[] {
   if (bucket === undefined || "problem" in bucket) return [];
+  const problem = bucket.unknown?.possibleDataLoss;
+  if (problem !== undefined) return [`notices of data loss: not known: ${problem}`];
   return bucket.possibleDataLoss
     .map(
       ({ at, what, missing }) =>
@@ -97,12 +102,13 @@ function describeBucketStatus({ members, bucket }: ClusterStatusFacts, now: numb
   if (bucket === undefined) return [];
   if ("problem" in bucket) return [`the bucket cannot be read: ${bucket.problem}`];
   const { restorable } = bucket;
+  const problem = bucket.unknown?.restorable;
   return [
     ...(members.every(({ contact }) => ["noSsh", "metrics", "noMetrics"].includes(contact))
       ? [formatBucketSummary(bucket, now)]
       : []),
     restorable === null
-      ? "restorable: nothing, there is no backup yet"
+      ? `restorable: ${problem === undefined ? "nothing, there is no backup yet" : `not known: ${problem}`}`
       : `restorable from ${formatUtcSecond(restorable.earliest)} to ${formatUtcSecond(restorable.latest)}`,
   ];
 }
@@ -129,7 +135,7 @@ function formatMemberTable({ members }: ClusterDiagnosis, verbose: boolean): str
     const ids = [
       row.address,
       row.memberId,
-      row.volumeId,
+      row.contact === "answers" ? row.volumeId : `${row.volumeId}?`,
       row.instanceId,
       row.version,
       row.revision,
@@ -171,6 +177,9 @@ export function formatStatusDetails(
     ...describeMetricsAge(members, now),
     ...causes.map(fillCommandPlaceholders),
     ...(!verbose && first && isCutOff ? [first.health.replace("unreachable", "SSH says")] : []),
+    ...(verbose ? [] : listFactNotes(members).map(fillCommandPlaceholders)),
+    describeQuorum(diagnosis),
+    ...listMembershipNotes(diagnosis),
     ...describeRaisedAlarms(findings),
     ...describePossibleDataLoss(findings, verbose),
     ...(verbose

@@ -15,6 +15,8 @@ export interface WatchedMember {
 export interface WatchedCluster {
   readonly members: readonly WatchedMember[];
   readonly alarms: StatusScreenAlarms;
+  /** How etcd's member list differs from the stack's members. */
+  readonly membershipNotes?: readonly string[];
   /** The command or advice to suggest to the operator. */
   readonly next?: string | undefined;
 }
@@ -69,7 +71,11 @@ export function fillFromPreviousStatus(
 }
 
 /** Flattens the cluster's state into one text per subject, so that two polls can be compared. */
-function flattenClusterStatus({ members, alarms }: WatchedCluster): Map<string, string> {
+function flattenClusterStatus({
+  members,
+  alarms,
+  membershipNotes = [],
+}: WatchedCluster): Map<string, string> {
   const facts = new Map<string, string>();
   const behind = computeRevisionLags(members);
   for (const { row, silent, isAsked } of members) {
@@ -80,6 +86,8 @@ function flattenClusterStatus({ members, alarms }: WatchedCluster): Map<string, 
     if (instanceId !== null) facts.set(`${name}, machine`, instanceId);
     if (version !== null) facts.set(`${name}, etcd`, version);
     if (agent !== null) facts.set(`${name}, agent`, formatAgentState(agent));
+    if (row.ageMs !== undefined)
+      facts.set(`${name}, facts`, `${Math.ceil(row.ageMs / 1000)} s old`);
     if (notice !== null) facts.set(`${name}, notice`, notice);
     if ((behind.get(name) ?? 0) > maxIgnoredRevisionLag) {
       facts.set(`${name}, data`, `more than ${maxIgnoredRevisionLag} revisions behind`);
@@ -101,6 +109,7 @@ function flattenClusterStatus({ members, alarms }: WatchedCluster): Map<string, 
   )) {
     facts.set("last restore drill", `${ok ? "" : "FAILED: "}${said}`);
   }
+  if (membershipNotes.length > 0) facts.set("member list", membershipNotes.join("; "));
   for (const name of alarms.raised ?? []) facts.set(`alarm ${name}`, "raised");
   return facts;
 }
@@ -216,7 +225,7 @@ function formatAlarmLine({ raised, problem }: StatusScreenAlarms): ScreenLine {
 
 /** Renders the whole screen, cut to the terminal's rows and columns. */
 export function renderWatchScreen(
-  { members, alarms, next }: WatchedCluster,
+  { members, alarms, next, membershipNotes = [] }: WatchedCluster,
   seen: { readonly changes: readonly StatusChange[]; readonly since: number; readonly now: number },
   { columns, rows }: { readonly columns: number; readonly rows: number },
 ): ScreenLine[] {
@@ -238,6 +247,7 @@ export function renderWatchScreen(
     ...formatMemberLines(members, columns),
     { text: "" },
     ...(next === undefined ? [] : [advice]),
+    ...membershipNotes.map((text) => ({ text, isBad: true })),
     formatAlarmLine(alarms),
     ...notes.map((text) => ({ text })),
     { text: "" },

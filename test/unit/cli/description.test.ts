@@ -92,8 +92,8 @@ async function typed(line: string): Promise<{ code: unknown; text: string }> {
 
 const programsRun = () => readFileSync(shell.file("ran"), "utf8");
 const [well, leading] = [
-  { healthy: 1, isLeader: 0 },
-  { healthy: 1, isLeader: 1, dbSize: 5e6 },
+  { healthy: 1, isLeader: 0, noSpace: 0, corrupt: 0 },
+  { healthy: 1, isLeader: 1, noSpace: 0, corrupt: 0, dbSize: 5e6 },
 ];
 
 test("status, alarms, events and backup list run neither Pulumi nor ssh, and write nothing", async () => {
@@ -145,8 +145,33 @@ test("status goes by each member's last report, and trusts no old one", async ()
   const full = { ...well, noSpace: 1 };
   assert.equal(await judge({ m1, m2: [[20, full]] }), "3 databaseFull healthy databaseFull");
   assert.equal(await judge({ m1, m2: [[80, full], ...m1] }), "0 healthy healthy healthy");
+  const early: typeof m1 = [[20, { healthy: 1 }]];
+  assert.equal(
+    await judge({ m1, m2: [[80, full], ...early] }),
+    "3 databaseFull healthy databaseFull",
+  );
+  assert.equal(await judge({ m1, m2: early }), "3 degraded healthy unknown");
+  assert.equal(
+    await judge({ m1, m2: [[20, { ...well, memberCount: 3 }]] }),
+    "3 healthy healthy healthy",
+  );
   group("<DesiredCapacity>0</DesiredCapacity>");
   assert.equal(await judge({ m1, m2: m1 }), "3 down fenced fenced");
+});
+
+test("fence needs neither an admin's login nor the metrics", async () => {
+  const tags = "<member><Key>etcd-cluster:cluster</Key><Value>dev</Value></member>";
+  shell.results.set(
+    "DescribeAutoScalingGroups",
+    `<AutoScalingGroups><member><DesiredCapacity>0</DesiredCapacity><Tags>${tags}</Tags></member></AutoScalingGroups>`,
+  );
+  shell.results.set("GetMetricStatistics", "denied");
+  for (const who of [dev, `${dev} --operator vic`]) {
+    shell.calls.length = 0;
+    const { code } = await typed(`${who} fence m1 --confirm dev`);
+    const updates = shell.calls.filter((call) => call.endsWith("UpdateAutoScalingGroup"));
+    assert.deepEqual([code, updates.length], [0, 1]);
+  }
 });
 
 test("what cannot work is refused with a remedy, before ssh or Pulumi runs", async () => {

@@ -7,11 +7,11 @@ import { loadManualSections } from "../../../scripts/cli/commands/runbook.ts";
 import { setClusterSelection } from "../../../scripts/cli/stack/pulumi.ts";
 import { activateTargetCluster } from "../../../scripts/cli/stack/target.ts";
 import {
-  describeRemainingQuorum,
   listSuggestedCommands,
   summarizeClusterHealth,
 } from "../../../scripts/cli/status/advice.ts";
 import { chooseReplacementMethod, diagnoseCluster } from "../../../scripts/cli/status/diagnosis.ts";
+import { describeRemainingQuorum } from "../../../scripts/cli/status/quorum.ts";
 import { formatStatusDetails, wrapText } from "../../../scripts/cli/status/report.ts";
 import {
   buildMemberStatusRow,
@@ -198,7 +198,7 @@ test("who replaces the last member's machine", () => {
 
 test("a plan tells a certain outage from a possible one", () => {
   const rest = (state: State) =>
-    describeRemainingQuorum(examine(onM3(state)).diagnosis.members, ["m1"]);
+    describeRemainingQuorum(examine(onM3(state)).diagnosis, ["m1"]).split("\n")[0] ?? "";
   assert.equal(rest(full), "that leaves 2 of 3 members serving");
   assert.match(rest(silent()), /^that leaves 1 of 3 .*: the cluster may stop serving$/);
 });

@@ -7,6 +7,7 @@ import { isClusterAlarm } from "../../../scripts/cli/aws/alarms.ts";
 import { parseBootProgress } from "../../../scripts/cli/aws/console.ts";
 import { runFenceCommand } from "../../../scripts/cli/commands/fence.ts";
 import { runReplaceCommand, runRestartCommand } from "../../../scripts/cli/commands/replace.ts";
+import { runReplaceVolumeCommand } from "../../../scripts/cli/commands/replaceVolume.ts";
 import { runStatusCommand } from "../../../scripts/cli/commands/status.ts";
 import type { SshSession } from "../../../scripts/cli/remote/sshSession.ts";
 import { setClusterSelection } from "../../../scripts/cli/stack/pulumi.ts";
@@ -17,7 +18,7 @@ import { CommandRefusedError } from "../../../scripts/cli/terminal/errors.ts";
 import { buildLossNoticeKey } from "../../../components/contract/lossNotices.ts";
 import { ownerTagKeys } from "../../../components/contract/tags.ts";
 import { buildStateWithOutputs, hostKey, outputs } from "../../support/operatorStack.ts";
-import { frozen, healthy, noQuorum } from "./agentAnswers.ts";
+import { frozen, healthy, noQuorum, stopped } from "./agentAnswers.ts";
 import { member, outcome } from "./outcomes.ts";
 import { production, staging, startShell } from "./twoAccounts.ts";
 
@@ -92,6 +93,7 @@ m3      1a    -         -        2.0 GiB  16 GiB  etcd is frozen
 
 m2: AWS retires the host of this machine in an hour, so it is replaced in its
   turn, long before
+quorum: etcd's member list is not known
 alarms raised: none
 the bucket cannot be read: control/cluster.json in dev-${staging}-eu-central-1
   is not a cluster's record
@@ -254,6 +256,166 @@ test("a slow agent is told from a broken SSH", async () => {
     return (await queryMemberStatus(session as unknown as SshSession, member)).contact;
   };
   assert.deepEqual([await contactWith(0), await contactWith(255)], ["agentSlow", "noSsh"]);
+});
+
+const showStatus = async (verbose = false) => capture(async () => runStatusCommand(false, verbose));
+const entry = (id: string, name: string, isLearner = false) => ({
+  id,
+  name,
+  isLearner,
+  peerUrls: [`https://${id}:2380`],
+});
+const threeVoters = [1, 2, 3].map((at) => entry(`a${at}`, `m${at}`));
+
+function deployWithList(etcdMembers: object[], m3: object = healthy): void {
+  deploy(
+    ...[healthy, healthy, m3].map((each, at) => ({ memberId: `a${at + 1}`, etcdMembers, ...each })),
+  );
+}
+
+test("the quorum is that of etcd's member list", async () => {
+  const show = async (list: object[], m3?: object) => {
+    deployWithList(list, m3);
+    const { result, text } = await showStatus();
+    return [result, ...(/^quorum: (.*)\nalarms/ms.exec(text)?.[1]?.split("\n") ?? [])];
+  };
+  const usual = "needs 2 of 3 voters, 3 known to serve; survives the loss of 1";
+  assert.deepEqual(await show(threeVoters), [0, usual]);
+  assert.deepEqual(await show([...threeVoters, entry("b", "")]), [
+    3,
+    "needs 3 of 4 voters, 3 known to serve; survives the loss of none",
+    "etcd's voter b (never started, https://b:2380) is not in the stack",
+  ]);
+  assert.deepEqual(await show([...threeVoters, entry("b", "x", true)]), [
+    3,
+    usual,
+    "etcd's learner b (x, https://b:2380) is not in the stack",
+  ]);
+  assert.deepEqual(await show(threeVoters.slice(0, 2), { ...noQuorum, etcdMembers: threeVoters }), [
+    3,
+    "needs 2 of 2 voters, 2 known to serve; survives the loss of none",
+    "m3 is not a voter in etcd's member list",
+  ]);
+});
+
+test("every plan counts a voter that was added by hand", async () => {
+  deployWithList([...threeVoters, entry("b", "")]);
+  const no = confirmByFlag(false);
+  for (const plan of [
+    async () => runFenceCommand(["m3"], 0, no),
+    async () => runRestartCommand("m3", 0, no),
+    async () => runReplaceCommand("m3", 0, no),
+    async () => runReplaceVolumeCommand(["m3"], 0, no),
+  ]) {
+    assert.match(
+      (await capture(plan)).text,
+      /that leaves 2 of 4 members serving: the cluster stops serving\netcd's voter b /,
+    );
+  }
+  deployWithList([...threeVoters, entry("b", "x")], frozen);
+  const { result } = await capture(async () => runReplaceCommand("m3", 0, no));
+  assert.match(String(result), /m3 is not replaced .* 2 of 4 .*: the cluster may stop serving/);
+});
+
+test("a volume is not replaced at the cost of a quorum, under NOSPACE or on old facts", async () => {
+  const full = { ...healthy, health: "memberID:1 alarm:NOSPACE " };
+  const old = { ...healthy, ageMs: 30_001 };
+  for (const answers of [
+    [full, full, frozen],
+    [healthy, old, old],
+  ]) {
+    deploy(...answers);
+    const { result } = await capture(async () =>
+      runReplaceVolumeCommand(["m1"], 0, confirmByFlag(false)),
+    );
+    assert.match(String(result), /dev serves, and would have no quorum without m1/);
+  }
+});
+
+test("a busy agent's facts have their age, and count for 30 seconds", async () => {
+  deploy({ ...healthy, ageMs: 30_000 });
+  const recent = await showStatus();
+  assert.equal(recent.result, 0);
+  assert.match(recent.text, /^m1: its agent is busy, and its facts are 30 s old$/m);
+  deploy(healthy, { ...healthy, ageMs: 30_001 }, frozen);
+  const { text } = await capture(async () => runStatusCommand(true, false));
+  const { ageMs, cause, health } =
+    (JSON.parse(text) as { members: Record<string, unknown>[] }).members[1] ?? {};
+  assert.deepEqual(
+    [ageMs, cause, health],
+    [30_001, "agentSlow", "its health is not known; its last role: follower"],
+  );
+  const { result } = await capture(async () => runReplaceCommand("m3", 0, confirmByFlag(false)));
+  assert.match(String(result), /m3 is not replaced .*\(m2: its agent is slow\)/);
+});
+
+test("a single member whose etcd does not start lacks no quorum, and needs no restore", async () => {
+  const agent = { ...stopped.agent, reason: "needs a quorum. Run `etcd-cluster restore`" };
+  for (const etcdFailure of ["EACCES", undefined]) {
+    deploy({ ...stopped, service: "activating", agent, etcdFailure });
+    for (const verbose of [false, true]) {
+      const { text } = await showStatus(verbose);
+      assert.match(text, /^dev is down: etcd does not run\.$/m);
+      assert.doesNotMatch(text, /needs a quorum|restore/);
+      assert.equal(/^m1: etcd cannot be executed: (.*)/m.exec(text)?.[1], etcdFailure);
+    }
+  }
+});
+
+test("the volume in use and the facts that are not known are named", async () => {
+  deploy({ ...healthy, volumeId: "vol-09", unknown: { notice: "EIO" } });
+  assert.match(
+    (await showStatus()).text,
+    /^m1: not known \(notice\): EIO\nm1 has the volume vol-09, not the stack's vol-01:/m,
+  );
+});
+
+/** A bucket with a month of backups, whose listings all begin with an empty page. */
+function fillBucket(failingPrefix = "none"): void {
+  const position = (day: string) => `g000001-t0000000002-i${day.padStart(16, "0")}`;
+  const keys = ["01", "29"].flatMap((day) => [
+    `backups/m1/${position(day)}-r${"1".repeat(16)}-202601${day}T000000Z-${"a".repeat(64)}.db`,
+    `journal/m1/${position(day)}-n1-202601${day}T000000000Z-abc.log`,
+  ]);
+  keys.push(buildLossNoticeKey({ member: "m1", at: Date.now(), generation: 1 }));
+  const record = { clusterUid: randomUUID(), generation: 1, source: { kind: "new" } };
+  shell.replies.set("GET", ({ url = "" }) => {
+    const { searchParams } = new URL(url, "http://s3");
+    const prefix = searchParams.get("prefix");
+    if (prefix === null) return [200, JSON.stringify(record)];
+    if (prefix.startsWith(failingPrefix))
+      return [400, "<Error><Code>RequestTimeout</Code><Message>slow</Message></Error>"];
+    const page = searchParams.has("continuation-token")
+      ? keys
+          .filter((key) => key.startsWith(prefix))
+          .map((key) => `<Contents><Key>${key}</Key></Contents>`)
+          .join("")
+      : "<IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>";
+    return [200, `<ListBucketResult>${page}</ListBucketResult>`];
+  });
+}
+
+const wholeMonth = /^restorable from 2026-01-01T00:00:01Z to 2026-01-29T00:00:01Z$/m;
+
+test("an empty, truncated page does not end a listing", async () => {
+  deploy(healthy);
+  fillBucket();
+  const { text } = await showStatus();
+  assert.match(text, wholeMonth);
+  assert.match(text, /^possible data loss at /m);
+});
+
+test("a listing that times out hides no other fact of the bucket", async () => {
+  deploy(healthy);
+  fillBucket("journal/");
+  assert.match(
+    (await showStatus()).text,
+    /^possible data loss at .*^restorable: not known: slow$/ms,
+  );
+  fillBucket("events/");
+  const { text } = await showStatus();
+  assert.match(text, /^notices of data loss: not known: slow$/m);
+  assert.match(text, wholeMonth);
 });
 
 test("restorable times run from the oldest backup that has its log to the newest data", () => {

@@ -180,6 +180,26 @@ test("the advice covers a raised alarm, as that of `status` does", () => {
   assert.equal(next, "etcd-cluster runbook fsync-slow");
 });
 
+test("the screen has a busy agent's age, and a member that was added by hand", () => {
+  const etcdMembers = ["a1", "b"].map((id) => ({
+    id,
+    name: "x",
+    peerUrls: ["url"],
+    isLearner: id === "b",
+  }));
+  const members = [seen("m1", { etcdMembers }), seen("m2", { ageMs: 9000, health: undefined })];
+  const view = buildClusterView(members, { seen: {}, found: {} }, false);
+  const lines = renderWatchScreen(
+    view,
+    { changes: [], since: now, now },
+    { columns: 99, rows: 30 },
+  );
+  const screen = lines.map(({ text }) => text).join("\n");
+  assert.match(screen, /^m2 +- .* its agent is slow$/m);
+  assert.match(screen, /^m2: its agent is busy, and its facts are 9 s old$/m);
+  assert.match(screen, /^etcd's learner b \(x, url\) is not in the stack$/m);
+});
+
 describe("the screen", () => {
   const lines = (
     sight: WatchedCluster,
