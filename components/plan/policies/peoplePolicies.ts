@@ -4,6 +4,7 @@
  */
 
 import { cliEventWriter } from "../../contract/events.ts";
+import { buildPhysicalNames } from "../../contract/names.ts";
 import { bucketKeys, thinnedBackupTag } from "../../contract/storage.ts";
 import { formatAbandonedVolumeTag, ownerTagKeys } from "../../contract/tags.ts";
 import {
@@ -25,9 +26,12 @@ function allowKeyViaS3(scope: PeoplePolicyScope, Sid: string, Action: string): P
   return { Sid, Effect: "Allow", Action, Resource: scope.keyArn, Condition };
 }
 
-/** Allows `status`, `alarms`, `events` and `backup list`, and reads nothing that clients stored. */
+/**
+ * Allows `status`, `alarms`, `events`, `backup list`, the dashboard and the look-ups of the alarms'
+ * runbooks. It reads nothing that clients stored.
+ */
 export function buildViewerPolicy(scope: PeoplePolicyScope): PolicyDocument {
-  const { bucketArn, region } = scope;
+  const { partition, accountId, cluster, bucketArn, region } = scope;
   const readable = [
     bucketKeys.description,
     bucketKeys.record,
@@ -52,11 +56,24 @@ export function buildViewerPolicy(scope: PeoplePolicyScope): PolicyDocument {
         "autoscaling:DescribeAutoScalingGroups",
         "autoscaling:DescribeScalingActivities",
         "cloudwatch:DescribeAlarms",
+        "cloudwatch:GetMetricData",
         "cloudwatch:GetMetricStatistics",
+        "cloudwatch:ListDashboards",
+        "cloudwatch:ListMetrics",
         "ec2:DescribeInstances",
+        "ec2:DescribeInstanceTypes",
+        "ec2:DescribeVolumeStatus",
+        "elasticloadbalancing:DescribeTargetGroups",
+        "elasticloadbalancing:DescribeTargetHealth",
       ],
       Resource: "*",
       Condition: { StringEquals: { "aws:RequestedRegion": region } },
+    },
+    {
+      Sid: "SeeDashboard",
+      Effect: "Allow",
+      Action: "cloudwatch:GetDashboard",
+      Resource: `arn:${partition}:cloudwatch::${accountId}:dashboard/${buildPhysicalNames(cluster, region).dashboard}`,
     },
   );
 }
@@ -123,6 +140,13 @@ export function buildOperatorPolicy(scope: PeoplePolicyScope): PolicyDocument {
         StringEquals: ownTag,
         StringLike: { [`aws:ResourceTag/${ownerTagKeys.member}`]: "m?" },
       },
+    },
+    {
+      Sid: "ResumeVolumes",
+      Effect: "Allow",
+      Action: "ec2:EnableVolumeIO",
+      Resource: arn("ec2", "volume/*"),
+      Condition: { StringEquals: ownTag },
     },
     {
       Sid: "AbandonVolumes",

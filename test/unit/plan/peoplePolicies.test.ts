@@ -96,6 +96,8 @@ const rows: [allowed: string, action: string, resource: string, context?: Contex
   [nobody, "ec2:CreateTags", volume, { ...ofMember(cluster), ...retag("m2") }],
   [nobody, "ec2:CreateTags", volume, { ...ofMember(other), ...retag("m1-abandoned") }],
   [nobody, "ec2:CreateTags", volume, { ...ofMember(cluster), ...retag("m1-abandoned", "Name") }],
+  [nobody, "ec2:EnableVolumeIO", volume, ofMember(other)],
+  [nobody, "cloudwatch:GetDashboard", `arn:aws:cloudwatch::${accountId}:dashboard/${other}`],
   [nobody, "ec2:DeleteVolume", volume, ofMember(cluster)],
 ];
 
@@ -114,6 +116,17 @@ test("no machine can write, tag or delete the description", async () => {
   expect(await ask("s3:PutObject", "description.json", { "s3:if-match": "a" })).toBe(nobody);
   expect(await ask("s3:PutObjectTagging", "description.json", expire("yes"))).toBe(nobody);
   expect(await ask("s3:DeleteObject", "description.json")).toBe(nobody);
+});
+
+test("beyond listing and describing, a viewer reads only objects, metrics and the dashboard", () => {
+  const actions = people.viewer.Statement.flatMap(({ Action }) => Action);
+  expect(actions.filter((action) => !/:(Describe|List)\w+$/.test(action))).toEqual([
+    "s3:GetObject",
+    "kms:Decrypt",
+    "cloudwatch:GetMetricData",
+    "cloudwatch:GetMetricStatistics",
+    "cloudwatch:GetDashboard",
+  ]);
 });
 
 test("the operator's policy fits into a managed policy", () => {
