@@ -8,6 +8,7 @@ import { openClientAccess } from "../remote/tunnel.ts";
 import { getClusterName, requireMember } from "../stack/outputs.ts";
 import { printProgress } from "../terminal/output.ts";
 import { openCluster } from "../remote/openCluster.ts";
+import { exemptLocalhostFromProxy } from "../aws/proxyVariables.ts";
 
 /** Returns the exit code of the user's program. */
 export async function runConnectCommand(
@@ -23,6 +24,7 @@ export async function runConnectCommand(
     return path;
   };
   const env = {
+    ...exemptLocalhostFromProxy(process.env),
     ETCDCTL_ENDPOINTS: endpoints.join(),
     ETCDCTL_CACERT: file("ca.crt", tls.ca),
     ETCDCTL_CERT: file("client.crt", tls.certificate),

@@ -12,6 +12,7 @@ import {
   type KeyScanCursor,
   type EtcdKeyRange,
 } from "./paging.ts";
+import { isLoopbackHost } from "../aws/proxyVariables.ts";
 
 export interface EtcdConnectionConfig {
   /** Client URLs of one cluster, such as `https://10.0.0.4:2379`. */
@@ -86,6 +87,7 @@ export class FailoverEtcdClient {
         ...(isStream ? {} : { deadline: Date.now() + etcdCallTimeoutsMs.attempt }),
       }),
       grpcOptions: {
+        "grpc.enable_http_proxy": isLoopbackHost(hosts.replace(/^\w+:\/\/|:\d+$/g, "")) ? 0 : 1,
         "grpc.max_receive_message_length": maxGrpcResponseBytes,
         "grpc.keepalive_time_ms": 10_000,
         "grpc.keepalive_timeout_ms": 5000,

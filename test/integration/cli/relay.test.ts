@@ -1,7 +1,9 @@
 /** Tests a named admin's connection to a real etcd that requires a certificate and a user. */
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
+import { createServer, type AddressInfo } from "node:net";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
@@ -68,6 +70,23 @@ test("the commands' client passes a member that is down, and moves large values"
   });
   assert.equal(answers[0]?.status, "rejected");
   assert.deepEqual(answers[1], { status: "fulfilled", value: true });
+});
+
+test("the commands' client does not send its own tunnel to the shell's proxy", async (t) => {
+  let proxied = 0;
+  const proxy = createServer((socket) => {
+    proxied += 1;
+    socket.destroy();
+  });
+  await once(proxy.listen(0, "127.0.0.1").unref(), "listening");
+  const https_proxy = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  const { env } = process;
+  process.env = { ...env, https_proxy, no_proxy: "127.0.0.1" };
+  t.after(() => (process.env = env));
+  const access = await openClusterConnection(new SshSession(stack), stack);
+  const etcd = ends.closing(new FailoverEtcdClient(access, neverAborted));
+  const answers = await etcd.askEach(async (client) => client.get("none").string());
+  assert.deepEqual([proxied, answers[1]], [0, { status: "fulfilled", value: null }]);
 });
 
 test("plain etcdctl works with the session's key, which opens nothing else", async () => {
