@@ -36,6 +36,8 @@ import {
   acceptanceInstanceTypes,
 } from "./settings.ts";
 import { totalAcceptanceMinutes, acceptanceStepNames, acceptanceSteps } from "./stepList.ts";
+import { getShellClientConfig } from "../cli/aws/shellConfig.ts";
+import { readShellRegion } from "../cli/aws/shellConflicts.ts";
 
 /** Prints a line without control characters, because errors may contain text from a machine. */
 const printLine = (line: string): void => {
@@ -92,7 +94,10 @@ It takes about ${totalAcceptanceMinutes} minutes and costs about ${estimateRunCo
 
 /** Runs the preflight checks, and throws on a problem unless `--anyway` was given. */
 async function runPreflightChecks(anyway: boolean): Promise<AccountPreflightFacts> {
-  const facts = await readAccountFacts(new EC2({}));
+  const region = await readShellRegion();
+  const facts = await readAccountFacts(
+    new EC2({ ...getShellClientConfig(), ...(region && { region }) }),
+  );
   for (const unknown of listUnknownPreflightFacts(facts))
     printLine(`cannot be checked in advance: ${unknown}`);
   const found = findPreflightProblems(facts);

@@ -10,6 +10,7 @@ import {
 } from "../preflight.ts";
 import { acceptanceInstanceTypes } from "../settings.ts";
 import { getServiceQuota } from "./quotas.ts";
+import { getShellClientConfig } from "../../cli/aws/shellConfig.ts";
 
 /** The owner and name of Debian's AMIs; must match the component's image lookup. */
 const debianAmiFilter = { owner: "136693071363", name: "debian-13-amd64-*" } as const;
@@ -25,7 +26,7 @@ export async function listDebianAmis(ec2: EC2): Promise<Image[]> {
 
 /** Uses a new STS client each time, because a profile may point to another account by now. */
 export async function getCallerIdentity(region: string): Promise<{ account: string; arn: string }> {
-  const client = new STS({ region });
+  const client = new STS({ ...getShellClientConfig(), region });
   const { Account = "", Arn = "" } = await client.getCallerIdentity({});
   return { account: Account, arn: Arn };
 }
@@ -125,7 +126,9 @@ export async function readAccountFacts(ec2: EC2): Promise<AccountPreflightFacts>
       used: (await ec2.describeVpcs({})).Vpcs?.length ?? 0,
     })),
     hasImage: await undefinedOnError(async () => (await listDebianAmis(ec2)).length > 0),
-    denied: await undefinedOnError(() => listDeniedActions(new IAM({ region }), arn, region)),
+    denied: await undefinedOnError(() =>
+      listDeniedActions(new IAM({ ...getShellClientConfig(), region }), arn, region),
+    ),
     credentialMinutes: await getCredentialMinutesLeft(ec2),
     clockAhead: await undefinedOnError(() => measureClockSkewSeconds(region)),
   };

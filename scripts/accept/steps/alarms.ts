@@ -4,6 +4,7 @@ import { CloudWatch } from "@aws-sdk/client-cloudwatch";
 import { alarmWarmUpMinutes } from "../../../components/plan/monitoring/alarm.ts";
 import { pollUntilDefined } from "./clock.ts";
 import type { AcceptanceStepContext } from "./context.ts";
+import { getShellClientConfig } from "../../cli/aws/shellConfig.ts";
 
 /** These alarms may be right about a new cluster: they measure the account's disks. */
 const slowDiskAlarms = ["fsync-slow", "commit-slow"];
@@ -14,7 +15,7 @@ export async function runQuietAlarmsStep({
   stack,
   signal,
 }: AcceptanceStepContext): Promise<string | undefined> {
-  const client = new CloudWatch({ region });
+  const client = new CloudWatch({ ...getShellClientConfig(), region });
   const AlarmNamePrefix = `${stack.cluster}-`;
   const readRaisedOnceEvaluated = async (): Promise<string[] | undefined> => {
     const { MetricAlarms = [] } = await client.describeAlarms({ AlarmNamePrefix });

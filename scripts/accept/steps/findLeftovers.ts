@@ -15,6 +15,7 @@ import { listTaggedResources } from "../../cli/aws/inventory.ts";
 import { getEc2IdPrefix, type LeftoverResource } from "../leftovers.ts";
 import { getProbeAlarmName } from "../settings.ts";
 import type { AcceptanceStepContext } from "./context.ts";
+import { getShellClientConfig } from "../../cli/aws/shellConfig.ts";
 
 const metricAlarmType = "aws:cloudwatch/metricAlarm:MetricAlarm";
 
@@ -70,7 +71,7 @@ const resourceDeletersByType: Readonly<Record<string, ResourceDeleter>> = {
   "i-": ({ ec2 }, id) => ec2.terminateInstances({ InstanceIds: [id] }),
   "vol-": ({ ec2 }, VolumeId) => ec2.deleteVolume({ VolumeId }),
   [metricAlarmType]: ({ region }, name) =>
-    new CloudWatch({ region }).deleteAlarms({ AlarmNames: [name] }),
+    new CloudWatch({ ...getShellClientConfig(), region }).deleteAlarms({ AlarmNames: [name] }),
 };
 
 /** Errors are ignored: a resource that is still in use is found again by the next search. */

@@ -7,6 +7,7 @@ import { listDebianAmis } from "./accountFacts.ts";
 import { pollUntilDefined } from "./clock.ts";
 import type { AcceptanceStepContext } from "./context.ts";
 import { probeIoScheduler, probeVolumeLifecycle } from "./volumeProbe.ts";
+import { getShellClientConfig } from "../../cli/aws/shellConfig.ts";
 
 /** The probes for the report's questions that no other step answers. */
 const awsBehaviourProbes: readonly (readonly [
@@ -61,7 +62,7 @@ async function probeAmiDeprecation({ ec2 }: AcceptanceStepContext): Promise<stri
  * alarm.
  */
 async function probeSingleMetricAlarm({ region, stack }: AcceptanceStepContext): Promise<string> {
-  const client = new CloudWatch({ region });
+  const client = new CloudWatch({ ...getShellClientConfig(), region });
   const AlarmName = getProbeAlarmName(stack.cluster);
   const Metric = { Namespace: "EtcdCluster", MetricName: "Probe" };
   try {
@@ -89,7 +90,7 @@ async function probeAlarmNotification({
   stack,
   signal,
 }: AcceptanceStepContext): Promise<string> {
-  const client = new CloudWatch({ region });
+  const client = new CloudWatch({ ...getShellClientConfig(), region });
   const { MetricAlarms = [] } = await client.describeAlarms({
     AlarmNamePrefix: `${stack.cluster}-`,
   });

@@ -17,6 +17,7 @@ import { AcknowledgedWriteTracker } from "./data.ts";
 import type { InterruptHandler } from "./interruption.ts";
 import { AcceptanceStack } from "./stack.ts";
 import { acceptanceStepRunners, formatRetryCaveat } from "./stepRunners.ts";
+import { getShellClientConfig } from "../../cli/aws/shellConfig.ts";
 
 /** An acceptance run's cluster, region and account, and where its output goes. */
 export interface AcceptanceRunOptions {
@@ -44,8 +45,8 @@ export class AcceptanceRun {
       region,
       account,
       printLine,
-      ec2: new EC2({ region }),
-      groups: new AutoScaling({ region }),
+      ec2: new EC2({ ...getShellClientConfig(), region }),
+      groups: new AutoScaling({ ...getShellClientConfig(), region }),
       signal: interruption.runSignal,
       recordAnswer: (name, answer) => {
         results.recordAnswer(name, answer);

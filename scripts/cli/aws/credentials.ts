@@ -12,6 +12,10 @@ import {
 } from "../stack/target.ts";
 import { CommandRefusedError } from "../terminal/errors.ts";
 import { quoteShellWords } from "../stack/pulumi.ts";
+import { printProgress } from "../terminal/output.ts";
+import { getProxyAgents, type ProxyAgents } from "./proxyAgent.ts";
+import { hasProxyVariables } from "./proxyVariables.ts";
+import { getShellClientConfig, willPromptForMfa } from "./shellConfig.ts";
 
 type AwsCredentialProvider = STSClient["config"]["credentials"];
 
@@ -26,6 +30,8 @@ export interface AwsClientConfig {
   readonly region?: string;
   readonly profile?: string;
   readonly maxAttempts: number;
+  readonly requestHandler: ProxyAgents;
+  readonly expectContinueHeader?: false;
   readonly credentials: AwsCredentialProvider;
 }
 
@@ -58,6 +64,9 @@ export function getAwsClientConfig(
     ...chooseAwsRegion(target ?? getTargetCluster()),
     ...chooseAwsProfile(),
     maxAttempts: getMaxAttempts(retryMode),
+    requestHandler: getProxyAgents(),
+    // With `Expect: 100-continue`, http-proxy-agent would send an upload's headers twice.
+    ...(hasProxyVariables(process.env) && { expectContinueHeader: false }),
     credentials: async () => (await identifyCaller(retryMode, target)).credentials(),
   };
 }
@@ -89,13 +98,25 @@ export async function identifyCaller(
   return caller;
 }
 
+/** Gets an MFA prompt over with, before a command draws a screen or starts calls with timeouts. */
+export async function signInEarlyForMfa(): Promise<void> {
+  if (!(await willPromptForMfa(chooseAwsProfile()))) return;
+  await identifyCaller("quick").catch((error: unknown) => {
+    printProgress(errorMessage(error));
+  });
+}
+
 /** Tries to assume the stack's roles as Pulumi would, then falls back to the base credentials. */
 async function signInToAws(
   target: TargetCluster,
   retryMode: AwsRetryMode,
 ): Promise<AwsCallerIdentity> {
   const { roles = [], account } = target;
-  const common = { ...chooseAwsRegion(target), maxAttempts: getMaxAttempts(retryMode) };
+  const common = {
+    ...getShellClientConfig({ mayPrompt: true }),
+    ...chooseAwsRegion(target),
+    maxAttempts: getMaxAttempts(retryMode),
+  };
   const own = chooseAwsProfile();
   // The stack's profile may exist only on the machine that deploys.
   const sources = own.profile === undefined ? [own] : [own, {}];

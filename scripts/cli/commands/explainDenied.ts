@@ -8,6 +8,7 @@ import { parseAccessDenials, formatAccessDenial } from "../../../components/cont
 import { exitCodes, printResult, printJson } from "../terminal/output.ts";
 import { readFile } from "node:fs/promises";
 import { getAwsClientConfig } from "../aws/credentials.ts";
+import { activateTargetCluster } from "../stack/target.ts";
 
 const buildItemsSchema = <T extends z.ZodType>(item: T) => z.object({ items: z.array(item) });
 const conditionValuesSchema = buildItemsSchema(z.object({ value: z.string() }));
@@ -49,6 +50,8 @@ async function decodeDenial(encoded: string): Promise<string[]> {
 /** Reads standard input if no file is given. */
 export async function runExplainDeniedCommand(file?: string, json = false): Promise<number> {
   const output = file === undefined ? await text(process.stdin) : await readFile(file, "utf8");
+  const { AWS_REGION, AWS_DEFAULT_REGION } = process.env;
+  await activateTargetCluster({ region: AWS_REGION || AWS_DEFAULT_REGION || undefined });
   const denials: string[][] = [];
   for (const denial of parseAccessDenials(output)) {
     const more = denial.encoded === undefined ? [] : await decodeDenial(denial.encoded);

@@ -12,6 +12,7 @@ import type { OperatorConfirmation } from "../terminal/confirmation.ts";
 import { progressReporter } from "../terminal/progress.ts";
 import { getAwsClientConfig, identifyCaller } from "../aws/credentials.ts";
 import { describeTargetCluster, activateTargetCluster } from "../stack/target.ts";
+import { assertOneShellAccount, readShellRegion } from "../aws/shellConflicts.ts";
 
 /** Days until AWS deletes the KMS key (7 to 30); `aws kms cancel-key-deletion` restores it. */
 const kmsDeletionWindowDays = 7;
@@ -161,11 +162,14 @@ export async function runPurgeCommand(
   inAccount?: string,
 ): Promise<number> {
   confirmation.check(cluster);
-  await activateTargetCluster({ cluster, region: inRegion, account: inAccount });
+  const remedy = "name the cluster's with --region";
+  const namedRegion = inRegion ?? (await readShellRegion(remedy));
+  await activateTargetCluster({ cluster, region: namedRegion, account: inAccount });
   const region = await new EC2(getAwsClientConfig()).config.region().catch(() => {
-    throw new UsageError("this shell has no AWS region: name the cluster's with --region");
+    throw new UsageError(`this shell has no AWS region: ${remedy}`);
   });
   const { account } = await identifyCaller();
+  if (inAccount === undefined) await assertOneShellAccount(account, region);
   printProgress(`target: ${describeTargetCluster({ cluster, account, region })}`);
   const retained = await findRetainedResources(cluster, region);
   const all = Object.values(retained).flat() as string[];

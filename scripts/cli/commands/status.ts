@@ -1,5 +1,6 @@
 /** `status`: shows the cluster's health, each member, and what to do next. */
 
+import { signInEarlyForMfa } from "../aws/credentials.ts";
 import { getClusterName, readStackOutputs } from "../stack/outputs.ts";
 import { getTargetCluster, describeTargetCluster } from "../stack/target.ts";
 import {
@@ -16,6 +17,7 @@ import { colourByHealth, exitCodes, printResult, printJson } from "../terminal/o
 
 export async function runStatusCommand(json: boolean, verbose: boolean): Promise<number> {
   const stack = await readStackOutputs();
+  await signInEarlyForMfa();
   const cluster = getClusterName(stack);
   const [members, alarms, bucket] = await Promise.all([
     gatherStatusesBySshOrMetrics(stack),

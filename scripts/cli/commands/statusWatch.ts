@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { buildAgentArgv } from "../../../components/contract/agentApi.ts";
+import { signInEarlyForMfa } from "../aws/credentials.ts";
 import { readRaisedAlarms, type RaisedAlarms } from "../aws/alarms.ts";
 import {
   queryGroupInstance,
@@ -193,6 +194,7 @@ export async function runStatusWatchCommand(verbose: boolean): Promise<number> {
   // Ctrl-C is the normal way to stop watching, so it exits with 0.
   process.once("SIGINT", () => process.exit(0));
   const { stack, session } = await openCluster("viewer");
+  await signInEarlyForMfa();
   const streams = stack.members.map((member) => new MemberStatusStream(member));
   const alarms = new AlarmPoller();
   const isTerminal = process.stdout.isTTY && process.env["TERM"] !== "dumb";

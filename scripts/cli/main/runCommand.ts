@@ -72,6 +72,10 @@ export async function runCommand(spec: CommandSpec, run: () => Promise<number>):
       warn(error);
     });
     if (caller === undefined || target.bucket === undefined) return;
+    if (selection.region !== undefined) {
+      const { assertOneShellAccount } = await import("../aws/shellConflicts.ts");
+      await assertOneShellAccount(caller.account, selection.region);
+    }
     const { createCommandEventWriter } = await import("../aws/events.ts");
     write = createCommandEventWriter(target.bucket, spec.words, caller.arn, selection.operator);
     started = write("started").catch(warn);

@@ -12,6 +12,7 @@ import {
   type ListedBackup,
 } from "../aws/backups.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";
+import { getProxyAgents } from "../aws/proxyAgent.ts";
 import { requireBackupBucket, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { readPossibleDataLoss, type PossibleDataLoss } from "./dataLoss.ts";
 
@@ -45,7 +46,12 @@ const quorumLossReportSchema = z.object({ epoch: z.int(), holds: z.string() });
 export async function readBucketStatus(stack: ClusterStackOutputs): Promise<BackupBucketStatus> {
   const client = new S3Client({
     ...getAwsClientConfig("quick"),
-    requestHandler: { connectionTimeout: 5000, requestTimeout: 5000, throwOnRequestTimeout: true },
+    requestHandler: {
+      ...getProxyAgents(),
+      connectionTimeout: 5000,
+      requestTimeout: 5000,
+      throwOnRequestTimeout: true,
+    },
   });
   const deadline = AbortSignal.timeout(15_000);
   client.middlewareStack.add((next) => async (request) => {

@@ -26,6 +26,8 @@ export function formatRunningTasks(
 export class ProgressReporter {
   /** Whether `--verbose` was given, which also shows the agent's own steps. */
   isVerbose = false;
+  /** Set during a prompt, which a report would overwrite. */
+  isPaused = false;
   readonly #output: TerminalStream;
   readonly #line: ProgressLine;
   readonly #works = new Set<RunningTask>();
@@ -44,7 +46,7 @@ export class ProgressReporter {
       ? progressIntervalSeconds.terminal
       : progressIntervalSeconds.elsewhere;
     this.#timer ??= setInterval(() => {
-      this.#report();
+      if (!this.isPaused) this.#report();
     }, seconds * 1000);
     try {
       return await work();

@@ -3,13 +3,23 @@
 import { createInterface } from "node:readline";
 import { progressReporter } from "./progress.ts";
 
-/** Returns the line that the user types, or "" after Ctrl-C or Ctrl-D. */
-export async function promptForLine(question: string, output: NodeJS.WriteStream): Promise<string> {
+/** Returns the line that the user types, or "" after Ctrl-D and, by default, Ctrl-C. */
+export async function promptForLine(
+  question: string,
+  output: NodeJS.WriteStream,
+  { exitsOnCtrlC = false } = {},
+): Promise<string> {
   progressReporter.clear();
-  const terminal = createInterface({ input: process.stdin, output });
+  progressReporter.isPaused = true;
+  const terminal = createInterface({
+    input: process.stdin,
+    output,
+    ...(exitsOnCtrlC && { terminal: false }),
+  });
   // Use callbacks, not promises, so that a complete line counts even if Ctrl-D follows at once.
   return new Promise<string>((resolve) => {
     terminal.once("close", () => {
+      progressReporter.isPaused = false;
       resolve("");
     });
     terminal.question(question, (answer) => {

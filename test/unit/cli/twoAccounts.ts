@@ -43,17 +43,19 @@ export async function startShell() {
   const folder = mkdtempSync(join(tmpdir(), "etcd-accounts-"));
   const file = (name: string) => join(folder, name);
   const calls: string[] = [];
+  const requests: { service: string; action: string; url: string; body: string }[] = [];
   const objects = new Map<string, string>();
   const results = new Map<string, string>();
   const replies = new Map<string, (request: IncomingMessage, body: string) => [number, string]>();
   const server = createServer((request, response) => {
     void text(request).then((body) => {
-      const [, key = "", region] =
-        /Credential=([^/]+)\/\d+\/([^/]+)/.exec(request.headers.authorization ?? "") ?? [];
+      const [, key = "", region, service = ""] =
+        /Credential=([^/]+)\/\d+\/([^/]+)\/([^/]+)/.exec(request.headers.authorization ?? "") ?? [];
       const form = new URLSearchParams(body);
       const jsonAction = request.headers["x-amz-target"]?.toString().split(".")[1];
       const action = jsonAction ?? form.get("Action") ?? request.method ?? "";
       calls.push(`${key} ${region} ${action}`);
+      requests.push({ service, action, url: request.url ?? "", body });
       if (action === "PUT") objects.set(request.url ?? "", body);
       const own = replies.get(action)?.(request, body);
       if (own !== undefined) {
@@ -95,6 +97,7 @@ export async function startShell() {
   return {
     file,
     calls,
+    requests,
     objects,
     /** Replaces the result of an action. */
     results,
@@ -112,6 +115,7 @@ export async function startShell() {
       writeFileSync(file("state"), JSON.stringify({ deployment: { resources } }));
       writeFileSync(file("ran"), "");
       calls.length = 0;
+      requests.length = 0;
       objects.clear();
       results.clear();
       replies.clear();
