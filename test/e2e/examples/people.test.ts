@@ -9,10 +9,19 @@ import { must } from "../lab/support.ts";
 import { unpack } from "../projects/harness/packed.ts";
 import { example } from "./harness/example.ts";
 import { programFolder } from "./harness/project.ts";
+import { workWithoutBastion } from "./people/jumpHost.ts";
 import { lockOutLeaver, revokeClient } from "./people/leaver.ts";
 import { actAsAdmin, actAsViewer, addPeople, refuseViewer } from "./people/roles.ts";
 
-const parts = [addPeople, actAsViewer, refuseViewer, actAsAdmin, revokeClient, lockOutLeaver];
+const parts = [
+  addPeople,
+  actAsViewer,
+  refuseViewer,
+  workWithoutBastion,
+  actAsAdmin,
+  revokeClient,
+  lockOutLeaver,
+];
 
 example(
   "people",

@@ -31,8 +31,9 @@ export const appMachine = new aws.ec2.Instance("app", {
   ami: image.id,
   instanceType: "t3.nano",
   keyName,
-  subnetId: Object.values(cluster.privateSubnetIds)[0] ?? "",
-  vpcSecurityGroupIds: [cluster.clientSecurityGroup],
+  // The machine is also the jump host for the day on which the bastion's zone is down.
+  subnetId: Object.values(cluster.privateSubnetIds)[1] ?? "",
+  vpcSecurityGroupIds: [cluster.clientSecurityGroup, cluster.bastionSecurityGroup],
 }).id;
 
 const assumeRolePolicy = aws.getCallerIdentityOutput().accountId.apply((account) => {
