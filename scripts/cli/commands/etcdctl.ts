@@ -211,6 +211,7 @@ export async function runEtcdctlCommand(
   for (const host of candidates) {
     const code = await runEtcdctlOnMember(session, stack, host, call);
     if (code !== undefined) return code;
+    if (session.refusals.findReasonForAll() !== undefined) break;
   }
   throw new Error(
     `no machine can be reached by SSH (${candidates.join(", ")}); \`etcd-cluster status\` says more`,

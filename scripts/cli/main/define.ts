@@ -47,6 +47,7 @@ export function addClusterOptions(command: Command): Command {
     new Option("--operator <name>", "with --region: your name in `operators`, to log in by SSH"),
     new Option("--ssh-key <file>", "your private key (default: ssh-agent, or ~/.ssh/id_*)"),
     new Option("--bastion-user <name>", "your user on `bastion.host` (default: `bastion.user`)"),
+    new Option("--jump-host <host>", "use this [user@]host[:port] in place of the bastion"),
   ];
   for (const option of options) command.addOption(option.helpGroup(clusterOptionsHeading));
   return command;

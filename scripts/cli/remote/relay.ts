@@ -36,6 +36,10 @@ async function createSessionCertificate(): Promise<ClientTlsCredentials> {
 }
 
 function relayConnection(session: SshSession, member: StackMember, socket: TLSSocket): void {
+  if (session.refusals.findReason(member.name) !== undefined) {
+    socket.destroy();
+    return;
+  }
   const { clientCa, agentCertificate, agentKey } = pkiFiles;
   const protocol = socket.alpnProtocol === "h2" ? "h2" : "http/1.1";
   const target = [member.address, String(tcpPorts.client), protocol];
@@ -51,10 +55,11 @@ function relayConnection(session: SshSession, member: StackMember, socket: TLSSo
   const command = encodeRemoteCommand(argv, { root: true });
   // Run ssh in its own process group, so that Ctrl-C does not close the relay during cleanup.
   const ssh = spawn("ssh", [...session.buildSshArguments(member.name, "-T"), command], {
-    stdio: ["pipe", "pipe", "ignore"],
+    stdio: "pipe",
     env: { ...process.env, SHELL: "/bin/sh" },
     detached: true,
   });
+  session.refusals.watchProcess(member.name, ssh);
   // The client sees any failure as a closed connection, and connects again.
   for (const part of [ssh, ssh.stdin, socket]) part.on("error", () => socket.destroy());
   socket.once("close", () => ssh.kill());

@@ -8,13 +8,18 @@ import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { Socket } from "node:net";
 import { constants, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { buildJumpHostArguments } from "../stack/jumpHost.ts";
 import type { ClusterStackOutputs } from "../stack/outputs.ts";
 
 /** Name of the bastion as a host in the ssh configuration. */
 export const bastionHostAlias = "bastion";
 
 /** Builds the ssh config file. Its values were validated when the stack was read. */
-export function buildSshConfig(stack: ClusterStackOutputs, folder: string): string {
+export function buildSshConfig(
+  stack: ClusterStackOutputs,
+  folder: string,
+  jumpHost?: string,
+): string {
   const { operator } = stack;
   // Without a key file, `key.pub` selects the operator's key among those of their ssh-agent.
   const usualKeys = operator && operator.keyFile === undefined ? ["ed25519", "ecdsa", "rsa"] : [];
@@ -22,6 +27,8 @@ export function buildSshConfig(stack: ClusterStackOutputs, folder: string): stri
     "Host *",
     `  User ${operator?.login ?? "admin"}`,
     `  IdentityFile ${folder}/key`,
+    // An encrypted PEM file hides its public key, which ssh needs to find the key in ssh-agent.
+    ...(operator?.keyFile === undefined ? [] : [`  IdentityFile ${folder}/agent-key`]),
     ...usualKeys.map((type) => `  IdentityFile ~/.ssh/id_${type}`),
     "  IdentitiesOnly yes",
     ...(operator ? [] : ["  IdentityAgent none"]),
@@ -41,7 +48,7 @@ export function buildSshConfig(stack: ClusterStackOutputs, folder: string): stri
   const { bastionHost, bastionLogin: login } = stack;
   const ownLogin = login === undefined ? [] : [`  User ${login.user}`, `  Port ${login.port}`];
   if (login?.privateKey !== undefined) ownLogin.push(`  IdentityFile ${folder}/bastion-key`);
-  const jumpHost =
+  const bastion =
     bastionHost === ""
       ? []
       : [
@@ -52,14 +59,20 @@ export function buildSshConfig(stack: ClusterStackOutputs, folder: string): stri
           // Without a master on this socket, ssh connects as usual. Socket paths have to be short.
           ...(folder.length <= 80 ? [`  ControlPath ${folder}/s`] : []),
         ];
+  const viaBastion = bastionHost === "" ? [] : [`  ProxyJump ${bastionHostAlias}`];
+  // ProxyJump would apply this file to the user's machine too, in place of their own config.
+  const proxy =
+    jumpHost === undefined
+      ? viaBastion
+      : [`  ProxyCommand ssh -W %h:%p ${buildJumpHostArguments(jumpHost).join(" ")}`];
   const members = stack.members.flatMap(({ name, address }) => [
     `Host ${name}`,
     `  HostName ${address}`,
     `  HostKeyAlias ${name}`,
-    ...(bastionHost === "" ? [] : [`  ProxyJump ${bastionHostAlias}`]),
+    ...proxy,
   ]);
   // ssh uses the first value it finds, so the specific ones come before the common ones.
-  return `${[...jumpHost, ...members, ...common].join("\n")}\n`;
+  return `${[...bastion, ...members, ...common].join("\n")}\n`;
 }
 
 /** Builds the known_hosts file, with the pinned host key of each host alias. */
@@ -70,7 +83,7 @@ function buildKnownHosts(stack: ClusterStackOutputs): string {
 }
 
 /** Returns the temporary folder, in which the ssh config file is named `config`. */
-export function writeSshFiles(stack: ClusterStackOutputs): string {
+export function writeSshFiles(stack: ClusterStackOutputs, jumpHost?: string): string {
   // ssh puts this path into a shell command unquoted, so avoid a TMPDIR with special characters.
   const parent = /^[\w./+-]+$/.test(tmpdir()) ? tmpdir() : "/tmp";
   const folder = mkdtempSync(join(parent, "etcd-operator-"));
@@ -80,10 +93,10 @@ export function writeSshFiles(stack: ClusterStackOutputs): string {
   if (keyFile !== undefined) symlinkSync(resolve(keyFile), join(folder, "key"));
   const files = {
     key: stack.sshPrivateKey,
-    "key.pub": keyFile === undefined ? stack.operator?.sshPublicKey : undefined,
+    [keyFile === undefined ? "key.pub" : "agent-key.pub"]: stack.operator?.sshPublicKey,
     "bastion-key": stack.bastionLogin?.privateKey,
     known_hosts: buildKnownHosts(stack),
-    config: buildSshConfig(stack, folder),
+    config: buildSshConfig(stack, folder, jumpHost),
   };
   for (const [name, text] of Object.entries(files)) {
     if (text !== undefined)

@@ -8,6 +8,7 @@ import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
+import { text as readText } from "node:stream/consumers";
 import { execa as execaAsIs, type Options } from "execa";
 import type { z } from "zod";
 import { agentBinaryPath } from "../../../components/contract/machinePaths.ts";
@@ -18,6 +19,10 @@ import {
 } from "../terminal/untrustedText.ts";
 import { CommandRefusedError, UsageError } from "../terminal/errors.ts";
 import { hasSshAccess, requireMember, type ClusterStackOutputs } from "../stack/outputs.ts";
+import { commandContext } from "../stack/context.ts";
+import { buildJumpHostArguments } from "../stack/jumpHost.ts";
+import { printProgress } from "../terminal/output.ts";
+import { RefusedLogins } from "./refusedLogins.ts";
 import { bastionHostAlias, writeSshFiles } from "./sshFiles.ts";
 import { encodeRemoteCommand, repeatArgv } from "../../../components/contract/agentWire.ts";
 import { withRetries } from "../../../components/contract/retry.ts";
@@ -31,6 +36,8 @@ export interface RemoteCommandResult {
   readonly stdout: string;
   readonly stderr: string;
   readonly timedOut: boolean;
+  /** Why the login was refused, with the remedy. */
+  readonly loginProblem?: string | undefined;
 }
 
 /** Lets the caller of `interactive` exchange messages with the remote command. */
@@ -48,9 +55,24 @@ export const sshFailureExitCode = 255;
 /** Length limit for one line of an agent's output; valid lines are far shorter. */
 const maxAgentLineLength = 64 * 1024;
 
+/** How long the other connections wait for the first login to the bastion or the jump host. */
+const firstLoginWaitMs = 3000;
+
 /** Whether sshd closed the connection before the login, as it does under too many connections. */
 function wasDroppedBeforeLogin({ code, stderr }: RemoteCommandResult): boolean {
+  // When ssh itself rejects the bastion, the connection to the member is closed in the same way.
+  if (stderr.includes("Host key verification failed")) return false;
   return code === sshFailureExitCode && stderr.includes("kex_exchange_identification");
+}
+
+function buildRefusedResult(loginProblem: string): RemoteCommandResult {
+  return {
+    code: sshFailureExitCode,
+    stdout: "",
+    stderr: loginProblem,
+    timedOut: false,
+    loginProblem,
+  };
 }
 
 /**
@@ -59,6 +81,9 @@ function wasDroppedBeforeLogin({ code, stderr }: RemoteCommandResult): boolean {
  */
 export class SshSession {
   readonly folder: string;
+  readonly jumpHost: string | undefined = commandContext.selection.jumpHost;
+  readonly refusals: RefusedLogins;
+  private firstLogin: Promise<void> | undefined;
   private readonly stack: ClusterStackOutputs;
   private readonly config: string;
 
@@ -72,7 +97,8 @@ export class SshSession {
       );
     }
     this.stack = stack;
-    this.folder = writeSshFiles(stack);
+    this.refusals = new RefusedLogins(stack);
+    this.folder = writeSshFiles(stack, this.jumpHost);
     this.config = join(this.folder, "config");
   }
 
@@ -86,38 +112,68 @@ export class SshSession {
     return ["-F", this.config, ...options, "--", name];
   }
 
+  /** Returns why no login to this host may be tried now, if so. */
+  private async findRefusal(host: string): Promise<string | undefined> {
+    await (this.firstLogin ??= this.tryFirstHop());
+    return this.refusals.findReason(host);
+  }
+
+  /** A person's key may be locked. One login finds that out, in place of one for each member. */
+  private async tryFirstHop(): Promise<void> {
+    const { jumpHost, stack } = this;
+    const options = { reject: false, stdin: "ignore", timeout: firstLoginWaitMs } as const;
+    const logIn = async (args: string[]) => execaWithPosixShell("ssh", [...args, "true"], options);
+    if (jumpHost !== undefined) {
+      const { exitCode, stderr, timedOut } = await logIn(buildJumpHostArguments(jumpHost));
+      if (exitCode !== sshFailureExitCode || timedOut) return;
+      const cause = explainRemoteFailure({ code: exitCode, stdout: "", stderr, timedOut });
+      const remedy = "plain ssh must log in there without a question; `ssh-add` unlocks a key";
+      this.refusals.add(bastionHostAlias, `--jump-host ${jumpHost}: ${cause} (${remedy})`);
+    } else if (stack.operator !== undefined && stack.bastionHost !== "") {
+      const { exitCode, stderr } = await logIn(this.buildSshArguments(bastionHostAlias));
+      this.refusals.noteExit(bastionHostAlias, exitCode, stderr);
+    }
+  }
+
   /**
-   * Lets the connections that `work` opens share one login to the bastion. If that login fails or
-   * takes over a second, they log in by themselves and report their own errors.
+   * Lets the connections that `work` opens share one login to the bastion. If that login is slow,
+   * or fails for another reason than the key, they log in by themselves and report their own errors.
    */
   async withSharedBastion<T>(work: () => Promise<T>): Promise<T> {
-    if (this.stack.bastionHost === "") return work();
+    if (this.stack.bastionHost === "" || this.jumpHost !== undefined) return work();
     const options = ["-MN", "-oPermitLocalCommand=yes", "-oLocalCommand=echo"];
     // The shell ends its own process group when its input closes, even if this process is killed.
-    const script = 'ssh "$@" & exec >&-; read -r _; kill 0';
+    const script = 'ssh "$@" & exec >&- 2>&-; read -r _; kill 0';
     const master = spawn(
       "/bin/sh",
       ["-c", script, "sh", ...this.buildSshArguments(bastionHostAlias, ...options)],
       {
         detached: true,
-        stdio: ["pipe", "pipe", "ignore"],
+        stdio: "pipe",
         env: { ...process.env, SHELL: "/bin/sh" },
       },
     );
-    const signal = AbortSignal.timeout(1000);
-    await once(master.stdout, "readable", { signal }).catch(() => undefined);
+    const failure = readText(master.stderr).then((stderr) => {
+      this.refusals.noteExit(bastionHostAlias, sshFailureExitCode, stderr);
+    });
+    const signal = AbortSignal.timeout(firstLoginWaitMs);
+    await Promise.race([once(master.stdout, "data", { signal }), failure]).catch(() => undefined);
+    this.firstLogin ??= Promise.resolve();
     return work().finally(() => master.stdin.destroy());
   }
 
   /**
    * Runs an agent command every two seconds over one connection, and passes on the last line of
-   * each run. Returns why the connection ended.
+   * each run. Returns why the connection ended. Throws if every member refuses the key.
    */
   async repeat(
     member: string,
     args: readonly string[],
     onOutput: (line: string) => void,
   ): Promise<string> {
+    const refusal = await this.findRefusal(member);
+    this.refusals.throwIfAllRefused();
+    if (refusal !== undefined) return refusal;
     const command = encodeRemoteCommand([...repeatArgv, agentBinaryPath, ...args], { root: true });
     const child = execaWithPosixShell("ssh", [...this.buildSshArguments(member), command], {
       reject: false,
@@ -134,6 +190,7 @@ export class SshSession {
       if (last !== undefined) onOutput(last);
     });
     const { exitCode = sshFailureExitCode, stderr } = await child;
+    this.refusals.noteExit(member, exitCode, stderr);
     return explainRemoteFailure({ code: exitCode, stdout: "", stderr, timedOut: false });
   }
 
@@ -176,9 +233,13 @@ export class SshSession {
     onOutput?: (text: string) => void,
   ): Promise<RemoteCommandResult> {
     const pausesMs = [500, 1000, 1500, 2000].map((ms) => ms * (1 + Math.random()));
-    return withRetries({ pausesMs, isPending: wasDroppedBeforeLogin }, () =>
-      this.runOnce(host, command, timeoutSeconds, onOutput),
-    );
+    return withRetries({ pausesMs, isPending: wasDroppedBeforeLogin }, async () => {
+      const refusal = await this.findRefusal(host);
+      if (refusal !== undefined) return buildRefusedResult(refusal);
+      const outcome = await this.runOnce(host, command, timeoutSeconds, onOutput);
+      const newRefusal = this.refusals.noteExit(host, outcome.code, outcome.stderr);
+      return newRefusal === undefined ? outcome : buildRefusedResult(newRefusal);
+    });
   }
 
   private async runOnce(
@@ -227,6 +288,11 @@ export class SshSession {
     variables: Readonly<Record<string, string>> = {},
     { input, cancel, filter }: InteractiveSshOptions = {},
   ): Promise<number> {
+    const refusal = await this.findRefusal(host);
+    if (refusal !== undefined) {
+      printProgress(refusal);
+      return sshFailureExitCode;
+    }
     const isFile = typeof output === "object";
     // sshd gives a viewer no terminal.
     const wantsTerminal = !isFile && !input && this.stack.operator?.role !== "viewer";
@@ -258,7 +324,14 @@ export class SshSession {
       },
     );
     if (child.stdin) input?.pipe(child.stdin);
-    return (await child).exitCode ?? sshFailureExitCode;
+    let stderr = "";
+    child.stderr.on("data", (chunk: Uint8Array) => {
+      if (!this.hasLoggedIn(host)) stderr += Buffer.from(chunk).toString();
+    });
+    const { exitCode = sshFailureExitCode } = await child;
+    const newRefusal = this.refusals.noteExit(host, exitCode, stderr);
+    if (newRefusal !== undefined) printProgress(newRefusal);
+    return exitCode;
   }
 
   /** Whether `interactive` has logged in to a host. If not, its command has certainly not run. */
@@ -272,6 +345,7 @@ export class SshSession {
     for (const host of hosts) {
       const outcome = await this.run(host, "true", 15);
       if (outcome.code === 0) return host;
+      this.refusals.throwIfAllRefused();
       answers.push(`${host}: ${explainRemoteFailure(outcome)}`);
     }
     throw new Error(`no machine can be reached by SSH:\n  ${answers.join("\n  ")}`);

@@ -2,7 +2,7 @@
 
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { connect, createServer, type AddressInfo } from "node:net";
+import { connect, createServer, Socket, type AddressInfo } from "node:net";
 import { tcpPorts } from "../../../components/contract/ports.ts";
 import { withRetries } from "../../../components/contract/retry.ts";
 import {
@@ -16,17 +16,20 @@ import type { SshSession } from "./sshSession.ts";
 
 /**
  * Returns the endpoints and the key of a client of the cluster: the operators', or a user's. A
- * named operator gets a relay instead, whose key is worthless once this process has exited.
+ * named operator gets a relay instead, whose key is worthless once this process has exited. So
+ * does anyone with a jump host, which may reach only the SSH port.
  */
 export async function openClientAccess(
   session: SshSession,
   stack: ClusterStackOutputs,
   user?: string,
 ): Promise<{ endpoints: string[]; tls: ClientTlsCredentials }> {
-  if (stack.operator === undefined) {
+  if (stack.operator === undefined && session.jumpHost === undefined) {
     const tls = requireClientTls(stack, user);
     return { endpoints: await openMemberTunnels(session, stack), tls };
   }
+  if (user !== undefined && stack.operator === undefined)
+    throw new UsageError(`--user ${user} needs the bastion: leave out --user or --jump-host`);
   if (user !== undefined)
     throw new UsageError(`--user ${user} needs Pulumi's state, which has the clients' keys`);
   return (await import("./relay.ts")).openMemberRelays(session, stack.members);
@@ -57,9 +60,15 @@ async function openMemberTunnels(
   );
   let ssh: ChildProcess | undefined;
   const start = (): void => {
+    if (session.refusals.findReason(bastionHostAlias) !== undefined) {
+      setTimeout(start, 1000).unref();
+      return;
+    }
     // Run ssh in its own process group, so that Ctrl-C does not close the tunnel during cleanup.
-    ssh = spawn("ssh", argv, { stdio: "ignore", detached: true });
+    ssh = spawn("ssh", argv, { stdio: ["ignore", "ignore", "pipe"], detached: true });
     ssh.unref();
+    if (ssh.stderr instanceof Socket) ssh.stderr.unref();
+    session.refusals.watchProcess(bastionHostAlias, ssh);
     // Reconnect when ssh exits: the bastion may be being replaced.
     ssh.once("exit", () => setTimeout(start, 1000).unref());
   };

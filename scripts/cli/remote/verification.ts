@@ -37,7 +37,8 @@ export async function callAgentVerify(
   seconds: number,
 ): Promise<MemberVerifyResult> {
   const end = performance.now() + seconds * 1000;
-  const isPending = ({ code }: RemoteCommandResult): boolean => code === sshFailureExitCode;
+  const isPending = ({ code }: RemoteCommandResult): boolean =>
+    code === sshFailureExitCode && session.refusals.findReasonForAll() === undefined;
   const outcome = await withRetries({ timeoutSeconds: seconds, pauseMs: 1000, isPending }, () => {
     const left = Math.max(1, Math.ceil((end - performance.now()) / 1000));
     return sendAgentCommand(session, member, "verify", { "timeout-seconds": left });

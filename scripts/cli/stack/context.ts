@@ -17,6 +17,8 @@ export interface ClusterSelection {
   readonly operator?: string | undefined;
   readonly sshKey?: string | undefined;
   readonly bastionUser?: string | undefined;
+  /** A machine of the user's that takes the bastion's place. */
+  readonly jumpHost?: string | undefined;
 }
 
 export const assumeRoleSchema = z.object({

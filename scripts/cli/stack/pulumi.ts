@@ -7,6 +7,7 @@ import { loginNameSchema } from "../../../components/contract/clusterDescription
 import { UsageError } from "../terminal/errors.ts";
 import { progressReporter } from "../terminal/progress.ts";
 import { type ClusterSelection, commandContext } from "./context.ts";
+import { buildJumpHostArguments } from "./jumpHost.ts";
 
 /** Says what is wrong with the options for working without the state, if anything. */
 function checkDescriptionSelection(options: ClusterSelection): string | undefined {
@@ -18,6 +19,8 @@ function checkDescriptionSelection(options: ClusterSelection): string | undefine
   if (!/^[a-z]+(-[a-z]+)+-\d+$/.test(region))
     return `--region ${region}: expected an AWS region, such as eu-central-1`;
   if (cluster === undefined) return "--region needs --cluster NAME";
+  if (options.jumpHost !== undefined && operator === undefined)
+    return "--jump-host with --region needs --operator NAME";
   if ((cwd ?? stack) !== undefined)
     return "--region reads the cluster's description, and --stack and --cwd its state: leave one out";
   if (sshKey !== undefined && statSync(sshKey, { throwIfNoEntry: false })?.isFile() !== true)
@@ -34,6 +37,7 @@ export function setClusterSelection(options: ClusterSelection): void {
     throw new UsageError(`--cwd ${cwd}: there is no such folder`);
   }
   if (stack?.trim() === "") throw new UsageError("--stack is empty: name a stack, or leave it out");
+  if (options.jumpHost !== undefined) buildJumpHostArguments(options.jumpHost);
   const problem = checkDescriptionSelection(options);
   if (problem !== undefined) throw new UsageError(problem);
   commandContext.selection = options;
@@ -62,14 +66,16 @@ function buildSelectionFlags(options: Record<string, string | undefined>): strin
 
 /** The options that make a suggested command, given by its first word, work on this cluster. */
 function buildCliFlags(command: string | undefined): string[] {
-  const { cwd, stack, cluster, region, operator, sshKey, bastionUser } = getClusterSelection();
+  const { cwd, stack, cluster, region, operator, sshKey, bastionUser, jumpHost } =
+    getClusterSelection();
   if (command === "runbook" || command === "purge") return [];
   const needsState = region === undefined || command === "state" || command === "settings";
-  return buildSelectionFlags(
-    needsState
+  return buildSelectionFlags({
+    ...(needsState
       ? { cwd, stack, cluster }
-      : { cluster, region, operator, "ssh-key": sshKey, "bastion-user": bastionUser },
-  );
+      : { cluster, region, operator, "ssh-key": sshKey, "bastion-user": bastionUser }),
+    "jump-host": jumpHost,
+  });
 }
 
 /** Formats an `etcd-cluster` command for the selected cluster, ready to paste into a shell. */

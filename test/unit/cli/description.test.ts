@@ -186,6 +186,11 @@ test("what cannot work is refused with a remedy, before ssh or Pulumi runs", asy
     [`status ${dev} --operator ada --ssh-key /none`, /--ssh-key \/none: there is no such file$/],
     [`status ${dev} --operator ada --bastion-user x`, /only for a bastion that the cluster did/],
     [`status ${dev} --operator constructor`, /`operators` names ada, vic$/],
+    [`status ${dev} --jump-host tools`, /--jump-host with --region needs --operator NAME$/],
+    ...["", "-v", "a;b", "a,b", "%h", "a:0", "a:65536", "me@"].map((value): [string, RegExp] => [
+      `status --jump-host=${value}`,
+      /expected \[user@\]host\[:port\]/,
+    ]),
     [`logs m1 ${dev}`, /this needs SSH: add --operator NAME/],
     ...["ssh m1", "verify", "history", "connect", "replace m1 --confirm dev"].map(
       (line): [string, RegExp] => [`${dev} --operator vic ${line}`, /admin, and vic is a viewer$/],
@@ -246,6 +251,6 @@ test("ssh logs in as the operator, with their key file or their agent", needs("s
     `--operator ada --ssh-key ${keyFile} --bastion-user al`,
     "bastion",
   );
-  assert.equal(byFile.settings, "user al, port 2222, identityfile key");
+  assert.equal(byFile.settings, "user al, port 2222, identityfile key, identityfile agent-key");
   assert.equal(readlinkSync(join(byFile.folder, "key")), keyFile);
 });
