@@ -109,7 +109,7 @@ class AlarmPoller {
       this.seen = raised
         ? { raised: raised.map(({ name }) => `${cluster}-${name}`) }
         : { ...this.seen, problem };
-      await sleep(30_000);
+      await sleep(30_000, undefined, { ref: false });
     }
   }
 }
@@ -169,7 +169,8 @@ async function pollClusterView(
     const view = buildClusterView(seen, alarms, verbose);
     show(view, diffClusterStatus(before, view, now), now);
     before = view;
-    await sleep(1000);
+    // Only the members' streams keep the process alive, so that it ends when they have failed.
+    await sleep(1000, undefined, { ref: false });
   }
 }
 

@@ -162,11 +162,14 @@ function suggestMemberCommands({ cause, row, isDispensable }: MemberDiagnosis): 
           }
         : suggestWaiting("its machine is starting"),
     ],
-    noSsh: [
-      suggestWaiting("a dead machine is replaced, and a cut-off one rejoins"),
-      ...replace,
-      suggestCommand("runbook member-down", "if it stays away"),
-    ],
+    noSsh:
+      row.loginProblem !== undefined
+        ? [suggestCommand("runbook without-ssh", row.loginProblem)]
+        : [
+            suggestWaiting("a dead machine is replaced, and a cut-off one rejoins"),
+            ...replace,
+            suggestCommand("runbook member-down", "if it stays away"),
+          ],
     agentSlow: [logs, ...replace],
     agentFails: [logs, ...replace],
     waiting: byWait[agentWaitLabels.get(row.agent?.wait ?? "")?.[1] ?? "runbook"],
@@ -239,7 +242,8 @@ export function listSuggestedCommands(
           suggestCommand("alarms", "what CloudWatch knows"),
           suggestCommand(
             "runbook without-ssh",
-            "if your address has changed, or the bastion is down",
+            members.find(({ row }) => row.loginProblem)?.row.loginProblem ??
+              "if your address has changed, or the bastion is down",
           ),
         ]
       : sick.flatMap(suggestMemberCommands)),

@@ -39,6 +39,8 @@ export interface MemberStatusRow {
   readonly freeBytes: number | null;
   /** Whether the agent has answered, or what has failed; without SSH, whether it sends metrics. */
   readonly contact: "answers" | "noSsh" | "agentSlow" | "agentFails" | "metrics" | "noMetrics";
+  /** Why the SSH login was refused, with the remedy. */
+  readonly loginProblem?: string;
   /** For facts from metrics: the start of the minute in which they were sent, in epoch ms. */
   readonly reportedAt?: number;
   /** For facts from metrics: the length of etcd's member list. */
@@ -129,6 +131,7 @@ export function buildMemberStatusRow(
     quotaBytes: known.quotaBytes ?? null,
     freeBytes: known.freeBytes ?? null,
     contact: typeof facts === "string" ? failure : "answers",
+    ...(outcome.loginProblem !== undefined && { loginProblem: outcome.loginProblem }),
     service: known.service ?? null,
     isDefragmenting: known.isDefragmenting ?? false,
     isCertificateExpired: known.isCertificateExpired ?? false,
