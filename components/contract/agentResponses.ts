@@ -173,6 +173,8 @@ export const surveyResponseSchema = z.object({
   sees: z.array(shellSafeWordSchema),
   /** Whether this machine has its data volume, which it needs to answer a roll call. */
   canAttest: z.boolean(),
+  /** The ids of etcd's members that the roster lacks, such as one that was added with etcdctl. */
+  unexpected: z.array(shellSafeWordSchema).optional(),
 });
 
 /**

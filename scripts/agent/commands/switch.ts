@@ -54,6 +54,12 @@ export async function surveyCluster(): Promise<AgentResponse<"survey">> {
     hasQuorum: lists.length > 0,
     isRestoring: phase === "open" && source.kind === "snapshot" && !formed,
     sees: names.filter((_, at) => answers[at]),
+    unexpected: lists[0]?.members
+      .filter(
+        ({ peerUrls }) =>
+          !peerUrls.some((url) => addresses.includes(URL.parse(url)?.hostname ?? "")),
+      )
+      .map(({ id }) => id),
     canAttest:
       volume !== undefined &&
       (await isVolumeAttached(volume)) &&

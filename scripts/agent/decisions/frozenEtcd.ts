@@ -22,7 +22,7 @@ export interface FrozenEtcdFacts {
   readonly isDefragmenting: boolean;
   /** Other members that have answered a linearizable read just now. */
   readonly serving: number;
-  readonly rosterSize: number;
+  readonly voters: number;
 }
 
 /** CPU ticks per probe interval above which etcd counts as busy: a tenth of a core. */
@@ -30,7 +30,7 @@ const busyCpuTicks = 100;
 
 /** Restarts etcd only if waiting would not help, and the restart cannot cost the quorum. */
 export function shouldRestartEtcd(facts: FrozenEtcdFacts): boolean {
-  const { timeouts, isReady, isDefragmenting, serving, rosterSize } = facts;
+  const { timeouts, isReady, isDefragmenting, serving, voters } = facts;
   const [first, last] = [timeouts.at(-frozenEtcdProbePolicy.timeouts), timeouts.at(-1)];
   if (first === undefined || first.pid !== last?.pid) return false;
   const ticks = last.cpuTicks - first.cpuTicks;
@@ -41,5 +41,5 @@ export function shouldRestartEtcd(facts: FrozenEtcdFacts): boolean {
   if (!isReady || isDefragmenting || ticks > busyCpuTicks * (frozenEtcdProbePolicy.timeouts - 1))
     return false;
   // A deadlocked etcd may still vote, so leave it running if the quorum depends on it.
-  return !isNeededForQuorum(serving, rosterSize);
+  return !isNeededForQuorum(serving, voters);
 }

@@ -9,7 +9,7 @@ export interface EtcdRestartFacts {
   readonly own: "serves" | "answers" | "silent";
   /** Other members that have answered a linearizable read just now. */
   readonly serving: number;
-  readonly rosterSize: number;
+  readonly voters: number;
 }
 
 /** `inTurn`: restart under the rolling update's lock and health checks. `kill`: restart at once. */
@@ -17,11 +17,11 @@ export type EtcdRestartPlan = "inTurn" | "kill" | { readonly refusal: string };
 
 /** A member that does not serve is restarted at once, unless the others may need its vote. */
 export function planEtcdRestart(facts: EtcdRestartFacts): EtcdRestartPlan {
-  const { own, serving, rosterSize } = facts;
+  const { own, serving, voters } = facts;
   if (facts.isVolumeHanging) return { refusal: "its volume hangs, which a restart does not cure" };
   if (!facts.hasProcess) return { refusal: "etcd is not running; the agent starts it when it can" };
   if (own === "serves") return "inTurn";
-  if (isNeededForQuorum(serving, rosterSize)) {
+  if (isNeededForQuorum(serving, voters)) {
     return { refusal: "the other members have a quorum only with its vote" };
   }
   // An election may be under way that needs this member.

@@ -128,8 +128,18 @@ export function requiresEtcdStop({ restart, machine }: MemberChange): boolean {
  * Whether the other members would lose their quorum without this member's vote.
  * @param serving how many other members have just answered a linearizable read
  */
-export function isNeededForQuorum(serving: number, rosterSize: number): boolean {
-  return serving > 0 && serving < quorumSize(rosterSize);
+export function isNeededForQuorum(serving: number, voters: number): boolean {
+  return serving > 0 && serving < quorumSize(voters);
+}
+
+/** The most voters in any of etcd's member lists. etcdctl can add one that the roster lacks. */
+export function countVoters(
+  lists: readonly { readonly members: readonly { readonly isLearner: boolean }[] }[],
+): number {
+  return Math.max(
+    0,
+    ...lists.map(({ members }) => members.filter((each) => !each.isLearner).length),
+  );
 }
 
 function checkRecordAllowsUpdate({

@@ -21,6 +21,7 @@ import {
 import { hasDefragmentationFile } from "../upkeep/defragment.ts";
 import { readTrustedRecord } from "../upkeep/observe.ts";
 import { queryPeerMemberLists } from "./peers.ts";
+import { countVoters } from "../decisions/rollingUpdate.ts";
 
 export function createFrozenEtcdTick(machine: Machine): () => Promise<void> {
   // The configuration can be cached, because only its immutable fields are used.
@@ -49,12 +50,13 @@ async function probeEtcd(
   const roster =
     (await readTrustedRecord(machine, await readVolumeMarker()))?.roster ?? initialMembers;
   const others = roster.map((member) => member.address).filter((each) => each !== address);
+  const lists = await queryPeerMemberLists(others, await readAgentTls());
   const facts = {
     timeouts,
     isReady: state === "active",
     isDefragmenting: await hasDefragmentationFile(),
-    serving: (await queryPeerMemberLists(others, await readAgentTls())).length,
-    rosterSize: roster.length,
+    serving: lists.length,
+    voters: countVoters(lists),
   };
   if (!shouldRestartEtcd(facts)) return timeouts;
   // Probe again, because gathering the facts may have taken long.

@@ -16,7 +16,7 @@ import { withLock } from "../adapters/os/lock.ts";
 import { runOrThrow } from "../adapters/os/process.ts";
 import { restartEtcd, EtcdServiceWatch } from "../adapters/os/systemd.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
-import { findMemberByPeerUrl } from "../cluster/memberList.ts";
+import { type MemberList, findMemberByPeerUrl } from "../cluster/memberList.ts";
 import { getRoster, type RosterMember } from "../cluster/record.ts";
 import { planEtcdRestart } from "../decisions/requestedRestart.ts";
 import { leaveLoadBalancer, rejoinLoadBalancer } from "./balancer.ts";
@@ -24,6 +24,7 @@ import { acquireUpdateLock, withUpdateLock } from "./updateLock.ts";
 import { transferLeadership } from "./moveLeader.ts";
 import { findRestartBlocker } from "./reboot.ts";
 import { readReplacementRequest } from "./replaceMachine.ts";
+import { countVoters } from "../decisions/rollingUpdate.ts";
 
 /** Timeout for one etcd call; long enough to outlast a leader election. */
 const etcdCallTimeoutMs = 4000;
@@ -34,8 +35,13 @@ const didCallSucceed = async (call: Promise<unknown>): Promise<boolean> =>
     () => false,
   );
 
-const isMemberServing = async ({ address }: { readonly address: string }): Promise<boolean> =>
-  didCallSucceed(withEtcdClient(address, etcdCallTimeoutMs, (etcd) => etcd.memberList()));
+/** Undefined unless the member serves. */
+const queryMemberList = async ({
+  address,
+}: {
+  readonly address: string;
+}): Promise<MemberList | undefined> =>
+  withEtcdClient(address, etcdCallTimeoutMs, (etcd) => etcd.memberList()).catch(() => undefined);
 
 /**
  * Reads the roster from the volume if possible, so that a member can be repaired while S3 is down.
@@ -55,16 +61,17 @@ export async function restartMember(): Promise<AgentResponse<"restart">> {
   const { config } = await loadCachedApprovedState(machine);
   const roster = await readRoster(machine, config);
   const others = roster.filter(({ name }) => name !== config.member);
-  const [answers, isServing, ...serving] = await Promise.all([
+  const [answers, ownList, ...lists] = await Promise.all([
     didCallSucceed(withEtcdClient(config.address, etcdCallTimeoutMs, (etcd) => etcd.status())),
-    ...[config, ...others].map(isMemberServing),
+    ...[config, ...others].map(queryMemberList),
   ]);
+  const serving = lists.filter((list) => list !== undefined);
   const how = planEtcdRestart({
     isVolumeHanging: (await readVolumeHangSeconds()) > 0,
     hasProcess: (await new EtcdServiceWatch().look()).pid !== 0,
-    own: isServing === true ? "serves" : answers ? "answers" : "silent",
-    serving: serving.filter(Boolean).length,
-    rosterSize: roster.length,
+    own: ownList ? "serves" : answers ? "answers" : "silent",
+    serving: serving.length,
+    voters: countVoters(serving),
   });
   if (typeof how === "object") return how;
   if (how === "inTurn") {
@@ -112,7 +119,7 @@ export async function takeLeadership(): Promise<AgentResponse<"move-leader">> {
   if (
     (await readVolumeHangSeconds()) > 0 ||
     (await readReplacementRequest()) !== undefined ||
-    !(await isMemberServing(config))
+    (await queryMemberList(config)) === undefined
   ) {
     return { refusal: "only a healthy member can lead; see `etcd-cluster status`" };
   }

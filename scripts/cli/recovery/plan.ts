@@ -32,6 +32,8 @@ export interface ClusterRestorePlan {
   readonly proposed: readonly string[];
   /** Members that were fenced before the restore, and stay fenced. */
   readonly fenced: readonly string[];
+  /** The ids of etcd's members that the stack lacks. No agent stops them. */
+  readonly unexpected?: readonly string[];
   /** Why the restore is blocked: a member's agent does not answer, but its etcd is running. */
   readonly obstacles: readonly string[];
 }
@@ -80,6 +82,7 @@ export function planClusterRestore(
     named: areNeeded ? [...named, ...fenced] : named,
     proposed: unfenced.flatMap(({ name }) => (seenBy(name) === undefined ? [name] : [])),
     fenced: areNeeded ? [] : fenced,
+    unexpected: [...new Set(answers.flatMap(({ unexpected = [] }) => unexpected))],
     obstacles: unfenced.flatMap((member) => {
       const { name } = member;
       const peer = seenBy(name);
@@ -109,6 +112,7 @@ export function describeRestoreSteps({
   named,
   proposed,
   fenced,
+  unexpected = [],
 }: ClusterRestorePlan): string[] {
   const off = [...named, ...proposed].join(", ");
   return [
@@ -117,6 +121,9 @@ export function describeRestoreSteps({
       ? []
       : [`fence ${off}: terminates the machines; writes that only their volumes hold are lost`]),
     `stop etcd on ${present.join(", ")}; the present data stays on the volumes, set aside`,
+    ...unexpected.map(
+      (id) => `leave out etcd's member ${id}, which the stack lacks; if it runs, stop it first`,
+    ),
     "start the next generation; clients' watches start again",
     ...(off === "" ? [] : [`give ${off} new machines`]),
     fenced.length === 0 ? "verify every member" : `leave ${fenced.join(", ")} fenced`,

@@ -122,3 +122,13 @@ test("a plan does not hold for a cluster that has changed while the operator rea
     ],
   );
 });
+
+test("the plan names a member that was added with etcdctl", () => {
+  const reports = roster.map((name) => ({
+    ...answers(name),
+    survey: { ...survey, unexpected: ["ab12"] },
+  }));
+  assert.deepEqual(describeRestoreSteps(planClusterRestore(reports, [])).slice(1, -2), [
+    "leave out etcd's member ab12, which the stack lacks; if it runs, stop it first",
+  ]);
+});

@@ -18,14 +18,14 @@ const deadlocked: FrozenEtcdFacts = {
   isReady: true,
   isDefragmenting: false,
   serving: 2,
-  rosterSize: 3,
+  voters: 3,
 };
 const stopped = { timeouts: timeouts(0) };
 
 it.each<[string, Partial<FrozenEtcdFacts>]>([
   ["is deadlocked", {}],
   ["is deadlocked while no member serves", { serving: 0 }],
-  ["is the only member", { serving: 0, rosterSize: 1 }],
+  ["is the only member", { serving: 0, voters: 1 }],
   ["is stopped", { ...stopped, serving: 1 }],
   ["was stopped while it started", { ...stopped, isReady: false }],
   ["was stopped while it defragmented", { ...stopped, isDefragmenting: true }],
