@@ -160,7 +160,8 @@ async function answerMfaPrompt(line: string, AWS_PROFILE: string, keys: string) 
     await sleep(1200);
     assert.ok(shown.endsWith(prompt), shown);
     child.stdin.write(keys);
-    return { ...(await child), prompts: shown.split(prompt).length - 1 };
+    const { exitCode, stdout } = await child;
+    return { exitCode, stdout, prompts: shown.split(prompt).length - 1 };
   } finally {
     child.kill();
   }
