@@ -34,6 +34,7 @@ export default {
     ]),
     ...buildLayerRules("scripts/cli", [
       "main/",
+      "run/",
       "commands/",
       "recovery/",
       "revert/",

@@ -9,7 +9,7 @@ import {
   type MismatchedFieldPaths,
 } from "../../../components/contract/agentApi.ts";
 import { retryWhileBooting } from "../adapters/aws/throttling.ts";
-import { withTimeout } from "../adapters/os/retry.ts";
+import { withTimeout } from "../adapters/os/timeout.ts";
 import type { RestoreCutoff } from "../decisions/facts.ts";
 import { parseCommandOptions, UsageError } from "./options.ts";
 

@@ -11,7 +11,7 @@ import { bucketKeys } from "../../../components/contract/storage.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
-import { withTimeout } from "../adapters/os/retry.ts";
+import { withTimeout } from "../adapters/os/timeout.ts";
 import { formatMebibytes } from "../decisions/noSpace.ts";
 
 const freeSpaceReportSchema = z.object({ spareBytes: z.number().min(0), at: z.number() });

@@ -2,7 +2,7 @@
 
 import { InvalidArgumentError, Option, type Command } from "commander";
 import { UsageError } from "../terminal/errors.ts";
-import type { CommandSpec } from "./runCommand.ts";
+import type { CommandSpec } from "../run/runCommand.ts";
 import type { ClusterSelection } from "../stack/context.ts";
 
 /** A command's help texts, and how it is logged. */
@@ -109,7 +109,7 @@ export function withExitCode<Args extends unknown[]>(
     const texts = clusterCommands.get(this);
     if (texts === undefined) process.exitCode = await run(...args);
     else {
-      const { runCommand } = await import("./runCommand.ts");
+      const { runCommand } = await import("../run/runCommand.ts");
       process.exitCode = await runCommand(buildCommandSpec(this, texts), () => run(...args));
     }
   };

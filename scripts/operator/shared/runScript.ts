@@ -4,7 +4,7 @@ import { parseArgs, type ParseArgsConfig } from "node:util";
 import { errorMessage } from "../../../components/contract/errorMessage.ts";
 import { runCliMain, UsageError } from "../../cli/terminal/errors.ts";
 import { exitCodes, printResult } from "../../cli/terminal/output.ts";
-import { runCommand, type CommandSpec } from "../../cli/main/runCommand.ts";
+import { runCommand, type CommandSpec } from "../../cli/run/runCommand.ts";
 
 type FlagDefinitions = NonNullable<ParseArgsConfig["options"]>;
 

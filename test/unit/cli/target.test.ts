@@ -10,7 +10,7 @@ import { execa } from "execa";
 import { createCliProgram } from "../../../scripts/cli/main/program.ts";
 import { getAwsClientConfig, identifyCaller } from "../../../scripts/cli/aws/credentials.ts";
 import { runUnfenceCommand } from "../../../scripts/cli/commands/fence.ts";
-import { classifyCommandOutcome } from "../../../scripts/cli/main/runCommand.ts";
+import { classifyCommandOutcome } from "../../../scripts/cli/run/runCommand.ts";
 import { readStackOutputs } from "../../../scripts/cli/stack/outputs.ts";
 import {
   formatCliCommand,
