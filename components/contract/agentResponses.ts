@@ -58,8 +58,8 @@ export const statusResponseSchema = z.object({
   service: shellSafeWordSchema.optional(),
   isDefragmenting: z.boolean().optional(),
   isCertificateExpired: z.boolean().optional(),
-  /** `healthy`, or the reason why the member is unhealthy. */
-  health: z.string().optional(),
+  /** `healthy`, or the reason why the member is unhealthy; null in a saved status. */
+  health: z.string().nullish(),
   /** etcd may or may not serve, and `health` says why the agent cannot tell. */
   isHealthUnknown: z.boolean().optional(),
   /** Why etcd's program cannot be executed. */

@@ -16,8 +16,8 @@ export function createStatusCollector(
   let pending: Promise<object> | undefined;
   const collectAndSave = async (): Promise<object> => {
     const status = await collect();
-    // Leave the health out: a command of an earlier release ignores the age, and would believe it.
-    await writeFile(`${file}.new`, JSON.stringify({ ...status, health: undefined }), {
+    // A command of an earlier release ignores the age. Null makes it reject these facts.
+    await writeFile(`${file}.new`, JSON.stringify({ ...status, health: null }), {
       mode: 0o600,
     })
       .then(() => rename(`${file}.new`, file))

@@ -170,7 +170,7 @@ function classifyMemberCondition(
   if (contact !== "answers" && contact !== "metrics") return contact;
   // etcd reports its alarms in protobuf's text format, and agents of every release pass that on.
   if (health.includes("alarm:CORRUPT")) return "corrupt";
-  if (health.includes("alarm:NOSPACE")) return "databaseFull";
+  if (health.includes("alarm:NOSPACE") && row.isWithoutQuorum !== true) return "databaseFull";
   if (agent?.wait === "volumeHangs") return "volumeHangs";
   if (row.isHealthUnknown === true) return "unknown";
   if (contact === "metrics") return "unhealthy";

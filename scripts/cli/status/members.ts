@@ -147,7 +147,7 @@ export function buildMemberStatusRow(
     isHealthUnknown: known.isHealthUnknown,
   };
   const { ageMs, health } = known;
-  const isOutdated = ageMs !== undefined && (ageMs > maxFactAgeMs || health === undefined);
+  const isOutdated = ageMs !== undefined && (ageMs > maxFactAgeMs || typeof health !== "string");
   return isOutdated ? withdrawOutdatedFacts(row) : row;
 }
 

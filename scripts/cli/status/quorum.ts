@@ -87,6 +87,9 @@ export function describeVolumeLossRisk(
   const { serving } = countVotes(intact, membership);
   const isAnyHanging = members.some(({ cause }) => cause === "volumeHangs");
   if (isAnyHanging ? isMajority(serving, voters) : serving > 0) return undefined;
+  if (intact.length < members.length) {
+    return "under the CORRUPT alarm, no member's data is known to be right. Writes that only these volumes hold are LOST";
+  }
   const have = isMajority(rest.serving + rest.unknown, voters) ? "may have" : "have";
   return `the other members ${have} NO QUORUM: the cluster continues from the newest copy that is left, on a volume or in the bucket. Writes that only these volumes hold are LOST`;
 }

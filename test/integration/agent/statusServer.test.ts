@@ -69,7 +69,7 @@ test("only a missing or failing agent lets another start; a busy one gives its l
   const before = Date.now();
   for (const answer of await Promise.all([ask(), ask()])) {
     const { ageMs, ...facts } = JSON.parse(answer) as { ageMs: number };
-    assert.deepEqual(facts, { text: status.text });
+    assert.deepEqual(facts, { text: status.text, health: null });
     assert.ok(before < ageMs && ageMs <= Date.now(), answer);
   }
   assert.equal(collect.mock.callCount(), 2);

@@ -107,10 +107,7 @@ describe(
         const { exitCode, stdout, stderr } = await agent("m1", ...args);
         assert.equal(exitCode, 2);
         assert.equal(stdout, "");
-        assert.match(
-          stderr,
-          /etcd-agent repair\|converge\|bootstrap --config SHA256 --timeout-seconds N/,
-        );
+        assert.match(stderr, /^etcd-agent repair --config VALUE --timeout-seconds VALUE$/m);
       }
     });
   },

@@ -145,6 +145,11 @@ test("status goes by each member's last report, and trusts no old one", async ()
   const full = { ...well, noSpace: 1 };
   assert.equal(await judge({ m1, m2: [[20, full]] }), "3 databaseFull healthy databaseFull");
   assert.equal(await judge({ m1, m2: [[80, full], ...m1] }), "0 healthy healthy healthy");
+  const fullThenDown: typeof m1 = [
+    [80, full],
+    [20, { healthy: 0 }],
+  ];
+  assert.equal(await judge({ m1: fell, m2: fullThenDown }), "3 down unhealthy unhealthy");
   const early: typeof m1 = [[20, { healthy: 1 }]];
   assert.equal(
     await judge({ m1, m2: [[80, full], ...early] }),
