@@ -81,7 +81,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "A member's data volume has not answered for 30 s."
-          description: "`etcd-cluster status` names the member. While the others have a quorum it heals by itself: after two minutes it gets another machine, and if the volume hangs there too, another volume (docs/runbooks/members.md#after-a-volume-was-lost). Nothing is replaced if the others have no quorum, or if the member has abandoned a volume in the last six hours: look at `aws ec2 describe-volume-status`, and either wait or run `etcd-cluster replace-volume`."
+          description: "`etcd-cluster status --verbose` names the member and its volume. While the others have a quorum it heals by itself: after two minutes it gets another machine, and if the volume hangs there too, another volume (docs/runbooks/members.md#after-a-volume-was-lost). Nothing is replaced if the others have no quorum, or if the member has abandoned a volume in the last six hours: look at `aws ec2 describe-volume-status --volume-ids <volume>`. If `io-enabled` has failed, EBS suspects inconsistent data, and the volume returns only after `aws ec2 enable-volume-io --volume-id <volume>`; then run `etcd-cluster verify`. Otherwise either wait or run `etcd-cluster replace-volume`."
           runbook: "docs/operations.md#volume-hangs"
       - alert: EtcdWaiting
         expr: "max(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"}) > 0"
@@ -131,7 +131,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "No member passes the load balancer's health check. Its clients may not reach etcd."
-          description: "If `etcd-cluster status` shows no healthy member, start there. Otherwise the load balancer cannot reach port 2381 of the members: `aws elbv2 describe-target-health` gives the reason, usually a security group or a network ACL. `pulumi up --refresh` restores the cluster's own rules. Meanwhile, clients can use `clientEndpoints`."
+          description: "If `etcd-cluster status` shows no healthy member, start there. Otherwise the load balancer cannot reach port 2381 of the members: `aws elbv2 describe-target-groups --names <cluster>-client` gives the target group's ARN, and `aws elbv2 describe-target-health --target-group-arn <arn>` the reason, usually a security group or a network ACL. `pulumi up --refresh` restores the cluster's own rules. Meanwhile, clients can use `clientEndpoints`."
           runbook: "docs/operations.md#no-healthy-target"
       - alert: EtcdDbNearQuota
         expr: "max(etcd_mvcc_db_total_size_in_bytes{job=\"etcd\"} / etcd_server_quota_backend_bytes{job=\"etcd\"}) > 0.8"
