@@ -98,6 +98,15 @@ export async function readClusterEvents(
   return { events: events.sort((a, b) => a.at - b.at || a.by.localeCompare(b.by)), problems };
 }
 
+function readUserName(): string {
+  try {
+    return userInfo().username;
+  } catch {
+    // A container may run under a uid that has no account.
+    return `uid ${process.getuid?.() ?? "?"}`;
+  }
+}
+
 /** Returns a function that records a command's outcome as one event; each call overwrites it. */
 export function createCommandEventWriter(
   Bucket: string,
@@ -106,7 +115,7 @@ export function createCommandEventWriter(
   operator?: string,
 ): (outcome: CommandOutcome) => Promise<void> {
   const at = Date.now();
-  const who = `${callerArn.split(":").at(-1) ?? "?"} (${userInfo().username} on ${hostname()})`;
+  const who = `${callerArn.split(":").at(-1) ?? "?"} (${readUserName()} on ${hostname()})`;
   const text = `${command}, by ${operator === undefined ? "" : `${operator} as `}${who}`.slice(
     0,
     clusterEventLimits.text,

@@ -21,6 +21,7 @@ import { pollWithProgress, type PollResult } from "../terminal/poll.ts";
 import { formatCliCommand } from "../stack/pulumi.ts";
 import { AgentCallError, callAgent } from "../remote/agentCalls.ts";
 import { openCluster } from "../remote/openCluster.ts";
+import { withRetries } from "../../../components/contract/retry.ts";
 
 /** How long the agent waits for its turn to take the member down. */
 const turnTimeoutSeconds = 90;
@@ -40,9 +41,12 @@ async function selectMember(wanted: string): Promise<SelectedMember> {
   const { stack, session } = await openCluster();
   const member = requireMember(stack, wanted);
   const examine: SelectedMember["examine"] = async () => {
-    const diagnosis = diagnoseCluster({
-      members: await gatherMemberStatuses(session, stack.members),
-    });
+    // Ask a busy agent again: without its answer, `replace` skips the orderly handover.
+    const rows = await withRetries<MemberDiagnosis["row"][]>(
+      { pausesMs: [0, 0], isPending: (all) => all.some(({ ageMs }) => ageMs !== undefined) },
+      () => gatherMemberStatuses(session, stack.members),
+    );
+    const diagnosis = diagnoseCluster({ members: rows });
     const own = diagnosis.members.find(({ row }) => row.name === member.name);
     if (own === undefined) throw new Error(`${member.name} was not examined`);
     return { ...own, rest: describeRemainingQuorum(diagnosis, [member.name]) };
