@@ -3,7 +3,7 @@
 import { readClusterNameTag, unfenceMembers, listFencingProblems } from "../cli/aws/fencing.ts";
 import { confirmAndFence } from "../cli/commands/fence.ts";
 import { resolveMemberNames, readStackOutputs } from "../cli/stack/outputs.ts";
-import { confirmByClusterName } from "../cli/terminal/confirmation.ts";
+import { confirmByClusterName } from "../cli/stack/confirmation.ts";
 import { UsageError } from "../cli/terminal/errors.ts";
 import { exitCodes, printResult } from "../cli/terminal/output.ts";
 import { parseTimeoutSeconds } from "./shared/arguments.ts";

@@ -1,7 +1,7 @@
 /** The older form of `etcd-cluster backup import`, kept for scripts that call it. */
 
 import { applyBackupImport, planBackupImport } from "../cli/commands/backupImport.ts";
-import { confirmByClusterName } from "../cli/terminal/confirmation.ts";
+import { confirmByClusterName } from "../cli/stack/confirmation.ts";
 import { UsageError } from "../cli/terminal/errors.ts";
 import { exitCodes, printResult } from "../cli/terminal/output.ts";
 import { runLegacyScript } from "./shared/runScript.ts";

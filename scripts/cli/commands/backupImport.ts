@@ -16,7 +16,7 @@ import {
   readStackOutputs,
   type ClusterStackOutputs,
 } from "../stack/outputs.ts";
-import type { OperatorConfirmation } from "../terminal/confirmation.ts";
+import type { OperatorConfirmation } from "../stack/confirmation.ts";
 import { exitCodes, printResult, printProgress } from "../terminal/output.ts";
 import { progressReporter } from "../terminal/progress.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";

@@ -8,7 +8,7 @@ import {
   type ClusterStackOutputs,
 } from "../stack/outputs.ts";
 import { exitCodes, printResult, printProgress } from "../terminal/output.ts";
-import type { OperatorConfirmation } from "../terminal/confirmation.ts";
+import type { OperatorConfirmation } from "../stack/confirmation.ts";
 import { formatCliCommand } from "../stack/pulumi.ts";
 import { diagnoseCluster } from "../status/diagnosis.ts";
 import { describeRemainingQuorum } from "../status/quorum.ts";

@@ -42,7 +42,7 @@ import {
 } from "../recovery/migrateIn.ts";
 import { SshSession } from "../remote/sshSession.ts";
 import { getClusterName, readStackOutputs } from "../stack/outputs.ts";
-import type { OperatorConfirmation } from "../terminal/confirmation.ts";
+import type { OperatorConfirmation } from "../stack/confirmation.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { ProgressLine } from "../terminal/progressLine.ts";
 import { exitCodes, printProgress } from "../terminal/output.ts";

@@ -8,7 +8,7 @@ import { findClusterKmsKeys } from "../stateRepair/find.ts";
 import { listTaggedResources } from "../aws/inventory.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { exitCodes, printProgress } from "../terminal/output.ts";
-import type { OperatorConfirmation } from "../terminal/confirmation.ts";
+import type { OperatorConfirmation } from "../stack/confirmation.ts";
 import { progressReporter } from "../terminal/progress.ts";
 import { getAwsClientConfig, identifyCaller } from "../aws/credentials.ts";
 import { describeTargetCluster, activateTargetCluster } from "../stack/target.ts";

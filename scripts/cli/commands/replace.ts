@@ -14,7 +14,7 @@ import {
 import { gatherMemberStatuses } from "../status/examine.ts";
 import { queryMemberStatus, queryGroupInstance } from "../status/members.ts";
 import { describeRemainingQuorum } from "../status/quorum.ts";
-import type { OperatorConfirmation } from "../terminal/confirmation.ts";
+import type { OperatorConfirmation } from "../stack/confirmation.ts";
 import { CommandRefusedError } from "../terminal/errors.ts";
 import { exitCodes, printResult, printProgress } from "../terminal/output.ts";
 import { pollWithProgress, type PollResult } from "../terminal/poll.ts";

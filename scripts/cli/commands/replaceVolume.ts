@@ -10,7 +10,7 @@ import { diagnoseCluster } from "../status/diagnosis.ts";
 import { gatherMemberStatuses } from "../status/examine.ts";
 import { listDivergedCopyNotes } from "../status/members.ts";
 import { describeRemainingQuorum, describeVolumeLossRisk } from "../status/quorum.ts";
-import type { OperatorConfirmation } from "../terminal/confirmation.ts";
+import type { OperatorConfirmation } from "../stack/confirmation.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { exitCodes, printResult, printProgress } from "../terminal/output.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";

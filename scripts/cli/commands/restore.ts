@@ -26,7 +26,7 @@ import {
   type ClusterStackOutputs,
 } from "../stack/outputs.ts";
 import { pickFollowerOrAny } from "../status/members.ts";
-import { confirmByClusterName, type OperatorConfirmation } from "../terminal/confirmation.ts";
+import { confirmByClusterName, type OperatorConfirmation } from "../stack/confirmation.ts";
 import { exitCodes, printResult, printJson, printProgress } from "../terminal/output.ts";
 import { formatCliCommand, addStackFlagsToCommands } from "../stack/pulumi.ts";
 import { callAgent } from "../remote/agentCalls.ts";

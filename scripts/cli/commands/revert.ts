@@ -24,7 +24,7 @@ import { describeLateDeletes, describeSkippedKeys, describeRevertPlan } from "..
 import { getClusterName, readStackOutputs, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { formatCliCommand } from "../stack/pulumi.ts";
 import { pickFollowerOrAny } from "../status/members.ts";
-import { confirmByClusterName } from "../terminal/confirmation.ts";
+import { confirmByClusterName } from "../stack/confirmation.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { exitCodes, printResult, printJson, printProgress } from "../terminal/output.ts";
 import { progressReporter } from "../terminal/progress.ts";

@@ -23,7 +23,7 @@ import {
 import { runPulumi, getClusterSelection, addStackFlagsToCommands } from "../stack/pulumi.ts";
 import { deriveOutputsFromState, type ClusterStateResources } from "../stack/stateOutputs.ts";
 import { exitCodes } from "../terminal/output.ts";
-import type { OperatorConfirmation } from "../terminal/confirmation.ts";
+import type { OperatorConfirmation } from "../stack/confirmation.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";
 import { sendAgentCommand } from "../remote/agentCalls.ts";
 

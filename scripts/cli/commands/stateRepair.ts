@@ -44,7 +44,7 @@ import {
   getClusterSelection,
 } from "../stack/pulumi.ts";
 import { exitCodes } from "../terminal/output.ts";
-import type { OperatorConfirmation } from "../terminal/confirmation.ts";
+import type { OperatorConfirmation } from "../stack/confirmation.ts";
 import { basename } from "node:path";
 import { getAwsClientConfig, identifyCaller } from "../aws/credentials.ts";
 

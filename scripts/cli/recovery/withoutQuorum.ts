@@ -10,8 +10,8 @@ import { pickFollowerOrAny } from "../status/members.ts";
 import { requireMember, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { formatTable } from "../terminal/table.ts";
 import { describeRestorePoint, parseRestorePointOptions } from "./restorePoint.ts";
-import { confirmationCounter } from "../terminal/confirmation.ts";
 import { openCluster } from "../remote/openCluster.ts";
+import { commandContext } from "../stack/context.ts";
 
 export type RollCallReport = AgentResponse<"restore">;
 
@@ -102,7 +102,7 @@ export async function restoreWithoutQuorum(
     process.stdout.write(`\nnothing was changed; to restore: --confirm ${before.cluster}\n`);
     return undefined;
   }
-  confirmationCounter.granted += 1;
+  commandContext.isConfirmed = true;
   // Only the member that has a copy on its volume can upload it.
   const holder = before.chosen?.holder ?? host;
   const requested = { ...common, confirm, "timeout-seconds": seconds };

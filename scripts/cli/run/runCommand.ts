@@ -4,7 +4,6 @@ import { errorMessage } from "../../../components/contract/errorMessage.ts";
 import type { CommandOutcome } from "../../../components/contract/events.ts";
 import { setClusterSelection } from "../stack/pulumi.ts";
 import { describeTargetCluster, type TargetCluster } from "../stack/target.ts";
-import { confirmationCounter } from "../terminal/confirmation.ts";
 import { CommandRefusedError, UsageError } from "../terminal/errors.ts";
 import { exitCodes, printProgress } from "../terminal/output.ts";
 import { type ClusterSelection, commandContext } from "../stack/context.ts";
@@ -86,7 +85,7 @@ export async function runCommand(spec: CommandSpec, run: () => Promise<number>):
   );
   commandContext.onTarget = undefined;
   await started;
-  await write?.(classifyCommandOutcome(spec, exit, confirmationCounter.granted > 0)).catch(warn);
+  await write?.(classifyCommandOutcome(spec, exit, commandContext.isConfirmed)).catch(warn);
   if ("error" in exit) throw exit.error;
   return exit.code;
 }

@@ -52,8 +52,10 @@ export interface CommandContext {
   readCluster?: (() => Promise<ClusterStackOutputs>) | undefined;
   /** Empty until the cluster was read. */
   target: TargetCluster;
+  /** Lets the command's event tell a refusal from a failure. */
+  isConfirmed: boolean;
   /** Runs once, when the target is first known. If it throws, the command ends. */
   onTarget?: ((target: TargetCluster) => Promise<void>) | undefined;
 }
 
-export const commandContext: CommandContext = { selection: {}, target: {} };
+export const commandContext: CommandContext = { selection: {}, target: {}, isConfirmed: false };

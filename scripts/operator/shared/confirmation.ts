@@ -1,6 +1,6 @@
 /** The older scripts never prompt: a flag such as `--apply` confirms. */
 
-import type { OperatorConfirmation } from "../../cli/terminal/confirmation.ts";
+import type { OperatorConfirmation } from "../../cli/stack/confirmation.ts";
 
 /** Confirms if the flag was given, and otherwise prints the dry-run message. */
 export function confirmByFlag(isGiven: boolean, dryRunMessage = ""): OperatorConfirmation {

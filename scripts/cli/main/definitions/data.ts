@@ -8,7 +8,7 @@ import type { BackupImportOptions } from "../../commands/backupImport.ts";
 import type { MigrateCommandOptions } from "../../commands/migrate.ts";
 import type { RestoreCommandOptions } from "../../commands/restore.ts";
 import type { GetOrRevertOptions } from "../../commands/revert.ts";
-import { confirmByClusterName } from "../../terminal/confirmation.ts";
+import { confirmByClusterName } from "../../stack/confirmation.ts";
 import { progressReporter } from "../../terminal/progress.ts";
 import {
   createConfirmOption,

@@ -1,7 +1,7 @@
 /** Defines the commands that restart, replace and fence members. */
 
 import type { Command } from "commander";
-import { confirmByClusterName } from "../../terminal/confirmation.ts";
+import { confirmByClusterName } from "../../stack/confirmation.ts";
 import {
   createConfirmOption,
   defineClusterCommand,

@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import type { AcceptCommandOptions } from "../../../accept/command.ts";
-import { confirmByClusterName } from "../../terminal/confirmation.ts";
+import { confirmByClusterName } from "../../stack/confirmation.ts";
 import {
   createConfirmOption,
   defineCommand,

@@ -1,6 +1,7 @@
 /** Asks the operator for confirmation before a destructive step. */
 
-import { promptForLine } from "./prompt.ts";
+import { promptForLine } from "../terminal/prompt.ts";
+import { commandContext } from "./context.ts";
 
 /** How a destructive command gets its confirmation: from a flag or a prompt. */
 export interface OperatorConfirmation {
@@ -13,9 +14,6 @@ export interface OperatorConfirmation {
   /** Returns whether to proceed; if not, prints how to confirm. `verb` completes "to …". */
   ask(cluster: string, verb: string): Promise<boolean>;
 }
-
-/** Counts confirmations, so that a command's event can tell a refusal from a failure. */
-export const confirmationCounter = { granted: 0 };
 
 function assertClusterNameMatches(cluster: string, typed: string): void {
   if (typed.trim() !== cluster) throw new Error(`this is the cluster ${cluster}, not ${typed}`);
@@ -35,7 +33,7 @@ export function confirmByClusterName(given: string | undefined): OperatorConfirm
       const typed = given ?? (isInteractive ? await promptForLine(question, process.stderr) : "");
       if (typed !== "" || given !== undefined) {
         assertClusterNameMatches(cluster, typed);
-        confirmationCounter.granted += 1;
+        commandContext.isConfirmed = true;
         return true;
       }
       process.stderr.write(`\nnothing was changed; to ${verb}: --confirm ${cluster}\n`);
