@@ -218,13 +218,15 @@ export const progressLinePrefix = "progress: ";
 
 export type AgentCommandName = keyof AgentCommandSpecs;
 
-type OptionNames<Name extends AgentCommandName, Kind extends string> =
-  AgentCommandSpecs[Name] extends Record<Kind, infer Options> ? keyof Options : never;
+/** A command's row, in which `required` and `optional` always exist. */
+type OptionRules<Name extends AgentCommandName> = AgentCommandSpecs[Name] & {
+  required: unknown;
+  optional: unknown;
+};
 
-export type AgentCommandOptions<Name extends AgentCommandName, Value = string> = Readonly<
-  Record<OptionNames<Name, "required">, Value> &
-    Partial<Record<OptionNames<Name, "optional">, Value | undefined>>
->;
+export type AgentCommandOptions<Name extends AgentCommandName, Value = string> = {
+  readonly [Option in keyof OptionRules<Name>["required"]]: Value;
+} & { readonly [Option in keyof OptionRules<Name>["optional"]]?: Value | undefined };
 
 export type AgentResponse<Name extends AgentCommandName> = AgentCommandSpecs[Name] extends {
   answer: infer Schema;
