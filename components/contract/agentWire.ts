@@ -6,6 +6,7 @@
 import { z } from "zod";
 
 import type { AgentCommandName } from "./agentApi.ts";
+import { agentBinaryPath } from "./machinePaths.ts";
 
 /**
  * Builds a remote command that runs `argv` exactly as given, with no shell interpretation. ssh
@@ -39,6 +40,17 @@ export const repeatArgv: readonly string[] = [
   'while "$@" 2>&1 | tail -n 1; do sleep 2; done',
   "sh",
 ];
+
+/**
+ * Prints a member's status until the connection ends. An older agent rejects `--follow`, and is
+ * asked repeatedly. A viewer may send only that second form, which the launcher recognises.
+ */
+export function buildFollowStatusCommand(isViewer: boolean): string {
+  const repeated = encodeRemoteCommand([...repeatArgv, agentBinaryPath, "status"], { root: true });
+  return isViewer
+    ? repeated
+    : `sudo -n ${agentBinaryPath} status --follow 2>/dev/null || ${repeated}`;
+}
 
 /** Reads the journal without the agent, which may be broken, and without colours. */
 export const journalArgv: readonly string[] = [

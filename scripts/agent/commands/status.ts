@@ -39,7 +39,7 @@ interface MachineStatus extends StatusAnswer {
 
 const factTimeoutSeconds = 5;
 
-/** `status --watch` asks every two seconds, so costly facts that seldom change are kept. */
+/** `status --watch` asks every few seconds, so costly facts that seldom change are kept. */
 const costlyFactLifetimeMs = 30_000;
 
 const readOwnInstanceId = memoizeAsync(readInstanceId);

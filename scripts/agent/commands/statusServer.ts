@@ -2,8 +2,9 @@
 
 import { once } from "node:events";
 import { chmod, mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
-import { createServer, type Server } from "node:http";
+import { createServer, type Server, type ServerResponse } from "node:http";
 import { dirname } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { paths } from "../adapters/os/paths.ts";
 import { writeFileDurably } from "../adapters/os/files.ts";
@@ -33,9 +34,25 @@ export async function installLauncher(): Promise<void> {
   await writeFileDurably(paths.launcher, script, { mode: 0o755 });
 }
 
-/** Answers every HTTP request on a Unix socket with the status. */
+const followIntervalMs = 2500;
+
+async function streamStatus(
+  response: ServerResponse,
+  collect: () => Promise<object>,
+): Promise<void> {
+  while (!response.destroyed) {
+    if (!response.writableNeedDrain) response.write(`${JSON.stringify(await collect())}\n`);
+    await sleep(followIntervalMs);
+  }
+}
+
+/** Answers HTTP requests on a Unix socket with the status; `/follow` keeps sending it. */
 export async function serveStatus(socket: string, collect: () => Promise<object>): Promise<Server> {
-  const server = createServer((_, response) => {
+  const server = createServer(({ url }, response) => {
+    if (url === "/follow") {
+      streamStatus(response, collect).catch(() => response.destroy());
+      return;
+    }
     void collect()
       .then((status) => response.end(JSON.stringify(status)))
       .catch(() => response.writeHead(500).end());

@@ -1,7 +1,6 @@
 /** `status --watch`: shows the cluster's state live. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { buildAgentArgv } from "../../../components/contract/agentApi.ts";
 import { signInEarlyForMfa } from "../aws/credentials.ts";
 import { readRaisedAlarms, type RaisedAlarms } from "../aws/alarms.ts";
 import {
@@ -57,7 +56,7 @@ export class MemberStatusStream {
   async follow(session: SshSession): Promise<never> {
     const { name, groupName } = this.#member;
     for (;;) {
-      const reason = await session.repeat(name, buildAgentArgv("status", {}), (line) => {
+      const reason = await session.followStatus(name, (line) => {
         this.#line = line;
         this.#heardAt = Date.now();
         this.#why = undefined;

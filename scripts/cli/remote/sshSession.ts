@@ -24,7 +24,10 @@ import { buildJumpHostArguments } from "../stack/jumpHost.ts";
 import { printProgress } from "../terminal/output.ts";
 import { RefusedLogins } from "./refusedLogins.ts";
 import { bastionHostAlias, writeSshFiles } from "./sshFiles.ts";
-import { encodeRemoteCommand, repeatArgv } from "../../../components/contract/agentWire.ts";
+import {
+  buildFollowStatusCommand,
+  encodeRemoteCommand,
+} from "../../../components/contract/agentWire.ts";
 import { withRetries } from "../../../components/contract/retry.ts";
 
 // ssh starts the jump through the bastion with $SHELL, which may be `nologin`.
@@ -163,18 +166,14 @@ export class SshSession {
   }
 
   /**
-   * Runs an agent command every two seconds over one connection, and passes on the last line of
-   * each run. Returns why the connection ended. Throws if every member refuses the key.
+   * Passes on each line of a member's status, over one connection. Returns why the connection
+   * ended. Throws if every member refuses the key.
    */
-  async repeat(
-    member: string,
-    args: readonly string[],
-    onOutput: (line: string) => void,
-  ): Promise<string> {
+  async followStatus(member: string, onOutput: (line: string) => void): Promise<string> {
     const refusal = await this.findRefusal(member);
     this.refusals.throwIfAllRefused();
     if (refusal !== undefined) return refusal;
-    const command = encodeRemoteCommand([...repeatArgv, agentBinaryPath, ...args], { root: true });
+    const command = buildFollowStatusCommand(this.stack.operator?.role === "viewer");
     const child = execaWithPosixShell("ssh", [...this.buildSshArguments(member), command], {
       reject: false,
       stdin: "ignore",

@@ -1,7 +1,6 @@
 /** Tests that the launcher starts no agent for `status` while one is running. */
 
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import {
   mkdirSync,
   mkdtempSync,
@@ -14,6 +13,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { execa } from "execa";
 import { agentBinaryPath, statusSocketPath } from "../../../components/contract/machinePaths.ts";
@@ -55,10 +55,23 @@ test("only a missing or failing agent lets another start; a busy one gives its l
 
   assert.deepEqual(JSON.parse(await ask(view(agentBinaryPath, "status"))), status);
   assert.equal(await ask(view(agentBinaryPath, "restart")), "new view");
-  const watch = launch(view(...repeatArgv, agentBinaryPath, "status"));
-  assert.deepEqual(JSON.parse(String(await once(watch.stdout, "data"))), status);
-  watch.stdout.destroy();
-  await watch;
+  for (const args of [["status", "--follow"], view(...repeatArgv, agentBinaryPath, "status")]) {
+    const urls: unknown[] = [];
+    server.on("request", ({ url }) => urls.push(url));
+    const watch = launch(args);
+    const lines: unknown[] = [];
+    for await (const line of createInterface(watch.stdout))
+      if (lines.push(JSON.parse(line)) === 3) break;
+    assert.deepEqual(
+      [lines, urls],
+      [
+        [status, status, status],
+        ["/", "/follow"],
+      ],
+    );
+    watch.stdout.destroy();
+    await watch;
+  }
 
   collect.mock.resetCalls();
   collect.mock.mockImplementationOnce(() => Promise.reject(new Error("unreadable")));
