@@ -181,6 +181,8 @@ const table: readonly (readonly [string, number, Setup?])[] = [
     { stopAt: 'ran "yes"' },
   ],
   ["watch -i", 3, { input: "nonsense\n" }],
+  // Before any lease: one that expires on a slow host would raise the raft index of one side first.
+  ["endpoint status", 0],
   ["lease grant 600", 0],
   ["put --lease $lease leased", 0, { input: "value" }],
   ["lease timetolive $lease --keys", 0],
@@ -200,7 +202,6 @@ const table: readonly (readonly [string, number, Setup?])[] = [
   ["alarm list", 0],
   ["alarm disarm", 0],
   ["endpoint health", 0],
-  ["endpoint status", 0],
   ["endpoint hashkv --rev 3", 0],
   ["member list", 0],
   ["move-leader $leader", 0],
