@@ -8,6 +8,7 @@ import {
   type GenerationSwitchRequest,
 } from "../../../scripts/cli/recovery/switch.ts";
 import { outcome } from "./outcomes.ts";
+import { decodeRemoteArgv } from "../../../components/contract/agentWire.ts";
 
 const plan = {
   generation: 1,
@@ -26,9 +27,11 @@ const source = { key: "control/sources/x", sha256: "5".repeat(64) };
 function createMembers(...failing: string[]) {
   const requested = new Set<string>();
   const switches: string[] = [];
-  const agent = (name: string, command: string, options: { source?: string }) => {
-    if (command === "switch") switches.push(options.source === undefined ? name : "begin");
-    const stdout = JSON.stringify(options.source === undefined ? {} : { begun: 2 });
+  const run = (name: string, line: string) => {
+    const [, command = "", ...options] = decodeRemoteArgv(line);
+    const begins = options.includes("--source");
+    if (command === "switch") switches.push(begins ? "begin" : name);
+    const stdout = JSON.stringify(begins ? { begun: 2 } : {});
     const failure = { ...outcome, code: 1, stderr: "it failed" };
     const fails = failing.includes(`${name} ${command}`);
     return Promise.resolve(fails ? failure : { ...outcome, stdout });
@@ -41,7 +44,7 @@ function createMembers(...failing: string[]) {
       requested.add(name);
     };
     const request = { cluster: "c", plan, worker: "m2", source, copy: "k", ...changes };
-    return switchGeneration({ agent, keep } as never, request);
+    return switchGeneration({ run, keep } as never, request);
   };
   return { restore, switches };
 }
