@@ -1,6 +1,7 @@
 /** The table of the tasks that run beside the main loop, in the order in which they start. */
 
-import type { Machine } from "../adapters/machine/desiredState.ts";
+import { createPreloadTick } from "../adapters/etcd/preloadRequests.ts";
+import { loadCachedApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
 import { uploadSpooledEvents } from "../adapters/machine/eventUpload.ts";
 import { applyRevokedClients } from "../adapters/machine/revokedClients.ts";
 import { createLoginsTick } from "../adapters/machine/sshd.ts";
@@ -13,6 +14,7 @@ import { createOsUpdateTick } from "./rebootWatch.ts";
 import type { BackgroundTask } from "./taskRunner.ts";
 import { tickUpkeep, upkeepIntervalMs } from "./upkeepTimer.ts";
 import { probeVolumeOnce } from "./volumeWatch.ts";
+import { memoizeAsync } from "../adapters/os/memoize.ts";
 
 export function listBackgroundTasks(
   machine: Machine,
@@ -22,6 +24,10 @@ export function listBackgroundTasks(
   const noSpace = new NoSpaceClearer(machine);
   const notices = new InstanceNoticeHandler(machine);
   const probeMs = 1000 * frozenEtcdProbePolicy.everySeconds;
+  const readSelf = memoizeAsync(async () => ({
+    name: machine.member,
+    address: (await loadCachedApprovedState(machine)).config.address,
+  }));
   // Columns: name, condition, first delay (ms), interval (ms), tick.
   return [
     ["watch the volume", "booted", 0, 5000, () => probeVolumeOnce(machine)],
@@ -30,6 +36,7 @@ export function listBackgroundTasks(
     ["send clients to the other members", "etcdStarted", 500, 500, () => noSpace.redirectClients()],
     ["clear NOSPACE", "etcdStarted", 0, 5000, (pause) => noSpace.tick(pause)],
     ["check for a frozen etcd", "etcdStarted", probeMs, probeMs, createFrozenEtcdTick(machine)],
+    ["preload the database", "etcdStarted", 0, 1000, createPreloadTick(readSelf), "logOnce"],
     ["revoke clients", "etcdStarted", 60_000, 60_000, () => applyRevokedClients(machine)],
     ["do upkeep", "etcdStarted", 5000, upkeepIntervalMs, (pause) => tickUpkeep(machine, pause)],
     ["follow AWS's notices", "etcdStarted", 0, 60_000, (pause) => notices.tick(pause), "logOnce"],

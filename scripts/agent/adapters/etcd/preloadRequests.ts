@@ -1,0 +1,77 @@
+/**
+ * Lets any agent have a member's database read into that member's page cache. A request is a key
+ * in etcd, which the member's agent deletes when it is done. Only speed depends on it.
+ */
+
+import { stat } from "node:fs/promises";
+
+import { withRetries } from "../../../../components/contract/retry.ts";
+import { preloadDatabase, smallDatabaseBytes } from "../datadir/preload.ts";
+import { describeError, logLine } from "../os/log.ts";
+import { paths } from "../os/paths.ts";
+import { EtcdEndpoint, readAgentTls, withEtcdClient, type ClientTls } from "./client.ts";
+
+interface MemberAddress {
+  readonly name: string;
+  readonly address: string;
+}
+
+const buildRequestKey = (member: string): string => `etcd-cluster/preload/${member}`;
+
+/** Long enough to outlast another agent's hash of a cached database. */
+const etcdCallTimeoutMs = 5000;
+
+/**
+ * Has a member preload its database, and returns whether etcd can now scan it quickly. It may not
+ * if an alarm blocks writes, the agent is stopped or older, or the database does not fit in memory.
+ */
+export async function requestPreload(
+  { name, address }: MemberAddress,
+  dbBytes: number,
+  tls: ClientTls,
+): Promise<boolean> {
+  if (dbBytes <= smallDatabaseBytes) return true;
+  const key = buildRequestKey(name);
+  // Time for two reads at gp3's 125 MiB/s: the first may evict its own pages instead of older ones.
+  const timeoutSeconds = Math.ceil(10 + (20 * dbBytes) / 2 ** 30);
+  const request = async (etcd: EtcdEndpoint): Promise<void> => {
+    // The key outlives the wait, so that its expiry is not taken for the answer.
+    await etcd.claim(key, "requested", timeoutSeconds + 10);
+    await withRetries({ timeoutSeconds, pauseMs: 200 }, async () => {
+      if ((await etcd.read(key)) !== undefined) {
+        throw new Error(`its agent has not confirmed that within ${timeoutSeconds} s`);
+      }
+    });
+  };
+  try {
+    await withEtcdClient(address, etcdCallTimeoutMs, request, tls);
+    return true;
+  } catch (error) {
+    logLine(`the database of ${name} may not be in memory: ${describeError(error)}`);
+    return false;
+  }
+}
+
+/** Creates the background task that answers this member's requests. */
+export function createPreloadTick(readSelf: () => Promise<MemberAddress>): () => Promise<void> {
+  let etcd: EtcdEndpoint | undefined;
+  return async () => {
+    const file = await stat(paths.database).catch(() => undefined);
+    if (file === undefined || file.size <= smallDatabaseBytes) return;
+    const { name, address } = await readSelf();
+    const key = buildRequestKey(name);
+    etcd ??= new EtcdEndpoint(address, await readAgentTls(), etcdCallTimeoutMs);
+    try {
+      const request = await etcd.read(key);
+      // Only a read that needs no disk shows that the whole database stays in the cache.
+      if (request !== undefined && ((await preloadDatabase()) || (await preloadDatabase()))) {
+        await etcd.giveBack(key, request);
+      }
+    } catch (error) {
+      // Connect again next time, because the certificate may have changed.
+      etcd.close();
+      etcd = undefined;
+      throw error;
+    }
+  };
+}
