@@ -5,6 +5,7 @@
 
 import { z } from "zod";
 
+import { maxQuotaBytes, scaleTimeoutSeconds } from "./dataTimeout.ts";
 import * as answers from "./agentResponses.ts";
 import { memberNamePattern } from "./memberName.ts";
 import { keysResponseSchema } from "./pastKeys.ts";
@@ -38,6 +39,8 @@ export interface AgentCommandSpec {
   readonly answer?: z.ZodType<object>;
   /** The time limit, on top of `--timeout-seconds`. Absent if the handler sets its own. */
   readonly timeoutSeconds?: number;
+  /** The time limit grows by this many passes over the member's database. */
+  readonly dataPasses?: number;
   /** `low` runs the command under resource limits, so that it does not disturb etcd. */
   readonly priority?: "low";
   /** No caller retries the command, so it waits out S3's throttling itself. */
@@ -59,9 +62,12 @@ const rolloutCommandSpec = {
   retriesS3: true,
 } as const;
 
-/** The limit is long enough to replay several hours of the log archive more than once. */
+/**
+ * The limit is long enough to replay several hours of the log archive more than once, on the largest
+ * database: the member's own says nothing about the size of a copy in the bucket.
+ */
 const replayCommandSpec = {
-  timeoutSeconds: 3500,
+  timeoutSeconds: scaleTimeoutSeconds(3500, maxQuotaBytes, 12),
   priority: "low",
   retriesS3: true,
   showsMessages: true,
@@ -86,10 +92,12 @@ export const agentCommands = {
     required: timeoutOption,
     answer: answers.replaceResponseSchema,
   },
-  restart: { timeoutSeconds: 240, answer: answers.restartResponseSchema },
+  restart: { timeoutSeconds: 240, dataPasses: 3, answer: answers.restartResponseSchema },
   "move-leader": { timeoutSeconds: 60, answer: answers.moveLeaderResponseSchema },
   resize: {
     timeoutSeconds: 15,
+    // A backup, and up to six members that receive and load the data.
+    dataPasses: 3 + 6 * 3,
     retriesS3: true,
     required: {
       members: new RegExp(`^${memberSpecPattern}(,${memberSpecPattern}){0,6}$`),
@@ -97,7 +105,7 @@ export const agentCommands = {
     },
   },
   restore: {
-    timeoutSeconds: copyTimeoutSeconds,
+    timeoutSeconds: replayCommandSpec.timeoutSeconds,
     showsMessages: true,
     retriesS3: true,
     optional: {
@@ -186,6 +194,7 @@ export const agentCommands = {
     ...replayCommandSpec,
     readsKeys: true,
     timeoutSeconds: copyTimeoutSeconds,
+    dataPasses: 2,
     required: { depth: /^\d$/ },
     optional: { prefix: /^/ },
     answer: usageResponseSchema,
@@ -199,6 +208,8 @@ export const agentCommands = {
   status: { timeoutSeconds: 15, role: "viewer", answer: answers.statusResponseSchema },
   backup: {
     timeoutSeconds: copyTimeoutSeconds,
+    // It may have to wait for another backup.
+    dataPasses: 2 * 3,
     retriesS3: true,
     required: { reason: backupReasonPattern },
     answer: answers.backupResponseSchema,
@@ -208,7 +219,8 @@ export const agentCommands = {
   // The limit is the longest that apt may keep the other members waiting for the update lock.
   "os-update": { timeoutSeconds: 900 },
   look: { timeoutSeconds: 60 },
-  upkeep: { timeoutSeconds: 3500 },
+  // One run may take a backup, defragment, and drill the backup and the log.
+  upkeep: { timeoutSeconds: 3500, dataPasses: 30 },
 } as const satisfies Record<string, AgentCommandSpec>;
 
 type AgentCommandSpecs = typeof agentCommands;
@@ -240,11 +252,14 @@ export const findAgentCommand = (name: string): AgentCommandSpec | undefined =>
 
 /** The seconds after which the agent gives a command up; undefined if its handler decides. */
 export function computeAgentTimeout(
-  { timeoutSeconds }: AgentCommandSpec,
+  { timeoutSeconds, dataPasses = 0 }: AgentCommandSpec,
   options: object,
+  dbBytes: number = maxQuotaBytes,
 ): number | undefined {
   const own = "timeout-seconds" in options ? Number(options["timeout-seconds"] ?? 0) : 0;
-  return timeoutSeconds === undefined ? undefined : timeoutSeconds + own;
+  return timeoutSeconds === undefined
+    ? undefined
+    : scaleTimeoutSeconds(timeoutSeconds + own, dbBytes, dataPasses);
 }
 
 /** Builds the argv for `etcd-agent` from a command and its options. */

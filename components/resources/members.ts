@@ -100,6 +100,7 @@ export class ClusterMembers {
 
   private readonly namePrefix: string;
   private readonly region: string;
+  private readonly quotaGiB: number;
   /** A trigger of every command, which changes after a run that did not finish. */
   private readonly attempt: pulumi.Output<number>;
   private readonly parent: pulumi.Resource;
@@ -109,6 +110,7 @@ export class ClusterMembers {
     this.namePrefix = name;
     const { allowed, options } = args.foundation;
     this.region = options.region;
+    this.quotaGiB = options.backendQuotaGiB;
     this.attempt = allowed.attempt;
     this.identities = listMemberNames(options.size).map((member) => {
       const zone = allowed.apply(({ places }) => places.zoneOf[member] ?? "");
@@ -294,7 +296,9 @@ export class ClusterMembers {
       `${this.namePrefix}-${identity.member}-${how}`,
       {
         connection: buildMemberConnection(identity, ssh),
-        create: machine.configSha256.apply((sha256) => formatRolloutCommand(how, sha256)),
+        create: machine.configSha256.apply((sha256) =>
+          formatRolloutCommand(how, sha256, this.quotaGiB),
+        ),
         addPreviousOutputInEnv: false,
         triggers: [machine.configSha256, this.attempt],
       },

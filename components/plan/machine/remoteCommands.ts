@@ -3,6 +3,7 @@
  * prints a failed command in full. Each enforces its own timeout.
  */
 
+import { scaleTimeoutSeconds } from "../../contract/dataTimeout.ts";
 import {
   buildAgentArgv,
   type AgentCommandName,
@@ -39,6 +40,9 @@ export const remoteCommandTimeouts = {
   /** For one round of a member's health checks. */
   verifySeconds: 90,
 } as const;
+
+/** Passes over the data: a start takes three, and so does a backup or the copy for a rejoin. */
+const rolloutDataPasses = { repair: 0, converge: 6, bootstrap: 6 } as const;
 
 /** The member whose sshd to wait for. Values that contain shell syntax are refused. */
 export interface SshWaitTarget {
@@ -81,10 +85,15 @@ export function formatSshWaitCommand(wait: SshWaitTarget): string {
 export function formatRolloutCommand(
   how: "repair" | "converge" | "bootstrap",
   configSha256: string,
+  quotaGiB: number,
 ): string {
   return formatAgentShellCommand(how, {
     config: configSha256,
-    "timeout-seconds": remoteCommandTimeouts[`${how}Seconds`],
+    "timeout-seconds": scaleTimeoutSeconds(
+      remoteCommandTimeouts[`${how}Seconds`],
+      quotaGiB * 2 ** 30,
+      rolloutDataPasses[how],
+    ),
   });
 }
 

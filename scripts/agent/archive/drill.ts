@@ -7,6 +7,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 
+import { scaleTimeoutSeconds } from "../../../components/contract/dataTimeout.ts";
 import { describeReplayMismatch } from "../../../components/contract/replayMismatch.ts";
 import { hashKeys } from "../adapters/datadir/keyHashes.ts";
 import { inspectRestoredData } from "../adapters/etcd/restoredEtcd.ts";
@@ -38,8 +39,8 @@ import { recoverFromArchive, type ArchiveReplayResult } from "./replay.ts";
 /** Half the batch size of a real recovery, because the live etcd needs memory too. */
 const drillReplayBatchBytes = 64 * 2 ** 20;
 
-/** Time limit for each replay: backups and routine defragmentation here wait for the drill. */
-const maxLogDrillMinutes = 15;
+/** Base of each replay's time limit: backups and routine defragmentation wait for the drill. */
+const logDrillTimeoutSeconds = 900;
 
 /**
  * Drills the newest backup and, if it passes, the archived log after it. A busy bucket, a full disk
@@ -104,14 +105,15 @@ async function drillArchivedLog(
     (await etcd.status()).dbSizeBytes,
   );
   await assertFreeSpace({ dbBytes, quotaBytes: getQuotaBytes(config), copies: 3 });
+  const timeoutSeconds = scaleTimeoutSeconds(logDrillTimeoutSeconds, dbBytes, 6);
   const replay: LogReplay = (prunes) => {
-    const deadline = performance.now() + maxLogDrillMinutes * 60_000;
+    const deadline = performance.now() + timeoutSeconds * 1000;
     const workDir = { folder, etcdFolder: paths.etcdFolder, log: logLine, prunes };
     return recoverFromArchive(bucket, { ...backup, journal }, end, workDir, {
       portionBytes: drillReplayBatchBytes,
       each: (entry) => {
         if (performance.now() > deadline)
-          throw new Error(`it takes more than ${maxLogDrillMinutes} minutes to apply`);
+          throw new Error(`it takes more than ${Math.floor(timeoutSeconds / 60)} minutes to apply`);
         return entry;
       },
     });

@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 
+import { maxQuotaBytes, scaleTimeoutSeconds } from "../../../components/contract/dataTimeout.ts";
 import { backupReasonPattern } from "../../../components/contract/agentApi.ts";
 import { rewriteRecordForReplication } from "../adapters/aws/recordStore.ts";
 import { readDatabase, type DatabaseFacts } from "../adapters/datadir/database.ts";
@@ -21,7 +22,7 @@ import type { HashKvResult } from "../cluster/memberList.ts";
 import type { VolumeMarker } from "../cluster/volumeMarker.ts";
 
 /** How long to wait for another backup on this machine to finish. */
-const backupLockWaitSeconds = 900;
+const backupLockWaitSeconds = scaleTimeoutSeconds(900, maxQuotaBytes, 3);
 
 /** Generous, because hashing all keys is slow. */
 const etcdCallTimeoutMs = 60_000;

@@ -1,5 +1,8 @@
 /** The handler of each agent command. A command's code is loaded only when it runs. */
 
+import { paths } from "../adapters/os/paths.ts";
+import { readFileSize } from "../adapters/os/files.ts";
+import { scaleTimeoutSeconds } from "../../../components/contract/dataTimeout.ts";
 import {
   agentCommands,
   computeAgentTimeout,
@@ -7,6 +10,7 @@ import {
   type AgentCommandName,
   type AgentCommandOptions,
   type MismatchedFieldPaths,
+  type AgentCommandSpec,
 } from "../../../components/contract/agentApi.ts";
 import { retryWhileBooting } from "../adapters/aws/throttling.ts";
 import { withTimeout } from "../adapters/os/timeout.ts";
@@ -55,7 +59,10 @@ function defineHandler<Name extends AgentCommandName, Answer>(
 ): TypeCheckedHandler<Name, Answer> {
   const checked: CommandHandler = async (args) => {
     const options = parseCommandOptions(name, args);
-    const limit = computeAgentTimeout(agentCommands[name], options);
+    const spec: AgentCommandSpec = agentCommands[name];
+    // Commands such as `status` must not touch a volume that may hang before their limit runs.
+    const dbBytes = spec.dataPasses === undefined ? 0 : await readFileSize(paths.database);
+    const limit = computeAgentTimeout(spec, options, dbBytes);
     return limit === undefined ? run(options) : withTimeout(limit, name, run(options));
   };
   return checked as TypeCheckedHandler<Name, Answer>;
@@ -110,7 +117,11 @@ export const commandHandlers: Readonly<Record<AgentCommandName, CommandHandler>>
     return takeLeadership();
   }),
   resize: defineHandler("resize", async (options) => {
-    const limit = Number(options["timeout-seconds"]);
+    const limit = scaleTimeoutSeconds(
+      Number(options["timeout-seconds"]),
+      await readFileSize(paths.database),
+      agentCommands.resize.dataPasses,
+    );
     const { parseDesiredMembers, resizeCluster } = await import("../rollout/resize.ts");
     return resizeCluster(parseDesiredMembers(options.members), limit);
   }),

@@ -1,5 +1,6 @@
 /** Gathers the facts for the agent's decisions. */
 
+import { scaleTimeoutSeconds } from "../../../components/contract/dataTimeout.ts";
 import { toCanonicalJson } from "../../../components/contract/canonicalJson.ts";
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
 import { readVolumeUsedSeconds } from "../adapters/aws/firstUse.ts";
@@ -13,7 +14,7 @@ import {
 import { readRestoreRequest } from "../adapters/machine/restoreRequest.ts";
 import { fetchRevokedClients } from "../adapters/machine/revokedClients.ts";
 import { installPki } from "../adapters/machine/tlsFiles.ts";
-import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
+import { readFileIfExists, writeFileDurably, readFileSize } from "../adapters/os/files.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { memoizeAsync } from "../adapters/os/memoize.ts";
 import { paths } from "../adapters/os/paths.ts";
@@ -165,7 +166,7 @@ export class FactGatherer {
       // Gather again: facts that matter for damaged data, such as `othersAgree`, were not read.
       return this.gather(await this.readStartState());
     }
-    const self = { ...(await this.#self(config, volumeId)), restoreRequest };
+    const self = { ...(await this.#self(config, volumeId, running && !isReady)), restoreRequest };
     const roll = await this.#rolls.observe(self, record, live.facts);
     const good = await this.#good.update(disk, record, live.facts);
     return {
@@ -256,8 +257,16 @@ export class FactGatherer {
     this.#record = undefined;
   }
 
-  async #self(config: MemberConfig, volumeId: string): Promise<OwnMemberFacts> {
+  async #self(
+    config: MemberConfig,
+    volumeId: string,
+    isStarting: boolean,
+  ): Promise<OwnMemberFacts> {
     const { member, volume, initialMembers, recovery } = config;
+    const reportsEarly = recovery.byEvidence?.quorum === true;
+    // A roll call would stop members that are all still loading their databases. A wait that the
+    // user has set applies as it is.
+    const loadingBytes = isStarting && reportsEarly ? await readFileSize(paths.database) : 0;
     return {
       member,
       volumeId,
@@ -266,8 +275,8 @@ export class FactGatherer {
         volumeId === volume.id &&
         initialMembers.some((each) => each.name === member && each.volumeId === volumeId),
       recovery: recovery.mode,
-      quorumLossSeconds: recovery.quorumLossSeconds,
-      reportsEarly: recovery.byEvidence?.quorum === true,
+      quorumLossSeconds: scaleTimeoutSeconds(recovery.quorumLossSeconds, loadingBytes, 1),
+      reportsEarly,
     };
   }
 

@@ -4,6 +4,7 @@
 
 import { createReadStream } from "node:fs";
 import { S3 } from "@aws-sdk/client-s3";
+import { maxQuotaBytes, scaleTimeoutSeconds } from "../../../components/contract/dataTimeout.ts";
 import type { AgentResponse, AgentCommandOptions } from "../../../components/contract/agentApi.ts";
 import { bucketKeys } from "../../../components/contract/storage.ts";
 import { readRecordSummary } from "../aws/backups.ts";
@@ -22,7 +23,7 @@ import { switchGeneration } from "./switch.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";
 
 /** Long enough for the members to restore the largest database. */
-const restoreVerifyTimeoutSeconds = 900;
+const restoreVerifyTimeoutSeconds = scaleTimeoutSeconds(900, maxQuotaBytes, 6);
 
 export interface ClusterSshContext {
   readonly stack: ClusterStackOutputs;

@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
+import { agentCommands, computeAgentTimeout } from "../../../components/contract/agentApi.ts";
 import {
   etcdDataDirectory,
   dataVolumeMountPoint,
@@ -98,6 +99,12 @@ describe("etcd-upkeep", () => {
     expect(service.has("Install.WantedBy")).toBe(false);
     expect(service.get("Service.Type")).toEqual(["oneshot"]);
     expect(service.get("Service.ExecStart")).toEqual(["/usr/local/bin/etcd-agent upkeep"]);
+  });
+
+  it("outlasts the command's own limit for the largest database", () => {
+    expect(Number(service.get("Service.TimeoutStartSec")?.[0])).toBeGreaterThan(
+      computeAgentTimeout(agentCommands.upkeep, {}) ?? Infinity,
+    );
   });
 
   it("does not affect etcd when it starts or stops, and has a lower priority", () => {

@@ -45,13 +45,13 @@ describe("commands", () => {
     const sha256 = "ab".repeat(32);
     const agent = "sudo -n /usr/local/bin/etcd-agent";
     expect([
-      formatRolloutCommand("repair", sha256),
-      formatRolloutCommand("converge", sha256),
-      formatRolloutCommand("bootstrap", sha256),
+      formatRolloutCommand("repair", sha256, 8),
+      formatRolloutCommand("converge", sha256, 8),
+      formatRolloutCommand("bootstrap", sha256, 8),
     ]).toEqual([
       `${agent} repair --config ${sha256} --timeout-seconds 120`,
-      `${agent} converge --config ${sha256} --timeout-seconds 900`,
-      `${agent} bootstrap --config ${sha256} --timeout-seconds 600`,
+      `${agent} converge --config ${sha256} --timeout-seconds 5700`,
+      `${agent} bootstrap --config ${sha256} --timeout-seconds 5400`,
     ]);
     expect(formatVerifyCommand(90)).toBe(
       "sudo -n /usr/local/bin/etcd-agent verify --timeout-seconds 90",

@@ -8,13 +8,13 @@ import { join } from "node:path";
 import { text as readText } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { readFileSize } from "../os/files.ts";
+import { scaleTimeoutSeconds } from "../../../../components/contract/dataTimeout.ts";
 import { withRetries } from "../../../../components/contract/retry.ts";
 import { readDatabase } from "../datadir/database.ts";
 import { withSandboxedEtcd, type SandboxFolders } from "./sandbox.ts";
 
-/**
- * Seconds for reading the log and applying its entries; etcd applies tens of thousands a second.
- */
+/** Seconds for a batch of the log archive or a member's log, not counting the database. */
 const walReplayTimeoutSeconds = 900;
 
 /** More than etcd applies on any machine. */
@@ -45,8 +45,10 @@ export async function replayWalInSandbox(options: WalReplayOptions): Promise<voi
     ...(options.isForced === true ? forceNewClusterFlags : ["--snapshot-count", "10"]),
   ];
   const env = options.isLight === true ? { GOGC: "400" } : {};
+  const dbBytes = await readFileSize(join(options.dataDirectory, "member", "snap", "db"));
+  const timeoutSeconds = scaleTimeoutSeconds(walReplayTimeoutSeconds, dbBytes, 3);
   await withSandboxedEtcd({ ...options, name: "survivor", flags, env }, async (signal) => {
-    const policy = { timeoutSeconds: walReplayTimeoutSeconds, pauseMs: 100, signal };
+    const policy = { timeoutSeconds, pauseMs: 100, signal };
     await withRetries(policy, async () => {
       const index = await queryMetric(options.folder, "etcd_server_proposals_applied_total");
       if (index < options.index) {

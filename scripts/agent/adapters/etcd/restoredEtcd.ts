@@ -4,18 +4,14 @@ import { join } from "node:path";
 
 import { z } from "zod";
 
+import { readFileSize } from "../os/files.ts";
+import { scaleTimeoutSeconds } from "../../../../components/contract/dataTimeout.ts";
 import { withRetries } from "../../../../components/contract/retry.ts";
 import type { KeyCountAndHash } from "../../cluster/memberList.ts";
 import { paths } from "../os/paths.ts";
 import { BadObjectError } from "../aws/objectStore.ts";
 import { isInputFailure, runOrThrow } from "../os/process.ts";
 import { SandboxExitError, withSandboxedEtcd, type SandboxFolders } from "./sandbox.ts";
-
-/** Long enough for etcd to start on the largest restored database. */
-const etcdStartTimeoutSeconds = 300;
-
-/** Generous, because hashing all keys is slow. */
-const etcdctlTimeoutSeconds = 120;
 
 export const drillMemberName = "drill";
 
@@ -63,10 +59,13 @@ export async function inspectRestoredData(
 }
 
 async function queryKeyCountAndHash(
-  { folder, etcdFolder }: SandboxFolders,
+  { folder, etcdFolder, dataDirectory }: SandboxFolders,
   revision: number,
   signal: AbortSignal,
 ): Promise<KeyCountAndHash> {
+  const dbBytes = await readFileSize(join(dataDirectory, "member", "snap", "db"));
+  const etcdStartTimeoutSeconds = scaleTimeoutSeconds(300, dbBytes, 2);
+  const etcdctlTimeoutSeconds = scaleTimeoutSeconds(120, dbBytes, 2);
   const etcdctl = async (format: "json" | "fields", ...args: readonly string[]): Promise<string> =>
     runOrThrow(
       join(etcdFolder, "etcdctl"),

@@ -3,6 +3,8 @@
 import { mkdir, readdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
+import { readFileSize } from "../os/files.ts";
+import { scaleTimeoutSeconds } from "../../../../components/contract/dataTimeout.ts";
 import { BadObjectError } from "../aws/objectStore.ts";
 import { downgradeDatabaseVersions } from "../datadir/versions.ts";
 import { paths } from "../os/paths.ts";
@@ -61,9 +63,6 @@ export async function saveSnapshotUnlessDefragmenting(
   }
 }
 
-/** Long enough for etcdutl to restore the largest database. */
-const snapshotRestoreTimeoutSeconds = 600;
-
 export interface SnapshotRestoreOptions {
   readonly file: string;
   /** The data directory to create, which must not exist yet. */
@@ -104,7 +103,7 @@ export async function restoreSnapshot(options: SnapshotRestoreOptions): Promise<
         options.token,
         ...(bump === 0 ? [] : ["--bump-revision", String(bump), "--mark-compacted"]),
       ],
-      { timeoutSeconds: snapshotRestoreTimeoutSeconds },
+      { timeoutSeconds: scaleTimeoutSeconds(600, await readFileSize(file), 3) },
     );
     await downgradeDatabaseVersions(join(dataDirectory, "member", "snap", "db"), etcdFolder);
   } catch (error) {

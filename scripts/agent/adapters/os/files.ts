@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { mkdir, open, readFile, rename, rm } from "node:fs/promises";
+import { mkdir, open, readFile, rename, rm, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { pipeline } from "node:stream/promises";
 
@@ -16,6 +16,11 @@ export async function readFileIfExists(path: string): Promise<string | undefined
     }
     throw error;
   }
+}
+
+/** A file's size in bytes, for a time limit; 0 when it cannot be read. */
+export async function readFileSize(path: string): Promise<number> {
+  return (await stat(path).catch(() => undefined))?.size ?? 0;
 }
 
 /**

@@ -5,7 +5,8 @@
 
 import { readFile, rm } from "node:fs/promises";
 
-import { writeFileDurably } from "./files.ts";
+import { scaleTimeoutSeconds } from "../../../../components/contract/dataTimeout.ts";
+import { writeFileDurably, readFileSize } from "./files.ts";
 import { paths } from "./paths.ts";
 import { runOrThrow, runProgram } from "./process.ts";
 
@@ -139,7 +140,9 @@ export async function startEtcd(): Promise<void> {
  * timeout.
  */
 export async function restartEtcd(): Promise<void> {
-  await runOrThrow("systemctl", ["restart", "etcd.service"], { timeoutSeconds: 120 });
+  // A starting etcd looks for free pages, builds its index, and hashes its keys.
+  const timeoutSeconds = scaleTimeoutSeconds(120, await readFileSize(paths.database), 3);
+  await runOrThrow("systemctl", ["restart", "etcd.service"], { timeoutSeconds });
 }
 
 /**
