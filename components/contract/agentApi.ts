@@ -84,7 +84,9 @@ export const agentCommands = {
   repair: rolloutCommandSpec,
   converge: rolloutCommandSpec,
   bootstrap: rolloutCommandSpec,
-  verify: { timeoutSeconds: 15, required: timeoutOption, answer: answers.verifyResponseSchema },
+  preload: { timeoutSeconds: 200 },
+  // Once the cluster is healthy, hashing follows deadlines of its own, which grow with the data.
+  verify: { timeoutSeconds: 3600, required: timeoutOption, answer: answers.verifyResponseSchema },
   replace: {
     // A member that gets its turn at the last moment still has to leave the load balancer.
     timeoutSeconds: unhealthyDetectionSeconds + 15,

@@ -139,7 +139,7 @@ type LogReplay = (prunes: boolean) => Promise<ArchiveReplayResult>;
  * compacted during the drill, or up to this revision.
  */
 async function restoreAndCompare(
-  { etcd }: RestoreDrillContext,
+  { etcd, config }: RestoreDrillContext,
   replay: LogReplay,
   folder: string,
 ): Promise<LogDrillResult> {
@@ -150,7 +150,7 @@ async function restoreAndCompare(
   const now = await etcd.linearizableRead();
   if (now < revision)
     return failLogDrill(`it leads to revision ${revision}, but the cluster is only at ${now}`);
-  const live = await queryLiveKeyHash(etcd, { key: "the log", revision });
+  const live = await queryLiveKeyHash(etcd, config, { key: "the log", revision });
   let restored: KeyCountAndHash | undefined;
   if (wasPruned === true) {
     const pruned = await hashCurrentKeys(recovered);

@@ -30,6 +30,7 @@ import {
   getRecordedKeyHash,
   checkDownloadedFile,
 } from "./store.ts";
+import { hashLiveKeys } from "./liveHash.ts";
 
 export interface RestoreDrillContext {
   readonly machine: Machine;
@@ -110,7 +111,9 @@ async function testRestoreBackup(
       const { against, problem } = compareRestoredKeys(answer, [
         [
           "live",
-          backup.rank.generation === generation ? await queryLiveKeyHash(etcd, backup) : undefined,
+          backup.rank.generation === generation
+            ? await queryLiveKeyHash(etcd, config, backup)
+            : undefined,
         ],
         ["recorded", getRecordedKeyHash(await readBackupMetadata(machine.bucket, backup.key))],
       ]);
@@ -151,6 +154,7 @@ export async function restoreForDrill(
  */
 export async function queryLiveKeyHash(
   etcd: EtcdEndpoint,
+  config: MemberConfig,
   { key, revision }: Pick<BackupInfo, "key" | "revision">,
 ): Promise<KeyCountAndHash | undefined> {
   const at = BigInt(revision);
@@ -161,8 +165,7 @@ export async function queryLiveKeyHash(
     );
   }
   try {
-    const [keys, hash] = await Promise.all([etcd.keyCount(at), etcd.hashKv(at)]);
-    return { keys, ...hash };
+    return await hashLiveKeys(etcd, config, at);
   } catch (error) {
     logLine(`not compared with the live cluster: ${describeError(error)}`);
     return undefined;

@@ -4,6 +4,7 @@ import { join } from "node:path";
 
 import { maxQuotaBytes, scaleTimeoutSeconds } from "../../../components/contract/dataTimeout.ts";
 import { backupReasonPattern } from "../../../components/contract/agentApi.ts";
+import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
 import { rewriteRecordForReplication } from "../adapters/aws/recordStore.ts";
 import { readDatabase, type DatabaseFacts } from "../adapters/datadir/database.ts";
 import { verifySnapshotFile } from "../adapters/datadir/snapshotFile.ts";
@@ -18,13 +19,13 @@ import { paths } from "../adapters/os/paths.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import { assertFreeSpace, withWorkFolder } from "../adapters/volume/scratch.ts";
 import { buildBackupKey, parseBackupKey, type BackupInfo } from "../cluster/backupKey.ts";
-import type { HashKvResult } from "../cluster/memberList.ts";
 import type { VolumeMarker } from "../cluster/volumeMarker.ts";
+import { hashLiveKeys } from "./liveHash.ts";
 
 /** How long to wait for another backup on this machine to finish. */
 const backupLockWaitSeconds = scaleTimeoutSeconds(900, maxQuotaBytes, 3);
 
-/** Generous, because hashing all keys is slow. */
+/** Generous, because another agent may have this member hash its keys. */
 const etcdCallTimeoutMs = 60_000;
 
 /**
@@ -65,7 +66,7 @@ async function snapshotAndUpload(machine: Machine, reason: string): Promise<Back
         reason,
         "etcd-version": status.version,
         "cluster-uid": marker.clusterUid,
-        ...(await buildKeyHashMetadata(etcd, backup.revision)),
+        ...(await buildKeyHashMetadata(etcd, config, backup.revision)),
       };
       await uploadAndVerifyBackup(machine, etcd, marker, backup, file, metadata);
       await rewriteRecordForReplication(machine.bucket).catch((error: unknown) => {
@@ -123,17 +124,14 @@ export function describeSnapshotAsBackup(
  */
 async function buildKeyHashMetadata(
   etcd: EtcdEndpoint,
+  config: MemberConfig,
   revision: number,
 ): Promise<Record<string, string>> {
   try {
-    const at = BigInt(revision);
-    const [keys, hash]: [number, HashKvResult] = await Promise.all([
-      etcd.keyCount(at),
-      etcd.hashKv(at),
-    ]);
+    const { keys, ...hash } = await hashLiveKeys(etcd, config, BigInt(revision));
     return { keys: String(keys), hash: hash.hash, "compact-revision": hash.compactRevision };
   } catch (error) {
-    // The revision was compacted in the meantime. The backup is good without the hash.
+    // The backup is good without the hash.
     logLine(`no hash is recorded with the backup: ${describeError(error)}`);
     return {};
   }

@@ -98,6 +98,9 @@ export const commandHandlers: Readonly<Record<AgentCommandName, CommandHandler>>
   repair: defineRolloutHandler("repair"),
   converge: defineRolloutHandler("converge"),
   bootstrap: defineRolloutHandler("bootstrap"),
+  preload: defineHandler("preload", async () =>
+    (await import("../rollout/preloadMembers.ts")).preloadMembers(),
+  ),
   verify: defineHandler("verify", async (options) => {
     const limit = Number(options["timeout-seconds"]);
     const { verifyMember } = await import("../rollout/verify.ts");

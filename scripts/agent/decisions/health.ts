@@ -3,11 +3,11 @@
 import {
   buildPeerUrl,
   type EtcdAlarm,
-  type HashKvResult,
   type MemberListEntry,
   type MemberStatus,
 } from "../cluster/memberList.ts";
 import type { RosterMember } from "../cluster/record.ts";
+import type { MemberKeyHash } from "./keyHashes.ts";
 
 /** The results of one round of calls to all members. */
 export interface HealthObservation {
@@ -17,7 +17,6 @@ export interface HealthObservation {
   readonly members: readonly MemberListEntry[];
   readonly alarms: readonly EtcdAlarm[];
   readonly statuses: ReadonlyMap<string, MemberStatus | { readonly failure: string }>;
-  readonly hashes: ReadonlyMap<string, HashKvResult | { readonly failure: string }>;
 }
 
 /** How many raft entries a healthy member may lag behind the leader on a busy cluster. */
@@ -30,7 +29,6 @@ export function findHealthProblems(observation: HealthObservation): string[] {
     ...findMembershipProblems(observation),
     ...findRaftProblems(observation),
     ...describeActiveAlarms(observation),
-    ...findHashMismatches(observation),
   ];
 }
 
@@ -113,15 +111,13 @@ function describeActiveAlarms({ alarms, members }: HealthObservation): string[] 
 }
 
 /** Hashes can be compared only between members that compacted at the same revision. */
-function findHashMismatches({ member, hashes }: HealthObservation): string[] {
-  const own = hashes.get(member);
-  if (own === undefined || "failure" in own) {
-    return [`${member}: its keys cannot be hashed: ${own?.failure ?? "no result"}`];
+export function findHashProblems(member: string, hashes: readonly MemberKeyHash[]): string[] {
+  const own = hashes.find(({ name }) => name === member);
+  if (own === undefined) {
+    return [`${member}: its keys cannot be hashed: etcd does not answer, or is compacting`];
   }
-  return [...hashes].flatMap(([name, other]) =>
-    !("failure" in other) &&
-    other.compactRevision === own.compactRevision &&
-    other.hash !== own.hash
+  return hashes.flatMap(({ name, compacted, hash }) =>
+    compacted === own.compacted && hash !== own.hash
       ? [`${name}: its data differs from that of ${member} at the same revision`]
       : [],
   );

@@ -67,3 +67,35 @@ function describeHashMismatch(group: readonly MemberKeyHash[]): string {
   const hashes = group.map(({ name, hash }) => `${name} ${hash}`).join(", ");
   return `the hashes of the keys differ at revision ${group[0]?.revision ?? 0} (${hashes})`;
 }
+
+/** Whether any two comparable hashes differ. */
+export function doHashesDiffer(hashes: readonly MemberKeyHash[]): boolean {
+  return compareKeyHashes(hashes.length, hashes).mismatch !== undefined;
+}
+
+/** The hashes that a member returned at least twice, once each. */
+export function selectRepeatedHashes(hashes: readonly MemberKeyHash[]): MemberKeyHash[] {
+  const keys = hashes.map(({ id, hash, compacted, revision }) =>
+    [id, hash, compacted, revision].join(),
+  );
+  return hashes.filter((_, at) => keys.slice(0, at).filter((key) => key === keys[at]).length === 1);
+}
+
+/**
+ * The newest revision that a majority and the member `ownId` have; undefined without a majority. A
+ * single other member may report a revision that is too old or does not exist.
+ */
+export function chooseHashRevision(
+  voters: number,
+  statuses: readonly { readonly id: string; readonly revision: bigint }[],
+  ownId: string | undefined,
+): bigint | undefined {
+  const revisions = statuses.map(({ revision }) => revision).sort((a, b) => Number(a - b));
+  const common = revisions.at(-quorumSize(voters));
+  const own = statuses.find(({ id }) => id === ownId)?.revision;
+  return common !== undefined && own !== undefined && own < common ? own : common;
+}
+
+/** How long hashes are reused: cheap ones briefly, and none for more than a minute. */
+export const computeShareSeconds = (hashingSeconds: number): number =>
+  Math.min(60, 20 * hashingSeconds);

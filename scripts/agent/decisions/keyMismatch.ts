@@ -95,7 +95,7 @@ export function resolveMismatch(
 
 /**
  * The next action of a stopped member while the serving members' keys differ; undefined if they
- * agree. The CORRUPT alarm stops them serving wrong data, and makes their agents compare keys.
+ * agree. The CORRUPT alarm stops their writes, and makes their agents compare keys.
  */
 export function waitForPeersToAgree({ othersDiffer }: LiveEtcdFacts): AgentAction | undefined {
   if (othersDiffer === undefined) return undefined;

@@ -48,6 +48,8 @@ export interface LocalObservation {
   readonly status: Pick<MemberStatus, "id" | "isLearner"> | undefined;
   /** The member list from this machine's etcd, if a quorum confirms it. */
   readonly ownList: MemberList | undefined;
+  /** Whether an etcd that the agent cannot ask passes /readyz, which needs a quorum. */
+  readonly servesReads?: boolean | undefined;
   /** Whether this member's keys were found to differ from another member's. */
   readonly hasMismatch: boolean;
 }
@@ -77,7 +79,7 @@ export function shouldQueryPeers(local: LocalObservation): boolean {
 
 /** One member with a quorum is enough to wait for that quorum, or to rejoin through it. */
 export function seesQuorum(local: LocalObservation, peerLists: readonly MemberList[]): boolean {
-  return local.ownList !== undefined || peerLists.length > 0;
+  return local.ownList !== undefined || local.servesReads === true || peerLists.length > 0;
 }
 
 /**

@@ -7,12 +7,14 @@
 import { readAgentTls, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import type { EtcdServiceStatus } from "../adapters/os/systemd.ts";
-import type { MemberList, MemberStatus } from "../cluster/memberList.ts";
+import type { EtcdAlarm, MemberList, MemberStatus } from "../cluster/memberList.ts";
 import type { RosterMember } from "../cluster/record.ts";
 import { findDisarmReason, mayBeCorrupt, unknownMemberAlarmId } from "../decisions/alarms.ts";
 import type { KeyHashComparison } from "../decisions/keyHashes.ts";
 import { compareVoterKeys } from "./peers.ts";
 import { RevisionChecker } from "./revisionCheck.ts";
+import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
+import { paths } from "../adapters/os/paths.ts";
 
 const alarmPollIntervalMs = 10_000;
 
@@ -44,7 +46,8 @@ export class KeyConsistencyChecker {
   async check(serving: ServingMember): Promise<KeyHashComparison | undefined> {
     const { own, status, list, service } = serving;
     if (this.#comparesAfterStart && this.#start.pid !== service.pid) {
-      this.#start = { pid: service.pid, dueAt: 0, pauseMs: 2000 };
+      const wasCompared = (await readFileIfExists(paths.comparedEtcd)) === String(service.pid);
+      this.#start = { pid: service.pid, dueAt: wasCompared ? Infinity : 0, pauseMs: 2000 };
     }
     const isDue = performance.now() >= this.#start.dueAt && list.members.length > 1;
     let keys: KeyHashComparison | undefined;
@@ -55,12 +58,13 @@ export class KeyConsistencyChecker {
       if (diverged !== undefined) {
         // Equal hashes do not disarm this alarm: they end at the lower of the revisions.
         await raiseCorruptOnce(own, diverged);
-        return await this.#compare(serving);
+        return await this.#compareUnderAlarm(serving, []);
       }
       if (!isDue && performance.now() - this.#alarmsSeen < alarmPollIntervalMs) return undefined;
-      if (isDue) keys = await this.#compare(serving);
+      if (isDue) keys = await this.#compareAfterStart(serving);
       const alarms = await own.alarms();
-      if (alarms.some(({ kind }) => kind === "Corrupt")) keys ??= await this.#compare(serving);
+      const corrupt = alarms.filter(({ kind }) => kind === "Corrupt");
+      if (corrupt.length > 0) keys ??= await this.#compareUnderAlarm(serving, corrupt);
       this.#alarmsSeen = performance.now();
       for (const alarm of alarms) {
         const because = findDisarmReason(alarm, list.members, keys);
@@ -75,23 +79,32 @@ export class KeyConsistencyChecker {
     return keys;
   }
 
-  async #compare({ roster, list, status }: ServingMember): Promise<KeyHashComparison> {
-    const tls = await readAgentTls();
-    const first = await compareVoterKeys(roster, list, tls, status.revision);
-    // A mismatch stops etcd, so it is confirmed first. A member that was late may answer by then.
-    const keys =
-      first.mismatch === undefined
-        ? first
-        : await compareVoterKeys(roster, list, tls, status.revision);
+  /** Reuses recent hashes, unless they would stop this member or disarm one of the alarms. */
+  async #compareUnderAlarm(
+    { roster, list, status }: ServingMember,
+    alarms: readonly EtcdAlarm[],
+  ): Promise<KeyHashComparison> {
+    return compareVoterKeys(roster, list, await readAgentTls(), {
+      ownId: status.id,
+      acceptsShared: (keys) =>
+        !keys.isUndecided &&
+        !keys.different.includes(status.id) &&
+        alarms.every((alarm) => findDisarmReason(alarm, list.members, keys) === undefined),
+    });
+  }
+
+  async #compareAfterStart({ roster, list, status }: ServingMember): Promise<KeyHashComparison> {
+    const keys = await compareVoterKeys(roster, list, await readAgentTls(), { ownId: status.id });
     const { pid, pauseMs } = this.#start;
-    const isDone = keys.alike.includes(status.id) || !this.#comparesAfterStart;
+    const isDone = keys.alike.includes(status.id);
+    if (isDone) await writeFileDurably(paths.comparedEtcd, String(pid));
     const dueAt = isDone ? Infinity : performance.now() + pauseMs;
     this.#start = { pid, dueAt, pauseMs: Math.min(2 * pauseMs, maxCompareBackoffMs) };
     return keys;
   }
 }
 
-/** Makes all members refuse reads and writes, because no majority shows which of them is wrong. */
+/** Makes all members refuse writes, because no majority shows which of them is wrong. */
 async function raiseCorruptOnce(own: EtcdEndpoint, { mismatch }: KeyHashComparison): Promise<void> {
   if (mayBeCorrupt(await own.alarms(), undefined)) return;
   logLine(`raising CORRUPT: ${mismatch ?? ""}, and no majority agrees`);

@@ -23,6 +23,7 @@ import {
 import { KeyMismatchTracker } from "../decisions/keyMismatch.ts";
 import { KeyConsistencyChecker } from "./keyCheck.ts";
 import { comparePeerKeys, queryPeerMemberLists, isAnyEtcdListening } from "./peers.ts";
+import { isEtcdReady } from "../adapters/etcd/metrics.ts";
 
 const localEtcdTimeoutMs = 3000;
 
@@ -68,7 +69,7 @@ export class EtcdObserver {
     const { config, volumeId, unreadable, record, service, running, disk } = context;
     const { member } = config;
     const isReady = service.state === "active";
-    const { status, list } = running && isReady ? await this.#askOwn(config) : {};
+    const { status, list, servesReads } = running && isReady ? await this.#askOwn(config) : {};
     const roster = getRoster(config, record);
     const local: LocalObservation = {
       self: { member, volumeId },
@@ -79,6 +80,7 @@ export class EtcdObserver {
       isReady,
       status,
       ownList: list,
+      servesReads,
       hasMismatch: this.#mismatch.beginRound(running, disk),
     };
     const peers = roster.filter(({ name }) => name !== member).map(({ address }) => address);
@@ -100,7 +102,13 @@ export class EtcdObserver {
     const compared =
       listToCompare === undefined
         ? { othersAgree: false }
-        : await comparePeerKeys(member, roster, listToCompare, await readAgentTls());
+        : await comparePeerKeys(
+            member,
+            roster,
+            listToCompare,
+            await readAgentTls(),
+            disk.kind === "data",
+          );
     return {
       ...(status === undefined ? {} : { status }),
       facts: {
@@ -123,7 +131,9 @@ export class EtcdObserver {
     };
   }
 
-  async #askOwn(config: MemberConfig): Promise<{ status?: MemberStatus; list?: MemberList }> {
+  async #askOwn(
+    config: MemberConfig,
+  ): Promise<{ status?: MemberStatus; list?: MemberList; servesReads?: boolean }> {
     try {
       this.#own ??= new EtcdEndpoint(config.address, await readAgentTls(), localEtcdTimeoutMs);
       const status = await this.#own.status();
@@ -135,7 +145,7 @@ export class EtcdObserver {
       // Connect again next time, because the certificate may have changed.
       this.#own?.close();
       this.#own = undefined;
-      return {};
+      return { servesReads: await isEtcdReady(config.address) };
     }
   }
 

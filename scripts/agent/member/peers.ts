@@ -9,17 +9,15 @@ import {
   findMemberByPeerUrl,
   type MemberList,
   type MemberListEntry,
-  type MemberStatus,
 } from "../cluster/memberList.ts";
-import { quorumSize, type RosterMember } from "../cluster/record.ts";
+import type { RosterMember } from "../cluster/record.ts";
 import { unknownMemberAlarmId, judgePeerAgreement } from "../decisions/alarms.ts";
 import type { LiveEtcdFacts } from "../decisions/facts.ts";
 import { compareKeyHashes, type KeyHashComparison } from "../decisions/keyHashes.ts";
+import { queryVoters, type VoterAddress } from "../adapters/etcd/voters.ts";
+import { hashVoters } from "../rollout/hashVoters.ts";
 
 const etcdCallTimeoutMs = 2000;
-
-/** Timeout for HashKV, for which etcd reads its whole database. */
-const hashKvTimeoutMs = 60_000;
 
 /**
  * The member lists that these members return, each confirmed by a quorum; none from a member
@@ -42,40 +40,6 @@ async function listMembersIfLeaderKnown(endpoint: EtcdEndpoint): Promise<MemberL
   return (await endpoint.status()).leader === undefined ? [] : [await endpoint.memberList()];
 }
 
-export interface VoterAddress {
-  readonly id: string;
-  readonly name: string;
-  readonly address: string;
-}
-
-/**
- * The voters' answers, by id. An answer is ignored if its id is not the one that etcd lists for
- * that address.
- */
-async function queryVoters<T>(
-  voters: readonly VoterAddress[],
-  tls: ClientTls,
-  query: (endpoint: EtcdEndpoint, status: MemberStatus) => Promise<T>,
-): Promise<Map<string, T>> {
-  const all = await Promise.allSettled(
-    voters.map(({ id, address }) =>
-      withEtcdClient(
-        address,
-        etcdCallTimeoutMs,
-        async (endpoint) => {
-          const status = await endpoint.status();
-          if (status.id !== id) {
-            throw new Error(`${address} claims to be ${status.id}, but is listed as ${id}`);
-          }
-          return [id, await query(endpoint, status)] as const;
-        },
-        tls,
-      ),
-    ),
-  );
-  return new Map(all.flatMap((each) => (each.status === "fulfilled" ? [each.value] : [])));
-}
-
 export const selectVoters = ({ members }: MemberList): MemberListEntry[] =>
   members.filter(({ isLearner }) => !isLearner);
 
@@ -90,12 +54,16 @@ export function resolveVoterAddresses(
   });
 }
 
-/** Compares the other members with each other. */
+/**
+ * Compares the other members with each other.
+ * @param hasData whether their agreement would cost this member its data, and so has to be fresh
+ */
 export async function comparePeerKeys(
   member: string,
   roster: readonly RosterMember[],
   list: MemberList,
   tls: ClientTls,
+  hasData = true,
 ): Promise<Pick<LiveEtcdFacts, "othersAgree" | "othersDiffer">> {
   const others = roster.filter(({ name }) => name !== member);
   const seen = await queryVoters(
@@ -106,46 +74,33 @@ export async function comparePeerKeys(
       alarms: await endpoint.alarms(),
     }),
   );
-  return judgePeerAgreement(list, [...seen.values()], await compareVoterKeys(others, list, tls));
+  const judge = (keys: KeyHashComparison) => judgePeerAgreement(list, [...seen.values()], keys);
+  const acceptsShared = (keys: KeyHashComparison): boolean => !hasData || !judge(keys).othersAgree;
+  return judge(await compareVoterKeys(others, list, tls, { acceptsShared }));
 }
 
-/**
- * Compares the key hashes of the voters that are in `among`.
- * @param atMost the caller's own revision, if its own keys are to be compared
- */
+/** See `HashRequest`. By default, the keys are hashed anew. */
+interface ComparisonOptions {
+  readonly ownId?: string;
+  readonly acceptsShared?: (keys: KeyHashComparison) => boolean;
+}
+
+/** Compares the key hashes of the voters that are in `among`. */
 export async function compareVoterKeys(
   among: readonly RosterMember[],
   list: MemberList,
   tls: ClientTls,
-  atMost?: bigint,
+  options: ComparisonOptions = {},
 ): Promise<KeyHashComparison> {
-  const voters = resolveVoterAddresses(list, among);
   const size = selectVoters(list).length;
-  const seen = await queryVoters(voters, tls, (_, status) => Promise.resolve(status.revision));
-  const revisions = [...seen.values()].sort((a, b) => (a < b ? -1 : a > b ? 1 : 0));
-  // A single member may report a revision that is too old or does not exist, so the majority's is
-  // used.
-  const common = revisions.at(-quorumSize(size));
-  if (common === undefined) {
-    return compareKeyHashes(size, []);
-  }
-  const revision = atMost !== undefined && atMost < common ? atMost : common;
-  const answering = voters.filter(({ id }) => seen.has(id));
-  const hashes = await queryVoters(answering, tls, async (endpoint, status) => {
-    // Listing members is linearizable, so a member that answers has applied the revision.
-    await endpoint.memberList();
-    const isNewest = status.revision === revision;
-    const { hash, compactRevision } = await endpoint.hashKv(revision, hashKvTimeoutMs, isNewest);
-    // etcd reports -1 before the first compaction.
-    return { hash, compacted: Math.max(0, Number(compactRevision)), revision: Number(revision) };
-  });
-  return compareKeyHashes(
+  const hashes = await hashVoters({
+    ...options,
+    voters: resolveVoterAddresses(list, among),
     size,
-    voters.flatMap(({ id, name }) => {
-      const hash = hashes.get(id);
-      return hash === undefined ? [] : [{ ...hash, id, name }];
-    }),
-  );
+    tls,
+    acceptsShared: (shared) => options.acceptsShared?.(compareKeyHashes(size, shared)) === true,
+  });
+  return compareKeyHashes(size, hashes);
 }
 
 /** Raises etcd's CORRUPT alarm through the first of these members that answers. */

@@ -8,7 +8,8 @@ import type { RosterMember } from "../cluster/record.ts";
 import { deriveRevisionBounds, type RevisionBounds } from "../cluster/revisionBounds.ts";
 import type { KeyHashComparison } from "../decisions/keyHashes.ts";
 import { compareRevisions } from "../decisions/revisionDrift.ts";
-import { resolveVoterAddresses, selectVoters, type VoterAddress } from "./peers.ts";
+import { resolveVoterAddresses, selectVoters } from "./peers.ts";
+import type { VoterAddress } from "../adapters/etcd/voters.ts";
 
 const statusTimeoutMs = 1000;
 const readingsPerBatch = 3;

@@ -5,7 +5,7 @@
 
 import { randomUUID } from "node:crypto";
 
-import type { AgentResponse } from "../../../components/contract/agentApi.ts";
+import { progressLinePrefix, type AgentResponse } from "../../../components/contract/agentApi.ts";
 import { withRetries } from "../../../components/contract/retry.ts";
 import { readClusterRecord } from "../adapters/aws/recordStore.ts";
 import {
@@ -16,10 +16,17 @@ import {
   type ClientTls,
 } from "../adapters/etcd/client.ts";
 import { loadApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
-import { describeError } from "../adapters/os/log.ts";
-import type { HashKvResult, MemberStatus } from "../cluster/memberList.ts";
+import { logLine, describeError } from "../adapters/os/log.ts";
+import type { MemberStatus } from "../cluster/memberList.ts";
 import { getRoster, type RecordReadResult, type RosterMember } from "../cluster/record.ts";
-import { findHealthProblems, type HealthObservation } from "../decisions/health.ts";
+import {
+  findHashProblems,
+  findHealthProblems,
+  type HealthObservation,
+} from "../decisions/health.ts";
+import { smallDatabaseBytes } from "../adapters/datadir/preload.ts";
+import type { MemberKeyHash } from "../decisions/keyHashes.ts";
+import { hashVoters } from "./hashVoters.ts";
 
 export interface VerifyTarget {
   readonly member: string;
@@ -52,7 +59,7 @@ async function verifyMemberOnce(target: VerifyTarget): Promise<VerifyResult> {
 }
 
 async function runHealthChecks(
-  { member, roster, access }: VerifyTarget,
+  { member, roster, access, tls }: VerifyTarget,
   endpoints: ReadonlyMap<string, EtcdEndpoint>,
 ): Promise<VerifyResult> {
   const own = endpoints.get(member);
@@ -78,16 +85,16 @@ async function runHealthChecks(
       `${member}: access control is ${enabled ? "on" : "off"}; the leader's upkeep turns it ${access ? "on" : "off"} within a minute`,
     );
   }
-  const hashes = await queryKeyHashes(endpoints, statuses);
-  const observation: HealthObservation = { member, roster, members, alarms, statuses, hashes };
-  const [problem] = findHealthProblems(observation);
+  const status = await runCheck(member, "etcd does not answer", () => own.status());
+  const observation: HealthObservation = { member, roster, members, alarms, statuses };
+  // Hash only a cluster that is otherwise healthy: this round is repeated every second.
+  const problem =
+    findHealthProblems(observation)[0] ??
+    findHashProblems(member, await hashMembers(observation, ownStatus, tls))[0];
   if (problem !== undefined) {
     throw new Error(problem);
   }
-  return buildVerifyResult(
-    member,
-    await runCheck(member, "etcd does not answer", () => own.status()),
-  );
+  return buildVerifyResult(member, status);
 }
 
 function buildVerifyResult(name: string, status: MemberStatus): VerifyResult {
@@ -103,19 +110,24 @@ function buildVerifyResult(name: string, status: MemberStatus): VerifyResult {
   };
 }
 
-/** Hashes each answering member's keys at the lowest revision that all of them have. */
-async function queryKeyHashes(
-  endpoints: ReadonlyMap<string, EtcdEndpoint>,
-  statuses: ReadonlyMap<string, MemberStatus | { failure: string }>,
-): Promise<Map<string, HashKvResult | { failure: string }>> {
-  const answering = new Map(
-    [...endpoints].filter(([name]) => !("failure" in (statuses.get(name) ?? { failure: "" }))),
+async function hashMembers(
+  { roster, members }: HealthObservation,
+  own: MemberStatus,
+  tls: ClientTls,
+): Promise<MemberKeyHash[]> {
+  if (own.dbSizeBytes > smallDatabaseBytes)
+    logLine(`${progressLinePrefix}hashing the members' keys, one member at a time`);
+  const voters = members.flatMap(({ id, name }) =>
+    roster.filter((each) => each.name === name).map(({ address }) => ({ id, name, address })),
   );
-  const revisions = [...statuses.values()].flatMap((each) =>
-    "failure" in each ? [] : [each.revision],
-  );
-  const lowest = revisions.reduce((a, b) => (a < b ? a : b));
-  return queryAllMembers(answering, (endpoint) => endpoint.hashKv(lowest));
+  const size = voters.length;
+  return hashVoters({
+    voters,
+    size,
+    tls,
+    ownId: own.id,
+    acceptsShared: (hashes) => hashes.length === size,
+  });
 }
 
 async function queryAllMembers<T>(

@@ -5,11 +5,12 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { withEtcdClient } from "../../../scripts/agent/adapters/etcd/client.ts";
-import { compareVoterKeys } from "../../../scripts/agent/member/peers.ts";
+import { loadAgentAtRoot } from "../../support/agent/agentLibrary.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 
 const cluster = new UpkeepCluster(3, 2 ** 28);
+const agent = loadAgentAtRoot(cluster.root("m1"));
 
 /** The names of the members that equal the majority, and of those that differ from it. */
 async function compare() {
@@ -22,7 +23,7 @@ async function compare() {
     (etcd) => etcd.memberList(),
     tls,
   );
-  const { alike, different } = await compareVoterKeys(cluster.members, list, tls);
+  const { alike, different } = await agent.compareVoterKeys(cluster.members, list, tls);
   const findNames = (ids: readonly string[]) =>
     list.members.flatMap(({ id, name }) => (ids.includes(id) ? name : [])).sort();
   return { alike: findNames(alike), different: findNames(different) };
@@ -59,5 +60,20 @@ describe("an idle cluster after a compaction", { timeout: scaleDeadline(240_000)
   it("finds that a restarted member has a wrong value", async () => {
     await restart("WRONG-VALUE");
     assert.deepEqual(await compare(), { alike: ["m1", "m3"], different: ["m2"] });
+  });
+
+  it("finds nothing while a member is compacting and no key is left", async () => {
+    await cluster.kill("m2");
+    const slowly = ["--compaction-batch-limit=1", "--compaction-sleep-interval=1h"];
+    cluster.startEtcd("m2", undefined, ...slowly);
+    await cluster.serving("m2");
+    for (const value of ["1", "2", "3"]) await cluster.etcdctl("m1", "put", "balance", value);
+    await cluster.etcdctl("m1", "del", "balance");
+    for (const name of ["m1", "m2", "m3"]) await cluster.serving(name);
+    await cluster.etcdctl("m1", "compact", "8", "--physical");
+    assert.deepEqual(await compare(), { alike: [], different: [] });
+    await cluster.etcdctl("m1", "put", "balance", "4");
+    for (const name of ["m1", "m2", "m3"]) await cluster.serving(name);
+    assert.deepEqual(await compare(), { alike: ["m1", "m2", "m3"], different: [] });
   });
 });

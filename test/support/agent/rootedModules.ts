@@ -30,3 +30,4 @@ export * from "../../../scripts/agent/rollout/caRotation.ts";
 export * from "../../../scripts/agent/rollout/converge.ts";
 export * from "../../../scripts/agent/rollout/osUpdate.ts";
 export * from "../../../scripts/agent/rollout/updateLock.ts";
+export * from "../../../scripts/agent/member/observeEtcd.ts";

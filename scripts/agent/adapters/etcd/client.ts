@@ -124,6 +124,8 @@ export class EtcdEndpoint {
       grpcOptions: {
         "grpc.initial_reconnect_backoff_ms": 100,
         "grpc.max_reconnect_backoff_ms": 1000,
+        // End a long call, such as a hash, when the member's machine has died.
+        "grpc.keepalive_time_ms": 30_000,
       },
     });
   }
@@ -194,7 +196,7 @@ export class EtcdEndpoint {
     );
   }
 
-  /** Raises the CORRUPT alarm for a member. No member serves keys while it is raised. */
+  /** Raises the CORRUPT alarm for a member. It stops writes; etcd may still answer reads. */
   async raiseCorrupt(memberId: string): Promise<void> {
     await this.#client.maintenance.alarm(
       { action: "Activate", memberID: toDecimalId(memberId), alarm: "Corrupt" },
@@ -205,24 +207,33 @@ export class EtcdEndpoint {
   /**
    * Hash of the keys up to a revision, on this member.
    *
-   * @param isNewest asks for "the newest revision" instead, which bypasses etcd's cache. An idle
-   * cluster is compacted up to that revision, and etcd would return the hash from that compaction.
+   * @param isNewest whether the member was just at this revision. An idle cluster is compacted up to
+   * it, and etcd would return the hash from that compaction; "the newest revision" bypasses that.
    */
   async hashKv(revision: bigint, milliseconds?: number, isNewest = false): Promise<HashKvResult> {
     // The library's own hashKV() calls a method that does not exist under that name; the layer
     // below it works.
     const below = this.#client.maintenance["client"] as ICallable<unknown>;
+    const bypassesCache = isNewest && !(await this.#canReadAt(revision - 1n));
     const answer = await below.exec<IHashKVResponse>(
       "Maintenance",
       "hashKv",
-      { revision: isNewest ? "0" : revision.toString() },
+      { revision: bypassesCache ? "0" : revision.toString() },
       this.#bounded(milliseconds),
     );
-    if (isNewest && BigInt(answer.header.revision) !== revision) {
+    if (bypassesCache && BigInt(answer.header.revision) !== revision) {
       return this.hashKv(revision, milliseconds);
     }
     // The hash is a 32-bit number, although the library's types say string.
     return { hash: BigInt(answer.hash).toString(), compactRevision: answer.compact_revision };
+  }
+
+  async #canReadAt(revision: bigint): Promise<boolean> {
+    const request = { key: allKeysBound, serializable: true, revision: revision.toString() };
+    return this.#client.kv.range(request, this.#bounded()).then(
+      () => true,
+      () => false,
+    );
   }
 
   /** A read that needs a quorum; returns the revision. */

@@ -12,6 +12,7 @@ import { z } from "zod";
 import { tcpPorts } from "../../../../components/contract/ports.ts";
 import { sendHttpRequest } from "../os/http.ts";
 import type { ClientTls } from "./client.ts";
+import { isErrno } from "../os/files.ts";
 
 /** Limit on the metrics response; etcd's extensive metrics are a tenth of this. */
 const maxMetricsBytes = 4 * 2 ** 20;
@@ -189,6 +190,22 @@ export async function isEtcdUnresponsive(address: string): Promise<boolean> {
     return false;
   } catch {
     return signal.aborted;
+  }
+}
+
+/**
+ * Whether this machine's etcd answers a linearizable read. This listener works when certificates
+ * have expired, or clients have used up etcd's connections. Throws if the agent cannot open a socket.
+ */
+export async function isEtcdReady(address: string): Promise<boolean> {
+  try {
+    const url = `http://${address}:${tcpPorts.metrics}/readyz?exclude=data_corruption`;
+    const response = await sendHttpRequest(url, { signal: AbortSignal.timeout(metricsTimeoutMs) });
+    await readLimitedBody(response);
+    return response.statusCode === 200;
+  } catch (error) {
+    if (isErrno(error, "EMFILE") || isErrno(error, "ENFILE")) throw error;
+    return false;
   }
 }
 

@@ -80,6 +80,10 @@ export const paths = {
   abandoning: `${agentRootFolder}/etc/etcd-cluster/abandoning`,
   /** What the agent is doing or waiting for, for `status`. */
   state: `${agentRootFolder}/run/etcd-cluster/state.json`,
+  /** The latest hashes of the members' keys. */
+  sharedHashes: `${agentRootFolder}/run/etcd-cluster/hashes.json`,
+  /** Id of the etcd process whose keys were found to equal a majority's after its start. */
+  comparedEtcd: `${agentRootFolder}/run/etcd-cluster/compared-etcd`,
   statusSocket: `${agentRootFolder}${statusSocketPath}`,
   /** The latest status, which the launcher prints when the running agent is too busy to answer. */
   savedStatus: `${agentRootFolder}/run/etcd-cluster/status.json`,

@@ -2,6 +2,7 @@
 
 import type { MemberStatus } from "../../../../scripts/agent/cluster/memberList.ts";
 import {
+  findHashProblems,
   findHealthProblems,
   type HealthObservation,
 } from "../../../../scripts/agent/decisions/health.ts";
@@ -42,9 +43,6 @@ function healthy(): HealthObservation {
       ["m2", status("a2")],
       ["m3", status("a3")],
     ]),
-    hashes: new Map(
-      ["m1", "m2", "m3"].map((name) => [name, { hash: "7", compactRevision: "1" }] as const),
-    ),
   };
 }
 
@@ -114,26 +112,27 @@ it.each<[string, HealthObservation, RegExp]>([
     with_({ alarms: [{ memberId: "b1", kind: "Corrupt" }] }),
     /^b1: alarm Corrupt/,
   ],
-  [
-    "different data",
-    with_({ hashes: new Map([...healthy().hashes, ["m3", { hash: "8", compactRevision: "1" }]]) }),
-    /^m3: its data differs from that of m1/,
-  ],
-  [
-    "keys that cannot be hashed",
-    with_({ hashes: new Map([...healthy().hashes, ["m1", { failure: "compacted" }]]) }),
-    /^m1: its keys cannot be hashed/,
-  ],
 ])("names %s", (_, observation, expected) => {
   expect(findHealthProblems(observation)[0]).toMatch(expected);
 });
 
+const hashed = (name: string, hash: string, compacted = 1) => ({
+  id: name,
+  name,
+  hash,
+  compacted,
+  revision: 9,
+});
+
+it("names different data, and keys that cannot be hashed", () => {
+  expect(findHashProblems("m1", [hashed("m1", "7"), hashed("m2", "7"), hashed("m3", "8")])).toEqual(
+    ["m3: its data differs from that of m1 at the same revision"],
+  );
+  expect(findHashProblems("m1", [hashed("m2", "7")])[0]).toMatch(/^m1: its keys cannot be hashed/);
+});
+
 it("does not compare hashes across different compactions", () => {
-  const hashes = new Map([
-    ...healthy().hashes,
-    ["m3", { hash: "8", compactRevision: "2" }] as const,
-  ]);
-  expect(findHealthProblems(with_({ hashes }))).toEqual([]);
+  expect(findHashProblems("m1", [hashed("m1", "7"), hashed("m3", "8", 2)])).toEqual([]);
 });
 
 it("when its own etcd is silent, a member compares no other with it", () => {

@@ -5,6 +5,7 @@
 import type { EtcdEndpoint } from "../../../../scripts/agent/adapters/etcd/client.ts";
 import type { EtcdAlarm, MemberStatus } from "../../../../scripts/agent/cluster/memberList.ts";
 import { compareVoterKeys, comparePeerKeys } from "../../../../scripts/agent/member/peers.ts";
+import { computeShareSeconds } from "../../../../scripts/agent/decisions/keyHashes.ts";
 
 /** What the member at an address answers; what is undefined comes too late. */
 interface Answers {
@@ -17,6 +18,18 @@ interface Answers {
 const late = (): Promise<never> => Promise.reject(new Error("deadline exceeded"));
 
 let members: Record<string, Answers> = {};
+let shared: unknown;
+let calls: string[] = [];
+
+beforeEach(() => {
+  [shared, calls] = [undefined, []];
+});
+
+jest.mock("../../../../scripts/agent/adapters/os/log.ts");
+jest.mock("../../../../scripts/agent/adapters/machine/sharedHashes.ts", () => ({
+  readSharedHashes: () => Promise.resolve(shared),
+  shareHashes: () => Promise.resolve(),
+}));
 
 jest.mock("../../../../scripts/agent/adapters/etcd/client.ts", () => ({
   withEtcdClient: (address: string, _: number, ask: (endpoint: EtcdEndpoint) => unknown) => {
@@ -25,10 +38,13 @@ jest.mock("../../../../scripts/agent/adapters/etcd/client.ts", () => ({
       status: () => (status === undefined ? late() : Promise.resolve(status)),
       alarms: () => Promise.resolve(alarms),
       memberList: () => Promise.resolve(list),
-      hashKv: (revision: bigint) =>
-        hash === undefined
-          ? late()
-          : Promise.resolve({ hash: hash(revision), compactRevision: "1" }),
+      keyCount: () => Promise.resolve(1),
+      hashKv: async (revision: bigint) => {
+        calls.push(`${address} begins`);
+        await new Promise(setImmediate);
+        calls.push(`${address} ends`);
+        return hash === undefined ? late() : { hash: hash(revision), compactRevision: "1" };
+      },
     } as unknown as EtcdEndpoint);
   },
 }));
@@ -45,7 +61,7 @@ const list = {
   })),
 };
 const healthy = (name: string): Answers => ({
-  status: { id: `id-${name}`, clusterId: "c", leader: "id-m2", revision: 9n },
+  status: { id: `id-${name}`, clusterId: "c", leader: "id-m2", revision: 9n, dbSizeBytes: 0 },
   hash: (revision) => `h${revision}`,
 });
 
@@ -99,4 +115,41 @@ test("a member cannot answer for another one, and so make its keys look damaged"
     different: [],
     isUndecided: false,
   });
+});
+
+test("members hash one at a time, and the leader last", async () => {
+  await agree({}, 5);
+  expect(calls).toEqual(
+    ["m3", "m4", "m5", "m2"].flatMap((name) => [`${name} begins`, `${name} ends`]),
+  );
+});
+
+test.each([
+  [["x", "x"], ["id-m1"]],
+  [["x", "y", "y"], ["id-m1"]],
+  [["x", "y", "z"], []],
+  [["x", "h9", "h9"], []],
+])("only a repeated hash convicts: %j", async (answers, different) => {
+  members = Object.fromEntries(names.map((name) => [name, healthy(name)]));
+  members["m1"] = { ...healthy("m1"), hash: () => answers.shift() ?? "" };
+  expect(await compareVoterKeys(roster, list, {} as never)).toMatchObject({
+    different,
+    isUndecided: false,
+  });
+});
+
+test("a recent agreement is enough to rejoin, but not to give up data", async () => {
+  shared = names
+    .slice(1)
+    .map((name) => ({ id: `id-${name}`, name, hash: "h", compacted: 1, revision: 9 }));
+  expect(await agree({ m3: { hash: () => "other" } }, 5)).toBe(false);
+  calls = [];
+  expect(await comparePeerKeys("m1", roster, list, {} as never, false)).toEqual({
+    othersAgree: true,
+  });
+  expect(calls).toEqual([]);
+});
+
+test("hashes are shared for at most a minute", () => {
+  expect([0.1, 3, 500].map(computeShareSeconds)).toEqual([2, 60, 60]);
 });
