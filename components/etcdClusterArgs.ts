@@ -4,6 +4,7 @@ import type * as pulumi from "@pulumi/pulumi";
 
 import type { AccessControlOptions } from "./contract/accessControl.ts";
 import type { OperatorOptions } from "./contract/operatorOptions.ts";
+import type { EtcdMemoryArgs } from "./etcdMemoryArgs.ts";
 import type { MachinesArgs } from "./machinesArgs.ts";
 import type { ArtifactSource } from "./plan/machine/artifacts.ts";
 import type { CompactionMode, Egress, LogLevel, RecoveryMode } from "./plan/settings/choices.ts";
@@ -152,12 +153,14 @@ export interface EtcdClusterArgs {
    */
   grpcGateway?: boolean | undefined;
   /**
-   * Largest request that etcd accepts in MiB, 1.5 to 10 in halves. Defaults to 1.5. Every member
-   * keeps the last 5,000 to 15,000 writes in memory, whatever their size, and a large one delays
+   * Largest request that etcd accepts in MiB, 1.5 to 10 in halves. Defaults to 1.5. The higher it
+   * is, the fewer writes a member keeps in memory for slow followers, and a large write delays
    * all others. Clients have limits too: by default Go's client sends at most 2 MiB, and many
    * others receive at most 4.
    */
   maxRequestMiB?: number | undefined;
+  /** etcd's memory settings. By default each member derives them from its machine. */
+  etcdMemory?: EtcdMemoryArgs | undefined;
   /**
    * Most operations in a transaction, 128 to 10000. Defaults to 128. A transaction is applied in
    * one piece, and all other writes wait for it, on every member. The whole transaction is one

@@ -15,6 +15,7 @@ export type {
   MonitoringArgs,
   RecoveryArgs,
 } from "./etcdClusterArgs.ts";
+export type { EtcdMemoryArgs } from "./etcdMemoryArgs.ts";
 export type { MachinesArgs } from "./machinesArgs.ts";
 export { withEtcdMocks } from "./mocks.ts";
 export { BackupBucket, type BackupBucketArgs } from "./parts/backupBucket.ts";

@@ -149,7 +149,16 @@ export const memberConfigSchema = z
      * etcd's environment, except the three ETCD_INITIAL_CLUSTER variables, which come from the
      * cluster record.
      */
-    etcd: z.strictObject({ environment: etcdEnvironmentSchema }),
+    etcd: z.strictObject({
+      environment: etcdEnvironmentSchema,
+      /** Overrides of the memory settings that the agent derives; absent without any. */
+      memory: z
+        .partialRecord(
+          z.enum(["snapshotCount", "snapshotCatchupEntries", "limitMiB"]),
+          z.int().min(0),
+        )
+        .exactOptional(),
+    }),
     /** Public certificates, PEM. */
     certificates: z.strictObject({
       /**

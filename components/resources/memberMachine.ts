@@ -9,6 +9,7 @@ import {
   getArchitectureSuffix,
   type HashedArtifactFile,
 } from "../plan/machine/artifacts.ts";
+import type { EtcdMemoryArgs } from "../etcdMemoryArgs.ts";
 import { buildEtcdEnvironment } from "../plan/machine/etcdEnvironment.ts";
 import { renderMemberConfig, type MemberConfig } from "../contract/memberConfig.ts";
 import { listOperatorAccounts, type MemberLogins } from "../contract/operators.ts";
@@ -346,6 +347,7 @@ function buildDesiredState(
             member,
             address,
           }),
+          ...omitEmptyMemoryField(options.etcdMemory),
         },
         certificates,
         parameters: identity.parameters,
@@ -369,6 +371,14 @@ function buildDesiredState(
       }),
     );
   return known;
+}
+
+/** Even an empty field would change etcd's part of the desired state, and so restart it. */
+function omitEmptyMemoryField(overrides: EtcdMemoryArgs): { memory?: Record<string, number> } {
+  const given = Object.entries({ ...overrides }).flatMap(([name, value]) =>
+    value === undefined ? [] : [[name, value] as const],
+  );
+  return given.length === 0 ? {} : { memory: Object.fromEntries(given) };
 }
 
 /** Drops the tags that the agent sets itself. */

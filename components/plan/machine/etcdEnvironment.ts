@@ -50,7 +50,7 @@ const corruptionCheckEnvByMinor: Readonly<
     ETCD_EXPERIMENTAL_COMPACT_HASH_CHECK_ENABLED: "true",
     ETCD_EXPERIMENTAL_COMPACT_HASH_CHECK_TIME: "1m",
     ETCD_EXPERIMENTAL_STOP_GRPC_SERVICE_ON_DEFRAG: "true",
-    // This is etcd 3.6's default; 3.5 would keep ten times as many raft entries in memory.
+    // The agent overrides this count. Removing it would restart every cluster on 3.5.
     ETCD_SNAPSHOT_COUNT: "10000",
   },
   "3.6": {
@@ -106,7 +106,7 @@ function buildCompactionEnv({ compaction: given }: EtcdSettings): Record<string,
   };
 }
 
-/** Builds all of etcd's variables except the three that the agent takes from the cluster record. */
+/** Builds etcd's variables. The agent adds those about memory and the initial cluster. */
 export function buildEtcdEnvironment(settings: EtcdSettings): Record<string, string> {
   const { address } = settings;
   return {

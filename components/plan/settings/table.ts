@@ -9,6 +9,7 @@ import { z } from "zod";
 import { KeyAccess } from "../../contract/accessControl.ts";
 import { initialCaRotation } from "../../contract/authorities.ts";
 import { defaultEtcdVersion } from "../../contract/etcdVersions.ts";
+import { maxSnapshotCount, minRaftEntries } from "../../contract/memory.ts";
 import { OperatorRole } from "../../contract/operatorOptions.ts";
 import { maxS3ObjectTags } from "../../contract/tags.ts";
 import { etcdFlagDefaults as etcd } from "../machine/etcdEnvironment.ts";
@@ -46,6 +47,11 @@ const defineComputedDefaultSetting = (otherwise: string) => ({
   otherwise,
   change: changesInPlace,
 });
+const memorySetting = {
+  form: is.numberSchema,
+  otherwise: "derived",
+  change: changesByRollingUpdate,
+};
 const cidrListSetting = {
   form: is.buildWordListSchema(is.cidrSchema),
   default: [],
@@ -223,6 +229,13 @@ export const settingsTable = {
   ),
   grpcGateway: defineBooleanSetting(false, changesByRollingUpdate),
   maxRequestMiB: defineNumberSetting(etcd.maxRequestMiB, [1.5, 10, 0.5], changesByRollingUpdate),
+  etcdMemory: {
+    fields: {
+      snapshotCount: { ...memorySetting, range: [minRaftEntries, maxSnapshotCount] },
+      snapshotCatchupEntries: { ...memorySetting, range: [minRaftEntries, 100_000] },
+      limitMiB: { ...memorySetting, range: [0, 1_048_576] },
+    },
+  },
   maxTxnOps: defineNumberSetting(etcd.maxTxnOps, [128, 10_000], changesByRollingUpdate),
   // During a rolling update members have different values, so the longest heartbeat interval must
   // be well below the shortest election timeout.

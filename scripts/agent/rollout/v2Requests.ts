@@ -3,6 +3,7 @@
  * 3.7 panics at the v2 requests that 3.5 has written. A quiet cluster keeps them for months.
  */
 
+import { maxSnapshotCount } from "../../../components/contract/memory.ts";
 import { withRetries } from "../../../components/contract/retry.ts";
 import {
   parseRaftEntry,
@@ -15,8 +16,6 @@ import { withEtcdClient } from "../adapters/etcd/client.ts";
 import { logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 
-/** Entries after which etcd takes a snapshot, and how many are sent at once. */
-const entriesPerSnapshot = 10_000;
 const concurrentRequests = 50;
 
 /** Whether the log in a folder has a v2 request after its last snapshot. */
@@ -38,7 +37,7 @@ export async function snapshotPastV2Requests(address: string): Promise<void> {
   if (!(await wouldReplayV2Requests(paths.writeAheadLog))) return;
   logLine("making etcd take a snapshot: its log has entries of 3.5, which 3.7 cannot replay");
   await withEtcdClient(address, 10_000, async (etcd) => {
-    for (let sent = 0; sent <= entriesPerSnapshot; sent += concurrentRequests) {
+    for (let sent = 0; sent <= maxSnapshotCount; sent += concurrentRequests) {
       await Promise.all(Array.from({ length: concurrentRequests }, () => etcd.alarms()));
     }
   });

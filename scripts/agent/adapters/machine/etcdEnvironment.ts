@@ -1,12 +1,17 @@
 /** Writes the file with etcd's settings. */
 
 import type { MemberConfig } from "../../../../components/contract/memberConfig.ts";
+import { deriveEtcdMemorySettings } from "../../../../components/contract/memory.ts";
 import {
   findMemberByPeerUrl,
   buildPeerUrl,
   type MemberListEntry,
 } from "../../cluster/memberList.ts";
 import type { ClusterRecord } from "../../cluster/record.ts";
+import { readMachineMemoryMiB } from "./memory.ts";
+
+/** etcd's default, which the desired state leaves out. */
+const defaultMaxRequestBytes = 1.5 * 2 ** 20;
 
 /** How etcd is started. */
 export type EtcdStartMode =
@@ -26,9 +31,11 @@ export function renderEtcdEnvironment(
   config: MemberConfig,
   record: ClusterRecord,
   startAs: EtcdStartMode,
+  machineMiB: number = readMachineMemoryMiB(config),
 ): string {
   const variables: Record<string, string> = {
     ...config.etcd.environment,
+    ...buildMemoryEnvironment(config, machineMiB),
     ETCD_INITIAL_CLUSTER: formatPeersForStart(record, startAs),
     ETCD_INITIAL_CLUSTER_STATE: startAs === "new" ? "new" : "existing",
     ETCD_INITIAL_CLUSTER_TOKEN: record.token,
@@ -37,6 +44,28 @@ export function renderEtcdEnvironment(
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([name, value]) => `${name}=${value}\n`);
   return ["# Written by etcd-agent; changes here are lost.\n", ...lines].join("");
+}
+
+/**
+ * The derived values are not part of the desired state, so a release that changes them restarts
+ * nothing. They apply at etcd's next start, whether the agent or systemd makes it.
+ */
+export function buildMemoryEnvironment(
+  { etcd: { environment, memory }, artifacts }: MemberConfig,
+  machineMiB: number,
+): Record<string, string> {
+  const isEtcd35 = artifacts.etcd.version.startsWith("3.5.");
+  const requestBytes = Number(environment["ETCD_MAX_REQUEST_BYTES"] ?? defaultMaxRequestBytes);
+  const { snapshotCount, snapshotCatchupEntries, limitMiB } = {
+    ...deriveEtcdMemorySettings(machineMiB, requestBytes / 2 ** 20, isEtcd35),
+    ...memory,
+  };
+  const experimental = isEtcd35 ? "EXPERIMENTAL_" : "";
+  return {
+    ETCD_SNAPSHOT_COUNT: String(snapshotCount),
+    [`ETCD_${experimental}SNAPSHOT_CATCHUP_ENTRIES`]: String(snapshotCatchupEntries),
+    GOMEMLIMIT: limitMiB === 0 ? "off" : `${limitMiB}MiB`,
+  };
 }
 
 /**

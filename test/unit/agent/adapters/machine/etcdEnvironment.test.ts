@@ -10,7 +10,7 @@ describe("etcd's settings on the machine", () => {
     expectGolden(
       import.meta.dirname,
       "etcd-new.env",
-      renderEtcdEnvironment(config(), record({ token: "test-new" }), "new"),
+      renderEtcdEnvironment(config(), record({ token: "test-new" }), "new", 2048),
     );
   });
 
@@ -25,6 +25,29 @@ describe("etcd's settings on the machine", () => {
     const text = renderEtcdEnvironment(config(), record({ initial: ["m1", "m2"] }), "existing");
     expect(text).toContain("ETCD_INITIAL_CLUSTER_STATE=existing\n");
     expect(text).toContain("m3=https://10.42.2.10:2380");
+  });
+
+  it.each([
+    [
+      "the largest request",
+      { environment: { ETCD_MAX_REQUEST_BYTES: "10485760" } },
+      "55 36 1248MiB",
+    ],
+    [
+      "the machine, and not 3.5's fixed count",
+      { environment: { ETCD_SNAPSHOT_COUNT: "10000" } },
+      "369 610 1248MiB",
+    ],
+    ["one override", { memory: { limitMiB: 900 } }, "369 610 900MiB"],
+    [
+      "etcd's own values",
+      { memory: { snapshotCount: 10_000, snapshotCatchupEntries: 5000, limitMiB: 0 } },
+      "5000 10000 off",
+    ],
+  ])("the memory settings follow %s", (_, etcd, values) => {
+    const desired = config({ etcd: { environment: {}, ...etcd } });
+    const text = renderEtcdEnvironment(desired, record(), "existing", 2048);
+    expect(text.match(/(?<=^(ETCD_SNAPSHOT_\w+|GOMEMLIMIT)=).*/gm)?.join(" ")).toBe(values);
   });
 
   it("refuses a record whose roster lacks one of the initial members", () => {
