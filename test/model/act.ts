@@ -49,7 +49,14 @@ export function* act(agent: Agent, decision: Decision): Steps<void> {
     facts,
     processState,
     machine: { bucket: { upload, head, hashOf } },
-    desired: { config: { member, address, etcd: { environment: {} } } },
+    desired: {
+      config: {
+        member,
+        address,
+        etcd: { environment: {} },
+        artifacts: { etcd: { version: "3.7.3" } },
+      },
+    },
     status: etcd && {
       id: etcd.id,
       raftIndex: BigInt(positionAt(etcd.wal, etcd.commit).index),
