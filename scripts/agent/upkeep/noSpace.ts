@@ -18,9 +18,7 @@ import { loadApprovedState, type Machine } from "../adapters/machine/desiredStat
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { runProgram } from "../adapters/os/process.ts";
-import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
-import type { RosterMember } from "../cluster/record.ts";
 import {
   chooseNoSpaceStep,
   shouldClearNoSpace,
@@ -30,7 +28,6 @@ import {
   mayDefragHelp,
   type DatabaseUsage,
   type NoSpaceStep,
-  type MemberQuotaUsage,
 } from "../decisions/noSpace.ts";
 import {
   defragmentMember,
@@ -39,7 +36,7 @@ import {
 } from "./defragment.ts";
 import { FreeSpaceReporter, requireSpaceToDefragment } from "./freeSpace.ts";
 import { updateNoSpaceState, type NoSpaceClearingState } from "./upkeepState.ts";
-import { readTrustedRecord } from "./observe.ts";
+import { queryQuotaUsage, readRoster, type NoSpaceMember } from "./quotaUsage.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
 
 /** Poll interval of a follower during NOSPACE; short, because it may become leader any moment. */
@@ -52,13 +49,6 @@ const etcdCallTimeoutMs = 3000;
 
 /** How long to wait for a compaction. A slower one continues, and the next round waits again. */
 const compactTimeoutMs = 10_000;
-
-interface NoSpaceMember extends MemberQuotaUsage {
-  readonly address: string;
-  readonly id: string;
-  /** Whether this member's agent is responsible for clearing NOSPACE. */
-  readonly clears: boolean;
-}
 
 type NoSpaceAction = Exclude<NoSpaceStep<NoSpaceMember>, { kind: "wait" }>;
 
@@ -126,7 +116,7 @@ export class NoSpaceClearer {
   async redirectClients(): Promise<void> {
     const config = this.#config;
     if (config === undefined || !(await hasDefragmentationFile())) return;
-    await disconnectClientsDuringDefrag(config.address, await this.#readRoster(config));
+    await disconnectClientsDuringDefrag(config.address, await readRoster(this.#machine, config));
   }
 
   /** Resets the state once NOSPACE is cleared, or has become another member's job. */
@@ -149,15 +139,9 @@ export class NoSpaceClearer {
     }
   }
 
-  async #readRoster({ initialMembers }: MemberConfig): Promise<readonly RosterMember[]> {
-    return (
-      (await readTrustedRecord(this.#machine, await readVolumeMarker()))?.roster ?? initialMembers
-    );
-  }
-
   /** Reads all members again, and chooses the next step. Throws if there is none to take now. */
   async #chooseStep(config: MemberConfig, tls: ClientTls): Promise<NoSpaceAction> {
-    const roster = await this.#readRoster(config);
+    const roster = await readRoster(this.#machine, config);
     const { members, defragmenting } = await queryQuotaUsage(roster, tls);
     const step = chooseNoSpaceStep(members, defragmenting, roster.length);
     if (step.kind === "wait") throw new Error(step.reason);
@@ -236,28 +220,6 @@ export class NoSpaceClearer {
     }
     this.#stillFull.delete(name);
   }
-}
-
-/** Finds the voters that answer and have a quorum, and the members that are defragmenting. */
-async function queryQuotaUsage(
-  roster: readonly RosterMember[],
-  tls: ClientTls,
-): Promise<{ members: NoSpaceMember[]; defragmenting: string[] }> {
-  const defragmenting: string[] = [];
-  const queryMember = async ({ name, address }: RosterMember): Promise<NoSpaceMember[]> => {
-    const quotaBytes = await readBackendQuota(address, tls);
-    if (quotaBytes === "defragmenting") {
-      defragmenting.push(name);
-      return [];
-    }
-    const query = (etcd: EtcdEndpoint) => Promise.all([etcd.status(), etcd.members()]);
-    const [status] = await withEtcdClient(address, etcdCallTimeoutMs, query, tls);
-    const { id, leader, dbSizeBytes: dbBytes } = status;
-    const clears = shouldClearNoSpace(status);
-    return [{ name, address, id, isLeader: leader === id, clears, dbBytes, quotaBytes }];
-  };
-  const answers = await Promise.all(roster.map((member) => queryMember(member).catch(() => [])));
-  return { members: answers.flat(), defragmenting };
 }
 
 /**
