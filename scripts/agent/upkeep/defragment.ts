@@ -15,14 +15,21 @@ import {
   type EtcdEndpoint,
 } from "../adapters/etcd/client.ts";
 import { readBackendQuota } from "../adapters/etcd/metrics.ts";
-import { logLine } from "../adapters/os/log.ts";
+import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { runOrThrow } from "../adapters/os/process.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
 import type { RosterMember } from "../cluster/record.ts";
 
-/** Timeout for a defragmentation: a minute, plus a minute per GiB. About 100 MB/s is usual. */
-const computeDefragTimeoutMs = (dbBytes: number): number => 60_000 + 60_000 * (dbBytes / 2 ** 30);
+/**
+ * Timeout for a compaction or defragmentation. About 10 s per GiB is usual, but an uncached database
+ * takes 87 s per GiB to read at gp3's 3,000 IOPS.
+ */
+export const computeScanTimeoutMs = (dbBytes: number): number =>
+  60_000 + 180_000 * (dbBytes / 2 ** 30);
+
+/** A member that fails this many probes in a row is taken for dead or frozen. */
+const scanProbePolicy = { everyMs: 2000, failures: 3 } as const;
 
 const etcdCallTimeoutMs = 5000;
 
@@ -76,6 +83,44 @@ async function callMember<T>(
   return withEtcdClient(address, etcdCallTimeoutMs, action, tls);
 }
 
+/** Waits for a member's long call, but not for the call's whole timeout if the member is gone. */
+export async function waitWhileMemberAnswers<T>(
+  { name, address }: Pick<DefragTarget, "name" | "address">,
+  tls: ClientTls,
+  call: Promise<T>,
+): Promise<T> {
+  const ended = new AbortController();
+  const probeUntilSilent = async (): Promise<never> => {
+    let failures = 0;
+    while (failures < scanProbePolicy.failures) {
+      await sleep(scanProbePolicy.everyMs, undefined, { signal: ended.signal });
+      const answer = await readBackendQuota(address, tls).catch(() => undefined);
+      failures = answer === undefined ? failures + 1 : 0;
+    }
+    throw new Error(`${name} has stopped answering`);
+  };
+  try {
+    return await Promise.race([call, probeUntilSilent()]);
+  } finally {
+    ended.abort();
+  }
+}
+
+/**
+ * Compacts all members, and waits for this one. Even if the revision is compacted already, etcd
+ * answers only when this member has finished and has committed, which brings its size in use up to
+ * date.
+ */
+export async function compactAndWait(
+  etcd: EtcdEndpoint,
+  revision: bigint,
+  dbBytes: number,
+): Promise<void> {
+  await etcd.compact(revision, computeScanTimeoutMs(dbBytes)).catch((error: unknown) => {
+    if (!/has been compacted/.test(describeError(error))) throw error;
+  });
+}
+
 /** Defragments one member, and waits until it is healthy again. */
 export async function defragmentMember(
   target: Omit<DefragTarget, "id">,
@@ -83,7 +128,11 @@ export async function defragmentMember(
 ): Promise<{ readonly said: string; readonly after: MemberStatus }> {
   const started = performance.now();
   const after = await callMember(target, tls, async (etcd) => {
-    await etcd.defragment(computeDefragTimeoutMs(target.dbBytes));
+    await waitWhileMemberAnswers(
+      target,
+      tls,
+      etcd.defragment(computeScanTimeoutMs(target.dbBytes)),
+    );
     return withRetries({ timeoutSeconds: postDefragHealthTimeoutSeconds }, async () => {
       await etcd.linearizableRead();
       return etcd.status();

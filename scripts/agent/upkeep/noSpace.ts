@@ -30,7 +30,10 @@ import {
   type NoSpaceStep,
 } from "../decisions/noSpace.ts";
 import {
+  compactAndWait,
+  computeScanTimeoutMs,
   defragmentMember,
+  waitWhileMemberAnswers,
   hasDefragmentationFile,
   disconnectClientsDuringDefrag,
 } from "./defragment.ts";
@@ -46,9 +49,6 @@ const followerNoSpacePollMs = 500;
 const fullVolumeBackoffMs = 60_000;
 
 const etcdCallTimeoutMs = 3000;
-
-/** How long to wait for a compaction. A slower one continues, and the next round waits again. */
-const compactTimeoutMs = 10_000;
 
 type NoSpaceAction = Exclude<NoSpaceStep<NoSpaceMember>, { kind: "wait" }>;
 
@@ -190,8 +190,10 @@ export class NoSpaceClearer {
 
   /** Compacts, then defragments a member if that may help. Throws if it is still full. */
   async #makeRoom(member: NoSpaceMember, config: MemberConfig, tls: ClientTls): Promise<void> {
-    const { name, address, quotaBytes } = member;
-    let contents = await withEtcdClient(address, compactTimeoutMs, compactAndMeasure, tls).catch(
+    const { name, address, dbBytes, quotaBytes } = member;
+    const compact = (etcd: EtcdEndpoint): Promise<DatabaseUsage> =>
+      waitWhileMemberAnswers(member, tls, compactAndMeasure(etcd, dbBytes));
+    let contents = await withEtcdClient(address, computeScanTimeoutMs(dbBytes), compact, tls).catch(
       (error: unknown) => {
         throw new Error(`${name} has not finished compacting: ${describeError(error)}`);
       },
@@ -222,18 +224,9 @@ export class NoSpaceClearer {
   }
 }
 
-/**
- * Compacts all members, and waits for this one. Even if the revision is compacted already, etcd
- * answers only when this member has finished and has committed, which brings its size in use up to
- * date.
- */
-async function compactAndMeasure(etcd: EtcdEndpoint): Promise<DatabaseUsage> {
+async function compactAndMeasure(etcd: EtcdEndpoint, dbBytes: number): Promise<DatabaseUsage> {
   const revision = await etcd.linearizableRead();
-  await etcd.compact(revision, compactTimeoutMs).catch((error: unknown) => {
-    if (!/has been compacted/.test(describeError(error))) {
-      throw error;
-    }
-  });
+  await compactAndWait(etcd, revision, dbBytes);
   const [status, keys] = await Promise.all([etcd.status(), etcd.keyCount(revision)]);
   return { dbBytes: status.dbSizeBytes, inUseBytes: status.dbInUseBytes, keys };
 }
