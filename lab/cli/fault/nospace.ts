@@ -4,8 +4,9 @@ import { runOnMember } from "./processes.ts";
 import type { LabMember } from "./members.ts";
 
 /**
- * Overwrites a few large values with etcdctl until their history fills the database. Runs in the
- * member's machine with the agent's certificate.
+ * Fills the database with history. The agents would compact overwritten values in time, so it writes
+ * new keys, and deletes them just below the quota: the last seconds are never compacted early. Runs
+ * in the member's machine with the agent's certificate.
  */
 const fillDatabaseScript = `
 set -u
@@ -16,7 +17,7 @@ fill() {
   i=0
   failed=0
   while :; do
-    if said=$(etcdctl put "fault/fill/$1" < "$value" 2>&1 > /dev/null); then
+    if said=$(etcdctl put "fault/fill/$1/$i" < "$value" 2>&1 > /dev/null); then
       i=$((i + 1))
       failed=0
       continue
@@ -32,8 +33,21 @@ fill() {
 }
 fill 1 & one=$!
 fill 2 & two=$!
-fill 3
-wait "$one" && wait "$two"`;
+fill 3 & three=$!
+quota=$(sed -n 's/^ETCD_QUOTA_BACKEND_BYTES=//p' /etc/etcd/etcd.env)
+while kill -0 "$one" 2> /dev/null; do
+  used=$(etcdctl endpoint status -w json | grep -o '"dbSizeInUse":[0-9]*' | cut -d: -f2)
+  [ $((quota - used)) -gt 24000000 ] || break
+  sleep 0.2
+done
+delete_keys() {
+  for _ in $(seq 60); do
+    etcdctl del --prefix fault/fill/ > /dev/null && return 0
+    sleep 1
+  done
+  return 1
+}
+delete_keys && wait "$one" && wait "$two" && wait "$three" && delete_keys`;
 
 /** Writes through one member, and resolves when etcd rejects a write for lack of space. */
 export async function fillDatabaseToQuota(

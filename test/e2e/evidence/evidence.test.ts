@@ -176,12 +176,16 @@ addScenario(majorityHangs);
 addScenario(inCalmWeather(hangScenario("follower", "everywhere"), 360));
 addScenario(inCalmWeather(noDevice(), 360));
 addScenario(inCalmWeather(stallZone()));
-addScenario(inCalmWeather(noSpaceWithLease()));
 
 // These come last, because they replace the lab.
 function buildStack(settings: TestStack["settings"]): TestStack {
   return { ...defaultsStack, settings: { ...defaultsStack.settings, ...settings } };
 }
+
+// A defragmentation holds 10,000 values in memory, here the whole GiB twice, which a t3.small lacks.
+addScenario(inCalmWeather(noSpaceWithLease()), async () =>
+  evidence.replaceLab(Cluster.up(buildStack({ "etcd-cluster:instanceType": "m7i.large" }))),
+);
 
 evidence.step("refused-transaction", async () => {
   await keepsWritesAfterRefusals(await evidence.replaceLab(Cluster.up(buildStack(shopAccess))));
