@@ -313,7 +313,8 @@ export interface CompactionArgs {
    * `periodic` keeps revisions for a time, `revision` keeps a number of revisions, and `off` leaves
    * compaction to a client such as kube-apiserver. Defaults to `periodic`, or to `revision` if
    * `retentionRevisions` is set. In every mode, a database that reaches its quota is compacted up
-   * to the present, so that writes go on.
+   * to the present, so that writes go on. Unless the mode is `off`, its oldest revisions are
+   * compacted shortly before that.
    */
   mode?: CompactionMode;
   /** Minutes for which old revisions are kept, in the mode `periodic`. Defaults to 60. */

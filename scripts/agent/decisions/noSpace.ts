@@ -13,9 +13,13 @@ import { compareMemberNames, type MemberStatus } from "../cluster/memberList.ts"
 const quotaHeadroomShare = 0.05;
 const maxQuotaHeadroomBytes = 100_000_000;
 
+export function computeQuotaHeadroomBytes(quotaBytes: number): number {
+  return Math.min(quotaHeadroomShare * quotaBytes, maxQuotaHeadroomBytes);
+}
+
 /** Whether a database of this size leaves room for writes. */
 export function hasQuotaHeadroom(dbBytes: number, quotaBytes: number): boolean {
-  return quotaBytes - dbBytes > Math.min(quotaHeadroomShare * quotaBytes, maxQuotaHeadroomBytes);
+  return quotaBytes - dbBytes > computeQuotaHeadroomBytes(quotaBytes);
 }
 
 export function hasNoSpaceAlarm({ errors }: Pick<MemberStatus, "errors">): boolean {

@@ -154,15 +154,19 @@ export async function hasDefragmentationFile(): Promise<boolean> {
  * Closes clients' connections to this member while it defragments during NOSPACE. It renews no
  * leases meanwhile, and a client moves its keep-alive stream only if the stream breaks. Without the
  * alarm the caller may be an operator's etcdctl, which would go on to the next member if cut off.
+ *
+ * @param isOurs this agent is the caller, so the connections are closed without the alarm too
  */
 export async function disconnectClientsDuringDefrag(
   address: string,
   roster: readonly RosterMember[],
+  isOurs: boolean,
 ): Promise<void> {
   const tls = await readAgentTls();
   const others = roster.filter((member) => member.address !== address);
-  const statuses = others.map((other) => callMember(other, tls, (etcd) => etcd.status()));
-  if (!(await Promise.any(statuses).then(hasNoSpaceAlarm, () => false))) return;
+  const statuses = others.map((member) => callMember(member, tls, (etcd) => etcd.status()));
+  const other = await Promise.any(statuses).catch(() => undefined);
+  if (other === undefined || !(isOurs || hasNoSpaceAlarm(other))) return;
   // Spare the members' connections: the leader's agent is waiting for the result on one of them.
   const spared = roster.flatMap((member) => ["and", "not", "dst", member.address]);
   const filter = ["src", `${address}:${tcpPorts.client}`, ...spared];

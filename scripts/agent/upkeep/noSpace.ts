@@ -1,6 +1,7 @@
 /**
  * Clears a NOSPACE alarm, as decisions/noSpace.ts decides. etcd accepts no writes under the alarm,
  * so this runs in its own loop: it does not wait for the next upkeep run, a backup, a drill or S3.
+ * Without the alarm, the same loop runs nearQuota.ts.
  */
 
 import { existsSync } from "node:fs";
@@ -37,6 +38,7 @@ import {
   hasDefragmentationFile,
   disconnectClientsDuringDefrag,
 } from "./defragment.ts";
+import { NoSpacePreventer } from "./nearQuota.ts";
 import { FreeSpaceReporter, requireSpaceToDefragment } from "./freeSpace.ts";
 import { updateNoSpaceState, type NoSpaceClearingState } from "./upkeepState.ts";
 import { queryQuotaUsage, readRoster, type NoSpaceMember } from "./quotaUsage.ts";
@@ -44,6 +46,11 @@ import { recordEvent } from "../adapters/machine/eventSpool.ts";
 
 /** Poll interval of a follower during NOSPACE; short, because it may become leader any moment. */
 const followerNoSpacePollMs = 500;
+
+const nearQuotaPollMs = 1000;
+
+/** Closing a connection fails its requests, so clients wait out a defragmentation this short. */
+const briefDefragMs = 1000;
 
 /** Pause after a defragmentation has filled a volume, as each attempt endangers etcd's log. */
 const fullVolumeBackoffMs = 60_000;
@@ -57,6 +64,7 @@ export class NoSpaceClearer {
   isStandby = false;
   readonly #machine: Machine;
   readonly #freeSpace: FreeSpaceReporter;
+  readonly #preventer: NoSpacePreventer;
   /** Each member's database usage after a defragmentation that left it full. */
   readonly #stillFull = new Map<string, DatabaseUsage>();
   readonly #defragmented = new Set<string>();
@@ -70,12 +78,14 @@ export class NoSpaceClearer {
   constructor(machine: Machine) {
     this.#machine = machine;
     this.#freeSpace = new FreeSpaceReporter(machine);
+    this.#preventer = new NoSpacePreventer(machine);
   }
 
   async tick(setPauseMs: (ms: number) => void): Promise<void> {
     const problem = await this.round().catch(describeError);
     if (/no space left on device/.test(problem ?? "")) setPauseMs(fullVolumeBackoffMs);
     else if (this.isStandby) setPauseMs(followerNoSpacePollMs);
+    else if (this.#preventer.isNearQuota) setPauseMs(nearQuotaPollMs);
   }
 
   /** Clears NOSPACE if that is this member's job. Returns why the alarm remains, if that failed. */
@@ -87,6 +97,9 @@ export class NoSpaceClearer {
       this.isStandby = hasNoSpaceAlarm(status) && status.leader !== status.id;
       void this.#freeSpace.report(status.dbSizeBytes);
     }
+    await this.#preventer.round(status).catch((error: unknown) => {
+      logLine(`cannot make room below the quota: ${describeError(error)}`);
+    });
     if (status === undefined || !shouldClearNoSpace(status)) {
       await this.#end({});
       return undefined;
@@ -116,7 +129,10 @@ export class NoSpaceClearer {
   async redirectClients(): Promise<void> {
     const config = this.#config;
     if (config === undefined || !(await hasDefragmentationFile())) return;
-    await disconnectClientsDuringDefrag(config.address, await readRoster(this.#machine, config));
+    const isOurs =
+      performance.now() - (this.#preventer.defragmentingSince ?? Infinity) > briefDefragMs;
+    const roster = await readRoster(this.#machine, config);
+    await disconnectClientsDuringDefrag(config.address, roster, isOurs);
   }
 
   /** Resets the state once NOSPACE is cleared, or has become another member's job. */

@@ -3,7 +3,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { toCanonicalJson } from "../../../components/contract/canonicalJson.ts";
-import { withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
+import { readAgentTls, withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
+import { requestPreload } from "../adapters/etcd/preloadRequests.ts";
 import {
   loadApprovedState,
   loadMachineIdentity,
@@ -244,18 +245,19 @@ class UpkeepRun {
   }
 
   /**
-   * A maintenance window makes defragmentations, updates and reboots due at the same moment, so
-   * with one, a defragmentation takes the update lock in the name of the member that it stops.
+   * Takes the update lock in the name of the member to defragment, because updates, reboots and a
+   * defragmentation near the quota may be due at the same moment.
    */
   async #defragmentInTurn(): Promise<void> {
     const view = await this.#look();
-    const { address, maintenanceWindow } = view.config;
+    const { address } = view.config;
     const action = planDefragmentation(view, this.#state);
-    if (maintenanceWindow === undefined || action.kind !== "defragment") {
-      return this.#defragment(view);
-    }
+    if (action.kind !== "defragment") return this.#defragment(view);
     if (await isUpdateLockHeld(address)) return;
     await withUpdateLock({ address, member: action.member }, async () => {
+      const target = view.members.find(({ name }) => name === action.member);
+      if (target?.status)
+        await requestPreload(target, target.status.dbSizeBytes, await readAgentTls());
       await this.#defragment(await this.#look());
       return { kind: "done" };
     });

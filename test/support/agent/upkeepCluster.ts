@@ -71,6 +71,8 @@ type RosterEntry = ClusterRecord["roster"][number];
 export class UpkeepCluster {
   readonly cloud = new UpkeepCloud();
   readonly members: readonly RosterEntry[];
+  /** Further variables of etcd in the desired state; set them before `start`. */
+  readonly desiredEnvironment: Record<string, string> = {};
   readonly clusterUid = randomUUID();
   readonly #base = mkdtempSync(join(tmpdir(), "etcd-upkeep-"));
   readonly #etcd: EtcdProcesses;
@@ -374,7 +376,11 @@ export class UpkeepCluster {
       volume: { ...usual.volume, id: volumeId, sizeGiB: 1 },
       artifacts: { ...usual.artifacts, etcd: { ...usual.artifacts.etcd, version: this.#version } },
       etcd: {
-        environment: { ETCD_NAME: name, ETCD_QUOTA_BACKEND_BYTES: String(this.#quotaBytes) },
+        environment: {
+          ETCD_NAME: name,
+          ETCD_QUOTA_BACKEND_BYTES: String(this.#quotaBytes),
+          ...this.desiredEnvironment,
+        },
       },
       certificates: {
         authorities: "1",

@@ -136,6 +136,26 @@ function estimatePercentileMs(share: number, buckets: Histogram): number {
 
 /** Reads the metrics of this machine's etcd. */
 export async function readEtcdCounters(address: string): Promise<EtcdCounters> {
+  return parseEtcdCounters(await fetchOwnMetrics(address));
+}
+
+/** Reads how far this machine's etcd has compacted, and whether it is sending a snapshot. */
+export async function readCompactionState(
+  address: string,
+): Promise<{ readonly compactRevision: bigint; readonly isSnapshotOpen: boolean }> {
+  const lines = (await fetchOwnMetrics(address)).split("\n");
+  const sumSeries = (series: RegExp): number =>
+    lines.reduce((sum, line) => sum + (series.test(line) ? Number(line.split(" ").at(-1)) : 0), 0);
+  const toClients =
+    sumSeries(/^grpc_server_started_total\{.*grpc_method="Snapshot"/) -
+    sumSeries(/^grpc_server_handled_total\{.*grpc_method="Snapshot"/);
+  const toPeers = sumSeries(/^etcd_network_snapshot_send_inflights_total\{/);
+  // etcd reports -1 before the first compaction.
+  const revision = Math.max(0, findMetricValue("etcd_debugging_mvcc_compact_revision", lines));
+  return { compactRevision: BigInt(revision), isSnapshotOpen: toClients + toPeers > 0 };
+}
+
+async function fetchOwnMetrics(address: string): Promise<string> {
   const response = await sendHttpRequest(`http://${address}:${tcpPorts.metrics}/metrics`, {
     signal: AbortSignal.timeout(metricsTimeoutMs),
   });
@@ -143,7 +163,7 @@ export async function readEtcdCounters(address: string): Promise<EtcdCounters> {
   if (response.statusCode !== 200) {
     throw new Error(`etcd's metrics listener answered ${response.statusCode ?? 0}`);
   }
-  return parseEtcdCounters(body);
+  return body;
 }
 
 /**

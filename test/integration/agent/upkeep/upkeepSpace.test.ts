@@ -31,8 +31,9 @@ const boundSeconds = 30;
 let cluster: UpkeepCluster;
 const agents = new Map<string, BootedAgent>();
 
-function startAgents(): void {
-  for (const name of names) agents.set(name, new BootedAgent(cluster, name, { runsUpkeep: true }));
+function startAgents(members = names): void {
+  for (const name of members)
+    agents.set(name, new BootedAgent(cluster, name, { runsUpkeep: true }));
 }
 
 async function restart(name: string, ...flags: readonly string[]): Promise<void> {
@@ -164,7 +165,8 @@ describe("NOSPACE", { timeout: scaleDeadline(600_000 + 1000 * quotaMiB) }, () =>
     await fillWithHistory(silent);
     process.kill(cluster.pidOf(silent), "SIGSTOP");
     try {
-      startAgents();
+      // The silent member's own agent would prevent the second alarm.
+      startAgents([leader, other]);
       await writesAreBack(context, "the agents started", [leader, other]);
     } finally {
       process.kill(cluster.pidOf(silent), "SIGCONT");
