@@ -62,6 +62,8 @@ export class MotoServer {
           MOTO_ENABLE_AMI_VALIDATION: "true",
           MOTO_EC2_ENABLE_INSTANCE_TYPE_VALIDATION: "true",
           MOTO_ENABLE_KEYPAIR_VALIDATION: "true",
+          // Larger objects go to files. By default, the whole log archive would stay in memory.
+          MOTO_S3_DEFAULT_KEY_BUFFER_SIZE: String(2 ** 20),
           PYTHONDONTWRITEBYTECODE: "1",
           PYTHONUNBUFFERED: "1",
           ...(options.site === undefined ? {} : { PYTHONPATH: options.site }),

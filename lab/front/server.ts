@@ -5,8 +5,8 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { pipeline } from "node:stream/promises";
 import type { HttpResponse, RawHttpRequest } from "./call.ts";
 
-/** The largest request body that the lab reads; enough to upload an artifact in one put. */
-const maxRequestBodyBytes = 512 * 1024 * 1024;
+/** The largest request body that the lab reads: S3's limit for one put, which backups use. */
+const maxRequestBodyBytes = 5 * 2 ** 30;
 
 /** Hooks by which fault injection stalls a request or drops its response. */
 export interface RequestFaultHooks {
@@ -20,6 +20,9 @@ export interface RequestFaultHooks {
 export type HttpRequestHandler = (request: RawHttpRequest) => Promise<HttpResponse>;
 
 async function readRequestBody(incoming: IncomingMessage): Promise<Buffer> {
+  // Joining the parts of a backup would take twice its size in memory, and block all other calls.
+  const declaredBytes = Number(incoming.headers["content-length"]);
+  const whole = declaredBytes <= maxRequestBodyBytes ? Buffer.alloc(declaredBytes) : undefined;
   const parts: Buffer[] = [];
   let length = 0;
   for await (const part of incoming) {
@@ -27,9 +30,10 @@ async function readRequestBody(incoming: IncomingMessage): Promise<Buffer> {
     length += bytes.length;
     if (length > maxRequestBodyBytes)
       throw new Error(`a request's body is larger than ${maxRequestBodyBytes} bytes`);
-    parts.push(bytes);
+    if (whole === undefined) parts.push(bytes);
+    else whole.set(bytes, length - bytes.length);
   }
-  return Buffer.concat(parts);
+  return whole ?? Buffer.concat(parts);
 }
 
 async function serveHttpRequest(

@@ -127,7 +127,7 @@ export class ApiFaultInjector {
     if (isDegraded && draw("refused") < throttlingProbabilities.calls)
       throw transientApiError(call.service, draw("kind"));
     const isMachine = call.caller.kind === "role";
-    if (isMachine) this.checkIds(now, call);
+    if (isMachine && call.service !== "s3") this.checkIds(now, call);
     this.checkPending(now, call);
     const staleReadKey = isMachine ? getStaleReadKey(call) : undefined;
     const before = staleReadKey === undefined ? undefined : this.lastResponses.get(staleReadKey);

@@ -1,8 +1,8 @@
-/** Tests multipart uploads under a member's role and the bucket's policy. */
+/** Tests large uploads under a member's role and the bucket's policy. */
 
 import assert from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
@@ -93,6 +93,17 @@ describe("uploads beyond one put", { timeout: scaleDeadline(600_000) }, () => {
   after(async () => {
     await lab.stop();
     rmSync(folder, { recursive: true });
+  });
+
+  it("the lab takes a backup of more than 512 MiB in one put", async () => {
+    const [sparse, key, bytes] = [join(folder, "sparse.db"), "backups/m1/one.db", 513 * 2 ** 20];
+    writeFileSync(sparse, "");
+    truncateSync(sparse, bytes);
+    const sha256 = hashOf(Buffer.alloc(bytes));
+    const bucket = new Bucket(provideClients(member), name);
+    assert.equal(await bucket.upload(key, sparse, { sha256 }), "done");
+    assert.equal((await admin.s3.headObject({ Bucket: name, Key: key })).ContentLength, bytes);
+    await admin.s3.deleteObject({ Bucket: name, Key: key });
   });
 
   for (const key of ["backups/m1/large.db", "control/sources/large"]) {
