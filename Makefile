@@ -2,7 +2,7 @@
 # program, the operators' targets work on that program's cluster instead of the lab's.
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
-export STACK ACCEPT_RUNS ACCEPT_KILLS ARGS BENCH CLIENT FROM TO JSON WATCH MEMBER KIND SECONDS HOW FAULT MINUTES SEED ROLL SETTING COST JOURNAL EXAMPLE PROGRAM PROJECT PROVIDER
+export STACK ACCEPT_RUNS ACCEPT_KILLS ARGS BENCH CLIENT FROM TO JSON WATCH MEMBER KIND SECONDS HOW FAULT MINUTES SEED ROLL SETTING SIZE COST JOURNAL EXAMPLE PROGRAM PROJECT PROVIDER
 # make would expand `$` in a command-line variable when it exports it, so each one is turned into a
 # simple variable with the text as typed. Recipes read them from the environment ("$$MEMBER"), never
 # as $(MEMBER), which expands and does not quote.

@@ -55,6 +55,9 @@ jobs:
       - name: Run tonight's long suite
         if: matrix.target == 'rotation'
         shell: bash
+        env:
+          # The cases with 3 GiB need more memory and disk than a runner has.
+          SIZE: quota,price,full,burst
         # `commands` needs a second checkout, and `journal` more disk than a runner has.
         run: |
           mapfile -t suites < <(cut -f1 test/suites.tsv | grep -vxE '#.*|unit|quick|failed|commands|journal')

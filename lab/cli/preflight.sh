@@ -114,6 +114,7 @@ readonly wanted=(
   debootstrap:debootstrap systemd-container:systemd-nspawn nftables:nft iproute2:ip dnsmasq-base:dnsmasq
   haproxy:haproxy openssh-client:ssh e2fsprogs:mkfs.ext4 util-linux:nsenter mount:losetup openssl:openssl git:git
   make:make debian-archive-keyring:/usr/share/keyrings/debian-archive-keyring.gpg curl:curl procps:ps
+  util-linux-extra:fincore
 )
 
 missing_packages() {

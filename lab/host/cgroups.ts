@@ -87,6 +87,39 @@ export function limitCgroupMemory(name: string, mebibytes: number): boolean {
   }
 }
 
+/** Returns the folder that has a cgroup's I/O limits. */
+function enableIoController(name: string): { folder: string; isUnified: boolean } {
+  const { unified = "", legacy } = getCgroupHierarchies();
+  const blkio = legacy.get("blkio");
+  const { group } = getLabMarkers();
+  if (blkio === undefined) {
+    for (const folder of [unified, join(unified, group)]) {
+      writeFileSync(join(folder, "cgroup.subtree_control"), "+io");
+    }
+  }
+  return { folder: join(blkio ?? unified, group, name), isUnified: blkio === undefined };
+}
+
+/**
+ * Limits a cgroup's reads from a block device; undefined lifts the limit.
+ * @param device major and minor number, such as `7:3`
+ */
+export function limitDeviceReads(
+  name: string,
+  device: string,
+  perSecond: { readonly reads: number; readonly bytes: number } | undefined,
+): void {
+  const { folder, isUnified } = enableIoController(name);
+  const unlimited = isUnified ? "max" : 0;
+  const { reads, bytes } = perSecond ?? { reads: unlimited, bytes: unlimited };
+  if (isUnified) {
+    writeFileSync(join(folder, "io.max"), `${device} riops=${reads} rbps=${bytes}`);
+  } else {
+    writeFileSync(join(folder, "blkio.throttle.read_iops_device"), `${device} ${reads}`);
+    writeFileSync(join(folder, "blkio.throttle.read_bps_device"), `${device} ${bytes}`);
+  }
+}
+
 const stalledDevicesByCgroup = new Map<string, Set<string>>();
 
 /**
@@ -97,19 +130,14 @@ const stalledDevicesByCgroup = new Map<string, Set<string>>();
 export function setDeviceStalled(name: string, device: string, hangs: boolean): void {
   const stalled = stalledDevicesByCgroup.get(name) ?? new Set();
   if (stalled.has(device) === hangs) return;
-  const { unified = "", legacy } = getCgroupHierarchies();
-  const blkio = legacy.get("blkio");
-  const { group } = getLabMarkers();
-  if (blkio === undefined) {
-    for (const folder of [unified, join(unified, group)]) {
-      writeFileSync(join(folder, "cgroup.subtree_control"), "+io");
-    }
+  const { folder, isUnified } = enableIoController(name);
+  if (isUnified) {
     // The lowest limit that cgroup v2 accepts is 2 bytes per second.
     const limit = hangs ? "2" : "max";
-    writeFileSync(join(unified, group, name, "io.max"), `${device} rbps=${limit} wbps=${limit}`);
+    writeFileSync(join(folder, "io.max"), `${device} rbps=${limit} wbps=${limit}`);
   } else {
     for (const way of ["read", "write"]) {
-      const file = join(blkio, group, name, `blkio.throttle.${way}_bps_device`);
+      const file = join(folder, `blkio.throttle.${way}_bps_device`);
       writeFileSync(file, `${device} ${hangs ? 1 : 0}`);
     }
   }

@@ -14,6 +14,7 @@ const rows: readonly Row[] = [
   ["security", {}],
   ["rolls", { ROLL: "refused,taken-back,grow,shrink-refused" }],
   ["faults", { FAULT: "process-leader,data-lost,everything" }],
+  ["size", { SIZE: "burst" }],
   ["runbooks", { RUNBOOK: "what-happened,revert-a-prefix" }],
   ["examples", { EXAMPLE: "single-node" }],
   ["examples", { EXAMPLE: "patroni" }],
@@ -27,7 +28,7 @@ const rows: readonly Row[] = [
  * command line into every `make` that a test starts.
  */
 const ignoredVariablePattern =
-  /^((FAULT|ROLL|RUNBOOK|EXAMPLES?|PROJECT|CLIENT|SECURITY)(_\w+)?|RUNS|LABS|LOAD|WEATHER|STACK|PROGRAM|PROVIDER|ARGS|UPDATE_GOLDEN|TEST_RESULTS_DIR|ETCD_LAB_CLAIMS|MAKEFLAGS)$/;
+  /^((FAULT|ROLL|RUNBOOK|EXAMPLES?|PROJECT|CLIENT|SECURITY|SIZE)(_\w+)?|RUNS|LABS|LOAD|WEATHER|STACK|PROGRAM|PROVIDER|ARGS|UPDATE_GOLDEN|TEST_RESULTS_DIR|ETCD_LAB_CLAIMS|MAKEFLAGS)$/;
 
 /** The results of the rows that have ended, by their commands. */
 const resultsSchema = z.record(

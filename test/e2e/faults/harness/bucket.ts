@@ -1,6 +1,6 @@
 /** Reads and damages the cluster's bucket. */
 
-import { S3 } from "@aws-sdk/client-s3";
+import { paginateListObjectsV2, S3 } from "@aws-sdk/client-s3";
 import { z } from "zod";
 import { labAdminCredentials, motoPort } from "../../../../lab/paths.ts";
 
@@ -62,8 +62,11 @@ export class BucketView {
 
   /** Keys below a prefix. */
   async keys(prefix: string): Promise<string[]> {
-    const { Contents = [] } = await this.#s3.listObjectsV2({ Bucket: this.#name, Prefix: prefix });
-    return Contents.map(({ Key = "" }) => Key);
+    const request = { Bucket: this.#name, Prefix: prefix };
+    const keys: string[] = [];
+    for await (const { Contents = [] } of paginateListObjectsV2({ client: this.#s3 }, request))
+      keys.push(...Contents.map(({ Key = "" }) => Key));
+    return keys;
   }
 
   /** All backups, the newest last. */

@@ -1,0 +1,171 @@
+/** Everyday work on a large database that is not in the page cache. */
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { z } from "zod";
+import { destroyMachinesAndVolumes } from "../../../../lab/cli/fault/actions.ts";
+import { resolveMachinePath, type LabMember } from "../../../../lab/cli/fault/members.ts";
+import {
+  drillResultSchema,
+  hasDrillPassed,
+  type DrillResult,
+} from "../../../../scripts/agent/decisions/drill.ts";
+import { announced, memberNow, on } from "../../../e2e/faults/harness/machine.ts";
+import { untilAged } from "../../../e2e/faults/harness/volumes.ts";
+import { must, type Outcome } from "../../../e2e/lab/support.ts";
+import { eventually } from "../../../support/poll.ts";
+import { countSnapshots } from "../harness/journals.ts";
+import { clusterSettings, rollMembers } from "../harness/lab.ts";
+import {
+  addCase,
+  keptResults,
+  runCase,
+  sizeSuite,
+  waitForHealth,
+  type SizeCase,
+  type Stage,
+} from "../harness/measure.ts";
+import { keepsLab, scaleSize } from "../harness/options.ts";
+import { countReadBytes } from "../harness/volumes.ts";
+
+/** How much longer `verify` may take with ten times the data. */
+const maxVerifyRatio = 12;
+
+/** The agents reuse a comparison of hashes for this long, such as that of a `pulumi up`. */
+const sharedHashesMs = 60_000;
+
+/** Covers a new agent's first checks, including those that it makes once a minute. */
+const agentObservationMs = 75_000;
+
+const roll: Pick<SizeCase, "restarts" | "act"> = {
+  restarts: 1,
+  act: ({ stack }) => rollMembers(stack),
+};
+
+function runCommand({ cluster }: Stage, ...args: string[]): Promise<Outcome> {
+  return must("etcd-cluster", args, { env: cluster.environment, timeoutSeconds: 600 });
+}
+
+function defineVerify(
+  coldGiB: number,
+  check?: (seconds: number, stage: Stage) => void,
+): Omit<SizeCase, "name" | "settings"> {
+  return {
+    coldGiB,
+    prepare: () => sleep(sharedHashesMs),
+    act: async (stage) => {
+      const before = stage.members.map(countReadBytes);
+      const { seconds } = await runCommand(stage, "verify");
+      const readMiB = stage.members.map((member, index) =>
+        Math.round((countReadBytes(member) - (before[index] ?? 0)) / 2 ** 20),
+      );
+      stage.note("MiB read from each volume", readMiB);
+      assert.ok(
+        Math.min(...readMiB) >= 0.9 * scaleSize(coldGiB * 1024),
+        "verify did not read every database from its volume",
+      );
+      check?.(seconds, stage);
+    },
+  };
+}
+
+async function restartAgents({ members }: Stage): Promise<void> {
+  await Promise.all(
+    members.map((member) => on(member, ["systemctl", "restart", "agent-boot.service"])),
+  );
+  await sleep(scaleSize(agentObservationMs));
+  for (const member of members) {
+    await eventually(async () => {
+      await on(member, ["systemctl", "is-active", "agent-boot.service"]);
+      assert.equal(announced(member)?.state, "running");
+    });
+  }
+}
+
+/** A follower drills once it has no record of an earlier drill, as after a reboot. */
+async function runDrill(member: LabMember): Promise<DrillResult> {
+  const stateFile = "/run/etcd-cluster/upkeep.json";
+  await on(member, ["flock", "/run/etcd-cluster/upkeep-run.lock", "rm", "-f", stateFile], 300);
+  return eventually(
+    async () => {
+      await on(member, ["systemctl", "start", "etcd-upkeep.service"], 600);
+      const text = readFileSync(resolveMachinePath(member, stateFile), "utf8");
+      const { drilled } = z
+        .object({ drilled: drillResultSchema.optional() })
+        .parse(JSON.parse(text));
+      return drilled ?? assert.fail(`${member.name} has not drilled: ${text}`);
+    },
+    15,
+    5000,
+  );
+}
+
+async function backUpAndDrill(stage: Stage): Promise<void> {
+  const { cluster, note } = stage;
+  const older = await cluster.bucketView().keys("backups/");
+  const { stdout: key, seconds } = await runCommand(stage, "backup", "create");
+  note("backup", { key, seconds: Math.round(seconds) });
+  // Followers that were launched together also drill together.
+  const drills = await Promise.all((await cluster.roles()).followers.map(runDrill));
+  note("drills", drills);
+  for (const drill of drills) {
+    assert.ok(hasDrillPassed(drill) && drill.log?.kind === "restored", "a drill has not passed");
+    assert.ok(!older.includes(drill.newest), "a drill has restored an older backup");
+  }
+}
+
+async function loseFollowerVolume({ cluster, writer, destroyed, note }: Stage): Promise<void> {
+  const [follower] = (await cluster.roles()).followers;
+  assert.ok(follower);
+  const since = Date.now();
+  note("destroyed", follower.name);
+  destroyed.add(follower.name);
+  await destroyMachinesAndVolumes([follower], cluster.region);
+  await waitForHealth(writer, 300);
+  const snapshots = await countSnapshots(await memberNow(cluster, follower.name), since);
+  note("snapshots", snapshots);
+  assert.ok(snapshots.atStart > 0, "the new member's journal shows no snapshot");
+}
+
+export function addFullCases(): void {
+  const full = { settings: clusterSettings.dev, coldGiB: 0.9 };
+  addCase({ ...full, name: "full-verify", ...defineVerify(full.coldGiB) });
+  addCase({ ...full, name: "full-roll", ...roll });
+  addCase({ ...full, name: "full-agents", act: restartAgents });
+  addCase({ ...full, name: "full-backup", act: backUpAndDrill });
+  addCase({
+    ...full,
+    name: "full-volume",
+    prepare: (cluster) =>
+      untilAged(
+        cluster,
+        cluster.declared.map(({ name }) => name),
+      ),
+    act: loseFollowerVolume,
+  });
+}
+
+export function addLargeCases(): void {
+  const settings = clusterSettings.large;
+  const name = "large-baseline";
+  let baselineSeconds = keepsLab ? keptResults.read()[name]?.seconds : undefined;
+  const baseline: SizeCase = {
+    name,
+    settings,
+    ...defineVerify(0.3, (seconds) => {
+      baselineSeconds = seconds;
+    }),
+  };
+  addCase(baseline);
+  sizeSuite.step("large-verify", async () => {
+    if (baselineSeconds === undefined) await runCase(baseline);
+    const verify = defineVerify(3, (seconds, { note }) => {
+      const ratio = seconds / (baselineSeconds ?? NaN);
+      note("against the baseline", { baselineSeconds, ratio });
+      assert.ok(ratio <= maxVerifyRatio, `verify took ${ratio} times as long as with 0.3 GiB`);
+    });
+    await runCase({ name: "large-verify", settings, ...verify });
+  });
+  addCase({ name: "large-roll", settings, coldGiB: 3, ...roll });
+}

@@ -1,0 +1,21 @@
+/** Tests that a full or busy cluster is as safe as an empty one. SIZE selects cases. */
+
+import { addBurstCase } from "./cases/burst.ts";
+import { addFullCases, addLargeCases } from "./cases/coldData.ts";
+import { addSteadyWritesCase } from "./cases/steadyWrites.ts";
+import { addQuotaCase } from "./cases/quota.ts";
+import { addThroughputCase } from "./cases/throughput.ts";
+import { sizeSuite } from "./harness/measure.ts";
+
+// Random shortages of capacity would only add minutes of waiting.
+process.env["WEATHER"] ??= "calm";
+
+// The order takes one lab for each instance type, and fills it once.
+addQuotaCase();
+addSteadyWritesCase("dev");
+addFullCases();
+addBurstCase();
+addThroughputCase();
+addSteadyWritesCase("large");
+addLargeCases();
+sizeSuite.run();
