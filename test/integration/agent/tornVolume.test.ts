@@ -4,13 +4,14 @@
  */
 
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import {
   closeSync,
   mkdirSync,
   mkdtempSync,
   openSync,
   readFileSync,
+  renameSync,
   rmSync,
   writeFileSync,
 } from "node:fs";
@@ -123,5 +124,59 @@ describe("a volume that was detached by force", { timeout: scaleDeadline(600_000
     assert.ok(found && "reason" in found);
     assert.match(found.reason, /a device other than vol-0000abcd is mounted/);
     execFileSync("umount", [mount]);
+  });
+
+  const editFileSystem = (request: string): string =>
+    execFileSync("debugfs", ["-w", "-R", request, agent.getDevicePath(disk.id)], {
+      encoding: "utf8",
+      stdio: "pipe",
+    });
+  const readState = (): string | undefined =>
+    /^Filesystem state: +(.*)$/m.exec(editFileSystem("stats -h"))?.[1];
+
+  it("loses its recorded errors before it is mounted, which would keep it from growing", async () => {
+    editFileSystem("ssv state 3");
+    assert.equal(readState(), "clean with errors");
+    await agent.mountAndInspectVolume(disk.id);
+    assert.equal(readFileSync(join(mount, "kept"), "utf8"), "acknowledged");
+    execFileSync("umount", [mount]);
+    assert.equal(readState(), "clean");
+  });
+
+  it("is mounted without a check while a file of its last mount is open", async () => {
+    await agent.mountAndInspectVolume(disk.id);
+    const open = openSync(join(mount, "kept"), "r");
+    await agent.releaseVolume(disk.id);
+    await agent.mountAndInspectVolume(disk.id).finally(() => {
+      closeSync(open);
+    });
+    assert.equal(await agent.isVolumeMounted(disk.id), true);
+    execFileSync("umount", [mount]);
+  });
+
+  it("is found if udev makes only the link with the namespace", async (t) => {
+    const link = agent.getDevicePath(disk.id);
+    renameSync(link, `${link}_1`);
+    t.after(() => {
+      renameSync(`${link}_1`, link);
+    });
+    await agent.mountAndInspectVolume(disk.id);
+    assert.equal(await agent.isVolumeMounted(disk.id), true);
+    execFileSync("umount", [mount]);
+  });
+
+  it("is not mounted with errors that need an operator, until they are repaired", async () => {
+    editFileSystem("unlink kept");
+    editFileSystem("ssv state 3");
+    for (let round = 0; round < 2; round += 1) {
+      await assert.rejects(
+        agent.mountAndInspectVolume(disk.id),
+        /is not mounted.*replace-volume.*ended with 4: .*Unattached inode/,
+      );
+    }
+    assert.equal(await agent.isVolumeMounted(disk.id), false);
+    assert.equal(spawnSync("e2fsck", ["-y", agent.getDevicePath(disk.id)]).status, 1);
+    await agent.mountAndInspectVolume(disk.id);
+    assert.equal(await agent.isVolumeMounted(disk.id), true);
   });
 });

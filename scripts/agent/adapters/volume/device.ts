@@ -3,6 +3,7 @@
  * deletes data.
  */
 
+import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, readdir, rmdir, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
@@ -12,13 +13,16 @@ import { paths } from "../os/paths.ts";
 import { runOrThrow, runProgram } from "../os/process.ts";
 import { stopEtcd } from "../os/systemd.ts";
 import { classifyVolumeContent } from "./filesystem.ts";
+import { repairFileSystem, replayExt4Journal } from "./fsck.ts";
 
 /**
  * The path under which udev shows a volume (by the EBS controller's serial number), whatever the
- * order in which devices came up.
+ * order in which devices came up. Newer versions of udev add a link with the NVMe namespace, and
+ * call the one without it obsolete.
  */
 export function getDevicePath(volumeId: string): string {
-  return `${paths.devices}/nvme-Amazon_Elastic_Block_Store_${volumeId.replace("-", "")}`;
+  const link = `${paths.devices}/nvme-Amazon_Elastic_Block_Store_${volumeId.replace("-", "")}`;
+  return existsSync(`${link}_1`) ? `${link}_1` : link;
 }
 
 /**
@@ -142,6 +146,11 @@ export async function mountAndInspectVolume(
     if (content !== "ext4") {
       return { kind: "unknown", reason: `${device} holds ${content}` };
     }
+    // The replay writes, so it may hang like a mount. The repair's time grows with the volume, and
+    // must not count as a hang.
+    const replay = replayExt4Journal(device);
+    mountInProgress = replay;
+    if ((await replay) === "hasErrors") await repairFileSystem(device);
     await mountDataVolume(device);
   }
   return classifyVolumeContent(paths.mount);
