@@ -165,6 +165,14 @@ test("a machine has its own root disk, of its own size, and Debian's timers", as
   }
 });
 
+test("a machine knows that it is a container, and its host's kernel settings are read-only", async () => {
+  const container = await within("i-member", "systemd-detect-virt", "--container");
+  assert.equal(container.stdout, "systemd-nspawn");
+  for (const path of ["/proc/sys/kernel/panic", "/sys/module", "/sys/block"]) {
+    assert.equal((await within("i-member", "test", "-w", path)).code, 1, path);
+  }
+});
+
 test("without changes, a round does nothing", async (t) => {
   const earlier = takeLabInventory();
   const started = performance.now();

@@ -1,7 +1,9 @@
 /** Tests the systemd units. */
 
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { spawnSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
 
 import { agentCommands, computeAgentTimeout } from "../../../components/contract/agentApi.ts";
 import {
@@ -84,6 +86,37 @@ describe("agent-boot.service", () => {
   it("takes neither etcd nor the permit with it when it ends", () => {
     expect(agent.get("Service.RuntimeDirectoryPreserve")).toEqual(["yes"]);
     expect(unit("etcd.service").has("Unit.Requires")).toBe(false);
+  });
+
+  const kernelFiles = [
+    "proc/sys/kernel/panic",
+    "sys/module/nvme_core/parameters/io_timeout",
+    "sys/block/nvme1n1/queue/io_timeout",
+  ];
+  const [defaults, never] = [["0", "30", "30000"], "4294967295"];
+
+  it.each([
+    ["reboots after a panic, and never times out NVMe", "none", defaults, ["5", never, never]],
+    ["keeps what is set already", "none", ["-1", never, "1"], ["-1", never, "1"]],
+    ["leaves the kernel of a container's host alone", "systemd-nspawn", defaults, defaults],
+    ["leaves the kernel alone if it cannot tell", "", defaults, defaults],
+  ])("%s", (_name, container, before, after) => {
+    const cwd = mkdtempSync(join(tmpdir(), "etcd-kernel-"));
+    kernelFiles.forEach((file, index) => {
+      mkdirSync(dirname(join(cwd, file)), { recursive: true });
+      writeFileSync(join(cwd, file), `${before[index] ?? ""}\n`);
+    });
+    for (const line of agent.get("Service.ExecStartPre") ?? []) {
+      const script = (/^-\/bin\/sh -c '(.*)'$/.exec(line)?.[1] ?? "")
+        .replaceAll("systemd-detect-virt --container", `echo ${container}`)
+        .replaceAll(" /", " ./");
+      // An absolute path would change this host's kernel.
+      expect(script).not.toMatch(/(?<![\w.*])\/|sysctl|modprobe/);
+      spawnSync("sh", ["-c", script], { cwd });
+    }
+    const found = kernelFiles.map((file) => readFileSync(join(cwd, file), "utf8").trim());
+    rmSync(cwd, { recursive: true });
+    expect(found).toEqual(after);
   });
 
   it("starts with every boot and again after every end", () => {
