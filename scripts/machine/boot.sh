@@ -111,7 +111,7 @@ pointed_at() {
   mv "$document.new" "$document"
 }
 
-# One attempt to fetch and unpack an artifact to $base/store/<sha256>; it gets that name only when it is complete.
+# One attempt to fetch and unpack an artifact to $base/store/<sha256>; it gets that name only when it is on the disk.
 artifact() {
   place=$base/store/$1
   [ -d "$place" ] && return 0
@@ -122,6 +122,7 @@ artifact() {
   matches "$1" "$work/archive" || { say "artifact $1 has the wrong hash"; return 1; }
   shift
   tar --no-same-owner -xf "$work/archive" -C "$work/content" "$@" || return 1
+  find "$work/content" ! -type l -exec sync {} + || return 1
   mv -T "$work/content" "$place" && rm -rf "$work"
 }
 
@@ -200,6 +201,6 @@ systemctl daemon-reload
 systemctl enable --quiet agent-boot.service
 systemctl start --no-block agent-boot.service
 say 'the agent takes over'
-# A power cut must not leave the store with empty files; nothing waits for this.
+# Until the links, the units and the wrapper are on the disk, the next boot has to write them again.
 sync -f "$base"
 touch "$state/booted"

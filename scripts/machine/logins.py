@@ -170,3 +170,5 @@ with open("/run/etcd-cluster-logins.lock", "w", opener=lambda path, flags: os.op
     configure_sshd()
     if operators:
         add_accounts()
+    # A power failure must not bring a removed key back, nor empty the settings that bastion.sh has written.
+    run("sync", "--file-system", "/etc/ssh/sshd_config.d", "/home")

@@ -19,6 +19,7 @@ import { dirname, join } from "node:path";
 import { after, before, beforeEach, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
+import { mountDiskWithPowerCut } from "../../support/powerCut.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 import { until } from "../../support/poll.ts";
 
@@ -356,6 +357,17 @@ describe("boot.sh", { timeout: scaleDeadline(300_000) }, () => {
     assert.equal(existsSync(at("stubs.log")), false);
     approve(document);
     assert.equal((await boot()).exitCode, 0);
+  });
+
+  it("leaves no empty program if the power fails before its end", async (t) => {
+    const cutPower = mountDiskWithPowerCut(t, at("opt"));
+    approve(document);
+    // Without this folder, the script fails after it has unpacked the programs.
+    rmSync(at("etc/systemd"), { recursive: true });
+    assert.equal((await boot()).exitCode, 1);
+    cutPower();
+    assert.deepEqual(readFileSync(at("opt/etcd-cluster/node/bin/node")), program);
+    assert.equal(readFileSync(at("opt/etcd-cluster/etcd/current/etcd"), "utf8"), "etcd");
   });
 
   it("each member installs Debian's updates on a day of its own", async () => {

@@ -7,6 +7,7 @@ export * from "../../../scripts/agent/adapters/aws/recordStore.ts";
 export * from "../../../scripts/agent/adapters/aws/reportStore.ts";
 export * from "../../../scripts/agent/adapters/aws/s3.ts";
 export * from "../../../scripts/agent/adapters/etcd/client.ts";
+export * from "../../../scripts/agent/adapters/machine/artifacts.ts";
 export * from "../../../scripts/agent/adapters/machine/desiredState.ts";
 export * from "../../../scripts/agent/adapters/machine/eventSpool.ts";
 export * from "../../../scripts/agent/adapters/machine/eventUpload.ts";

@@ -1,12 +1,23 @@
 /** Downloads, checks and installs etcd, Node and the agent. */
 
-import { chmod, mkdir, open, readdir, readFile, rename, rm, symlink } from "node:fs/promises";
+import {
+  chmod,
+  mkdir,
+  open,
+  readdir,
+  readFile,
+  readlink,
+  rename,
+  rm,
+  stat,
+  symlink,
+} from "node:fs/promises";
 import { existsSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 
 import type { MemberConfig } from "../../../../components/contract/memberConfig.ts";
 import { bucketKeys } from "../../../../components/contract/storage.ts";
-import { writeFileDurably } from "../os/files.ts";
+import { writeFileDurably, syncFolder, syncTree } from "../os/files.ts";
 import { describeError } from "../os/log.ts";
 import { matchesLocalArchitecture, type Machine } from "./desiredState.ts";
 import { paths } from "../os/paths.ts";
@@ -137,12 +148,25 @@ export async function fetchArtifact(
   sha256: string,
   unpack: readonly string[],
 ): Promise<void> {
-  if (!existsSync(join(paths.store, sha256))) {
+  const place = join(paths.store, sha256);
+  if (!existsSync(place) || (await hasEmptyProgram(place))) {
     await downloadAndUnpack(machine, sha256, unpack);
   }
 }
 
-/** Downloads an artifact into the store, and renames it into place only when it is complete. */
+/** The files that a machine runs. An archive's other files may be empty on purpose. */
+const programPathPattern =
+  /^(etcd|etcdctl|etcdutl|bin\/node|agent\.js|systemd\/.+|[^/]+\.(py|sh))$/;
+
+/** Older releases did not sync what they unpacked, so a power failure may have emptied it. */
+async function hasEmptyProgram(folder: string): Promise<boolean> {
+  for (const path of await readdir(folder, { recursive: true })) {
+    if (programPathPattern.test(path) && (await stat(join(folder, path))).size === 0) return true;
+  }
+  return false;
+}
+
+/** Downloads an artifact into the store, and renames it into place only when it is on the disk. */
 async function downloadAndUnpack(
   machine: Machine,
   sha256: string,
@@ -158,15 +182,22 @@ async function downloadAndUnpack(
     timeoutSeconds: 120,
   });
   await chmod(partial, 0o755);
+  await syncTree(partial);
   await rm(place, { recursive: true, force: true });
   await rename(partial, place);
   await rm(archive, { force: true });
+  await syncFolder(paths.store);
 }
 
 async function replaceSymlink(link: string, target: string): Promise<void> {
-  await rm(`${link}.new`, { force: true });
-  await symlink(target, `${link}.new`);
-  await rename(`${link}.new`, link);
+  if ((await readlink(link).catch(() => undefined)) !== target) {
+    // An upgrade's new agent is unpacked by the old one, which may not have synced it.
+    await syncTree(join(dirname(link), target));
+    await rm(`${link}.new`, { force: true });
+    await symlink(target, `${link}.new`);
+    await rename(`${link}.new`, link);
+  }
+  await syncFolder(dirname(link));
 }
 
 async function installSystemdUnits(): Promise<void> {

@@ -159,6 +159,7 @@ export async function installTlsFiles(
   }
   await setOwnerAndMode(folder, 0o750, { uid: 0, gid: owner.gid });
   await syncFolder(folder);
+  await syncFolder(paths.pkiStore);
   await switchPkiSymlink(folder);
   // The old certificate folders can be deleted at once, because etcd never keeps the files open.
   const old = (await readdir(paths.pkiStore)).filter((name) => name !== basename(folder));
