@@ -382,8 +382,8 @@ export interface RecoveryArgs {
   mode?: RecoveryMode;
   /**
    * Seconds without a quorum after which members report their data, 10 to 86400; a low value only
-   * causes needless roll calls. By default 180, and no wait once a majority has reported that its
-   * data is lost. A value that you set always applies.
+   * causes needless roll calls. By default 180, more while etcd loads a large database, and no wait
+   * once a majority has reported that its data is lost. A value that you set always applies.
    */
   quorumLossSeconds?: number | undefined;
   /**

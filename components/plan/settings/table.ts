@@ -348,7 +348,7 @@ export const settingsTable = {
       },
       quorumLossSeconds: {
         ...defineNumberSetting(180, [10, 86_400], changesInPlace),
-        otherwise: "adaptive: up to 180",
+        otherwise: "adaptive: usually 180",
       },
       volumeLossSeconds: {
         ...defineNumberSetting(600, [30, 86_400], changesInPlace),
