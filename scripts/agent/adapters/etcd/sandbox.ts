@@ -5,6 +5,7 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { totalmem } from "node:os";
 import { join } from "node:path";
 
 import { lowPriorityPrefix, type ProgramResult } from "../os/process.ts";
@@ -13,6 +14,12 @@ import { lowPriorityPrefix, type ProgramResult } from "../os/process.ts";
 export const sandboxPeerUrl = "http://127.0.0.1:2380";
 
 const isolationPrefix = ["unshare", "--net", "--", "setpriv", "--pdeathsig", "KILL", "--"];
+
+/** etcd's garbage must not fill the systemd unit's memory, which it shares with this process. */
+function computeGoMemoryLimit(): string {
+  const bytes = Math.min(process.constrainedMemory() || Infinity, totalmem());
+  return String(Math.floor(0.6 * bytes));
+}
 
 export interface SandboxFolders {
   readonly dataDirectory: string;
@@ -67,7 +74,7 @@ export async function withSandboxedEtcd<T>(
   ];
   const child = spawn(program, args, {
     cwd: options.folder,
-    env: { PATH: process.env["PATH"], ...options.env },
+    env: { PATH: process.env["PATH"], GOMEMLIMIT: computeGoMemoryLimit(), ...options.env },
     stdio: ["ignore", "ignore", "pipe"],
   });
   const output: Buffer[] = [];
