@@ -11,6 +11,7 @@ import { readArchiveStart } from "../artifacts/archiveStart.ts";
 import { locateAgentBundle, resolveArtifact } from "../artifacts/machineFiles.ts";
 import { buildPhysicalNames } from "../contract/names.ts";
 import { flattenSettings } from "../plan/settings/flatten.ts";
+import { listMemoryWarnings } from "../plan/settings/memoryWarnings.ts";
 import { listUnusedSettingWarnings } from "../plan/settings/unused.ts";
 import { watchIgnoredConfig } from "../guards/ignoredConfig.ts";
 import { getDefaultProviderRegion } from "../guards/providerRegion.ts";
@@ -79,6 +80,7 @@ export function createClusterContext(
   const { options } = checked;
   const agent = locateAgentBundle();
   for (const text of listUnusedSettingWarnings(checked.args)) void pulumi.log.warn(text, component);
+  for (const text of listMemoryWarnings(options)) void pulumi.log.warn(text, component);
   const records = new ClusterRunRecords(name, component);
   const transition = new ChangeGuard(component, (approved) =>
     records.recordBegunRun(requireMockedValue(approved, ({ accountId }) => accountId !== "")),

@@ -26,6 +26,7 @@ const cluster = new EtcdCluster("shared", {
   adminCidrs: config.requireObject("adminCidrs"),
   artifacts: config.getObject("artifacts"),
   instanceType: "t3.small",
+  backendQuotaGiB: 1,
   deletionProtection: config.getBoolean("deletionProtection") ?? true,
 });
 

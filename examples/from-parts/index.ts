@@ -22,6 +22,7 @@ const etcd = new EtcdNodeGroup(name, {
   size: config.getNumber("size"),
   volumeSizeGiB: config.getNumber("volumeSizeGiB"),
   instanceType: "t3.small",
+  backendQuotaGiB: 1,
   deletionProtection,
 });
 

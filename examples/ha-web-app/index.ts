@@ -22,6 +22,7 @@ const cluster = new EtcdCluster("web-etcd", {
   adminCidrs: config.requireObject("adminCidrs"),
   artifacts: config.getObject("artifacts"),
   instanceType: "t3.small",
+  backendQuotaGiB: 1,
   volumeSizeGiB: 10,
   // Patroni speaks JSON to etcd.
   grpcGateway: true,

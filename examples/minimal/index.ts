@@ -8,5 +8,6 @@ export const { clientEndpoints, health } = new EtcdCluster("minimal", {
   adminCidrs: new Config().requireObject("adminCidrs"),
   artifacts: new Config().getObject("artifacts"),
   instanceType: "t3.small",
+  backendQuotaGiB: 1,
   deletionProtection: new Config().getBoolean("deletionProtection") ?? true,
 });

@@ -19,6 +19,7 @@ const cluster = new EtcdCluster("patroni-etcd", {
   adminCidrs: config.requireObject("adminCidrs"),
   artifacts: config.getObject("artifacts"),
   instanceType: "t3.small",
+  backendQuotaGiB: 1,
   volumeSizeGiB: 10,
   grpcGateway: true,
   accessControl: others.length === 0 ? undefined : { enabled: true, users },

@@ -13,6 +13,7 @@ cluster = etcd.EtcdCluster(
     size=config.get_int("size"),
     volume_size_gi_b=config.get_int("volumeSizeGiB"),
     instance_type="t3.small",
+    backend_quota_gi_b=1,
     deletion_protection=config.get_bool("deletionProtection"),
     client_certificates={"app": etcd.ClientCertificateOptionsArgs()},
 )

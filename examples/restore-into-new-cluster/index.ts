@@ -15,6 +15,7 @@ const cluster = new EtcdCluster("etcd", {
   vpcCidr: config.require("vpcCidr"),
   backup: { secondRegion: config.get("secondRegion") },
   instanceType: "t3.small",
+  backendQuotaGiB: 1,
   deletionProtection: config.getBoolean("deletionProtection") ?? true,
 });
 

@@ -92,7 +92,10 @@ export function upTests(): void {
     // The bucket, which may no longer be deleted with its objects, the cluster's description, and
     // the record of the applied settings.
     assert.match(up.stdout, /Resources:\n\s+~ 3 updated\n\s+\d+ unchanged/);
-    assert.doesNotMatch(up.stdout, /warning:/);
+    assert.deepEqual(
+      new Set(up.stdout.match(/warning:[^,\n]*/g)),
+      new Set(["warning: backendQuotaGiB is 2"]),
+    );
     const before_ = await stateLines(environment);
     const destroy = await pulumi("destroy", "--skip-preview");
     assert.notEqual(destroy.code, 0, destroy.stdout);
