@@ -58,6 +58,8 @@ export const statusResponseSchema = z.object({
   service: shellSafeWordSchema.optional(),
   isDefragmenting: z.boolean().optional(),
   isCertificateExpired: z.boolean().optional(),
+  /** Memory was nearly used up within the last minute, or since etcd was last up. */
+  isMemoryLow: z.boolean().optional(),
   /** `healthy`, or the reason why the member is unhealthy; null in a saved status. */
   health: z.string().nullish(),
   /** etcd may or may not serve, and `health` says why the agent cannot tell. */

@@ -65,3 +65,17 @@ export function deriveEtcdMemorySettings(
     limitMiB: Math.floor(0.75 * budgetMiB),
   };
 }
+
+/** Above this, memory counts as low. Garbage alone takes etcd to 75 %. */
+export const lowMemoryPercent = 85;
+
+/** The higher of etcd's share of its budget, and the share of all memory that is unavailable. */
+export function computeMemoryUsedPercent(facts: {
+  readonly machineMiB: number;
+  readonly availableMiB: number;
+  readonly etcdMiB: number;
+}): number {
+  const { machineMiB, availableMiB, etcdMiB } = facts;
+  const etcdShare = etcdMiB / computeEtcdBudgetMiB(machineMiB);
+  return Math.round(100 * Math.max(etcdShare, 1 - availableMiB / machineMiB));
+}

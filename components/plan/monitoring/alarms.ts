@@ -12,7 +12,7 @@ import {
   type AlarmDefinition,
   secondsPerMinute,
 } from "./alarm.ts";
-import { dataLossAlarm, defineDiskAlarms, defineBackupAlarms } from "./dataAlarms.ts";
+import { dataLossAlarm, defineDiskAlarms, defineBackupAlarms, memoryAlarm } from "./dataAlarms.ts";
 
 export function defineAlarms(settings: AlarmSettings): AlarmDefinition[] {
   return [
@@ -21,6 +21,7 @@ export function defineAlarms(settings: AlarmSettings): AlarmDefinition[] {
     dataLossAlarm,
     ...(settings.loadBalancer ? [defineBalancerAlarm(settings)] : []),
     ...(settings.bastion.create ? [bastionAlarm] : []),
+    memoryAlarm,
     ...defineDiskAlarms(settings),
     ...defineBackupAlarms(settings),
   ];

@@ -1,5 +1,6 @@
-/** The alarms about lost writes, disk space and latency, and backups. Part of the table in alarms.ts. */
+/** The alarms about lost writes, memory, disks and backups. Part of the table in alarms.ts. */
 
+import { lowMemoryPercent } from "../../contract/memory.ts";
 import {
   type AlarmSettings,
   AlarmSeverity,
@@ -24,6 +25,24 @@ export const dataLossAlarm: AlarmDefinition = {
   comparison: ">",
   threshold: 0,
   unit: "no or yes",
+  periodSeconds: secondsPerMinute,
+  periods: 1,
+};
+
+export const memoryAlarm: AlarmDefinition = {
+  key: "memory-low",
+  severity: AlarmSeverity.critical,
+  meaning:
+    "A member is running out of memory. All members hold the same data, so they may fail together.",
+  action:
+    "`etcd-cluster status` names the member. Slow the clients that write or read large values, and choose an `instanceType` with more memory. If the cluster is down already, do not restore it: follow docs/runbooks/members.md#out-of-memory.",
+  metric: "memoryUsed",
+  scope: "cluster",
+  statistic: "Maximum",
+  comparison: ">",
+  threshold: lowMemoryPercent,
+  unit: "%",
+  // One sample, because a machine without memory may send no second one.
   periodSeconds: secondsPerMinute,
   periods: 1,
 };

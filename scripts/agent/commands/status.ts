@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { stat, statfs } from "node:fs/promises";
 
 import type { AgentResponse } from "../../../components/contract/agentApi.ts";
+import { lowMemoryPercent } from "../../../components/contract/memory.ts";
 import { type AgentState, readAgentState } from "../adapters/machine/agentState.ts";
 import { readBootScriptNotice } from "../adapters/machine/bootScript.ts";
 import { readVolumeIdInUse } from "../adapters/volume/device.ts";
@@ -11,6 +12,7 @@ import { listDivergedCopies } from "../adapters/volume/divergedCopies.ts";
 import { isErrno, readFileIfExists } from "../adapters/os/files.ts";
 import { loadCachedApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
+import { readMemoryPeak } from "../adapters/machine/memory.ts";
 import { readEarliestCertificateExpiry } from "../adapters/machine/tlsFiles.ts";
 import { readInstanceId } from "../adapters/aws/imds.ts";
 import { paths } from "../adapters/os/paths.ts";
@@ -96,6 +98,8 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
   const service = await settle("service", watch.look());
   const isRestarting = service?.state === "activating" && service.restarts > 0;
   const etcdFailure = isRestarting ? await settle("etcdFailure", readEtcdFailure()) : undefined;
+  const memoryPercent = (await settle("memory", readMemoryPeak())) ?? 0;
+  const isMemoryLow = memoryPercent > lowMemoryPercent;
   const turn = config.maintenanceWindow === undefined ? "its turn" : "the maintenance window";
   const reboot =
     config.rebootForUpdates === true
@@ -105,6 +109,7 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
     notice?.trim() ?? [],
     existsSync(paths.rebootRequired) ? reboot : [],
     bootScript ?? [],
+    isMemoryLow ? `its memory in use has reached ${memoryPercent} %` : [],
   ].flat();
   return {
     name: config.member,
@@ -120,6 +125,7 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
     ...(upkeep === undefined ? {} : { upkeep }),
     quotaBytes: getQuotaBytes(config),
     isCertificateExpired: expiry === undefined ? undefined : expiry < Date.now(),
+    ...(isMemoryLow && { isMemoryLow }),
     ...volume,
     ...etcd,
     // A hung volume overrides etcd's health, because etcd may still answer reads.

@@ -9,6 +9,7 @@ import type { LogArchiver } from "../archive/logArchiver.ts";
 import { frozenEtcdProbePolicy } from "../decisions/frozenEtcd.ts";
 import { NoSpaceClearer } from "../upkeep/noSpace.ts";
 import { createFrozenEtcdTick } from "./frozenWatch.ts";
+import { createMemoryTick } from "./memoryWatch.ts";
 import { InstanceNoticeHandler } from "./notices.ts";
 import { createOsUpdateTick } from "./rebootWatch.ts";
 import type { BackgroundTask } from "./taskRunner.ts";
@@ -37,6 +38,7 @@ export function listBackgroundTasks(
     ["clear NOSPACE", "etcdStarted", 0, 5000, (pause) => noSpace.tick(pause)],
     ["check for a frozen etcd", "etcdStarted", probeMs, probeMs, createFrozenEtcdTick(machine)],
     ["preload the database", "etcdStarted", 0, 1000, createPreloadTick(readSelf), "logOnce"],
+    ["watch the memory", "etcdStarted", 0, 3000, createMemoryTick(machine), "logOnce"],
     ["revoke clients", "etcdStarted", 60_000, 60_000, () => applyRevokedClients(machine)],
     ["do upkeep", "etcdStarted", 5000, upkeepIntervalMs, (pause) => tickUpkeep(machine, pause)],
     ["follow AWS's notices", "etcdStarted", 0, 60_000, (pause) => notices.tick(pause), "logOnce"],

@@ -73,6 +73,8 @@ export interface MemberMetricValues {
   readonly distrusted: Readonly<Record<string, boolean>>;
   /** Whether an automatic step of the last hour may have lost writes. */
   readonly possibleDataLoss?: boolean | undefined;
+  /** The recent peak; absent before the first sample. */
+  readonly memoryUsedPercent?: number;
   /** The name of the agent's current wait, if it is waiting. */
   readonly wait: string | undefined;
 }
@@ -185,6 +187,7 @@ export function buildMetricData(facts: MemberMetricValues): MetricDatum[] {
     ...others,
     buildVolumeHangDatum(facts.cluster, 0),
     ...datum("possibleDataLoss", "None", facts.possibleDataLoss).map(withoutMember),
+    ...datum("memoryUsed", "Percent", facts.memoryUsedPercent).map(withoutMember),
     ...own.filter(({ MetricName }) => names.includes(MetricName ?? "")).map(withoutMember),
     ...(facts.wait === undefined
       ? []
@@ -324,6 +327,7 @@ export function computeMetricValues(
         .map(({ name }) => [name, view.distrusted.has(name)]),
     ),
     ...(earlier.dataLoss && { possibleDataLoss: hasRecentDataLoss(earlier.dataLoss, now) }),
+    ...(view.memoryUsedPercent !== undefined && { memoryUsedPercent: view.memoryUsedPercent }),
     wait: getAgentWaitName(view.agent),
   };
 }

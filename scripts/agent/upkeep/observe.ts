@@ -17,6 +17,7 @@ import type { Machine } from "../adapters/machine/desiredState.ts";
 import { readLastGoodRecord } from "../adapters/machine/goodRecord.ts";
 import { readEarliestCertificateExpiry } from "../adapters/machine/tlsFiles.ts";
 import { describeError } from "../adapters/os/log.ts";
+import { readMemoryPeak } from "../adapters/machine/memory.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import { findNewestBackup } from "../backup/store.ts";
@@ -42,6 +43,7 @@ export interface UpkeepObservation extends UpkeepFacts {
   readonly archivedAt: number | undefined;
   readonly agent: AgentState | undefined;
   readonly certificateDaysLeft: number | undefined;
+  readonly memoryUsedPercent: number | undefined;
 }
 
 /** Gathers the facts for an upkeep run. A member or service that does not answer is no error. */
@@ -85,6 +87,7 @@ export async function observeForUpkeep(
     alarms,
     memberCount,
     certificateDaysLeft: await certificateDaysLeft(machine, Date.now()),
+    memoryUsedPercent: await readMemoryPeak().catch(() => undefined),
     archivedAt: (await stat(paths.journal).catch(() => undefined))?.mtimeMs,
     archiveGapSince: (await stat(paths.archiveGap).catch(() => undefined))?.mtimeMs,
     now: Date.now(),

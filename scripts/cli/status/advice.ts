@@ -36,6 +36,9 @@ const suggestCertificateRenewal = (): SuggestedCommand => ({
   why: "renews certificates",
 });
 
+const suggestMemoryRunbook = (): SuggestedCommand =>
+  suggestCommand("runbook out-of-memory", "how to get more memory, and keep the data");
+
 /** `status` suggests a renewal when a certificate expires within this many days. */
 const certificateWarningDays = 10;
 
@@ -48,6 +51,7 @@ const memberConditionLabels: Readonly<Record<MemberCondition, string>> = {
   certificateExpired: "certificate has expired",
   diskFull: "its volume is full",
   refuses: "refuses to start",
+  outOfMemory: "out of memory",
   frozen: "etcd is frozen",
   defragmenting: "defragmenting",
   booting: "booting",
@@ -103,7 +107,9 @@ export function explainMemberCondition({ cause, row }: MemberDiagnosis): string 
   if (row.etcdFailure !== undefined) return `etcd cannot be executed: ${row.etcdFailure}`;
   if (cause === "agentFails") return row.agent?.reason ?? row.health;
   // In these states the agent reports only a missing quorum, which would mislead the operator.
-  const isMisleading = ["healthy", "frozen", "defragmenting", "etcdDown"].includes(cause);
+  const isMisleading = ["healthy", "frozen", "defragmenting", "etcdDown", "outOfMemory"].includes(
+    cause,
+  );
   return isMisleading ? undefined : row.agent?.reason;
 }
 
@@ -151,6 +157,7 @@ function suggestMemberCommands({ cause, row, isDispensable }: MemberDiagnosis): 
     certificateExpired: [suggestCertificateRenewal()],
     diskFull: [suggestCommand("runbook a-volume-is-full", "how to make room"), logs],
     refuses: [suggestCommand("runbook what-a-refusal-needs", "the remedy for each reason")],
+    outOfMemory: [suggestMemoryRunbook()],
     // An agent that reports no quota is from an earlier release, which has no `restart` command.
     frozen: row.quotaBytes === null ? [...replace, logs] : [restart, ...replace],
     defragmenting: [suggestWaiting("it answers again when it has finished")],
@@ -233,10 +240,15 @@ export function listSuggestedCommands(
   const { alarms, expiry } = findings;
   // Omit alarms while a member is unhealthy, because most of them would only repeat that.
   const raised = sick.length === 0 ? (alarms?.raised ?? []) : [];
+  // A machine without memory may not answer, and then only the alarm shows the cause.
+  const isMemorySuspect =
+    sick.some(({ row }) => row.contact !== "answers") &&
+    (alarms?.raised ?? []).some(({ runbook }) => runbook === "memory-low");
   const steps = [
     ...(verdict === "split"
       ? [suggestCommand("runbook cluster-id-mismatch", "stop the clients first")]
       : []),
+    ...(isMemorySuspect ? [suggestMemoryRunbook()] : []),
     ...(members.every(({ cause }) => cause === "noSsh")
       ? [
           suggestCommand("alarms", "what CloudWatch knows"),

@@ -28,6 +28,7 @@ const memberConditionsByPriority = [
   "certificateExpired",
   "diskFull",
   "refuses",
+  "outOfMemory",
   "frozen",
   "defragmenting",
   "booting",
@@ -178,6 +179,8 @@ function classifyMemberCondition(
   if (row.isCertificateExpired) return "certificateExpired";
   if (role === null && (row.freeBytes ?? Infinity) < walSegmentBytes) return "diskFull";
   if (agent?.state === "refused") return "refuses";
+  const isStalled = role === null ? !row.isDefragmenting : !doOthersServe;
+  if (row.isMemoryLow === true && isStalled) return "outOfMemory";
   // Waiting for quorum may be a symptom: the agent also reports it when its own etcd hangs.
   const isSymptom = service !== "inactive" && ["quorum", "network"].includes(agent?.wait ?? "");
   if (agent?.state === "waiting" && !isSymptom) return "waiting";

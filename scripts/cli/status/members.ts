@@ -60,6 +60,8 @@ export interface MemberStatusRow {
   readonly service: string | null;
   readonly isDefragmenting: boolean;
   readonly isCertificateExpired: boolean;
+  /** Memory was nearly used up within the last minute, or since etcd was last up. */
+  readonly isMemoryLow?: boolean;
   /** `healthy`, or the reason why the member is not. */
   readonly health: string;
   /** The agent's last report of what it is doing, with the name of what it waits for. */
@@ -135,6 +137,7 @@ export function buildMemberStatusRow(
     service: known.service ?? null,
     isDefragmenting: known.isDefragmenting ?? false,
     isCertificateExpired: known.isCertificateExpired ?? false,
+    ...(known.isMemoryLow === true && { isMemoryLow: true }),
     health: typeof facts === "string" ? `${silent}${facts}` : (facts.health ?? "unknown"),
     agent: known.agent ?? null,
     notice: known.notice ?? null,

@@ -15,6 +15,7 @@ export const knownFacts: MemberMetricValues = {
   noSpace: false,
   corrupt: false,
   possibleDataLoss: false,
+  memoryUsedPercent: 40,
   backupAgeSeconds: 60,
   journalAgeSeconds: 1,
   drillAgeSeconds: 3600,

@@ -225,3 +225,29 @@ test("the commands in an agent's messages can be pasted, with and without --verb
     ]);
   }
 });
+
+test("members that ran out of memory get its runbook, and no restore", () => {
+  const states = [crashing, noQuorum, { ...stopped, ...waitingFor("operator") }];
+  const { diagnosis, next } = examine(states.map((each) => ({ ...each, isMemoryLow: true })));
+  assert.deepEqual(
+    diagnosis.sick.map(({ cause }) => cause),
+    ["outOfMemory", "outOfMemory", "outOfMemory"],
+  );
+  assert.deepEqual(
+    next.map(({ command }) => shorten(command)),
+    ["runbook out-of-memory"],
+  );
+});
+
+test("the alarm names memory when the machines no longer answer", () => {
+  const { next } = examine([silent(), silent(), silent()], "memory-low");
+  assert.equal(shorten(next[0]?.command), "runbook out-of-memory");
+});
+
+test("low memory is not blamed for a member that serves, or is cut off", () => {
+  const { diagnosis } = examine(onM3(noQuorum).map((each) => ({ ...each, isMemoryLow: true })));
+  assert.deepEqual(
+    diagnosis.sick.map(({ cause }) => cause),
+    ["cutOff"],
+  );
+});

@@ -56,6 +56,7 @@ function wellAt(minute: number, member: string, size: number): MemberMetricValue
     noSpace: false,
     corrupt: false,
     possibleDataLoss: false,
+    memoryUsedPercent: 85,
     backupAgeSeconds: (minute % 16) * 60,
     drillOk: true,
     drillAgeSeconds: ((minute + 1400) % 1445) * 60,
@@ -317,6 +318,7 @@ describe("raised for its cause only", () => {
     ],
     ["a quota used up", all({ noSpace: true }), { "etcd-no-space": 10 }],
     ["one slow disk: the log", only("m3", { fsyncP99: 10.1 }), { "etcd-fsync-slow": 10 }],
+    ["little memory", only("m3", { memoryUsedPercent: 86 }), { "etcd-memory-low": 1 }],
     ["one slow disk: the database", only("m3", { commitP99: 25.1 }), { "etcd-commit-slow": 10 }],
     [
       "backups that stopped",

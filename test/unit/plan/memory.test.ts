@@ -1,9 +1,15 @@
 /** Tests how a member's memory is divided. */
 
 import {
+  computeMemoryUsedPercent,
   deriveEtcdMemorySettings,
   estimateInstanceMemoryMiB,
 } from "../../../components/contract/memory.ts";
+import { listMemoryWarnings } from "../../../components/plan/settings/memoryWarnings.ts";
+import {
+  resolveClusterOptions,
+  type ClusterOptions,
+} from "../../../components/plan/settings/options.ts";
 
 test.each([
   ["t3.nano", 512],
@@ -34,4 +40,30 @@ test.each([
     snapshotCatchupEntries,
     limitMiB,
   });
+});
+
+test.each([
+  ["etcd at Go's limit", 1248, 600, 75],
+  ["etcd, in a container on a large host", 1500, 20_000, 90],
+  ["another program", 100, 100, 95],
+])("the memory in use by %s", (_, etcdMiB, availableMiB, percent) => {
+  expect(computeMemoryUsedPercent({ machineMiB: 2048, etcdMiB, availableMiB })).toBe(percent);
+});
+
+test.each<[ClusterOptions, string[]]>([
+  [{}, []],
+  [{ backendQuotaGiB: 4, maxRequestMiB: 10 }, []],
+  [{ instanceType: "t3.micro", backendQuotaGiB: 0.5 }, []],
+  [{ instanceType: "i4i.large", backendQuotaGiB: 8 }, []],
+  [
+    { backendQuotaGiB: 4.25 },
+    ["backendQuotaGiB is 4.25, but m7i.large carries a database of 4 GiB, half of its memory"],
+  ],
+  [
+    { instanceType: "t3.small", backendQuotaGiB: 1, maxRequestMiB: 10 },
+    ["maxRequestMiB is 10, so t3.small keeps only 55 writes in memory"],
+  ],
+])("the warnings of %j", (given, expected) => {
+  const warnings = listMemoryWarnings(resolveClusterOptions("etcd", given));
+  expect(warnings.map((text) => text.split(":")[0])).toEqual(expected);
 });

@@ -96,6 +96,8 @@ export const paths = {
   /** The last event on each topic, and the state of the upload rate limit. */
   lastEvent: (topic: string) => `${agentRootFolder}/run/etcd-cluster/events/${topic}`,
   eventsPaid: `${agentRootFolder}/run/etcd-cluster/events/paid`,
+  /** The recent peak of the memory in use, in percent. */
+  memoryPeak: `${agentRootFolder}/run/etcd-cluster/memory-peak`,
   /** systemd creates this file if the machine is a container. */
   container: `${agentRootFolder}/run/systemd/container`,
   /** Debian's packages create this file when they need a reboot. */
