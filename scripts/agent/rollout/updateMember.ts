@@ -119,12 +119,15 @@ export async function updateMember(
   );
   if (mode === "bootstrap") {
     // Release the update lock that the previous machine took. If this machine has been told to shut
-    // down since, it holds the lock itself and keeps it.
-    await withLock(async () => {
-      if ((await readReplacementRequest()) === undefined) {
-        await releaseUpdateLock(desired.config);
-      }
-    }, lockTimeoutSeconds);
+    // down since, it holds the lock itself and keeps it. The main loop may still be hashing.
+    await withLock(
+      async () => {
+        if ((await readReplacementRequest()) === undefined) {
+          await releaseUpdateLock(desired.config);
+        }
+      },
+      Math.max(lockTimeoutSeconds, Math.ceil(left())),
+    );
   }
   return {
     ...answer,

@@ -5,6 +5,7 @@
 
 import { randomUUID } from "node:crypto";
 
+import { scaleTimeoutSeconds } from "../../../../components/contract/dataTimeout.ts";
 import { withRetries } from "../../../../components/contract/retry.ts";
 import { smallDatabaseBytes } from "../datadir/preload.ts";
 import { withEtcdClient, type ClientTls, type EtcdEndpoint } from "./client.ts";
@@ -16,7 +17,7 @@ const etcdCallTimeoutMs = 5000;
 
 /** Long enough to hash page by page from gp3. Giving up sooner would not stop etcd's hashing. */
 export const computeHashTimeoutMs = (dbBytes: number): number =>
-  Math.ceil(60_000 + (120_000 * dbBytes) / 2 ** 30);
+  1000 * scaleTimeoutSeconds(60, dbBytes, 1);
 
 /**
  * Runs an action that hashes. It runs without the lock if etcd takes no writes anyway, or after a
