@@ -36,13 +36,15 @@ interface Stage {
 async function startStage(context: TestContext, size: number, retention: string): Promise<Stage> {
   const cluster = new UpkeepCluster(size, quotaBytes, { journalSeconds: 1 });
   cluster.desiredEnvironment["ETCD_AUTO_COMPACTION_RETENTION"] = retention;
-  await cluster.start();
-  const client = connectToFirstMember(cluster);
   const agents: BootedAgent[] = [];
   context.after(async () => {
-    client.close();
     for (const agent of agents) await agent.stop();
     await cluster.stop();
+  });
+  await cluster.start();
+  const client = connectToFirstMember(cluster);
+  context.after(() => {
+    client.close();
   });
   if (size === 3) await cluster.kill("m3");
   await cluster.serving("m1");
