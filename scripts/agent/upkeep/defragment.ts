@@ -4,6 +4,7 @@ import { readdir } from "node:fs/promises";
 import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { scaleTimeoutSeconds } from "../../../components/contract/dataTimeout.ts";
 import { tcpPorts } from "../../../components/contract/ports.ts";
 import { withRetries } from "../../../components/contract/retry.ts";
 import type { DefragAction } from "../decisions/defragment.ts";
@@ -21,12 +22,9 @@ import { runOrThrow } from "../adapters/os/process.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
 import type { RosterMember } from "../cluster/record.ts";
 
-/**
- * Timeout for a compaction or defragmentation. About 10 s per GiB is usual, but an uncached database
- * takes 87 s per GiB to read at gp3's 3,000 IOPS.
- */
+/** Timeout for a compaction or defragmentation, which read the database and write it. */
 export const computeScanTimeoutMs = (dbBytes: number): number =>
-  60_000 + 180_000 * (dbBytes / 2 ** 30);
+  1000 * scaleTimeoutSeconds(60, dbBytes, 2);
 
 /** A member that fails this many probes in a row is taken for dead or frozen. */
 const scanProbePolicy = { everyMs: 2000, failures: 3 } as const;
