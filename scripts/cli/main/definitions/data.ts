@@ -1,7 +1,6 @@
 /** Defines the commands for key history, backups, restores and migrations. */
 
 import type { Command } from "commander";
-import { maxQuotaBytes, scaleTimeoutSeconds } from "../../../../components/contract/dataTimeout.ts";
 import type { BackupCreateOptions } from "../../commands/backupCreate.ts";
 import type { BackupDownloadOptions } from "../../commands/backupDownload.ts";
 import type { HistoryCommandOptions } from "../../commands/history.ts";
@@ -72,12 +71,7 @@ export function addDataCommands(program: Command): void {
     )
     .option("--again", "restore even if the running generation was restored from the same data")
     .addOption(createConfirmOption())
-    .addOption(
-      createTimeoutOption(
-        "how long to wait for fencing, and for the members",
-        scaleTimeoutSeconds(900, maxQuotaBytes, 6),
-      ),
-    )
+    .addOption(createTimeoutOption("how long to wait for fencing, and for the members", 900))
     .addOption(createJsonOption())
     .action(
       withExitCode(async (options: RestoreCommandOptions) =>

@@ -1,7 +1,6 @@
 /** Defines the commands that restart, replace and fence members. */
 
 import type { Command } from "commander";
-import { maxQuotaBytes, scaleTimeoutSeconds } from "../../../../components/contract/dataTimeout.ts";
 import { confirmByClusterName } from "../../stack/confirmation.ts";
 import {
   createConfirmOption,
@@ -19,12 +18,7 @@ export function addMachineCommands(program: Command): void {
     examples: ["restart m2"],
   })
     .addOption(createConfirmOption())
-    .addOption(
-      createTimeoutOption(
-        "how long to wait for the member to serve again",
-        scaleTimeoutSeconds(300, maxQuotaBytes, 3),
-      ),
-    )
+    .addOption(createTimeoutOption("how long to wait for the member to serve again", 300))
     .action(
       withExitCode(async (member: string, options: CommonCliOptions) => {
         const { runRestartCommand } = await import("../../commands/replace.ts");
@@ -54,12 +48,7 @@ export function addMachineCommands(program: Command): void {
     examples: ["replace m2"],
   })
     .addOption(createConfirmOption())
-    .addOption(
-      createTimeoutOption(
-        "how long to wait for the new machine",
-        scaleTimeoutSeconds(900, maxQuotaBytes, 3),
-      ),
-    )
+    .addOption(createTimeoutOption("how long to wait for the new machine", 900))
     .action(
       withExitCode(async (member: string, options: CommonCliOptions) => {
         const { runReplaceCommand } = await import("../../commands/replace.ts");
@@ -81,7 +70,7 @@ export function addMachineCommands(program: Command): void {
     .addOption(
       createTimeoutOption(
         "how long to wait for the machines to terminate, and for the new ones",
-        scaleTimeoutSeconds(900, maxQuotaBytes, 6),
+        900,
       ),
     )
     .action(
