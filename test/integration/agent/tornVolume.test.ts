@@ -4,7 +4,7 @@
  */
 
 import assert from "node:assert/strict";
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import {
   closeSync,
   mkdirSync,
@@ -165,18 +165,15 @@ describe("a volume that was detached by force", { timeout: scaleDeadline(600_000
     execFileSync("umount", [mount]);
   });
 
-  it("is not mounted with errors that need an operator, until they are repaired", async () => {
+  it("is mounted with errors that need an operator, which are reported", async (t) => {
     editFileSystem("unlink kept");
     editFileSystem("ssv state 3");
-    for (let round = 0; round < 2; round += 1) {
-      await assert.rejects(
-        agent.mountAndInspectVolume(disk.id),
-        /is not mounted.*replace-volume.*ended with 4: .*Unattached inode/,
-      );
-    }
-    assert.equal(await agent.isVolumeMounted(disk.id), false);
-    assert.equal(spawnSync("e2fsck", ["-y", agent.getDevicePath(disk.id)]).status, 1);
+    const { mock } = t.mock.method(process.stderr, "write", () => true);
     await agent.mountAndInspectVolume(disk.id);
+    assert.match(
+      mock.calls.map((call) => String(call.arguments[0])).join(""),
+      /cannot repair.*ended with 4: .*Unattached inode/,
+    );
     assert.equal(await agent.isVolumeMounted(disk.id), true);
   });
 });

@@ -7,6 +7,7 @@ import { open } from "node:fs/promises";
 
 import { logLine } from "../os/log.ts";
 import { runProgram } from "../os/process.ts";
+import { recordEvent } from "../machine/eventSpool.ts";
 
 /** Where the superblock has the file system's state, and the bit for errors. */
 const superblockState = { offset: 1024 + 58, errors: 2 } as const;
@@ -37,7 +38,10 @@ export async function replayExt4Journal(
     : "hasErrors";
 }
 
-/** Makes the repairs that are safe without an operator. Throws if errors remain. */
+/**
+ * Makes the repairs that are safe without an operator, and reports errors that remain. Those do not
+ * keep the volume from being mounted: it may have the newest data, and etcd's files are checked anyway.
+ */
 export async function repairFileSystem(device: string): Promise<void> {
   const { code, stdout, stderr } = await runProgram("e2fsck", ["-p", device], {
     timeoutSeconds: e2fsckTimeoutSeconds,
@@ -47,10 +51,10 @@ export async function repairFileSystem(device: string): Promise<void> {
     .replaceAll(/\s+/g, " ")
     .trim()
     .slice(-300);
-  if (code < 0 || code > e2fsckExitCodes.repaired) {
-    throw new Error(
-      `the volume is not mounted, because its file system has errors; if that lasts, run \`etcd-cluster replace-volume\` for this member, or e2fsck on ${device}. \`e2fsck -p\` ended with ${code}: ${output}`,
-    );
-  }
-  logLine(`repaired the file system: ${output}`);
+  const message =
+    code < 0 || code > e2fsckExitCodes.repaired
+      ? `the file system has errors that \`e2fsck -p\` cannot repair; see \`etcd-cluster runbook a-file-system-has-errors\`. It ended with ${code}: ${output}`
+      : `repaired the file system: ${output}`;
+  logLine(message);
+  recordEvent("machine", message);
 }
