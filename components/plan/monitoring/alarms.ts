@@ -76,7 +76,7 @@ function defineQuorumAlarms({ size }: AlarmSettings): AlarmDefinition[] {
       severity: AlarmSeverity.warning,
       meaning: "The leader keeps changing. Writes stop during each election.",
       action:
-        "Check `fsync-slow` and the CPU load of the machines first, then the network between the zones. A rolling update of all members causes two changes at most.",
+        "Check `fsync-slow` and the CPU load of the machines first, then the network between the zones. A rolling update of all members causes two changes at most, unless the database takes more than 2 s to hash.",
       metric: "leaderChanges",
       scope: "acrossMembers",
       statistic: "Sum",

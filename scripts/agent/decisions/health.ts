@@ -111,14 +111,19 @@ function describeActiveAlarms({ alarms, members }: HealthObservation): string[] 
 }
 
 /** Hashes can be compared only between members that compacted at the same revision. */
-export function findHashProblems(member: string, hashes: readonly MemberKeyHash[]): string[] {
+export function findHashProblems(
+  member: string,
+  roster: readonly { readonly name: string }[],
+  hashes: readonly MemberKeyHash[],
+): string[] {
   const own = hashes.find(({ name }) => name === member);
-  if (own === undefined) {
-    return [`${member}: its keys cannot be hashed: etcd does not answer, or is compacting`];
-  }
-  return hashes.flatMap(({ name, compacted, hash }) =>
-    compacted === own.compacted && hash !== own.hash
-      ? [`${name}: its data differs from that of ${member} at the same revision`]
-      : [],
-  );
+  return (own === undefined ? [{ name: member }] : roster).flatMap(({ name }) => {
+    const other = hashes.find((each) => each.name === name);
+    if (own === undefined || other?.compacted !== own.compacted) {
+      return [`${name}: its keys cannot be hashed: etcd does not answer, or is compacting`];
+    }
+    return other.hash === own.hash
+      ? []
+      : [`${name}: its data differs from that of ${member} at the same revision`];
+  });
 }

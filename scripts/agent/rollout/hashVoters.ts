@@ -11,6 +11,7 @@ import { readSharedHashes, shareHashes } from "../adapters/machine/sharedHashes.
 import { describeError, logLine } from "../adapters/os/log.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
 import {
+  compareKeyHashes,
   chooseHashRevision,
   computeShareSeconds,
   doHashesDiffer,
@@ -60,7 +61,7 @@ export async function hashVoters(request: HashRequest): Promise<MemberKeyHash[]>
       ownId,
     );
     if (revision === undefined) return [];
-    const hashes = await collectConfirmedHashes({ voters, uncached, revision, tls });
+    const hashes = await collectConfirmedHashes({ voters, size, uncached, revision, tls });
     const seconds = computeShareSeconds((performance.now() - started) / 1000);
     await shareHashes(buildScope(voters), hashes, seconds).catch(() => undefined);
     return hashes;
@@ -83,6 +84,7 @@ const buildScope = (voters: readonly AnsweringVoter[]): string =>
 
 interface HashPass {
   readonly voters: readonly AnsweringVoter[];
+  readonly size: number;
   /** Ids of the voters that have not confirmed their preload. */
   readonly uncached: readonly string[];
   readonly revision: bigint;
@@ -108,7 +110,13 @@ async function isKeyspaceEmpty({ voters, tls, revision }: HashPass): Promise<boo
 }
 
 /** Hashes the followers first, whose time shows whether the leader has to hand over for its turn. */
-async function hashInTurn({ voters, uncached, revision, tls }: HashPass): Promise<MemberKeyHash[]> {
+async function hashInTurn({
+  voters,
+  size,
+  uncached,
+  revision,
+  tls,
+}: HashPass): Promise<MemberKeyHash[]> {
   const hashes: MemberKeyHash[] = [];
   let isSlow = false;
   const rankVoter = ({ id, status }: AnsweringVoter): number => Number(status.leader === id);
@@ -118,8 +126,9 @@ async function hashInTurn({ voters, uncached, revision, tls }: HashPass): Promis
       const milliseconds = computeHashTimeoutMs(status.dbSizeBytes);
       // Listing members is linearizable, so a member that answers has applied the revision.
       await etcd.memberList();
-      // A leader passes its keys on in snapshots, so a member whose keys may be wrong must not lead.
-      const successor = doHashesDiffer(hashes) ? undefined : hashes[0];
+      // A leader passes its keys on in snapshots, so its successor must have a majority's keys.
+      const { alike } = compareKeyHashes(size, hashes);
+      const successor = hashes.find((each) => alike.includes(each.id));
       // Under an alarm no preload can be confirmed, so only the followers' time counts.
       const mayBeSlow = isSlow || (uncached.includes(id) && status.errors.length === 0);
       if (status.leader === id && successor && mayBeSlow) {

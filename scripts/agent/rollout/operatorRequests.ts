@@ -25,6 +25,9 @@ import { transferLeadership } from "./moveLeader.ts";
 import { findRestartBlocker } from "./reboot.ts";
 import { readReplacementRequest } from "./replaceMachine.ts";
 import { countVoters } from "../decisions/rollingUpdate.ts";
+import { scaleTimeoutSeconds } from "../../../components/contract/dataTimeout.ts";
+import { readFileSize } from "../adapters/os/files.ts";
+import { paths } from "../adapters/os/paths.ts";
 
 /** Timeout for one etcd call; long enough to outlast a leader election. */
 const etcdCallTimeoutMs = 4000;
@@ -75,7 +78,9 @@ export async function restartMember(): Promise<AgentResponse<"restart">> {
   });
   if (typeof how === "object") return how;
   if (how === "inTurn") {
-    const needs = await withLock(async () => restartUnderUpdateLock(machine, config));
+    // The main loop holds the lock while it hashes the members' keys.
+    const lockSeconds = scaleTimeoutSeconds(60, await readFileSize(paths.database), 1);
+    const needs = await withLock(async () => restartUnderUpdateLock(machine, config), lockSeconds);
     if (needs !== undefined) return { refusal: `it has to wait for ${needs}` };
   } else {
     // Kill etcd without the machine's lock, whose holder may be waiting for it. systemd restarts

@@ -90,7 +90,7 @@ async function runHealthChecks(
   // Hash only a cluster that is otherwise healthy: this round is repeated every second.
   const problem =
     findHealthProblems(observation)[0] ??
-    findHashProblems(member, await hashMembers(observation, ownStatus, tls))[0];
+    findHashProblems(member, roster, await hashMembers(observation, ownStatus, tls))[0];
   if (problem !== undefined) {
     throw new Error(problem);
   }
@@ -121,13 +121,13 @@ async function hashMembers(
     roster.filter((each) => each.name === name).map(({ address }) => ({ id, name, address })),
   );
   const size = voters.length;
-  return hashVoters({
-    voters,
-    size,
-    tls,
-    ownId: own.id,
-    acceptsShared: (hashes) => hashes.length === size,
-  });
+  const areComparable = (hashes: readonly MemberKeyHash[]): boolean =>
+    hashes.filter(({ compacted }) => compacted === hashes[0]?.compacted).length === size;
+  // A compaction may fall between two members' turns, when the caller's time is up already.
+  return withRetries<MemberKeyHash[]>(
+    { pausesMs: [0, 1000], isPending: (hashes) => !areComparable(hashes) },
+    () => hashVoters({ voters, size, tls, ownId: own.id, acceptsShared: areComparable }),
+  );
 }
 
 async function queryAllMembers<T>(

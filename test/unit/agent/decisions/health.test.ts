@@ -124,15 +124,19 @@ const hashed = (name: string, hash: string, compacted = 1) => ({
   revision: 9,
 });
 
-it("names different data, and keys that cannot be hashed", () => {
-  expect(findHashProblems("m1", [hashed("m1", "7"), hashed("m2", "7"), hashed("m3", "8")])).toEqual(
-    ["m3: its data differs from that of m1 at the same revision"],
-  );
-  expect(findHashProblems("m1", [hashed("m2", "7")])[0]).toMatch(/^m1: its keys cannot be hashed/);
-});
+const unhashed = "its keys cannot be hashed: etcd does not answer, or is compacting";
 
-it("does not compare hashes across different compactions", () => {
-  expect(findHashProblems("m1", [hashed("m1", "7"), hashed("m3", "8", 2)])).toEqual([]);
+it.each([
+  [[hashed("m1", "7"), hashed("m3", "7")], []],
+  [
+    [hashed("m1", "7"), hashed("m3", "8")],
+    ["m3: its data differs from that of m1 at the same revision"],
+  ],
+  [[hashed("m3", "7")], [`m1: ${unhashed}`]],
+  [[hashed("m1", "7")], [`m3: ${unhashed}`]],
+  [[hashed("m1", "7"), hashed("m3", "8", 2)], [`m3: ${unhashed}`]],
+])("passes only equal hashes of all members at one compaction: %#", (hashes, problems) => {
+  expect(findHashProblems("m1", [{ name: "m1" }, { name: "m3" }], hashes)).toEqual(problems);
 });
 
 it("when its own etcd is silent, a member compares no other with it", () => {

@@ -26,6 +26,9 @@ beforeEach(() => {
 });
 
 jest.mock("../../../../scripts/agent/adapters/os/log.ts");
+jest.mock("../../../../scripts/agent/adapters/etcd/preloadRequests.ts", () => ({
+  requestPreload: (_: unknown, dbBytes: number) => Promise.resolve(dbBytes === 0),
+}));
 jest.mock("../../../../scripts/agent/adapters/machine/sharedHashes.ts", () => ({
   readSharedHashes: () => Promise.resolve(shared),
   shareHashes: () => Promise.resolve(),
@@ -38,6 +41,7 @@ jest.mock("../../../../scripts/agent/adapters/etcd/client.ts", () => ({
       status: () => (status === undefined ? late() : Promise.resolve(status)),
       alarms: () => Promise.resolve(alarms),
       memberList: () => Promise.resolve(list),
+      moveLeader: (to: string) => calls.push(`${to} leads`),
       keyCount: () => Promise.resolve(1),
       hashKv: async (revision: bigint) => {
         calls.push(`${address} begins`);
@@ -61,7 +65,14 @@ const list = {
   })),
 };
 const healthy = (name: string): Answers => ({
-  status: { id: `id-${name}`, clusterId: "c", leader: "id-m2", revision: 9n, dbSizeBytes: 0 },
+  status: {
+    id: `id-${name}`,
+    clusterId: "c",
+    leader: "id-m2",
+    revision: 9n,
+    dbSizeBytes: 0,
+    errors: [],
+  },
   hash: (revision) => `h${revision}`,
 });
 
@@ -153,3 +164,14 @@ test("a recent agreement is enough to rejoin, but not to give up data", async ()
 test("hashes are shared for at most a minute", () => {
   expect([0.1, 3, 500].map(computeShareSeconds)).toEqual([2, 60, 60]);
 });
+
+test.each([
+  [3, []],
+  [5, ["id-m3 leads"]],
+])(
+  "of %i, an uncached leader hands over only to a member with a majority's keys",
+  async (size, moves) => {
+    expect(await agree({ m2: status("m2", { dbSizeBytes: 1 }) }, size)).toBe(true);
+    expect(calls.filter((call) => call.endsWith("leads"))).toEqual(moves);
+  },
+);
