@@ -23,6 +23,10 @@ const maxReserveShare = 0.3;
 /** The share of the quota that a compaction or defragmentation should free, as each scans it all. */
 const minGainShare = 0.1;
 
+/** History is spared while the room lasts this long, unless only `minRoomShare` of the quota is left. */
+const imminentMs = 300_000;
+const minRoomShare = 0.01;
+
 /** Adds a sample, and drops those that are not needed to span the window. */
 export function addSizeSample(samples: readonly SizeSample[], now: SizeSample): SizeSample[] {
   const first = samples.findLastIndex(({ at }) => now.at - at >= sampleWindowMs);
@@ -37,6 +41,8 @@ export interface SpaceForecast {
   readonly reserveBytes: number;
   /** Whether a compaction may be needed soon. */
   readonly isNear: boolean;
+  /** Whether the room runs out soon at the pace of the latest interval, unlike after a burst. */
+  readonly isRunningOut: boolean;
   /** `urgent` if the file grows although it has free pages, which are too scattered to be reused. */
   readonly defragmentation: "needless" | "useful" | "urgent";
   /** The revisions at the start and at the end of the window. */
@@ -75,11 +81,14 @@ export function forecastSpace(
   const isFileFull = quotaBytes - last.dbSizeBytes < fileReserveBytes;
   const urgency = wastedBytes > 0 ? "urgent" : "useful";
   const roomBytes = quotaBytes - last.dbInUseBytes;
+  const previous = samples.at(-2) ?? first;
+  const latestBytesPerMs = (last.dbInUseBytes - previous.dbInUseBytes) / (last.at - previous.at);
   return {
     quotaBytes,
     roomBytes,
     reserveBytes,
     isNear: usedBytes > 0 && roomBytes < 2 * reserveBytes,
+    isRunningOut: roomBytes < Math.max(latestBytesPerMs * imminentMs, minRoomShare * quotaBytes),
     defragmentation: isFileFull && hasFreePages(last) ? urgency : "needless",
     recent: { from: first.revision, to: last.revision },
   };
@@ -92,11 +101,16 @@ export function forecastSpace(
  * database then, and constant compactions would only break watches.
  */
 export function shouldCompactEarly(
-  { isNear, roomBytes, reserveBytes }: SpaceForecast,
+  { isNear, isRunningOut, roomBytes, reserveBytes }: SpaceForecast,
   retention = "0",
   exhaustedRoomBytes = Infinity,
 ): boolean {
-  return retention !== "0" && isNear && roomBytes < Math.min(reserveBytes, exhaustedRoomBytes / 2);
+  return (
+    retention !== "0" &&
+    isNear &&
+    isRunningOut &&
+    roomBytes < Math.min(reserveBytes, exhaustedRoomBytes / 2)
+  );
 }
 
 export interface CompactionProgress {

@@ -44,7 +44,10 @@ describe("an early compaction", () => {
     ["2 MiB/s, 57 MiB left", [179, 189, 199], true],
     ["2 MiB/s since a compaction", [220, 189, 199], true],
     ["slow growth at 94 %", [240, 240, 240.1], false],
-    ["slow growth at 95 %", [243, 243, 243.1], true],
+    ["slow growth at 95 %", [243, 243, 243.1], false],
+    ["95 %, with room for a minute", [243, 243, 244], true],
+    ["slow growth at 99 %", [254, 254, 254.01], true],
+    ["a burst that has ended at 72 %", [140, 185, 185.01], false],
     ["no growth at 98 %", [250, 250, 250], false],
     ["a burst below 70 %", [0, 90, 179], false],
   ])("with %s", (_, inUse, isDue) => {
