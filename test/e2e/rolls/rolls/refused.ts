@@ -46,8 +46,9 @@ async function refusedOnTheWay(stage: Stage): Promise<void> {
   const before = await traces(stack);
   const first = await memberNow(stack.cluster, "m1");
   const up = stack.start();
+  // After the refused run, `resize` runs again too, and needs m1's etcd.
   await up.until("the end of m1's turn", 300, (steps) =>
-    steps.some(({ name, when }) => name === "etcd-m1-bootstrap" && when === "ends"),
+    steps.some(({ name, when }) => name === "etcd-resize" && when === "ends"),
   );
   await withFrozenMember(first, async () => {
     const { code, output, steps } = await up.end();
