@@ -31,7 +31,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "The leader keeps changing. Writes stop during each election."
-          description: "Check `fsync-slow` and the CPU load of the machines first, then the network between the zones. A rolling update of all members causes two changes at most."
+          description: "Check `fsync-slow` and the CPU load of the machines first, then the network between the zones. A rolling update of all members causes two changes at most, unless the database takes more than 2 s to hash."
           runbook: "docs/operations.md#leader-changes"
       - alert: EtcdMembersUnexpected
         expr: "abs(etcdcluster_member_count_maximum{cluster=\"etcd\",member=\"\"} - 3) > 0"
@@ -133,6 +133,16 @@ groups:
           summary: "No member passes the load balancer's health check. Its clients may not reach etcd."
           description: "If `etcd-cluster status` shows no healthy member, start there. Otherwise the load balancer cannot reach port 2381 of the members: `aws elbv2 describe-target-groups --names <cluster>-client` gives the target group's ARN, and `aws elbv2 describe-target-health --target-group-arn <arn>` the reason, usually a security group or a network ACL. `pulumi up --refresh` restores the cluster's own rules. Meanwhile, clients can use `clientEndpoints`."
           runbook: "docs/operations.md#no-healthy-target"
+      - alert: EtcdMemoryLow
+        expr: "max(etcdcluster_memory_used_maximum{cluster=\"etcd\",member=\"\"}) > 85"
+        for: 1m
+        labels:
+          severity: critical
+          cluster: "etcd"
+        annotations:
+          summary: "A member is running out of memory. All members hold the same data, so they may fail together."
+          description: "`etcd-cluster status` names the member. Slow the clients that write or read large values, and choose an `instanceType` with more memory. If the cluster is down already, do not restore it: follow docs/runbooks/members.md#out-of-memory."
+          runbook: "docs/operations.md#memory-low"
       - alert: EtcdDbNearQuota
         expr: "max(etcd_mvcc_db_total_size_in_bytes{job=\"etcd\"} / etcd_server_quota_backend_bytes{job=\"etcd\"}) > 0.8"
         for: 10m
