@@ -61,17 +61,18 @@ export function createPreloadTick(readSelf: () => Promise<MemberAddress>): () =>
     const { name, address } = await readSelf();
     const key = buildRequestKey(name);
     etcd ??= new EtcdEndpoint(address, await readAgentTls(), etcdCallTimeoutMs);
+    let request: string | undefined;
     try {
-      const request = await etcd.read(key);
-      // Only a read that needs no disk shows that the whole database stays in the cache.
-      if (request !== undefined && ((await preloadDatabase()) || (await preloadDatabase()))) {
-        await etcd.giveBack(key, request);
-      }
-    } catch (error) {
-      // Connect again next time, because the certificate may have changed.
+      request = await etcd.read(key);
+    } catch {
+      // The main loop reports a silent etcd. Connect again, as the certificate may have changed.
       etcd.close();
       etcd = undefined;
-      throw error;
+      return;
+    }
+    // Only a read that needs no disk shows that the whole database stays in the cache.
+    if (request !== undefined && ((await preloadDatabase()) || (await preloadDatabase()))) {
+      await etcd.giveBack(key, request);
     }
   };
 }
