@@ -1,7 +1,7 @@
 /** Prevents NOSPACE on this member while writes flow, as decisions/nearQuota.ts decides. */
 
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
-import { preloadDatabase } from "../adapters/datadir/preload.ts";
+import { ensureDatabaseCached, preloadDatabase } from "../adapters/datadir/preload.ts";
 import { readAgentTls, withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { readCompactionState } from "../adapters/etcd/metrics.ts";
 import { loadCachedApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
@@ -31,9 +31,13 @@ const etcdCallTimeoutMs = 5000;
 const repeatAfterMs = {
   readQuota: 60_000,
   preload: 300_000,
+  uncached: 60_000,
   event: 600_000,
   failedDefrag: 600_000,
 } as const;
+
+/** After this time, steps that have made room go on only if a new forecast asks for them. */
+const forecastLifetimeMs = 10_000;
 
 type PacedAction = keyof typeof repeatAfterMs;
 
@@ -74,7 +78,10 @@ export class NoSpacePreventer {
     const retention = config.etcd.environment["ETCD_AUTO_COMPACTION_RETENTION"];
     if (forecast.defragmentation !== "needless" && (await this.#defragment(config, forecast)))
       return;
-    if (shouldCompactEarly(forecast, retention, this.#exhaustedRoomBytes)) {
+    if (
+      shouldCompactEarly(forecast, retention, this.#exhaustedRoomBytes) &&
+      (await this.#isDatabaseCached())
+    ) {
       await withEtcdClient(config.address, etcdCallTimeoutMs, (etcd) =>
         this.#compact(etcd, config, forecast),
       );
@@ -104,9 +111,19 @@ export class NoSpacePreventer {
     });
   }
 
+  /** A compaction from disk stops all members at once, for a NOSPACE that may never come. */
+  async #isDatabaseCached(): Promise<boolean> {
+    if (!this.#isDue("uncached")) return false;
+    if (await ensureDatabaseCached()) return true;
+    this.#lastAt.set("uncached", performance.now());
+    logLine("not compacting before NOSPACE, because the database does not fit in memory");
+    return false;
+  }
+
   /** Compacts the oldest revisions in steps, until there is room or only recent ones are left. */
   async #compact(etcd: EtcdEndpoint, config: MemberConfig, forecast: SpaceForecast): Promise<void> {
     const { quotaBytes } = forecast;
+    const startedAt = performance.now();
     const fruitlessStepsMs: number[] = [];
     let last: { readonly roomBytes: number; readonly at: number } | undefined;
     for (;;) {
@@ -119,6 +136,7 @@ export class NoSpacePreventer {
       if (errors.length > 0) return;
       const [roomBytes, at] = [quotaBytes - dbInUseBytes, performance.now()];
       if (last !== undefined && roomBytes <= last.roomBytes) fruitlessStepsMs.push(at - last.at);
+      else if (at - startedAt > forecastLifetimeMs) return;
       last = { roomBytes, at };
       const step = chooseCompactionStep(forecast, { compactRevision, roomBytes, fruitlessStepsMs });
       if (typeof step !== "bigint") {

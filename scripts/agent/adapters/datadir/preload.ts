@@ -27,3 +27,8 @@ export async function preloadDatabase(): Promise<boolean> {
   }
   return (process.resourceUsage().fsRead - blocksBefore) * rusageBlockBytes <= smallDatabaseBytes;
 }
+
+/** Returns false if the database does not stay in the cache: even a second read needs the disk. */
+export async function ensureDatabaseCached(): Promise<boolean> {
+  return (await preloadDatabase()) || preloadDatabase();
+}

@@ -6,7 +6,7 @@
 import { stat } from "node:fs/promises";
 
 import { withRetries } from "../../../../components/contract/retry.ts";
-import { preloadDatabase, smallDatabaseBytes } from "../datadir/preload.ts";
+import { ensureDatabaseCached, smallDatabaseBytes } from "../datadir/preload.ts";
 import { describeError, logLine } from "../os/log.ts";
 import { paths } from "../os/paths.ts";
 import { EtcdEndpoint, readAgentTls, withEtcdClient, type ClientTls } from "./client.ts";
@@ -70,8 +70,7 @@ export function createPreloadTick(readSelf: () => Promise<MemberAddress>): () =>
       etcd = undefined;
       return;
     }
-    // Only a read that needs no disk shows that the whole database stays in the cache.
-    if (request !== undefined && ((await preloadDatabase()) || (await preloadDatabase()))) {
+    if (request !== undefined && (await ensureDatabaseCached())) {
       await etcd.giveBack(key, request);
     }
   };
