@@ -5,6 +5,7 @@ import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, afterEach, before, beforeEach, describe, test } from "node:test";
+import { isDeepStrictEqual } from "node:util";
 
 import type { VolumeType } from "@aws-sdk/client-ec2";
 import { parse, stringify } from "yaml";
@@ -238,6 +239,22 @@ function isExpected(file: string, { op, urn, detailedDiff }: Step): boolean {
   );
 }
 
+/**
+ * Whether a step only gives a member's next machines the boot script that syncs what it installs.
+ * This compares the inputs, because the provider's diff also lists its own defaults.
+ */
+function isBootScriptUpdate({ op, urn, oldState, newState }: Step): boolean {
+  const [type] = kindAndName(urn);
+  const [old, now] = [oldState?.inputs ?? {}, newState?.inputs ?? {}];
+  const changed = Object.keys({ ...old, ...now }).filter(
+    (key) => !isDeepStrictEqual(old[key], now[key]),
+  );
+  return [
+    "update aws:ec2/launchTemplate:LaunchTemplate userData",
+    "update aws:autoscaling/group:Group launchTemplate",
+  ].includes([op, type, ...changed].join(" "));
+}
+
 /** `urn:pulumi:<stack>::<project>::<parent types>$<type>::<name>` */
 function kindAndName(urn: string): [string, string] {
   const [, , types = "", name = ""] = urn.split("::");
@@ -276,7 +293,10 @@ void describe("a new version changes no cluster by accident", () => {
         readPast(file),
         hasYearlyCertificates ? { "etcd-cluster:certificateValidityDays": 365 } : {},
       );
-      assert.deepEqual(steps.filter((step) => !isExpected(file, step)).map(told), []);
+      assert.deepEqual(
+        steps.filter((step) => !isExpected(file, step) && !isBootScriptUpdate(step)).map(told),
+        [],
+      );
       const documents = steps.filter(({ urn }) => /-m\d-config$/.test(urn));
       assert.equal(documents.length, 3);
       for (const { oldState, newState } of documents) {
@@ -289,6 +309,8 @@ void describe("a new version changes no cluster by accident", () => {
 void test("another rootVolumeSizeGiB is for new machines: the bastion keeps its disk, which could not shrink", async () => {
   const file = "5541cc0.json";
   const steps = await previewOver(readPast(file), { "etcd-cluster:rootVolumeSizeGiB": 10 });
+  const templates = steps.filter(({ urn }) => urn.includes(":LaunchTemplate::"));
+  assert.deepEqual(templates.map(isBootScriptUpdate), [false, false, false]);
   assert.deepEqual(
     steps
       .filter((step) => !isExpected(file, step))
