@@ -241,10 +241,12 @@ function isExpected(file: string, { op, urn, detailedDiff }: Step): boolean {
 
 /**
  * Whether a step only gives a member's next machines the boot script that syncs what it installs.
- * This compares the inputs, because the provider's diff also lists its own defaults.
+ * This compares the inputs too, because the provider's diff also lists its own defaults.
  */
-function isBootScriptUpdate({ op, urn, oldState, newState }: Step): boolean {
+function isBootScriptUpdate({ op, urn, detailedDiff, oldState, newState }: Step): boolean {
   const [type] = kindAndName(urn);
+  if (op === "update" && Object.keys(detailedDiff ?? {}).join() === "launchTemplate.version")
+    return true;
   const [old, now] = [oldState?.inputs ?? {}, newState?.inputs ?? {}];
   const changed = Object.keys({ ...old, ...now }).filter(
     (key) => !isDeepStrictEqual(old[key], now[key]),
