@@ -14,7 +14,7 @@ const rows: readonly Row[] = [
   ["security", {}],
   ["rolls", { ROLL: "refused,taken-back,grow,shrink-refused" }],
   ["faults", { FAULT: "process-leader,data-lost,everything" }],
-  ["size", { SIZE: "burst" }],
+  ["size", { SIZE: "full-verify" }],
   ["runbooks", { RUNBOOK: "what-happened,revert-a-prefix" }],
   ["examples", { EXAMPLE: "single-node" }],
   ["examples", { EXAMPLE: "patroni" }],

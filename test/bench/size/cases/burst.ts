@@ -11,6 +11,9 @@ import { scaleSize } from "../harness/options.ts";
 /** etcd's memory may still grow once it serves again. */
 const observationMs = 30_000;
 
+/** The database no longer fits in memory, so a starting etcd reads it page by page, twice. */
+const startSeconds = 300;
+
 export function addBurstCase(): void {
   addCase({
     name: "burst",
@@ -27,7 +30,7 @@ export function addBurstCase(): void {
         assert.deepEqual(members.map(requireEtcdPid), pids, "an etcd has ended during the puts");
         const killedAt = performance.now();
         for (const pid of pids) process.kill(pid, "SIGKILL");
-        await waitForHealth(writer);
+        await waitForHealth(writer, startSeconds);
         note("seconds from the kill to health", Math.round((performance.now() - killedAt) / 1000));
         await sleep(scaleSize(observationMs));
         assert.equal(await countKeys(cluster, prefix), load.keys);
