@@ -115,6 +115,7 @@ export function authenticateRequest(
   const plain = isCborRequest(request) ? decodeCborRequest(request) : request;
   return {
     caller: known.caller,
+    tokenIssuedAt: known.issuedAt,
     service,
     region,
     request: plain,

@@ -61,6 +61,8 @@ export type AwsCaller =
 /** A parsed request: the caller, the service, and the operation. */
 export interface AwsApiCall {
   readonly caller: AwsCaller;
+  /** When the caller's credentials were issued, if they are temporary. */
+  readonly tokenIssuedAt?: Date | undefined;
   readonly service: AwsServiceName;
   readonly region: string;
   readonly operation: string;

@@ -21,6 +21,7 @@ interface AccessKeyEntry {
   readonly caller: AwsCaller;
   readonly secretAccessKey: string;
   readonly sessionToken?: string;
+  readonly issuedAt?: Date;
   readonly expiration?: Date;
 }
 
@@ -57,6 +58,7 @@ export class AwsCredentialStore {
     const { expiration, ...lasting } = minted;
     this.known.set(minted.accessKeyId, {
       caller,
+      issuedAt: now,
       ...lasting,
       ...(caller.kind === "service" ? {} : { expiration }),
     });

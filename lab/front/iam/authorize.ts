@@ -43,6 +43,7 @@ function buildGlobalConditionKeys(call: AwsApiCall): IamAccessRequest["context"]
     "aws:securetransport": ["true"],
     "aws:principalarn": [formatPrincipalArn(call.caller)],
     "aws:principalaccount": [labAccountId],
+    ...(call.tokenIssuedAt && { "aws:tokenissuetime": [call.tokenIssuedAt.toISOString()] }),
     ...(call.request.sourceAddress === undefined
       ? {}
       : { "aws:sourceip": [call.request.sourceAddress] }),

@@ -111,6 +111,7 @@ const conditionComparators: Readonly<Record<string, ConditionComparator>> = {
   Bool: (value, wanted) => value.toLowerCase() === wanted.toLowerCase(),
   ArnEquals: matchesArnPattern,
   ArnLike: matchesArnPattern,
+  DateLessThan: (value, wanted) => Date.parse(value) < Date.parse(wanted),
   NumericEquals: (value, wanted) => Number(value) === Number(wanted),
   NumericLessThan: (value, wanted) => Number(value) < Number(wanted),
   NumericLessThanEquals: (value, wanted) => Number(value) <= Number(wanted),

@@ -97,6 +97,7 @@ const general = new Set([
   "aws:principalarn",
   "aws:principalaccount",
   "aws:sourceip",
+  "aws:tokenissuetime",
   "kms:calleraccount",
   // The call to SSM that goes with it names the same parameter.
   "kms:encryptioncontext:parameter_arn",

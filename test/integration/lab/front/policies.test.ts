@@ -51,6 +51,8 @@ describe("policies", () => {
       [{ StringLike: { k: ["a*", "b?"] } }, { k: ["bx"] }, true],
       [{ Bool: { k: "true" } }, { k: ["true"] }, true],
       [{ Bool: { k: "true" } }, { k: ["false"] }, false],
+      [{ DateLessThan: { k: "2026-01-02T00:00:00Z" } }, { k: ["2026-01-01T23:59:59.9Z"] }, true],
+      [{ DateLessThan: { k: "2026-01-02T00:00:00Z" } }, { k: ["2026-01-02T00:00:00.0Z"] }, false],
       [{ Null: { k: "true" } }, {}, true],
       [{ Null: { k: "false" } }, { k: ["x"] }, true],
       [{ Null: { k: "true", j: "true" } }, { j: ["x"] }, false],
@@ -71,7 +73,7 @@ describe("policies", () => {
     assert.throws(
       () =>
         say(
-          { ...allow, Condition: { DateLessThan: { k: "2026" } } },
+          { ...allow, Condition: { BinaryEquals: { k: "AA==" } } },
           "s3:GetObject",
           "arn:aws:s3:::b/x/1",
           { k: ["1"] },
