@@ -136,7 +136,9 @@ async function listS3Permissions(
   };
   const encrypted = async (action: string): Promise<RequiredPermission[]> => {
     const keyId = await policies.getBucketKmsKey(region, bucket);
-    return keyId === undefined ? [] : [buildKmsPermission(call, action, keyId, "s3")];
+    // The lab ignores S3 Bucket Keys, with which S3 would name only the bucket.
+    const context = { "kms:encryptioncontext:aws:s3:arn": [`${bucketArn}/${key}`] };
+    return keyId === undefined ? [] : [buildKmsPermission(call, action, keyId, "s3", context)];
   };
   const version = params.text("versionId") === undefined ? "" : "Version";
   switch (operation) {

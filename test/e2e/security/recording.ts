@@ -99,7 +99,8 @@ const general = new Set([
   "aws:sourceip",
   "aws:tokenissuetime",
   "kms:calleraccount",
-  // The call to SSM that goes with it names the same parameter.
+  // The call to S3 or SSM that goes with it names the same object or parameter.
+  "kms:encryptioncontext:aws:s3:arn",
   "kms:encryptioncontext:parameter_arn",
   "ec2:volumesize",
   "s3:max-keys",

@@ -113,11 +113,16 @@ function contextOf(
 
 /**
  * The simulator knows condition keys with a free part only if a slash precedes that part. So in
- * both request and policy, a principal's tag stands in for the KMS encryption context of SSM.
+ * both request and policy, a principal's tag stands in for the KMS encryption contexts.
  */
 function renameEncryptionContext<T>(value: T): T {
-  const key = /kms:EncryptionContext:PARAMETER_ARN/gi;
-  return JSON.parse(JSON.stringify(value).replace(key, "aws:PrincipalTag/parameter")) as T;
+  const key = /kms:EncryptionContext:(?:aws:)?(PARAMETER|s3)[_:]ARN/gi;
+  return JSON.parse(
+    JSON.stringify(value).replace(
+      key,
+      (_, name: string) => `aws:PrincipalTag/${name.toLowerCase()}`,
+    ),
+  ) as T;
 }
 
 /**
