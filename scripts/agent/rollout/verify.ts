@@ -16,6 +16,7 @@ import {
   type ClientTls,
 } from "../adapters/etcd/client.ts";
 import { loadApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
+import { loadCachedWantedAccess } from "../adapters/machine/wantedState.ts";
 import { logLine, describeError } from "../adapters/os/log.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
 import { getRoster, type RecordReadResult, type RosterMember } from "../cluster/record.ts";
@@ -154,9 +155,9 @@ export async function verifyMember(timeoutSeconds: number): Promise<VerifyResult
     // Health does not depend on the bucket: until the record can be read, the configured members
     // are expected.
     if (view?.kind !== "present") view = await readClusterRecord(machine.bucket);
-    const { member, access } = config;
+    const access = await loadCachedWantedAccess(machine, config);
     return verifyMemberOnce({
-      member,
+      member: config.member,
       roster: getRoster(config, view),
       tls: await readAgentTls(),
       access: access.enabled,

@@ -1,5 +1,6 @@
 /** The task of upkeep that keeps etcd's users and roles as they are configured. */
 
+import type { AccessControlConfig } from "../../../components/contract/accessControl.ts";
 import { toCanonicalJson } from "../../../components/contract/canonicalJson.ts";
 import { readPrivateKeyParameter } from "../adapters/aws/parameterStore.ts";
 import {
@@ -8,6 +9,8 @@ import {
   type AuthStatus,
   type EtcdEndpoint,
 } from "../adapters/etcd/client.ts";
+import { fetchWantedStateJson, loadCachedWantedAccess } from "../adapters/machine/wantedState.ts";
+import { describeError, logLine } from "../adapters/os/log.ts";
 import { syncUsersAndRoles } from "./accessControl.ts";
 import type { UpkeepState } from "./upkeepState.ts";
 import { type UpkeepObservation, readTlsIfInstalled } from "./observe.ts";
@@ -15,16 +18,15 @@ import { type UpkeepObservation, readTlsIfInstalled } from "./observe.ts";
 /** Timeout for an auth call, which has to go through raft. */
 const authCallTimeoutMs = 5000;
 
-/** The desired access settings and etcd's auth revision at the last reconciliation. */
 type LastAuthSync = UpkeepState["access"];
 
 /**
  * Whether the actual or desired users and roles have changed since the last reconciliation. Costs
- * one cheap call.
+ * one cheap call to etcd, and one to the bucket.
  */
 export async function isAuthSyncDue(view: UpkeepObservation, last: LastAuthSync): Promise<boolean> {
   const status = await callIfLeader(view, ({ access }) => queryAuthStatus(access));
-  return status !== undefined && hasAuthDrifted(view, last, status);
+  return status !== undefined && hasAuthDrifted(view, await loadDesiredAccess(view), last, status);
 }
 
 /** Reconciles users and roles if that is due, and returns the state to compare with next time. */
@@ -34,9 +36,9 @@ export async function syncAuthIfDue(
   report: (what: string) => void,
 ): Promise<LastAuthSync> {
   return callIfLeader(view, async ({ access }) => {
+    const desired = await loadDesiredAccess(view);
     const status = await queryAuthStatus(access);
-    if (!hasAuthDrifted(view, last, status)) return undefined;
-    const desired = view.config.access;
+    if (!hasAuthDrifted(view, desired, last, status)) return undefined;
     const passwordKeys = await Promise.all(
       (desired.enabled ? (desired.passwordKeys ?? []) : []).map((name) =>
         readPrivateKeyParameter(view.machine.clients, name),
@@ -45,17 +47,34 @@ export async function syncAuthIfDue(
     const done = await syncUsersAndRoles(access, desired, status.enabled, passwordKeys);
     if (done.length > 0) report(done.join("; "));
     const { revision } = await queryAuthStatus(access);
-    return { desired: toCanonicalJson(desired), revision };
+    return { desired: toCanonicalJson(desired), revision, clusterId: view.own.status?.clusterId };
   });
 }
 
+/** Users follow the newest desired state, as revoked certificates do: a client needs both. */
+async function loadDesiredAccess(view: UpkeepObservation): Promise<AccessControlConfig> {
+  // Waiting again for a bucket that has just failed would delay the next minute's metrics.
+  if (view.bucketProblem === undefined) {
+    await fetchWantedStateJson(view.machine).catch((error: unknown) => {
+      logLine(`cannot fetch the access settings, using the last ones: ${describeError(error)}`);
+    });
+  }
+  return loadCachedWantedAccess(view.machine, view.config);
+}
+
 function hasAuthDrifted(
-  { config }: UpkeepObservation,
+  { own }: UpkeepObservation,
+  desired: AccessControlConfig,
   last: LastAuthSync,
   { enabled, revision }: AuthStatus,
 ): boolean {
-  const right = last?.desired === toCanonicalJson(config.access) && last.revision === revision;
-  return enabled !== config.access.enabled || !right;
+  return (
+    enabled !== desired.enabled ||
+    last?.desired !== toCanonicalJson(desired) ||
+    last.revision !== revision ||
+    // Restored data may have other users at the same auth revision, but always has a new cluster id.
+    last.clusterId !== own.status?.clusterId
+  );
 }
 
 /** Runs a call only if this member is the leader, whose agent alone does cluster-wide work. */

@@ -52,8 +52,10 @@ const upkeepStateSchema = z.object({
   /** The last defragmentation by this member. */
   defragmentation: z.object({ at: epochMsSchema, said: messageSchema }).optional(),
   defragmentedAt: z.record(z.string(), epochMsSchema),
-  /** The desired access settings and etcd's auth revision at the last reconciliation. */
-  access: z.object({ desired: z.string(), revision: z.string() }).optional(),
+  /** The desired access settings, etcd's auth revision and its cluster id at the last sync. */
+  access: z
+    .object({ desired: z.string(), revision: z.string(), clusterId: z.string().optional() })
+    .optional(),
 });
 
 export type UpkeepState = z.infer<typeof upkeepStateSchema>;

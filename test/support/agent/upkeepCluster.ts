@@ -272,6 +272,33 @@ export class UpkeepCluster {
     for (const member of this.members) this.#approve(member);
   }
 
+  /** Publishes access control as a `pulumi up` does in which no member gets its turn. */
+  publish(access: Access, unknownFields: object = {}): void {
+    for (const member of this.members) {
+      const usual = this.#config(member, this.#known().certificate);
+      const text = JSON.stringify({ ...usual, access, ...unknownFields });
+      const sha256 = createHash("sha256").update(text).digest("hex");
+      this.cloud.put(`config/${member.name}/${sha256}.json`, text);
+      this.cloud.put(`config/${member.name}/wanted`, `${sha256}\n`);
+    }
+  }
+
+  /** Replaces every member's data with a snapshot's, as a new etcd cluster on the same machines. */
+  async restore(snapshot: string): Promise<void> {
+    const peers = this.#processes.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
+    const flags = [`--initial-cluster=${peers}`, `--initial-cluster-token=${randomUUID()}`];
+    await this.#etcd.end();
+    for (const member of this.#processes) {
+      const markerFile = join(member.data, "etcd-cluster.json");
+      const marker = readFileSync(markerFile);
+      rmSync(member.data, { recursive: true });
+      await this.#etcd.restore(snapshot, member, flags);
+      writeFileSync(markerFile, marker);
+    }
+    for (const { name } of this.members) this.startEtcd(name);
+    for (const { name } of this.members) await this.serving(name);
+  }
+
   /** Sets or removes the maintenance window on every member. */
   desireWindow(window: object | undefined): void {
     this.#window = window;
@@ -366,7 +393,7 @@ export class UpkeepCluster {
     symlinkSync(this.#etcd.programs, join(this.root(name), "opt/etcd-cluster/etcd/current"));
   }
 
-  #config({ name, address, volumeId }: RosterEntry, certificate: string): unknown {
+  #config({ name, address, volumeId }: RosterEntry, certificate: string): object {
     const usual = config();
     return {
       ...usual,

@@ -7,18 +7,18 @@
 import { X509Certificate } from "node:crypto";
 import { z } from "zod";
 
-import { bucketKeys } from "../../../../components/contract/storage.ts";
 import { readFileIfExists, writeFileDurably } from "../os/files.ts";
 import { withLock } from "../os/lock.ts";
 import { describeError, logLine } from "../os/log.ts";
 import { paths } from "../os/paths.ts";
-import { fetchDesiredStateJson, loadCachedApprovedState, type Machine } from "./desiredState.ts";
+import { loadCachedApprovedState, type Machine } from "./desiredState.ts";
 import { recordEvent } from "./eventSpool.ts";
 import {
   buildMemberRevocationList,
   isRevocationListOutdated,
   replaceRevocationList,
 } from "./tlsFiles.ts";
+import { fetchWantedStateJson } from "./wantedState.ts";
 
 /** Ignores all other fields, because the newest desired state may be for a newer agent. */
 const revocationsSchema = z.object({ certificates: z.object({ revoked: z.array(z.string()) }) });
@@ -26,9 +26,9 @@ const revocationsSchema = z.object({ certificates: z.object({ revoked: z.array(z
 /** Copies the revoked clients' serial numbers to this machine. A failure keeps the last copy. */
 export async function fetchRevokedClients(machine: Machine): Promise<void> {
   try {
-    const wanted = await machine.bucket.get(bucketKeys.wanted(machine.member));
+    const wanted = await fetchWantedStateJson(machine);
     if (wanted === undefined) return;
-    const document: unknown = JSON.parse(await fetchDesiredStateJson(machine, wanted.text.trim()));
+    const document: unknown = JSON.parse(wanted);
     const serials = revocationsSchema
       .parse(document)
       .certificates.revoked.map((pem) => new X509Certificate(pem))

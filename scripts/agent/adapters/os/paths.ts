@@ -27,6 +27,8 @@ export const paths = {
    */
   configs: `${agentRootFolder}/etc/etcd-cluster/config`,
   approved: `${agentRootFolder}/etc/etcd-cluster/approved`,
+  /** Hash of Pulumi's newest desired state, as it was last fetched. */
+  wanted: `${agentRootFolder}/etc/etcd-cluster/wanted`,
   /** Hash of the desired state that etcd's current settings were made from. */
   applied: `${agentRootFolder}/etc/etcd-cluster/applied`,
   /** The list of who may log in, as it was last applied. */

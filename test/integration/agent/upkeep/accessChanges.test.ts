@@ -1,0 +1,95 @@
+/** Tests that etcd's users follow the settings after a restore, and without a rolling update. */
+
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { deriveGatewayLogin } from "../../../../components/contract/gatewayLogin.ts";
+import { generateTestKey } from "../../../support/agent/testCertificates.ts";
+import { UpkeepCluster, type Access } from "../../../support/agent/upkeepCluster.ts";
+import { scaleDeadline } from "../../../support/deadline.ts";
+
+const cluster = new UpkeepCluster(1, 2 ** 28);
+const source = new UpkeepCluster(1, 2 ** 28);
+const [ownKey, sourceKey] = [(await generateTestKey()).pem, (await generateTestKey()).pem];
+const keyParameter = "/test/m1/password-key";
+const permissions = [{ prefix: "/a/", access: "readwrite" }];
+const approved: Access = {
+  enabled: true,
+  users: ["patroni", "shop"].map((name) => ({ name, permissions })),
+  passwordKeys: [keyParameter],
+};
+const revoked: Access = { ...approved, users: [{ name: "patroni", permissions, revokedKeys: 1 }] };
+
+async function runUpkeep(target = cluster): Promise<void> {
+  assert.equal((await target.upkeep("m1")).problems["access"], undefined);
+}
+
+async function putAsPatroni(passwordKey: string, revokedKeys = 0): Promise<string> {
+  const { username, password } = deriveGatewayLogin(passwordKey, "patroni", revokedKeys);
+  return cluster.etcdctlAs("", `--user=${username}:${password}`, "put", "/a/1", "1");
+}
+
+async function assertRevoked(): Promise<void> {
+  await assert.rejects(cluster.etcdctlAs("shop", "get", "/a/1"), /permission denied/);
+  await assert.rejects(putAsPatroni(ownKey), /authentication failed/);
+  assert.equal(await putAsPatroni(ownKey, 1), "OK");
+}
+
+void describe("etcd's users", { timeout: scaleDeadline(300_000) }, () => {
+  before(async () => {
+    cluster.cloud.parameters.set(keyParameter, ownKey);
+    source.cloud.parameters.set(keyParameter, sourceKey);
+    for (const each of [cluster, source]) {
+      await each.start();
+      each.desire(approved);
+      await runUpkeep(each);
+    }
+  });
+  after(async () => {
+    await Promise.all([cluster.stop(), source.stop()]);
+  });
+
+  void it("another cluster's backup with the same auth revision gets this cluster's passwords", async () => {
+    const snapshot = join(source.root("m1"), "source.db");
+    await source.etcdctl("m1", "snapshot", "save", snapshot);
+    const authStatus = await cluster.etcdctl("m1", "auth", "status");
+    await cluster.restore(snapshot);
+    assert.equal(await cluster.etcdctl("m1", "auth", "status"), authStatus);
+    await runUpkeep();
+    assert.equal(await putAsPatroni(ownKey), "OK");
+    await assert.rejects(putAsPatroni(sourceKey), /authentication failed/);
+  });
+
+  void it("new passwords and removed permissions arrive before the member's turn", async () => {
+    assert.equal(await cluster.look("m1"), false);
+    cluster.publish(revoked, { fieldOfNewerRelease: true });
+    assert.equal(await cluster.look("m1"), true);
+    await runUpkeep();
+    await assertRevoked();
+  });
+
+  void it("a reboot without the newest desired state brings no permission back", async (t) => {
+    cluster.cloud.refuse = (key) => key.endsWith("/wanted");
+    t.after(() => (cluster.cloud.refuse = () => false));
+    cluster.forget("m1");
+    await cluster.etcdctl("m1", "auth", "disable");
+    await runUpkeep();
+    await assertRevoked();
+  });
+
+  void it("access settings that only a newer agent understands change nothing", async () => {
+    cluster.publish(approved, { access: { ...approved, fieldOfNewerRelease: true } });
+    const { problems } = await cluster.upkeep("m1");
+    assert.match(problems["access"] ?? "", /run `pulumi up`/);
+    await assertRevoked();
+  });
+
+  void it("access control is turned off before the member's turn, and verify expects that", async () => {
+    cluster.publish({ enabled: false, users: [] });
+    await runUpkeep();
+    assert.equal(await cluster.etcdctlAs("stranger", "put", "/other", "1"), "OK");
+    const seconds = `${scaleDeadline(30)}`;
+    const { exitCode, stderr } = await cluster.agent("m1", "verify", "--timeout-seconds", seconds);
+    assert.equal(exitCode, 0, stderr);
+  });
+});
