@@ -334,7 +334,8 @@ export interface ClientCertificateOptions {
   leafOnly?: boolean | undefined;
   /**
    * Name of an SSM SecureString, such as `/shop/etcd-connection`, in which the cluster keeps the
-   * client's connection as JSON, through every renewal and rotation. Defaults to none. A
+   * client's connection as JSON, through every renewal and rotation. Its entry in
+   * `gatewayConnections`, if any, goes into `<parameterName>.gateway`. Defaults to none. A
    * `TlsAuthority` without an `EtcdNodeGroup` has no connection to store.
    */
   parameterName?: string | undefined;

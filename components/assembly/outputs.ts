@@ -7,7 +7,7 @@ import { formatPrometheusRules } from "../plan/monitoring/prometheusRules.ts";
 import {
   type GatewayConnection,
   buildEtcdConnection,
-  deliverConnection,
+  createConnectionDelivery,
 } from "../resources/connection.ts";
 import type { ClusterMonitoring } from "../resources/monitoring.ts";
 import type { ClusterContext } from "./context.ts";
@@ -38,11 +38,6 @@ export function collectClusterOutputs(
     loadBalancerEndpoint: balancer?.endpoint ?? pulumi.output(""),
     caCertificate: authority.caBundlePem,
   };
-  authority.forEachConsumer((consumer) => {
-    bucket.recordCertificateExpiry(`consumer-${consumer.name}`, consumer.issued.endsAt);
-    const cluster = { ...endpoints, keyArn: bucket.keyArn, tags: context.tags };
-    deliverConnection(context.name, consumer, cluster, context.inside);
-  });
   const buildGatewayConnection = (user: string): pulumi.Output<GatewayConnection> => {
     const { issued, login } = authority.issueGatewayClient(user);
     bucket.recordCertificateExpiry(`gateway-${user}`, issued.endsAt);
@@ -51,6 +46,15 @@ export function collectClusterOutputs(
       .apply(([connection, credentials]) => ({ ...connection, ...credentials }));
   };
   const gatewayUsers = options.grpcGateway ? options.accessControl.users : [];
+  const gatewayConnections = new Map(
+    gatewayUsers.map(({ name }) => [name, buildGatewayConnection(name)]),
+  );
+  const cluster = { ...endpoints, keyArn: bucket.keyArn, tags: context.tags };
+  const deliverConnections = createConnectionDelivery(context.name, cluster, context.inside);
+  authority.forEachConsumer((consumer) => {
+    bucket.recordCertificateExpiry(`consumer-${consumer.name}`, consumer.issued.endsAt);
+    deliverConnections(consumer, gatewayConnections.get(consumer.name));
+  });
   const roles = [
     ...nodes.identities.map(({ member, role }) => [member, role] as const),
     ...(bastion === undefined ? [] : [["bastion", bastion.role] as const]),
@@ -68,9 +72,7 @@ export function collectClusterOutputs(
         ]),
       ),
     ),
-    gatewayConnections: Object.fromEntries(
-      gatewayUsers.map(({ name }) => [name, buildGatewayConnection(name)]),
-    ),
+    gatewayConnections: Object.fromEntries(gatewayConnections),
     members: nodes.members,
     backupBucket: bucket.bucketName,
     bastionHost: pulumi.output(jumpHost?.host ?? ""),

@@ -3,6 +3,7 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "../engine/aws.ts";
+import { abortProgram } from "../engine/refusal.ts";
 import type { InputTags } from "./tags.ts";
 import type { IssuedCertificate, IssuedConsumer } from "./tlsAuthority.ts";
 
@@ -73,25 +74,43 @@ export function buildEtcdConnection(
   );
 }
 
-/** Stores a client's connection as a SecureString of JSON, if the client names a parameter. */
-export function deliverConnection(
+/** Returns a function that stores a client's connections as JSON, if it names a parameter. */
+export function createConnectionDelivery(
   name: string,
-  { name: client, options: { parameterName }, issued }: IssuedConsumer,
   cluster: ClientEndpoints & { readonly keyArn: pulumi.Output<string>; readonly tags: InputTags },
   opts: pulumi.CustomResourceOptions,
-): void {
-  if (parameterName === undefined) return;
-  new aws.ssm.Parameter(
-    // Name the resource after the parameter, so that a renamed client takes it over in place.
-    `${name}-connection-${parameterName}`,
-    {
-      name: parameterName,
-      description: `etcd connection of ${client}`,
-      type: "SecureString",
-      keyId: cluster.keyArn,
-      value: pulumi.jsonStringify(buildEtcdConnection(cluster, issued)),
-      tags: cluster.tags,
-    },
-    opts,
-  );
+): (consumer: IssuedConsumer, gateway: pulumi.Output<GatewayConnection> | undefined) => void {
+  const clientByParameter = new Map<string, string>();
+  const storeConnection = (
+    client: string,
+    parameterName: string,
+    connection: pulumi.Output<EtcdConnection>,
+  ): void => {
+    const other = clientByParameter.get(parameterName);
+    if (other !== undefined) {
+      abortProgram(
+        `${parameterName} would hold the connections of both ${other} and ${client}; choose a parameterName that does not end in .gateway`,
+      );
+    }
+    clientByParameter.set(parameterName, client);
+    new aws.ssm.Parameter(
+      // Name the resource after the parameter, so that a renamed client takes it over in place.
+      `${name}-connection-${parameterName}`,
+      {
+        name: parameterName,
+        description: `etcd connection of ${client}`,
+        type: "SecureString",
+        keyId: cluster.keyArn,
+        value: pulumi.jsonStringify(connection),
+        tags: cluster.tags,
+      },
+      opts,
+    );
+  };
+  return ({ name: client, options: { parameterName }, issued }, gateway) => {
+    if (parameterName === undefined) return;
+    storeConnection(client, parameterName, buildEtcdConnection(cluster, issued));
+    // The gateway needs another certificate than gRPC, and a parameter's 4 KB do not hold both.
+    if (gateway !== undefined) storeConnection(client, `${parameterName}.gateway`, gateway);
+  };
 }

@@ -107,3 +107,61 @@ test(
   },
   scaleDeadline(120_000),
 );
+
+test(
+  "a user's gateway connection is stored beside its parameter, which keeps the named certificate",
+  async () => {
+    const build = () => {
+      const cluster = new EtcdCluster("etcd", {
+        ...minimalArgs,
+        size: 1,
+        grpcGateway: true,
+        clientCertificates: {
+          patroni: { parameterName: "/pg/patroni" },
+          stranger: { parameterName: "/pg/stranger" },
+        },
+        accessControl: { enabled: true, users: { patroni: [], reports: [], shop: [] } },
+      });
+      const reports = cluster.issueClientCertificate("reports", { parameterName: "/pg/reports" });
+      return { cluster, reports };
+    };
+    const found = await record(build, outputs, answers);
+    const { cluster, reports } = found.result;
+    const stored = found
+      .all("aws:ssm/parameter:Parameter")
+      .filter(({ inputs }) => String(inputs["name"]).startsWith("/pg/"))
+      .map(({ inputs, secretInputs }): [string, unknown] => {
+        expect([inputs["type"], secretInputs]).toEqual(["SecureString", ["value"]]);
+        return [String(inputs["name"]), JSON.parse(String(inputs["value"]))];
+      });
+    const expected = pulumi.output({
+      "/pg/patroni": cluster.clientConnections["patroni"],
+      "/pg/patroni.gateway": cluster.gatewayConnections["patroni"],
+      "/pg/reports": reports.connection,
+      "/pg/reports.gateway": cluster.gatewayConnections["reports"],
+      "/pg/stranger": cluster.clientConnections["stranger"],
+    });
+    expect(Object.fromEntries(stored)).toEqual((await resolve(expected)).value);
+  },
+  scaleDeadline(120_000),
+);
+
+test(
+  "a parameter that holds a gateway connection is refused to another client",
+  async () => {
+    const build = () => {
+      const cluster = new EtcdCluster("etcd", {
+        ...minimalArgs,
+        size: 1,
+        grpcGateway: true,
+        clientCertificates: { patroni: { parameterName: "/pg/etcd" } },
+        accessControl: { users: { patroni: [] } },
+      });
+      expect(() =>
+        cluster.issueClientCertificate("shop", { parameterName: "/pg/etcd.gateway" }),
+      ).toThrow("/pg/etcd.gateway would hold the connections of both patroni and shop");
+    };
+    await record(build, outputs, answers);
+  },
+  scaleDeadline(120_000),
+);
