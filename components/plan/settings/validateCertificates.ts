@@ -73,8 +73,9 @@ export function checkConnectionParameter(
       remedy,
     };
   }
-  if (name.startsWith(`/${clusterName}/`)) {
-    return { rule: `parameters under /${clusterName}/ belong to the cluster's machines`, remedy };
+  const [folder = "", cluster] = /^\/([^/]+)\/(?:m\d+|bastion)(?=\/|$)/.exec(name) ?? [];
+  if (cluster === clusterName) {
+    return { rule: `parameters under ${folder}/ belong to one of the cluster's machines`, remedy };
   }
   return taken.includes(name)
     ? { rule: "another client's connection is stored in this parameter", remedy }

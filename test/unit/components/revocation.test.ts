@@ -154,8 +154,14 @@ test.each<[ClusterOptions, string]>([
   [delivered("shop"), 'clientCertificates["c0"].parameterName'],
   [delivered("/AWS/shop"), 'clientCertificates["c0"].parameterName'],
   [delivered("/etcd/m1/shop"), 'clientCertificates["c0"].parameterName'],
+  [delivered("/etcd/bastion/shop"), 'clientCertificates["c0"].parameterName'],
   [delivered("/shop", "/shop"), 'clientCertificates["c1"].parameterName'],
 ])("%j is refused", (args, path) => {
   const problems = validateCertificateSettings(resolveClusterOptions("etcd", args));
   expect(problems.map((problem) => problem.path)).toEqual([path]);
+});
+
+test("the README's cluster takes the runbook's parameter", () => {
+  const options = resolveClusterOptions("shop", delivered("/shop/etcd-connection"));
+  expect(validateCertificateSettings(options)).toEqual([]);
 });
