@@ -139,6 +139,7 @@ export function startSafetyCheck(
       defaultVersion: selectDefaultEtcdVersion(archive, archiveStart),
       ownProvider: context.providerRegion === undefined,
       tagNames: Object.keys(options.tags),
+      operators: options.operators,
       ownZone: options.hostedZone === undefined,
       checkLedger: async (isExpected) => ledger?.checkPrevious(isExpected),
       hostProblems: (version) => checkDeployHost(options, version),

@@ -19,4 +19,6 @@ export interface OperatorOptions {
   sshPublicKey: string;
   /** `viewer` reads the live status and the logs; `admin` is root on the machines. */
   role: OperatorRole;
+  /** Raise it to give this key a role again that was taken from it. Defaults to 1. */
+  generation?: number | undefined;
 }

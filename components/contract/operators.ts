@@ -46,7 +46,10 @@ export function listOperatorAccounts(
   operators: Readonly<Record<string, OperatorOptions>>,
 ): MemberLogins["operators"] {
   return Object.fromEntries(
-    Object.entries(operators).map(([name, operator]) => [formatOperatorLogin(name), operator]),
+    Object.entries(operators).map(([name, { sshPublicKey, role }]) => [
+      formatOperatorLogin(name),
+      { sshPublicKey, role },
+    ]),
   );
 }
 

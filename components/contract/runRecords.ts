@@ -98,6 +98,12 @@ export const completedRunSchema = z.object({
   settings: z.record(z.string(), z.string()).optional(),
 });
 
+/** The highest generation that was given, and taken away, by `<role> <SHA-256 of the SSH key>`. */
+export const operatorGrantsSchema = z.record(
+  z.string(),
+  z.object({ given: z.number(), withdrawn: z.number() }),
+);
+
 /** `Begun`: the last run that passed the safety check, and the members that existed before it. */
 export const begunRunSchema = z.object({
   ...previousMemberOutputsSchema.shape,
@@ -108,6 +114,8 @@ export const begunRunSchema = z.object({
   completedRun: z.number().optional(),
   /** The keys of all runs since then, this run's last. Any machine may have any of them. */
   keys: z.array(keySettingsSchema).default([]),
+  /** Absent if there has never been an operator. */
+  operatorGrants: operatorGrantsSchema.optional(),
 });
 
 /** `Places`: each member's zone, address and volume, as soon as they exist. */

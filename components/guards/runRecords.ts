@@ -66,14 +66,17 @@ export class ClusterRunRecords {
   /** Records that a run has begun. Returns the approval once the record is stored. */
   recordBegunRun(approved: pulumi.Output<ApprovedDeployment>): pulumi.Output<ApprovedDeployment> {
     const stored = this.begun.saveForNextRun(
-      approved.apply(({ run, attempt, completedRun, begunKeys, previousMembers, shape }) => ({
-        run,
-        attempt,
-        completedRun,
-        etcdVersion: shape.etcdVersion,
-        members: previousMembers,
-        keys: begunKeys,
-      })),
+      approved.apply(
+        ({ run, attempt, completedRun, begunKeys, previousMembers, shape, operatorGrants }) => ({
+          run,
+          attempt,
+          completedRun,
+          etcdVersion: shape.etcdVersion,
+          members: previousMembers,
+          keys: begunKeys,
+          operatorGrants,
+        }),
+      ),
     );
     return withholdUntil(stored, approved);
   }

@@ -34,6 +34,12 @@ import {
   type GuardedClusterSettings,
   type KeySettings,
 } from "../plan/changes/transition.ts";
+import {
+  checkOperatorGrants,
+  updateOperatorGrants,
+  type OperatorGrants,
+} from "../plan/changes/operatorGrants.ts";
+import type { OperatorOptions } from "../contract/operatorOptions.ts";
 import type { RecordedClusterState } from "../plan/changes/runRecords.ts";
 import { appendKeys, checkUnfinishedKeys } from "../plan/changes/unfinishedKeys.ts";
 import { approveMemberVolumes, noApprovedVolumes, type ApprovedVolumes } from "./memberVolumes.ts";
@@ -63,6 +69,7 @@ export interface ApprovedDeployment extends ApprovedVolumes {
   completedRun: number | undefined;
   /** The keys of this run, after those of the unfinished runs before it. */
   begunKeys: KeySettings[];
+  operatorGrants: OperatorGrants;
 }
 
 /**
@@ -75,6 +82,7 @@ export interface PreflightInputs {
   /** The version of a new cluster, if `etcdVersion` is not set. */
   defaultVersion: string;
   tagNames: readonly string[];
+  operators: Readonly<Record<string, OperatorOptions>>;
   /** Whether the cluster creates its hosted zone. */
   ownZone: boolean;
   /** Whether the component has an explicit AWS provider, whose region must be looked up. */
@@ -117,7 +125,7 @@ export class ChangeGuard {
     preflight: PreflightInputs,
   ): void {
     const first = this.runPreflight(recorded, preflight);
-    const { tagNames, ownZone } = preflight;
+    const { tagNames, ownZone, operators } = preflight;
     const all = withholdUntil(
       first.then(({ found }) => requireKnownSettings(found, requested)),
       requested,
@@ -141,7 +149,10 @@ export class ChangeGuard {
           ...(isNewZone ? checkHostedZoneTagLimit(Object.keys(defaultTags)) : []),
         ]);
         const keys = keySettingsSchema.parse(shape);
-        abortOnProblems(checkUnfinishedKeys(found, keys));
+        abortOnProblems([
+          ...checkUnfinishedKeys(found, keys),
+          ...checkOperatorGrants(found.operatorGrants, operators),
+        ]);
         const allowed = {
           defaultTags,
           shape,
@@ -150,6 +161,7 @@ export class ChangeGuard {
           attempt: found.attempt,
           completedRun: found.completedRun,
           begunKeys: appendKeys(found.unfinishedKeys, keys),
+          operatorGrants: updateOperatorGrants(found.operatorGrants, Object.values(operators)),
           previousMembers: [...found.members],
         };
         const accountId = await this.aws.accountId();

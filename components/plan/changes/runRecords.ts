@@ -13,6 +13,7 @@ import {
   previousRunSettingsSchema,
   runRecordVersion,
 } from "../../contract/runRecords.ts";
+import { deriveOperatorGrants, type OperatorGrants } from "./operatorGrants.ts";
 import type { ExistingCluster } from "./placement.ts";
 import type { KeySettings } from "./transition.ts";
 
@@ -39,6 +40,7 @@ export interface RecordedClusterState extends ExistingCluster {
   readonly volumes: Readonly<Record<string, string>>;
   /** The keys of the runs that began after the last completed one, the latest last. */
   readonly unfinishedKeys: readonly KeySettings[];
+  readonly operatorGrants: OperatorGrants;
   /** Whether a completed run has stored the ledger of client certificates. */
   readonly hasLedger: boolean;
   readonly completedRun: number | undefined;
@@ -104,6 +106,7 @@ export function deriveRecordedState(records: StoredRunRecords): RecordedClusterS
     volumes: Object.fromEntries(finished.map(({ name, volumeId }) => [name, volumeId])),
     // No machine has seen any key before the members exist.
     unfinishedKeys: members.length === 0 ? [] : (unfinished?.keys ?? []),
+    operatorGrants: begun?.operatorGrants ?? deriveOperatorGrants(completed?.settings ?? {}),
     hasLedger: hasStoredLedger(completed),
     completedRun: completed?.run,
     run,

@@ -164,6 +164,7 @@ export const settingsTable = {
       is.buildStrictObjectSchema({
         sshPublicKey: is.singleSshPublicKeySchema,
         role: is.buildEnumSchema(OperatorRole),
+        generation: is.numberSchema.optional(),
       }),
     ),
     default: {},

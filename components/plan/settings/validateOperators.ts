@@ -4,6 +4,7 @@ import { operatorNamePattern } from "../../contract/operators.ts";
 import type { SettingProblem } from "../../contract/problems.ts";
 import type { ResolvedClusterOptions } from "./options.ts";
 import { formatPathSegment } from "./parse.ts";
+import { checkNumberRange } from "./range.ts";
 
 /** For each key type that sshd accepts, the number of fields in a key, and its last field's size. */
 const sshKeyLayouts = new Map<string, { fields: number; lastBytes?: number }>([
@@ -58,7 +59,7 @@ function checkSshPublicKey(key: string): string | undefined {
 export function validateOperators({ operators }: ResolvedClusterOptions): SettingProblem[] {
   const found: SettingProblem[] = [];
   const namesByKey = new Map<string, string>();
-  for (const [name, { sshPublicKey }] of Object.entries(operators)) {
+  for (const [name, { sshPublicKey, generation = 1 }] of Object.entries(operators)) {
     const path = `operators${formatPathSegment(name)}`;
     if (!operatorNamePattern.test(name)) {
       found.push({
@@ -68,6 +69,7 @@ export function validateOperators({ operators }: ResolvedClusterOptions): Settin
         command: "rm",
       });
     }
+    found.push(...checkNumberRange(`${path}.generation`, generation, [1, 9999]));
     const owner = namesByKey.get(sshPublicKey);
     const rule =
       checkSshPublicKey(sshPublicKey) ??

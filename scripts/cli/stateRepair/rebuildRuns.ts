@@ -1,7 +1,8 @@
 /** Rebuilds the records of a cluster's runs: `Transition` and `Begun`. */
 
 import { parseCaRotationOrThrow } from "../../../components/contract/authorities.ts";
-import { readResourceProperty } from "../stack/stateOutputs.ts";
+import { operatorGrantsSchema } from "../../../components/contract/runRecords.ts";
+import { readResourceProperty, readRunRecord } from "../stack/stateOutputs.ts";
 import {
   findResource,
   isCurrent,
@@ -82,6 +83,7 @@ export function rebuildTransition(
 export function rebuildBegun(cluster: StateResources, completedRun: number | undefined): object {
   const run = 1 + Math.max(completedRun ?? 0, ...readNumbers(cluster, "Command", "triggers"));
   const { etcdVersion, ...keys } = findLatestVersions(cluster);
+  const remains = readRunRecord(findResource(cluster, "Begun"));
   return {
     run,
     attempt: run,
@@ -89,5 +91,6 @@ export function rebuildBegun(cluster: StateResources, completedRun: number | und
     etcdVersion,
     members: rebuildMembers(cluster),
     keys: etcdVersion === undefined ? [] : [keys],
+    operatorGrants: operatorGrantsSchema.safeParse(remains["operatorGrants"]).data,
   };
 }

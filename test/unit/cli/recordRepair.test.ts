@@ -293,3 +293,10 @@ test("a standalone node group gets back its network, and its authority the first
     Issued: { ...rebuiltLedger, firstRoot: "dropped root" },
   });
 });
+
+test("a damaged Begun keeps the removed operators", () => {
+  const state = new RecordedState();
+  const operatorGrants = { "admin key": { given: 1, withdrawn: 1 } };
+  state.find("Begun").outputs = { run: unknownValueMarker, operatorGrants };
+  assert.deepEqual(state.repair()["Begun"]?.["operatorGrants"], operatorGrants);
+});
