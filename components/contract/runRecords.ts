@@ -144,6 +144,10 @@ export const clientLedgerSchema = z.object({
   revokedKeys: z.record(z.string(), z.number()).default({}),
   /** Each key resource's name, and the client that has the key. */
   keyOwners: z.array(z.tuple([z.string(), z.string()])).default([]),
+  /** The intermediate CAs that rotations have created, and whether each was taken back. */
+  authorities: z
+    .array(z.object({ ca: z.number(), pem: z.string(), isTakenBack: z.boolean() }))
+    .optional(),
   /** The first client root, PEM, which identifies the authority even after a rotation. */
   firstRoot: z.string().optional(),
 });

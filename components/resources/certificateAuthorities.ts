@@ -38,6 +38,8 @@ export interface CaHierarchy {
   readonly rootPems: pulumi.Output<string>[];
   /** Self-signed certificates of the trusted intermediate CAs of clients, the signing one first. */
   readonly bundlePems: pulumi.Output<string>[];
+  /** The trusted intermediate CAs, each with its number. */
+  readonly trusted: { readonly ca: number; readonly certificatePem: pulumi.Output<string> }[];
   /** Certificates of the intermediate CAs that were rotated out. */
   readonly droppedPems: pulumi.Output<string>[];
 }
@@ -107,7 +109,7 @@ export function createCaHierarchy(
       },
       { parent },
     );
-    return { what, title, key, certificatePem: certPem };
+    return { ca, what, title, key, certificatePem: certPem };
   };
   const trees = roots.trusted.map((number) => {
     const what = `${hierarchy}-root${formatNumberSuffix("-", number)}`;
@@ -128,6 +130,7 @@ export function createCaHierarchy(
     bundlePems: (hierarchy === "client" ? trees : [])
       .flatMap(({ trusted }) => trusted)
       .map(({ what, title, key }) => selfSign(what, title, key, intermediateCaValidityHours)),
+    trusted: oldestFirst.flatMap(({ trusted }) => trusted),
     droppedPems: oldestFirst.flatMap(({ dropped }) => dropped.map((ca) => ca.certificatePem)),
   };
 }

@@ -1,4 +1,4 @@
-/** Remembers the clients' certificates from run to run, so that they can be revoked later. */
+/** Remembers the certificates of clients and CAs from run to run, so that they can be revoked. */
 
 import * as pulumi from "@pulumi/pulumi";
 
@@ -11,11 +11,15 @@ import {
   checkKeyOwners,
   checkRevocations,
   listRevokedCertificates,
+  markTakenBackAuthorities,
+  mergeAuthorities,
   pruneCertificates,
+  type LedgerAuthority,
   type ClientLedger,
   type LedgerCertificate,
 } from "../plan/changes/revocation.ts";
 import { buildLostRecordProblem } from "../plan/changes/runRecords.ts";
+import type { CaHierarchy } from "./certificateAuthorities.ts";
 
 export interface ClientLedgerArgs {
   /** A `dependsOn` value that fails if the safety check refuses the change. */
@@ -39,6 +43,7 @@ export class ClientLedgerStore {
   private oldestRootPem: pulumi.Input<string> = "";
   private readonly issued: pulumi.Output<LedgerCertificate>[] = [];
   private readonly keyOwners: ClientLedger["keyOwners"] = [];
+  private trustedCas: CaHierarchy["trusted"] = [];
   private isClosed = false;
 
   constructor(name: string, args: ClientLedgerArgs, parent: pulumi.Resource) {
@@ -100,6 +105,26 @@ export class ClientLedgerStore {
     return this.before.apply((before) => pulumi.output(before.firstRoot ?? oldestRootPem));
   }
 
+  /** Records this run's intermediate CAs. Returns those of rotations that were taken back, PEM. */
+  recordAuthorities(trusted: CaHierarchy["trusted"]): pulumi.Output<string[]> {
+    this.trustedCas = trusted;
+    return this.before.apply((before) => {
+      const takenBack = this.listEarlierAuthorities(before).filter((each) => each.isTakenBack);
+      // A run that fails deletes no CA, so one that it has taken back can be in use again.
+      const namesakes = trusted.filter(({ ca }) => takenBack.some((each) => each.ca === ca));
+      return pulumi
+        .all(namesakes.map(({ certificatePem }) => certificatePem))
+        .apply((inUse) => takenBack.map(({ pem }) => pem).filter((pem) => !inUse.includes(pem)));
+    });
+  }
+
+  private listEarlierAuthorities(before: ClientLedger): LedgerAuthority[] {
+    return markTakenBackAuthorities(
+      before,
+      this.trustedCas.map(({ ca }) => ca),
+    );
+  }
+
   /** Adds this run's certificates to the ledger, except those that the run does not create. */
   private async closeLedger(before: ClientLedger): Promise<ClientLedger> {
     const firstRoot = before.firstRoot ?? (await resolveIfKnown(this.oldestRootPem));
@@ -107,6 +132,16 @@ export class ClientLedgerStore {
     const issued = await Promise.all(this.issued.map((each) => resolveIfKnown(each)));
     const all = [...before.certificates, ...issued.filter((each) => each !== undefined)];
     const certificates = pruneCertificates(all, Date.now());
-    return { ...before, certificates, keyOwners: this.keyOwners, firstRoot };
+    // No rotation has created CA 1, so it cannot be taken back.
+    const cas = await Promise.all(
+      this.trustedCas
+        .filter(({ ca }) => ca > 1)
+        .map(({ ca, certificatePem: pem }) => resolveIfKnown({ ca, pem, isTakenBack: false })),
+    );
+    const authorities = mergeAuthorities([
+      ...this.listEarlierAuthorities(before),
+      ...cas.filter((each) => each !== undefined),
+    ]);
+    return { ...before, certificates, authorities, keyOwners: this.keyOwners, firstRoot };
   }
 }

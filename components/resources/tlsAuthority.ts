@@ -122,7 +122,7 @@ export class CertificateIssuer {
   readonly firstRootPem: pulumi.Output<string>;
   /** The CA certificates that clients should trust, PEM, with the signing CA first. */
   readonly caBundlePem: pulumi.Output<string>;
-  /** Certificates of the CAs that were rotated out, and of revoked clients, PEM. */
+  /** Certificates of the CAs that were rotated out or taken back, and of revoked clients, PEM. */
   readonly revokedPems: pulumi.Output<string[]>;
   /** The CA that signs new certificates. */
   readonly signer: CaGeneration;
@@ -157,8 +157,12 @@ export class CertificateIssuer {
     this.caBundlePem = pulumi.concat(...client.bundlePems);
     this.firstRootPem = this.ledger.recordFirstRoot(client.rootPems[0] ?? "");
     this.revokedPems = pulumi
-      .all([pulumi.all([...client.droppedPems, ...peer.droppedPems]), this.ledger.revokedPems])
-      .apply((lists) => lists.flat());
+      .all([
+        pulumi.all([...client.droppedPems, ...peer.droppedPems]),
+        this.ledger.recordAuthorities([...client.trusted, ...peer.trusted]),
+        this.ledger.revokedPems,
+      ])
+      .apply((lists) => [...new Set(lists.flat())]);
   }
 
   /**

@@ -10,6 +10,7 @@ import type { clientLedgerSchema } from "../../contract/runRecords.ts";
 
 export type ClientLedger = z.output<typeof clientLedgerSchema>;
 export type LedgerCertificate = ClientLedger["certificates"][number];
+export type LedgerAuthority = NonNullable<ClientLedger["authorities"]>[number];
 
 /** An agent writes a revocation list of at most 64 KiB, which also holds the dropped CAs. */
 const maxRevokedCertificates = 1200;
@@ -39,6 +40,24 @@ export function listRevokedCertificates(
   return certificates
     .filter(({ client, key }) => key <= countRevokedKeys(revokedKeys, client))
     .map(({ pem }) => pem);
+}
+
+/**
+ * Taking a rotation back deletes its CAs, but their root still vouches for them. The next attempt
+ * creates other CAs with the same number, so the mark has to stay.
+ */
+export function markTakenBackAuthorities(
+  { authorities = [] }: ClientLedger,
+  trusted: readonly number[],
+): LedgerAuthority[] {
+  return authorities.map((each) =>
+    each.ca > Math.max(...trusted) ? { ...each, isTakenBack: true } : each,
+  );
+}
+
+/** Keeps the last entry of each CA; undefined if there is none. */
+export function mergeAuthorities(all: readonly LedgerAuthority[]): ClientLedger["authorities"] {
+  return all.length === 0 ? undefined : [...new Map(all.map((each) => [each.pem, each])).values()];
 }
 
 /** Refuses to undo a revocation, and a revocation that would reject nothing. */

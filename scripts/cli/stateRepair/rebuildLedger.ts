@@ -62,6 +62,25 @@ function listIssuedCertificates(authority: PulumiStateResource, children: StateR
   });
 }
 
+/** A CA that members reject was taken back, unless the state still has its resource. */
+function rebuildAuthorities(
+  remains: Record<string, unknown>,
+  children: StateResources,
+  clusters: StateResources,
+): z.output<typeof recordSchemas.Issued>["authorities"] {
+  const existing = selectResources(children, "LocallySignedCert").flatMap(
+    (each) => readText(each, "certPem") ?? [],
+  );
+  const rejected = readDesiredStates(clusters).flatMap(({ certificates }) => certificates.revoked);
+  const found = [...rejected, ...existing].flatMap((pem) => {
+    const ca = / CA (\d+)/.exec(new X509Certificate(pem).subject)?.[1];
+    return ca === undefined ? [] : [{ ca: Number(ca), pem, isTakenBack: !existing.includes(pem) }];
+  });
+  const recorded = recordSchemas.Issued.shape.authorities.safeParse(remains["authorities"]).data;
+  const all = [...(recorded ?? []).filter(isKnownValue), ...found];
+  return all.length === 0 ? undefined : [...new Map(all.map((each) => [each.pem, each])).values()];
+}
+
 /** The values of `revokedClientKeys` in the clusters' applied settings and desired states. */
 function listConfiguredCounts(clusters: StateResources): (readonly [string, number])[] {
   const settings = selectResources(clusters, "Transition").flatMap((each) =>
@@ -119,6 +138,7 @@ export function rebuildLedger(
     revokedKeys: Object.fromEntries(
       counts.filter(([, count]) => count > 0).sort((a, b) => a[1] - b[1]),
     ),
+    authorities: rebuildAuthorities(remains, children, clusters),
     keyOwners: issued.map(({ name, certificate }) => [name, certificate.client]),
     firstRoot:
       readText(findResource(clusters, "Stash", /-first-root$/), "output") ??

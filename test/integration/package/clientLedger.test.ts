@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
+import { test, type TestContext } from "node:test";
 import { buildSync } from "esbuild";
 
 import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
@@ -25,20 +25,25 @@ const issuer = new CertificateIssuer("tls", {
 }, new ComponentResource("test:index:Parent", "parent"));
 const shop = issuer.issueConsumer("shop", { leafOnly: true }).certificatePem;
 for (const name of others) issuer.issueConsumer(name);
+const agent = issuer.issueAgent("agent", { commonName: "agent-m1" }).certificatePem;
+const peer = issuer.issuePeer("peer", { commonName: "m1" }).certificatePem;
 const { revokedPems, clientRootPem, firstRootPem } = issuer;
-const seen = output({ shop, revokedPems, clientRootPem, firstRootPem })
+const seen = output({ shop, agent, peer, revokedPems, clientRootPem, firstRootPem })
   .apply((all) => writeFileSync("seen.json", JSON.stringify(all)));
 if (fails) new local.Command("wait", { create: seen.apply(() => "false"), addPreviousOutputInEnv: false });
 `;
 
 interface Seen {
   shop: string;
+  agent: string;
+  peer: string;
   revokedPems: string[];
   clientRootPem: string;
   firstRootPem: string;
 }
 
-void test("a revocation takes all of a key's certificates, across failed runs", async (t) => {
+/** Creates a stack, and returns its `pulumi up`. */
+async function createStack(t: TestContext) {
   // The program calls no AWS API.
   const engine = await RealEngine.create("http://127.0.0.1:9");
   t.after(() => {
@@ -58,13 +63,30 @@ void test("a revocation takes all of a key's certificates, across failed runs", 
     outfile: join(place, "index.js"),
   });
   await engine.pulumi(place, ["stack", "init", "dev"]);
-  const up = async (settings: object, error?: RegExp): Promise<Seen> => {
+  return async (settings: object, error?: RegExp): Promise<Seen> => {
     const env = { SETTINGS: JSON.stringify(settings) };
     const { failed, said } = await engine.pulumi(place, ["up", "--yes", "--skip-preview"], env);
     assert.equal(failed, error !== undefined, said);
     if (error) assert.match(said, error);
     return JSON.parse(readFileSync(join(place, "seen.json"), "utf8")) as Seen;
   };
+}
+
+void test("a CA whose rotation was taken back stays revoked, unless it is in use again", async (t) => {
+  const up = await createStack(t);
+  const listIssuers = ({ agent, peer }: Seen) =>
+    [agent, peer].map((chain) => chain.slice(chain.lastIndexOf("-----BEGIN")));
+  const first = listIssuers(await up({ authorities: "2+1" }));
+  assert.deepEqual((await up({ fails: true }, /exit status 1/)).revokedPems, first);
+  // A failed run deletes nothing, so the same CA comes back.
+  const resumed = await up({ authorities: "2+1" });
+  assert.deepEqual([listIssuers(resumed), resumed.revokedPems], [first, []]);
+  const original = listIssuers(await up({}));
+  assert.deepEqual((await up({ authorities: "2" })).revokedPems, [...original, ...first]);
+});
+
+void test("a revocation takes all of a key's certificates, across failed runs", async (t) => {
+  const up = await createStack(t);
   const keyOf = ({ shop }: Seen) => new X509Certificate(shop).publicKey;
 
   const first = await up({ others: ["shop@2"] });

@@ -1,6 +1,7 @@
 /** Tests how `state repair` rebuilds records, by damaging the recorded states of all releases. */
 
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { test } from "node:test";
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
@@ -299,4 +300,16 @@ test("a damaged Begun keeps the removed operators", () => {
   const operatorGrants = { "admin key": { given: 1, withdrawn: 1 } };
   state.find("Begun").outputs = { run: unknownValueMarker, operatorGrants };
   assert.deepEqual(state.repair()["Begun"]?.["operatorGrants"], operatorGrants);
+});
+
+test("a CA that was taken back stays revoked", () => {
+  const request = "req -x509 -newkey ed25519 -nodes -keyout /dev/null -subj".split(" ");
+  const pem = String(
+    execFileSync("openssl", [...request, "/CN=etcd peer CA 2"], { stdio: "pipe" }),
+  );
+  const state = new RecordedState();
+  state.editDesiredState("m1", ({ certificates }) => certificates.revoked.push(pem));
+  assert.deepEqual(state.repair("Issued")["Issued"]?.["authorities"], [
+    { ca: 2, pem, isTakenBack: true },
+  ]);
 });
