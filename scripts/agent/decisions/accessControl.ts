@@ -86,6 +86,17 @@ export function planAuthActions(facts: EtcdAuthState, desired: AccessControlConf
   ];
 }
 
+/** The users that no agent has created, or that have roles which no agent has granted. */
+export function listUnmanagedUsers(
+  users: EtcdAuthState["users"],
+): { name: string; roles: string[] }[] {
+  return [...users].flatMap(([name, all]) => {
+    const managed = etcdAdminUsers.includes(name) ? etcdRootUser : managedRoleName(name);
+    const roles = all.filter((role) => role !== managed);
+    return roles.length === 0 && all.includes(managed) ? [] : [{ name, roles }];
+  });
+}
+
 function planAdminUsers({ users, roles }: EtcdAuthState): AuthAction[] {
   return [
     ...(roles.has(etcdRootUser) ? [] : [{ kind: "addRole", role: etcdRootUser } as const]),

@@ -47,6 +47,17 @@ export async function syncUsersAndRoles(
   return actions.map(formatAuthAction);
 }
 
+export async function readUsers({
+  auth,
+  bounded,
+}: Pick<AuthCalls, "auth" | "bounded">): Promise<EtcdAuthState["users"]> {
+  const users = new Map<string, readonly string[]>();
+  for (const name of (await auth.userList(bounded())).users) {
+    users.set(name, (await auth.userGet({ name }, bounded())).roles);
+  }
+  return users;
+}
+
 async function readAuthState(
   { auth, bounded }: AuthCalls,
   desired: AccessControlConfig,
@@ -55,10 +66,7 @@ async function readAuthState(
   if (enabled && !desired.enabled) {
     return { enabled, users: new Map(), roles: new Map() };
   }
-  const users = new Map<string, readonly string[]>();
-  for (const name of (await auth.userList(bounded())).users) {
-    users.set(name, (await auth.userGet({ name }, bounded())).roles);
-  }
+  const users = await readUsers({ auth, bounded });
   const roles = new Map<string, readonly KeyRangePermission[]>();
   for (const role of (await auth.roleList(bounded())).roles) {
     const { perm } = await auth.roleGet({ role }, bounded());

@@ -5,6 +5,7 @@
 
 import { z } from "zod";
 
+import { unmanagedUsersSchema } from "../../../components/contract/agentResponses.ts";
 import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
 import { etcdCountersSchema } from "../adapters/etcd/metrics.ts";
 import { paths } from "../adapters/os/paths.ts";
@@ -54,7 +55,12 @@ const upkeepStateSchema = z.object({
   defragmentedAt: z.record(z.string(), epochMsSchema),
   /** The desired access settings, etcd's auth revision and its cluster id at the last sync. */
   access: z
-    .object({ desired: z.string(), revision: z.string(), clusterId: z.string().optional() })
+    .object({
+      desired: z.string(),
+      revision: z.string(),
+      clusterId: z.string().optional(),
+      unmanagedUsers: unmanagedUsersSchema.optional(),
+    })
     .optional(),
 });
 

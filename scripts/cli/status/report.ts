@@ -69,6 +69,15 @@ function describeBackupCopy(members: readonly MemberStatusWithInstance[], now: n
     : [`second region: its newest backup was taken ${formatTimeAgo(newest, now)}`];
 }
 
+/** The names are quoted, because any client with full access can choose them. */
+function describeUnmanagedUsers(members: readonly MemberStatusWithInstance[]): string[] {
+  const leader = members.find(({ role }) => role === "leader");
+  return (leader?.upkeep?.access?.unmanagedUsers ?? []).map(({ name, roles }) => {
+    const granted = roles.map((role) => JSON.stringify(role)).join(", ") || "no role";
+    return `made by hand: the etcd user ${JSON.stringify(name)} has ${granted}`;
+  });
+}
+
 function formatBucketSummary(
   bucket: Exclude<BackupBucketStatus, { problem: string }>,
   now: number,
@@ -180,6 +189,7 @@ export function formatStatusDetails(
     ...(verbose ? [] : listFactNotes(members).map(fillCommandPlaceholders)),
     describeQuorum(diagnosis),
     ...listMembershipNotes(diagnosis),
+    ...describeUnmanagedUsers(members),
     ...describeRaisedAlarms(findings),
     ...describePossibleDataLoss(findings, verbose),
     ...(verbose

@@ -251,3 +251,22 @@ test("low memory is not blamed for a member that serves, or is cut off", () => {
     ["cutOff"],
   );
 });
+
+test("status names the users that the leader has found to be made by hand", () => {
+  const found = (role: string, ...unmanagedUsers: object[]) => ({
+    ...healthy,
+    role,
+    upkeep: { at: 0, problems: {}, access: { unmanagedUsers } },
+  });
+  const report = examine([
+    found("follower", { name: "deleted since", roles: [] }),
+    found("leader", { name: "app", roles: ["root"] }, { name: "lea\n", roles: [] }),
+    found("follower"),
+  ]);
+  for (const verbose of [false, true]) {
+    assert.deepEqual(formatStatusDetails(report, 0, verbose).match(/^made by hand.*/gm), [
+      'made by hand: the etcd user "app" has "root"',
+      'made by hand: the etcd user "lea " has no role',
+    ]);
+  }
+});

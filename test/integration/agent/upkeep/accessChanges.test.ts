@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { statusResponseSchema } from "../../../../components/contract/agentResponses.ts";
 import { deriveGatewayLogin } from "../../../../components/contract/gatewayLogin.ts";
 import { generateTestKey } from "../../../support/agent/testCertificates.ts";
 import { UpkeepCluster, type Access } from "../../../support/agent/upkeepCluster.ts";
@@ -58,6 +59,20 @@ void describe("etcd's users", { timeout: scaleDeadline(300_000) }, () => {
     await runUpkeep();
     assert.equal(await putAsPatroni(ownKey), "OK");
     await assert.rejects(putAsPatroni(sourceKey), /authentication failed/);
+  });
+
+  void it("status names users and grants that were made by hand, until they are gone", async () => {
+    const changeUsers = async (...lines: string[]) => {
+      for (const line of lines) await cluster.etcdctl("m1", "user", ...line.split(" "));
+      await runUpkeep();
+      const { stdout } = await cluster.agent("m1", "status");
+      return statusResponseSchema.parse(JSON.parse(stdout)).upkeep?.access?.unmanagedUsers;
+    };
+    assert.deepEqual(await changeUsers("add lea --no-password", "grant-role shop root"), [
+      { name: "lea", roles: [] },
+      { name: "shop", roles: ["root"] },
+    ]);
+    assert.deepEqual(await changeUsers("delete lea", "revoke-role shop root"), []);
   });
 
   void it("new passwords and removed permissions arrive before the member's turn", async () => {
