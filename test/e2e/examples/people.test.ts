@@ -1,5 +1,6 @@
 /**
  * Tests people's access with the packed command: a viewer, an admin, and locking out a leaver.
+ * It needs the AWS CLI, because it pastes the runbook's commands.
  * EARLIER_PACKAGE names the tarball of an earlier release, with which the cluster then begins.
  */
 
@@ -32,6 +33,7 @@ example(
     project: join(programFolder, "people"),
     upSeconds: 1200,
     prepare: async ({ folder }) => {
+      await must("aws", ["--version"]);
       const earlier = process.env["EARLIER_PACKAGE"];
       if (earlier) await unpack(earlier, join(folder, "node_modules/etcd-cluster"));
       for (const name of ["empty", "bin"]) mkdirSync(join(folder, name));

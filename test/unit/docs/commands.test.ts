@@ -8,6 +8,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { readSteps, rehearsals, scriptsOf, sectionsOf } from "../../e2e/runbooks/rehearsals.ts";
+import { leaverPage } from "../../support/leaverPage.ts";
 import { readPage } from "../../support/markdown.ts";
 import { filesMatching, root } from "./files.ts";
 
@@ -20,7 +21,8 @@ const scriptOf = (anchor: string): string[] =>
 describe.each(["README.md", "components/README.md", "docs/rehearsals.md", ...runbooks])(
   "%s",
   (path) => {
-    const { blocks } = readPage(root, path);
+    // someoneHasLeft.test.ts checks that all blocks of that page are pasted.
+    const blocks = path.endsWith(leaverPage) ? [] : readPage(root, path).blocks;
 
     test("a block that no test pastes needs an account, or names the file that runs it", () => {
       const unmarked = blocks

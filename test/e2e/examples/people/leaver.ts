@@ -7,9 +7,10 @@ import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SSM } from "@aws-sdk/client-ssm";
 import { waitFor } from "../../../support/poll.ts";
-import { must, privateKeyPieces, run } from "../../lab/support.ts";
+import { privateKeyPieces, run } from "../../lab/support.ts";
 import type { ExampleStack } from "../harness/stack.ts";
 import { copyKeys, exportState, tryKeys } from "./copiedSecrets.ts";
+import { followLinkOfStep, pasteStep } from "./runbook.ts";
 import { changeSettings, etcdFolder, findMachinePid, listOperators } from "./shop.ts";
 import { readEtcdStarts, readOutputs, runFrom, signIn, ssh, type Connection } from "./shop.ts";
 
@@ -82,6 +83,9 @@ export async function lockOutLeaver(stack: ExampleStack, context: TestContext): 
   const before = await readOutputs(stack);
   const { succeed: ada } = signIn(stack, before, "operator", "ada");
   const { key: backup } = JSON.parse(await ada("backup create --json")) as { key: string };
+  const { succeed: lea } = signIn(stack, before, "operator", "lea");
+  await lea("etcdctl -- user add lea --no-password");
+  await lea("etcdctl -- user grant-role app root");
   const state = await exportState(stack);
   const file = join(stack.folder, "lea");
   const publicKey = readFileSync(`${file}.pub`, "utf8");
@@ -113,27 +117,56 @@ export async function lockOutLeaver(stack: ExampleStack, context: TestContext): 
   const starts = await readEtcdStarts(before);
 
   const passphrase = "known only to those who stay";
-  const place = { cwd: stack.folder, env: stack.environment, input: `${passphrase}\n` };
-  await must("pulumi", ["stack", "change-secrets-provider", "passphrase"], place);
+  await pasteStep(stack, 1, `${passphrase}\n`);
   await assert.rejects(exportState(stack), /incorrect passphrase/);
   stack.environment["PULUMI_CONFIG_PASSPHRASE"] = passphrase;
   await apply({ operators: listOperators(stack, "ada", "vic") });
   for (const { code, stdout } of await Promise.all(sessions))
     assert.deepEqual([code, stdout], [255, "open"]);
   report("the operator was removed");
-  await apply({ sshKeyGeneration: 2 });
   assert.deepEqual(await readEtcdStarts(before), starts);
+  await changeSettings(stack, { operators: listOperators(stack, "ada", "lea", "vic") });
+  assert.match(await stack.refusedPreview(), /took the role admin from this key/);
+  await changeSettings(stack, { operators: listOperators(stack, "ada", "vic") });
+
+  await followLinkOfStep(stack, 3, writer.takeCredentials);
+  const revoked = keys.filter(({ name }) => name.endsWith("consumer-shop"));
+  assert.deepEqual(Object.values(await tryKeys(stack, revoked)), [["trusted by clients"]]);
+  report("the client's key was revoked");
+  const restarts = await readEtcdStarts(before);
+  await apply({ sshKeyGeneration: 2 });
+  assert.deepEqual(await readEtcdStarts(before), restarts);
   report("the SSH keys were replaced");
-  for (const { name } of before.members) await ada(`replace ${name} --confirm shop`);
+  const listMachines = async () =>
+    Promise.all(before.members.map(async ({ address }) => findMachinePid(address)));
+  const suspects = await listMachines();
+  await pasteStep(stack, 5);
+  assert.deepEqual(
+    (await listMachines()).filter((pid) => suspects.includes(pid)),
+    [],
+  );
+  await ada("backup create");
   report("the machines were replaced");
   await apply({ sshKeyGeneration: 3 });
   report("the SSH keys were replaced again");
   await changeSettings(stack, { rootAuthorities: "2+1" });
   assert.match(await stack.refusedPreview(), /1\+2 comes next/);
-  for (const rootAuthorities of ["1+2", "2+1", "2"]) {
-    await apply({ rootAuthorities });
-    report(`the roots were ${rootAuthorities}`);
-  }
+  await followLinkOfStep(stack, 7, writer.takeCredentials);
+  report("the roots were rotated");
+  const listHandMade = (status: string): string[] => status.match(/(?<=^made by hand: ).*/gm) ?? [];
+  const waitForHandMade = async (expected: string[]) =>
+    waitFor("the leader's agent to read the users", 240, async () => {
+      await sleep(5000);
+      const { stdout } = await signIn(stack, before, "operator", "ada").attempt("status");
+      assert.match(stdout, /^m\d .* leader /m);
+      assert.deepEqual(listHandMade(stdout), expected);
+      return true;
+    });
+  const handMade = ['the etcd user "app" has "root"', 'the etcd user "lea" has no role'];
+  await waitForHandMade(handMade);
+  assert.deepEqual(listHandMade(await pasteStep(stack, 8)), handMade);
+  report("the users were removed");
+  await waitForHandMade([]);
 
   assert.deepEqual(await tryKeys(stack, keys), {});
   await ada("replace m3 --confirm shop");

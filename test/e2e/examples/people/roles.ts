@@ -27,7 +27,11 @@ export async function addPeople(stack: ExampleStack): Promise<void> {
   }
   await changeSettings(stack, {
     operators: listOperators(stack, "ada", "lea", "vic"),
-    clientCertificates: { app: { parameterName: "/app/etcd" }, batch: { leafOnly: true } },
+    clientCertificates: {
+      app: { parameterName: "/app/etcd" },
+      batch: { leafOnly: true },
+      shop: { parameterName: "/shop/etcd-connection" },
+    },
   });
   await stack.up(1200);
   assert.deepEqual(await readEtcdStarts(outputs), starts);

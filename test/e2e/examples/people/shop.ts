@@ -39,7 +39,12 @@ export async function readOutputs(stack: ExampleStack): Promise<ShopOutputs> {
 export async function changeSettings(stack: ExampleStack, changes: object): Promise<void> {
   const file = join(stack.folder, "settings.json");
   const before = existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as object) : {};
-  const text = JSON.stringify({ ...before, ...changes });
+  // Revocations add up, because none can be undone.
+  const [earlier, added] = [before, changes].map(
+    (each: { revokedClientKeys?: object }) => each.revokedClientKeys,
+  );
+  const revokedClientKeys = { ...earlier, ...added };
+  const text = JSON.stringify({ ...before, ...changes, revokedClientKeys });
   writeFileSync(file, text);
   await stack.set("settings", text);
 }
