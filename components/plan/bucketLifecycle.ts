@@ -93,7 +93,8 @@ export function buildBucketLifecycleRules(keepDays: number) {
       status: "Enabled",
       filter: { prefix: "events/" },
       expiration: { days: eventRetentionDays },
-      noncurrentVersionExpiration: { noncurrentDays: 1 },
+      // The original of an overwritten event is a noncurrent version.
+      noncurrentVersionExpiration: { noncurrentDays: eventRetentionDays },
     },
     // The log archive's per-second objects expire by age alone, because its per-minute objects hold
     // the same entries.

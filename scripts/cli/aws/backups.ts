@@ -54,8 +54,9 @@ export async function readJsonObject<T>(
   bucket: string,
   key: string,
   schema: z.ZodType<T>,
+  versionId?: string,
 ): Promise<T | undefined> {
-  const get = new GetObjectCommand({ Bucket: bucket, Key: key });
+  const get = new GetObjectCommand({ Bucket: bucket, Key: key, VersionId: versionId });
   const { Body, ContentLength = 0 } = await client.send(get).catch((error: unknown) => {
     throw new Error(`s3://${bucket}/${key} cannot be read: ${errorMessage(error)}`, {
       cause: error,

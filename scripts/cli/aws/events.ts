@@ -3,6 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { hostname, userInfo } from "node:os";
 import { paginateListObjectsV2, PutObjectCommand, S3Client } from "@aws-sdk/client-s3";
+import { errorMessage } from "../../../components/contract/errorMessage.ts";
 import {
   clusterEventLimits,
   buildEventObjectKey,
@@ -15,6 +16,7 @@ import {
 import { allMemberNames, bucketKeys } from "../../../components/contract/storage.ts";
 import { readJsonObject } from "./backups.ts";
 import { getAwsClientConfig } from "./credentials.ts";
+import { chooseOriginalEvents, listCommandEventVersions } from "./eventVersions.ts";
 
 /** An event and its author: a member's name, or `operator`. */
 export interface EventWithAuthor extends ClusterEvent {
@@ -77,17 +79,30 @@ export async function readClusterEvents(
       );
     }
     const keys = listed.slice(-eventReadLimits.read);
-    for (let at = 0; at < keys.length; at += eventReadLimits.atOnce) {
-      const some = keys.slice(at, at + eventReadLimits.atOnce);
-      const objects = await Promise.all(
-        some.map(async (key) =>
-          readJsonObject(client, bucket, key, eventBatchSchema).catch(() => undefined),
+    const versions =
+      by === cliEventWriter
+        ? await listCommandEventVersions(client, bucket, keys).catch((error: unknown) => {
+            problems.push(
+              `overwritten events cannot be detected; that needs this release's viewerPolicy: ${errorMessage(error)}`,
+            );
+            return undefined;
+          })
+        : undefined;
+    const readVersions = async (key: string): Promise<(ClusterEvent[] | undefined)[]> =>
+      Promise.all(
+        (versions?.get(key) ?? [undefined]).map(async (id) =>
+          readJsonObject(client, bucket, key, eventBatchSchema, id).catch(() => undefined),
         ),
       );
-      for (const [place, found] of objects.entries()) {
-        if (found === undefined) problems.push(`${some[place] ?? ""} cannot be read`);
+    for (let at = 0; at < keys.length; at += eventReadLimits.atOnce) {
+      const some = keys.slice(at, at + eventReadLimits.atOnce);
+      for (const [place, batches] of (await Promise.all(some.map(readVersions))).entries()) {
+        const key = some[place] ?? "";
+        const { original, isOverwritten } = chooseOriginalEvents(batches);
+        if (batches.includes(undefined)) problems.push(`${key} cannot be read`);
+        else if (isOverwritten) problems.push(`${key} was overwritten; the original is shown`);
         events.push(
-          ...(found ?? [])
+          ...(original ?? [])
             .filter(({ at }) => at >= since && at <= until)
             .map((each) => ({ ...each, by })),
         );

@@ -75,7 +75,7 @@ describe("bucket", () => {
         status: "Enabled",
         filter: { prefix: "events/" },
         expiration: { days: 90 },
-        noncurrentVersionExpiration: { noncurrentDays: 1 },
+        noncurrentVersionExpiration: { noncurrentDays: 90 },
       },
       ...[1, 2, 3, 4, 5, 6, 7].map((number) => ({
         id: `recent-journal-m${number}`,
