@@ -90,6 +90,7 @@ export class BackupBucket extends pulumi.ComponentResource {
       name,
       {
         bucketName: context.accountId.apply(names.bucket),
+        owner: { cluster: options.clusterName, region: options.region },
         keyArn,
         keepDays: options.backup.keepDays,
         deletionProtection: options.deletionProtection,

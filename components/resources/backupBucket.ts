@@ -7,6 +7,7 @@ import * as aws from "../engine/aws.ts";
 import { requireMockedValue } from "../engine/mockedValues.ts";
 import type { HashedArtifactFile } from "../plan/machine/artifacts.ts";
 import { bucketKeys } from "../contract/storage.ts";
+import type { BucketOwner } from "../plan/policies/bucketDenials.ts";
 import { buildBackupBucketPolicy } from "../plan/policies/resourcePolicies.ts";
 import { createPrivateBucket } from "./privateBucket.ts";
 import { waitForResources } from "../engine/order.ts";
@@ -15,6 +16,7 @@ import type { ExtraTags, InputTags } from "./tags.ts";
 
 export interface BucketResourcesArgs {
   bucketName: pulumi.Input<string>;
+  owner: BucketOwner;
   /** ARN of the KMS key that encrypts the bucket's objects. */
   keyArn: pulumi.Output<string>;
   /** Age in days at which a backup that is tagged for expiry is deleted. */
@@ -62,7 +64,9 @@ export class BucketResources {
     // whose objects must precede versioning.
     const beforeVersioning = waitForResources(setImmediate().then(() => [...this.stored]));
     const rules = {
-      policy: buildBackupBucketPolicy,
+      // The viewer's policy may decrypt some objects only.
+      bucketKeyEnabled: false,
+      policy: (arn: string) => buildBackupBucketPolicy(arn, args.owner),
       lifecycleRules: buildBucketLifecycleRules(args.keepDays),
     };
     const bucket = createPrivateBucket(name, { ...args, ...rules, beforeVersioning }, parent);

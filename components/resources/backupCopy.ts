@@ -74,6 +74,7 @@ export class BackupBucketReplica extends pulumi.ComponentResource {
         bucketName: accountId.apply((id) => names.bucketCopy(id, secondRegion)),
         region: secondRegion,
         keyArn: copyKeyArn,
+        bucketKeyEnabled: true,
         policy: buildReplicaBucketPolicy,
         lifecycleRules: buildReplicaLifecycleRules(options.backup.keepDays),
         deletionProtection,

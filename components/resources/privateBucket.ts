@@ -14,6 +14,8 @@ export interface PrivateBucketArgs {
   region?: string;
   /** ARN of the KMS key that encrypts the bucket's objects. */
   keyArn: pulumi.Input<string>;
+  /** An S3 Bucket Key saves calls to KMS, but hides from KMS which object is read. */
+  bucketKeyEnabled: boolean;
   /** Builds the bucket policy from the bucket's ARN. */
   policy: (bucketArn: string) => PolicyDocument;
   lifecycleRules: aws.s3.BucketLifecycleConfigurationArgs["rules"];
@@ -86,7 +88,7 @@ export function createPrivateBucket(
             sseAlgorithm: "aws:kms",
             kmsMasterKeyId: args.keyArn,
           },
-          bucketKeyEnabled: true,
+          bucketKeyEnabled: args.bucketKeyEnabled,
         },
       ],
     },

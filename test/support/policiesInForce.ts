@@ -55,7 +55,7 @@ export function renderPolicyDocuments(): Documents {
       journal: true,
     }),
     bastion: buildBastionRolePolicy(common),
-    bucket: buildBackupBucketPolicy(bucketArn),
+    bucket: buildBackupBucketPolicy(bucketArn, common),
     key: buildKmsKeyPolicy(common, { region, cluster }),
   };
 }

@@ -21,9 +21,23 @@ export interface PeoplePolicyScope extends PolicyScope {
   readonly keyArn: string;
 }
 
-function allowKeyViaS3(scope: PeoplePolicyScope, Sid: string, Action: string): PolicyStatement {
-  const Condition = { StringEquals: { "kms:ViaService": formatKmsViaService("s3", scope.region) } };
-  return { Sid, Effect: "Allow", Action, Resource: scope.keyArn, Condition };
+/**
+ * Allows using the KMS key for some objects only, so that a policy such as ReadOnlyAccess opens no
+ * others. A Deny would also hit a role that has the operator's policy too. Earlier releases stored
+ * objects with an S3 Bucket Key, for which S3 names only the bucket to KMS.
+ */
+function allowKeyViaS3(
+  { region, bucketArn, keyArn }: PeoplePolicyScope,
+  Sid: string,
+  Action: PolicyStatement["Action"],
+  keys: readonly string[],
+): PolicyStatement {
+  const objects = [bucketArn, ...keys.map((key) => `${bucketArn}/${key}`)];
+  const Condition = {
+    StringEquals: { "kms:ViaService": formatKmsViaService("s3", region) },
+    StringLike: { "kms:EncryptionContext:aws:s3:arn": objects },
+  };
+  return { Sid, Effect: "Allow", Action, Resource: keyArn, Condition };
 }
 
 /**
@@ -47,7 +61,20 @@ export function buildViewerPolicy(scope: PeoplePolicyScope): PolicyDocument {
       Resource: readable.map((key) => `${bucketArn}/${key}`),
     },
     { Sid: "ListObjectNames", Effect: "Allow", Action: "s3:ListBucket", Resource: bucketArn },
-    allowKeyViaS3(scope, "DecryptObjects", "kms:Decrypt"),
+    {
+      Sid: "ListOverwrittenEvents",
+      Effect: "Allow",
+      Action: "s3:ListBucketVersions",
+      Resource: bucketArn,
+      Condition: { StringEquals: { "s3:prefix": bucketKeys.events(cliEventWriter) } },
+    },
+    {
+      Sid: "ReadOverwrittenEvents",
+      Effect: "Allow",
+      Action: "s3:GetObjectVersion",
+      Resource: `${bucketArn}/${bucketKeys.events(cliEventWriter)}*`,
+    },
+    allowKeyViaS3(scope, "DecryptObjects", "kms:Decrypt", readable),
     {
       // These actions have no resource-level permissions, or, for alarms, none for a name prefix.
       Sid: "SeeMachinesAndMetrics",
@@ -115,7 +142,7 @@ export function buildOperatorPolicy(scope: PeoplePolicyScope): PolicyDocument {
         StringEquals: { [`s3:RequestObjectTag/${thinnedBackupTag.key}`]: thinnedBackupTag.value },
       },
     },
-    allowKeyViaS3(scope, "EncryptObjects", "kms:GenerateDataKey"),
+    allowKeyViaS3(scope, "UseKeyForAllObjects", ["kms:Decrypt", "kms:GenerateDataKey"], ["*"]),
     {
       Sid: "SeeVolumes",
       Effect: "Allow",

@@ -1,6 +1,7 @@
 /** The resource policies of the KMS key, the backup bucket and its replica. */
 
 import { allowAlarmsToUseKey } from "./alarmPolicies.ts";
+import { buildMachineDenials, type BucketOwner } from "./bucketDenials.ts";
 import {
   buildPolicyDocument,
   type PolicyDocument,
@@ -97,18 +98,22 @@ export function buildReplicaBucketPolicy(bucketArn: string): PolicyDocument {
  * The backup bucket requires TLS, forbids deletions under control/, and requires writes there to be
  * conditional.
  */
-export function buildBackupBucketPolicy(bucketArn: string): PolicyDocument {
-  return buildPolicyDocument(...buildReplicaBucketPolicy(bucketArn).Statement, {
-    // Denies a put with neither If-Match nor If-None-Match. Parts of a multipart upload are exempt,
-    // because only its completion can carry a condition.
-    Sid: "WritesUnderControlAreConditional",
-    Effect: "Deny",
-    Principal: "*",
-    Action: "s3:PutObject",
-    Resource: `${bucketArn}/control/*`,
-    Condition: {
-      Null: { "s3:if-match": "true", "s3:if-none-match": "true" },
-      Bool: { "s3:ObjectCreationOperation": "true" },
+export function buildBackupBucketPolicy(bucketArn: string, owner: BucketOwner): PolicyDocument {
+  return buildPolicyDocument(
+    ...buildReplicaBucketPolicy(bucketArn).Statement,
+    {
+      // Denies a put with neither If-Match nor If-None-Match. Parts of a multipart upload are exempt,
+      // because only its completion can carry a condition.
+      Sid: "WritesUnderControlAreConditional",
+      Effect: "Deny",
+      Principal: "*",
+      Action: "s3:PutObject",
+      Resource: `${bucketArn}/control/*`,
+      Condition: {
+        Null: { "s3:if-match": "true", "s3:if-none-match": "true" },
+        Bool: { "s3:ObjectCreationOperation": "true" },
+      },
     },
-  });
+    ...buildMachineDenials(bucketArn, owner),
+  );
 }

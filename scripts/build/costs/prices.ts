@@ -35,7 +35,7 @@ export const usdPerMonth = {
   alarm: 0.1,
   // No source.
   dashboard: 3,
-  // An idle agent makes 18 calls a minute: 4 S3 puts and lists, 12 gets, one to CloudWatch (counted
-  // in the lab), and one that S3 makes to KMS. Only KMS's price has a source for this region.
-  agentRequests: 1.75,
+  // An idle agent makes 17 calls a minute: 4 S3 puts and lists, 12 gets, one to CloudWatch (counted
+  // in the lab). S3 makes up to 16 to KMS. Only KMS's price has a source for this region.
+  agentRequests: 3.7,
 } as const;

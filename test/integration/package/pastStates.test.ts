@@ -170,6 +170,17 @@ const expected: readonly Intended[] = [
   },
   {
     op: "update",
+    type: "aws:s3/bucketServerSideEncryptionConfiguration:BucketServerSideEncryptionConfiguration",
+    reason: "the same KMS key without a Bucket Key, so that a viewer cannot decrypt backups",
+  },
+  {
+    op: "update",
+    type: "aws:s3/bucketPolicy:BucketPolicy",
+    only: ["policy"],
+    reason: "machines keep to their own places",
+  },
+  {
+    op: "update",
     type: "aws:iam/rolePolicy:RolePolicy",
     reason: "members write events, and mark a volume that hangs",
   },

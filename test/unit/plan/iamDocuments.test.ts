@@ -51,7 +51,7 @@ describe("IAM documents", () => {
   const documents: [string, PolicyDocument][] = [
     ["member-role", buildMemberRolePolicy(member)],
     ["bastion-role", buildBastionRolePolicy(scope)],
-    ["bucket", buildBackupBucketPolicy(member.bucketArn)],
+    ["bucket", buildBackupBucketPolicy(member.bucketArn, scope)],
     ["key", buildKmsKeyPolicy(scope)],
     ["machine-trust", buildEc2TrustPolicy()],
     ["copy-role", buildReplicationRolePolicy(copied)],
@@ -129,7 +129,7 @@ describe("IAM documents", () => {
   });
 
   test("the bucket refuses unconditional writes and all deletions under control/, for all callers", () => {
-    const [tls, deletion, conditional] = buildBackupBucketPolicy(member.bucketArn).Statement;
+    const [tls, deletion, conditional] = buildBackupBucketPolicy(member.bucketArn, scope).Statement;
     for (const statement of [tls, deletion, conditional]) {
       expect(statement?.Effect).toBe("Deny");
       expect(statement?.Principal).toBe("*");

@@ -34,6 +34,10 @@ async function listAllowed(roles: object, action: string, resource: string, give
 
 const object = (name: string) => `${bucketArn}/${name}`;
 const via = (service: string) => ({ "kms:ViaService": `${service}.${region}.amazonaws.com` });
+const viaS3 = (name: string) => ({
+  ...via("s3"),
+  "kms:EncryptionContext:aws:s3:arn": object(name),
+});
 const ofCluster = (name: string) => ({ "aws:ResourceTag/etcd-cluster:cluster": name });
 const ofMember = (name: string) => ({
   ...ofCluster(name),
@@ -55,7 +59,10 @@ const rows: [allowed: string, action: string, resource: string, context?: Contex
   [both, "s3:GetObject", object("control/reports/m1.json")],
   [both, "s3:GetObject", object("events/m1/1.json")],
   [both, "s3:ListBucket", bucketArn],
-  [both, "kms:Decrypt", keyArn, via("s3")],
+  [both, "kms:Decrypt", keyArn, viaS3("description.json")],
+  [both, "s3:ListBucketVersions", bucketArn, { "s3:prefix": "events/operator/" }],
+  [both, "s3:GetObjectVersion", object("events/operator/1.json")],
+  [nobody, "s3:DeleteObjectVersion", object("events/operator/1.json")],
   [both, "cloudwatch:DescribeAlarms", "*"],
   [both, "cloudwatch:GetMetricStatistics", "*"],
   [both, "autoscaling:DescribeAutoScalingGroups", "*"],
@@ -70,7 +77,7 @@ const rows: [allowed: string, action: string, resource: string, context?: Contex
   [operator, "s3:PutObject", object("backups/imported/uid/control/cluster.json")],
   [operator, "s3:PutObject", object("config/m1/approved")],
   [operator, "s3:PutObjectTagging", object("backups/imported/files/a"), expire("thinned")],
-  [operator, "kms:GenerateDataKey", keyArn, via("s3")],
+  [operator, "kms:GenerateDataKey", keyArn, viaS3("events/operator/1.json")],
   [operator, "ec2:DescribeVolumes", "*"],
   [operator, "autoscaling:UpdateAutoScalingGroup", group, ofMember(cluster)],
   [operator, "autoscaling:ResumeProcesses", group, ofMember(cluster)],
@@ -122,6 +129,7 @@ test("beyond listing and describing, a viewer reads only objects, metrics and th
   const actions = people.viewer.Statement.flatMap(({ Action }) => Action);
   expect(actions.filter((action) => !/:(Describe|List)\w+$/.test(action))).toEqual([
     "s3:GetObject",
+    "s3:GetObjectVersion",
     "kms:Decrypt",
     "cloudwatch:GetMetricData",
     "cloudwatch:GetMetricStatistics",

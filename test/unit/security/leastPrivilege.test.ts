@@ -40,8 +40,13 @@ describe("each clause changes the answer to a question", () => {
   };
   // These clauses matter only beside an attached policy, as in broadPolicy.test.ts.
   const againstBroadPolicies = /^NeverDecryptOtherMachinesKeys:|:PARAMETER_ARN$/;
+  // The bucket's denials for machines would hide a loosened role. See combinedPolicies.test.ts.
+  const Statement = documents.bucket.Statement.filter(
+    ({ Sid }) => !/^(Members|OtherMachines)/.test(Sid),
+  );
+  const intact = { ...documents, bucket: { ...documents.bucket, Statement } };
   const mutants = (Object.keys(askers) as (keyof Documents)[]).flatMap((which) =>
-    loosened(documents[which])
+    loosened(intact[which])
       .filter(({ what }) => !againstBroadPolicies.test(what))
       .map((mutant) => [which, mutant.what, mutant] as const),
   );
@@ -51,7 +56,7 @@ describe("each clause changes the answer to a question", () => {
     which: keyof Documents,
     mutant: PolicyMutant,
   ): Promise<string | undefined> {
-    const broken = { ...documents, [which]: mutant.document };
+    const broken = { ...intact, [which]: mutant.document };
     for (const question of all) {
       const concerned =
         !question.allowed &&

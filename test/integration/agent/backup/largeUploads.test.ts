@@ -54,7 +54,7 @@ describe("uploads beyond one put", { timeout: scaleDeadline(600_000) }, () => {
     const bucketArn = `arn:aws:s3:::${name}`;
     await admin.s3.putBucketPolicy({
       Bucket: name,
-      Policy: JSON.stringify(buildBackupBucketPolicy(bucketArn)),
+      Policy: JSON.stringify(buildBackupBucketPolicy(bucketArn, { cluster: "etcd", region })),
     });
     const scope = {
       partition: "aws",
