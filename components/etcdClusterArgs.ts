@@ -426,6 +426,16 @@ export interface BackupArgs {
    * Another AWS region, to which S3 copies everything that is needed to recover. Defaults to none.
    */
   secondRegion?: string | undefined;
+  /** A bucket of another account, to which S3 copies the same. Defaults to none. */
+  copyTo?: BackupCopyArgs | undefined;
+}
+
+/** An existing, versioned bucket that receives one cluster's backups and log archive. */
+export interface BackupCopyArgs {
+  /** ARN of the bucket. */
+  bucketArn: string;
+  /** ARN of the KMS key that encrypts the copies, in the bucket's account and region. */
+  kmsKeyArn: string;
 }
 
 /** Alarms and a dashboard in CloudWatch. */

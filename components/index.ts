@@ -6,6 +6,7 @@ export { EtcdCluster, type BastionLogin } from "./etcdCluster.ts";
 export type {
   ArtifactsArgs,
   BackupArgs,
+  BackupCopyArgs,
   BastionOptions,
   ClientCertificateOptions,
   CompactionArgs,

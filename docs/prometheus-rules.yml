@@ -210,8 +210,8 @@ groups:
           severity: warning
           cluster: "etcd"
         annotations:
-          summary: "A backup has not reached the copy in the second region. If this region were lost now, recent writes could be lost with it."
-          description: "`etcd-cluster status` shows the age of the copy's newest backup. Check that the bucket still has its replication rules, and that the role `<cluster>-backup-copy-<region>` may use both buckets and both keys; `pulumi up --refresh` restores what was changed by hand. S3 does not retry a failed object, and does not copy older ones after `backup.secondRegion` was set, so finish with `etcd-cluster backup create`."
+          summary: "A backup has not reached a copy in another region or account. If this one were lost now, recent writes could be lost with it."
+          description: "`etcd-cluster status` shows the age of the copy's newest backup. Check that the bucket still has its replication rules, and that the role `<cluster>-backup-copy-<region>` may use all buckets and keys; `pulumi up --refresh` restores what was changed by hand. S3 does not retry a failed object, and does not copy older ones to a new copy, so finish with `etcd-cluster backup create`."
           runbook: "docs/operations.md#copy-behind"
       - alert: EtcdDrillFailed
         expr: "min(etcdcluster_drill_ok_minimum{cluster=\"etcd\",member=\"\"}) < 1"

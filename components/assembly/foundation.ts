@@ -40,16 +40,15 @@ export function createKmsKey(
   ).arn;
 }
 
-/** Creates the bucket's replica if `backup.secondRegion` is set. */
+/** Replicates the bucket if `backup.secondRegion` or `backup.copyTo` is set. */
 export function createBucketReplica(
   { name, options, tags, inside, partition, accountId }: ClusterContext,
   original: BackupBucketReplicaArgs["original"],
 ): BackupBucketReplica | undefined {
-  const { secondRegion } = options.backup;
   const common = { options, original, keyArn: original.keyArn, partition, accountId, tags };
-  return secondRegion === undefined
-    ? undefined
-    : new BackupBucketReplica(`${name}-backup-copy`, { ...common, secondRegion }, inside);
+  return options.backup.hasCopy
+    ? new BackupBucketReplica(`${name}-backup-copy`, common, inside)
+    : undefined;
 }
 
 /** Whether the cluster creates its own SNS topic for alarms. */

@@ -63,7 +63,7 @@ export interface EtcdNodeGroupArgs extends Omit<
    * Backups and restore drills, as in `EtcdCluster`. By default one backup every two hours. Set
    * `keepDays` on the bucket.
    */
-  backup?: Omit<BackupArgs, "keepDays" | "secondRegion"> | undefined;
+  backup?: Omit<BackupArgs, "keepDays" | "secondRegion" | "copyTo"> | undefined;
 }
 
 const nodeGroupSettingNames = (Object.keys(settingsTable) as (keyof typeof settingsTable)[]).filter(

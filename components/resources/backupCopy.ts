@@ -1,4 +1,4 @@
-/** Replicates the backup bucket to a second region. */
+/** Replicates the backup bucket to a second region, to another account, or to both. */
 
 import * as pulumi from "@pulumi/pulumi";
 
@@ -11,11 +11,12 @@ import type { BucketResources } from "./backupBucket.ts";
 import { createKeyWithAlias } from "./clusterKey.ts";
 import { replicatedKeyPrefixes } from "../contract/storage.ts";
 import { ownerTagKeys } from "../contract/tags.ts";
-import { createPrivateBucket } from "./privateBucket.ts";
+import { createPrivateBucket, type PrivateBucket } from "./privateBucket.ts";
 import { createRoleWithPolicy } from "./machineRole.ts";
 import {
   buildReplicationRolePolicy,
   buildReplicationTrustPolicy,
+  type ReplicationDestination,
 } from "../plan/policies/replicationPolicies.ts";
 import { buildReplicaLifecycleRules } from "../plan/bucketLifecycle.ts";
 import { buildPhysicalNames } from "../contract/names.ts";
@@ -25,7 +26,6 @@ import type { InputTags } from "./tags.ts";
 
 export interface BackupBucketReplicaArgs {
   options: ResolvedClusterOptions;
-  secondRegion: string;
   /** The source bucket of the replication. */
   original: BucketResources;
   /** ARN of the KMS key that encrypts the source bucket. */
@@ -35,53 +35,76 @@ export interface BackupBucketReplicaArgs {
   tags: InputTags;
 }
 
+/** Creates a bucket with its own KMS key, and with the original's lifecycle rules. */
+function createRegionalCopy(
+  name: string,
+  secondRegion: string,
+  { options, partition, accountId, tags }: BackupBucketReplicaArgs,
+  parent: pulumi.Resource,
+): PrivateBucket & { readonly destination: pulumi.Output<ReplicationDestination> } {
+  const { clusterName, region, deletionProtection } = options;
+  const names = buildPhysicalNames(clusterName, region);
+  // Include the region in the name, so that changing the region creates a new replica. The old
+  // one is retained or deleted, not replaced.
+  const regionalName = `${name}-${secondRegion}`;
+  const copyKeyArn = createKeyWithAlias(
+    regionalName,
+    {
+      partition,
+      accountId,
+      deletionProtection,
+      tags,
+      alias: names.copyKeyAlias,
+      description: `etcd cluster ${clusterName} in ${region}: copy of its bucket`,
+      keyRegion: secondRegion,
+      policy: (account) => buildPolicyDocument(delegateKeyAccessToIam(account)),
+    },
+    parent,
+  );
+  const copy = createPrivateBucket(
+    regionalName,
+    {
+      bucketName: accountId.apply((id) => names.bucketCopy(id, secondRegion)),
+      region: secondRegion,
+      keyArn: copyKeyArn,
+      bucketKeyEnabled: true,
+      policy: buildReplicaBucketPolicy,
+      lifecycleRules: buildReplicaLifecycleRules(options.backup.keepDays),
+      deletionProtection,
+      tags,
+    },
+    parent,
+  );
+  // The name resolves once the bucket's access rules are in place.
+  const bucketArn = pulumi.all([copy.bucketArn, copy.bucketName]).apply(([arn]) => arn);
+  return { ...copy, destination: pulumi.output({ bucketArn, kmsKeyArn: copyKeyArn }) };
+}
+
 /**
- * A bucket in another region, with its own KMS key, to which S3 replicates everything that a
- * recovery needs. Existing objects and deletions are not replicated; the replica has the same
- * lifecycle rules instead.
+ * Has S3 replicate everything that a recovery needs. Existing objects and deletions are not
+ * replicated. A bucket has one replication configuration, so both copies share it and its role.
  */
 export class BackupBucketReplica extends pulumi.ComponentResource {
-  readonly bucketName: pulumi.Output<string>;
+  /** The bucket in the second region, if there is one. */
+  readonly bucketName: pulumi.Output<string> | undefined;
 
   constructor(name: string, args: BackupBucketReplicaArgs, opts?: pulumi.ComponentResourceOptions) {
     super("etcd-cluster:index:BackupCopy", name, {}, opts);
-    const { options, secondRegion, original, keyArn, partition, accountId } = args;
-    const { clusterName, region, deletionProtection } = options;
+    const { options, original, keyArn } = args;
+    const { clusterName, region } = options;
+    const { secondRegion, copyTo } = options.backup;
     const names = buildPhysicalNames(clusterName, region);
     // Add the region to the cluster tag, so that a same-named cluster in the second region is
     // not mistaken for the owner.
     const tags = { ...args.tags, [ownerTagKeys.cluster]: `${clusterName}/${region}` };
-    // Include the region in the name, so that changing the region creates a new replica. The old
-    // one is retained or deleted, not replaced.
-    const regionalName = `${name}-${secondRegion}`;
-    const copyKeyArn = createKeyWithAlias(
-      regionalName,
-      {
-        partition,
-        accountId,
-        deletionProtection,
-        tags,
-        alias: names.copyKeyAlias,
-        description: `etcd cluster ${clusterName} in ${region}: copy of its bucket`,
-        keyRegion: secondRegion,
-        policy: (account) => buildPolicyDocument(delegateKeyAccessToIam(account)),
-      },
-      this,
+    const copy =
+      secondRegion === undefined
+        ? undefined
+        : createRegionalCopy(name, secondRegion, { ...args, tags }, this);
+    const destinations = [copy?.destination, copyTo && pulumi.output(copyTo)].filter(
+      (each) => each !== undefined,
     );
-    const copy = createPrivateBucket(
-      regionalName,
-      {
-        bucketName: accountId.apply((id) => names.bucketCopy(id, secondRegion)),
-        region: secondRegion,
-        keyArn: copyKeyArn,
-        bucketKeyEnabled: true,
-        policy: buildReplicaBucketPolicy,
-        lifecycleRules: buildReplicaLifecycleRules(options.backup.keepDays),
-        deletionProtection,
-        tags,
-      },
-      this,
-    );
+    const prefixes = Object.entries(replicatedKeyPrefixes);
     const { role, policy: permissions } = createRoleWithPolicy(
       name,
       {
@@ -89,17 +112,8 @@ export class BackupBucketReplica extends pulumi.ComponentResource {
         trust: pulumi.output(buildReplicationTrustPolicy()),
         policyName: "copy",
         policy: pulumi
-          .all([original.bucketArn, keyArn, copy.bucketArn, copyKeyArn])
-          .apply(([bucketArn, ofOriginal, copyArn, ofCopy]) =>
-            buildReplicationRolePolicy({
-              region,
-              bucketArn,
-              keyArn: ofOriginal,
-              secondRegion,
-              copyArn,
-              copyKeyArn: ofCopy,
-            }),
-          ),
+          .output({ region, bucketArn: original.bucketArn, keyArn, destinations })
+          .apply(buildReplicationRolePolicy),
         options,
         tags,
       },
@@ -110,25 +124,29 @@ export class BackupBucketReplica extends pulumi.ComponentResource {
       {
         bucket: original.bucketName,
         role: role.arn,
-        rules: Object.entries(replicatedKeyPrefixes).map(([id, prefix], priority) => ({
-          id,
-          priority,
-          status: "Enabled",
-          filter: { prefix },
-          // Do not replicate deletions: an object deleted in one bucket survives in the other.
-          deleteMarkerReplication: { status: "Disabled" },
-          sourceSelectionCriteria: { sseKmsEncryptedObjects: { status: "Enabled" } },
-          destination: {
-            // Wait for the destination bucket: S3 requires it to be versioned before replication
-            // is configured.
-            bucket: pulumi.all([copy.bucketArn, copy.bucketName]).apply(([arn]) => arn),
-            encryptionConfiguration: { replicaKmsKeyId: copyKeyArn },
-          },
-        })),
+        rules: destinations.flatMap(({ bucketArn, kmsKeyArn }, at) =>
+          prefixes.map(([id, prefix], place) => ({
+            id: at === 0 ? id : `${id}-${at + 1}`,
+            priority: at * prefixes.length + place,
+            status: "Enabled",
+            filter: { prefix },
+            // Do not replicate deletions: an object deleted in one bucket survives in the other.
+            deleteMarkerReplication: { status: "Disabled" },
+            sourceSelectionCriteria: { sseKmsEncryptedObjects: { status: "Enabled" } },
+            destination: {
+              bucket: bucketArn,
+              encryptionConfiguration: { replicaKmsKeyId: kmsKeyArn },
+            },
+          })),
+        ),
       },
-      { parent: this, dependsOn: [permissions, original.versioning, copy.versioning] },
+      // S3 requires both buckets to be versioned before replication is configured.
+      {
+        parent: this,
+        dependsOn: [permissions, original.versioning, ...(copy ? [copy.versioning] : [])],
+      },
     );
-    this.bucketName = copy.bucketName;
+    this.bucketName = copy?.bucketName;
     this.registerOutputs({ bucketName: this.bucketName });
   }
 }

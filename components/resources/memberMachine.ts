@@ -364,7 +364,7 @@ function buildDesiredState(
           ...(options.backup.journalSeconds === 0
             ? {}
             : { journalSeconds: options.backup.journalSeconds }),
-          ...(options.backup.secondRegion !== undefined && { hasCopy: true }),
+          ...(options.backup.hasCopy && { hasCopy: true }),
         },
         ...omitEmptyTagField("tags", omitAgentManagedTags(tags)),
         ...omitEmptyTagField("objectTags", objectTags),

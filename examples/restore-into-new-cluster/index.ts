@@ -13,7 +13,7 @@ const cluster = new EtcdCluster("etcd", {
   clusterName: config.require("clusterName"),
   size: config.requireNumber("size"),
   vpcCidr: config.require("vpcCidr"),
-  backup: { secondRegion: config.get("secondRegion") },
+  backup: { secondRegion: config.get("secondRegion"), copyTo: config.getObject("copyTo") },
   instanceType: "t3.small",
   backendQuotaGiB: 1,
   deletionProtection: config.getBoolean("deletionProtection") ?? true,

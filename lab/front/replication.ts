@@ -68,10 +68,12 @@ export class S3ReplicationEmulator {
     if (service !== "s3" || !(tagsOnly || objectCreatingOperations.includes(operation))) return;
     const [bucket = "", key = ""] = [params.text("Bucket"), params.text("Key")];
     const { roleName, rules = [] } = this.configurations.get(bucket) ?? {};
-    const [rule] = rules
+    // For each destination, the matching rule with the highest priority applies.
+    const matching = rules
       .filter(({ prefix }) => key.startsWith(prefix))
-      .toSorted((one, other) => other.priority - one.priority);
-    if (roleName === undefined || rule === undefined) return;
+      .toSorted((one, other) => one.priority - other.priority);
+    const chosen = [...new Map(matching.map((rule) => [rule.to, rule])).values()];
+    if (roleName === undefined || chosen.length === 0) return;
     const version = tagsOnly ? params.text("versionId") : headers["x-amz-version-id"]?.toString();
     const place = `${bucket}/${key}`;
     const setStatus = (status: "PENDING" | "COMPLETED" | "FAILED"): void => {
@@ -79,13 +81,17 @@ export class S3ReplicationEmulator {
     };
     setStatus("PENDING");
     const turn = (this.copyQueues.get(place) ?? Promise.resolve())
-      .then(() => this.copy({ ...rule, roleName, bucket, region, key, version, tagsOnly }))
-      .then(() => {
-        setStatus("COMPLETED");
-      })
-      .catch((error: unknown) => {
-        setStatus("FAILED");
-        this.parts.log(`S3 did not copy ${place} to ${rule.to}: ${errorMessage(error)}`);
+      .then(async () => {
+        const copies = chosen.map((rule) =>
+          this.copy({ ...rule, roleName, bucket, region, key, version, tagsOnly }).then(
+            () => true,
+            (error: unknown) => {
+              this.parts.log(`S3 did not copy ${place} to ${rule.to}: ${errorMessage(error)}`);
+              return false;
+            },
+          ),
+        );
+        setStatus((await Promise.all(copies)).includes(false) ? "FAILED" : "COMPLETED");
       })
       .finally(() => {
         if (this.copyQueues.get(place) === turn) this.copyQueues.delete(place);
@@ -124,10 +130,9 @@ export class S3ReplicationEmulator {
       CopySource: `${from}?versionId=${found.VersionId}`,
       ...(isEncrypted ? { ServerSideEncryption: "aws:kms", SSEKMSKeyId: keyArn } : {}),
     });
-    command.middlewareStack.add(createHeaderMiddleware("x-lab-replica"), {
-      step: "build",
-      name: "labHeader",
-    });
+    // moto wants a checksum header for a bucket with Object Lock, and does not read it.
+    for (const name of ["x-lab-replica", "content-md5"])
+      command.middlewareStack.add(createHeaderMiddleware(name), { step: "build", name });
     await s3.send(command);
   }
 

@@ -42,6 +42,7 @@ const bucketOperationsBySubresource: Readonly<Record<string, Readonly<Record<str
     PUT: "PutBucketReplication",
     DELETE: "DeleteBucketReplication",
   },
+  "object-lock": { GET: "GetObjectLockConfiguration", PUT: "PutObjectLockConfiguration" },
   location: { GET: "GetBucketLocation" },
   versions: { GET: "ListObjectVersions" },
   uploads: { GET: "ListMultipartUploads" },
@@ -51,7 +52,6 @@ const bucketOperationsBySubresource: Readonly<Record<string, Readonly<Record<str
   acl: { GET: "GetBucketAcl" },
   cors: { GET: "GetBucketCors" },
   logging: { GET: "GetBucketLogging" },
-  "object-lock": { GET: "GetObjectLockConfiguration" },
   requestPayment: { GET: "GetBucketRequestPayment" },
   website: { GET: "GetBucketWebsite" },
 };

@@ -23,9 +23,12 @@ const examplePolicyScope = {
   bucketArn: "arn:aws:s3:::BUCKET",
   volumeSizeGiB: 20,
   journal: true,
-  secondRegion: "eu-west-1",
-  copyArn: "arn:aws:s3:::BUCKET-OF-THE-COPY",
-  copyKeyArn: "arn:aws:kms:eu-west-1:123456789012:key/KEY-ID-OF-THE-COPY",
+  destinations: [
+    {
+      bucketArn: "arn:aws:s3:::BUCKET-OF-THE-COPY",
+      kmsKeyArn: "arn:aws:kms:eu-west-1:123456789012:key/KEY-ID-OF-THE-COPY",
+    },
+  ],
 };
 
 const formatPolicySection = (title: string, about: string, policy: PolicyDocument): string =>
@@ -61,7 +64,7 @@ export function formatPolicyReference(): string[] {
     ),
     formatPolicySection(
       "The replication role",
-      "S3 assumes this role to copy the bucket. It exists only with `backup.secondRegion`.",
+      "S3 assumes this role to copy the bucket. It exists only with `backup.secondRegion` or `backup.copyTo`.",
       buildReplicationRolePolicy(examplePolicyScope),
     ),
   ];

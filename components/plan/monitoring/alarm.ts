@@ -10,7 +10,7 @@ export interface AlarmSettings {
   readonly loadBalancer: boolean;
   readonly bastion: { readonly create: boolean };
   readonly monitoring: ResolvedMonitoringSettings;
-  readonly backup: { readonly journalSeconds: number; readonly secondRegion: string | undefined };
+  readonly backup: { readonly journalSeconds: number; readonly hasCopy: boolean };
 }
 
 /** How urgently an operator must react to an alarm. */

@@ -172,16 +172,16 @@ export function defineBackupAlarms({ monitoring, backup }: AlarmSettings): Alarm
       periodSeconds: secondsPerMinute,
       periods: 5,
     },
-    ...(backup.secondRegion === undefined
+    ...(!backup.hasCopy
       ? []
       : [
           {
             key: "copy-behind",
             severity: AlarmSeverity.warning,
             meaning:
-              "A backup has not reached the copy in the second region. If this region were lost now, recent writes could be lost with it.",
+              "A backup has not reached a copy in another region or account. If this one were lost now, recent writes could be lost with it.",
             action:
-              "`etcd-cluster status` shows the age of the copy's newest backup. Check that the bucket still has its replication rules, and that the role `<cluster>-backup-copy-<region>` may use both buckets and both keys; `pulumi up --refresh` restores what was changed by hand. S3 does not retry a failed object, and does not copy older ones after `backup.secondRegion` was set, so finish with `etcd-cluster backup create`.",
+              "`etcd-cluster status` shows the age of the copy's newest backup. Check that the bucket still has its replication rules, and that the role `<cluster>-backup-copy-<region>` may use all buckets and keys; `pulumi up --refresh` restores what was changed by hand. S3 does not retry a failed object, and does not copy older ones to a new copy, so finish with `etcd-cluster backup create`.",
             metric: "copyLag",
             scope: "cluster",
             statistic: "Maximum",

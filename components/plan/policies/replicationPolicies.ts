@@ -1,4 +1,4 @@
-/** The IAM policies with which S3 replicates the backup bucket to a second region. */
+/** The IAM policies with which S3 replicates the backup bucket to its copies. */
 
 import { replicatedKeyPrefixes } from "../../contract/storage.ts";
 import {
@@ -6,15 +6,20 @@ import {
   formatKmsViaService,
   type PolicyDocument,
   type PolicyScope,
+  type PolicyStatement,
 } from "./policyDocument.ts";
 
-/** The source and destination of S3 replication: buckets, KMS keys and regions. */
+/** A bucket that receives replicas, and the key that encrypts them, which is in its region. */
+export interface ReplicationDestination {
+  readonly bucketArn: string;
+  readonly kmsKeyArn: string;
+}
+
+/** The source and the destinations of S3 replication. */
 export interface ReplicationPolicyScope extends Pick<PolicyScope, "region"> {
   readonly bucketArn: string;
   readonly keyArn: string;
-  readonly secondRegion: string;
-  readonly copyArn: string;
-  readonly copyKeyArn: string;
+  readonly destinations: readonly ReplicationDestination[];
 }
 
 /**
@@ -35,7 +40,7 @@ export function buildReplicationTrustPolicy(): PolicyDocument {
  * delete nothing.
  */
 export function buildReplicationRolePolicy(scope: ReplicationPolicyScope): PolicyDocument {
-  const { region, secondRegion, bucketArn, copyArn } = scope;
+  const { region, bucketArn, destinations } = scope;
   const within = (bucket: string): string[] =>
     Object.values(replicatedKeyPrefixes).map((prefix) => `${bucket}/${prefix}*`);
   return buildPolicyDocument(
@@ -59,7 +64,7 @@ export function buildReplicationRolePolicy(scope: ReplicationPolicyScope): Polic
       Sid: "WriteTheCopy",
       Effect: "Allow",
       Action: ["s3:ReplicateObject", "s3:ReplicateTags"],
-      Resource: within(copyArn),
+      Resource: destinations.flatMap((each) => within(each.bucketArn)),
     },
     {
       Sid: "DecryptTheOriginal",
@@ -68,16 +73,18 @@ export function buildReplicationRolePolicy(scope: ReplicationPolicyScope): Polic
       Resource: scope.keyArn,
       Condition: { StringEquals: { "kms:ViaService": formatKmsViaService("s3", region) } },
     },
-    {
+    ...destinations.map(({ kmsKeyArn }, at): PolicyStatement => ({
       // With an S3 Bucket Key, kms:Encrypt is not enough: S3 generates that key, and decrypts it to
       // check it.
-      Sid: "EncryptTheCopy",
+      Sid: `EncryptTheCopy${at === 0 ? "" : at + 1}`,
       Effect: "Allow",
       Action: ["kms:Decrypt", "kms:Encrypt", "kms:GenerateDataKey"],
-      Resource: scope.copyKeyArn,
+      Resource: kmsKeyArn,
       Condition: {
-        StringEquals: { "kms:ViaService": formatKmsViaService("s3", secondRegion) },
+        StringEquals: {
+          "kms:ViaService": formatKmsViaService("s3", kmsKeyArn.split(":")[3] ?? ""),
+        },
       },
-    },
+    })),
   );
 }

@@ -23,7 +23,8 @@ export function resolveClusterOptions(name: string, given: ClusterOptions) {
   const memberDays = given.certificateValidityDays ?? 5 * 365;
   // With the log archive, full backups can be rarer, because the log covers the time between them.
   const { everyMinutes = all.backup.journalSeconds === 0 ? 15 : 120 } = all.backup;
-  const backup = { ...all.backup, everyMinutes };
+  const hasCopy = all.backup.secondRegion !== undefined || all.backup.copyTo !== undefined;
+  const backup = { ...all.backup, everyMinutes, hasCopy };
   const byCount = compaction.retentionRevisions !== undefined;
   return {
     ...all,

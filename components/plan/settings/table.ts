@@ -368,6 +368,13 @@ export const settingsTable = {
       drillEveryHours: defineNumberSetting(24, [1, 720], changesInPlace),
       journalSeconds: defineNumberSetting(1, [0, 60], changesInPlace),
       secondRegion: { form: is.lowerCaseTextSchema, change: changesInPlace },
+      copyTo: {
+        form: is.buildStrictObjectSchema({
+          bucketArn: is.trimmedTextSchema,
+          kmsKeyArn: is.trimmedTextSchema,
+        }),
+        change: changesInPlace,
+      },
     },
   },
   monitoring: {

@@ -19,6 +19,7 @@ import { managedPolicyArnPattern } from "./schemas.ts";
 import { settingsTable } from "./table.ts";
 import { validateArtifactSources } from "./validateArtifacts.ts";
 import { validateCertificateSettings } from "./validateCertificates.ts";
+import { validateCopyTo } from "./validateCopyTo.ts";
 import { validateEtcdSettings } from "./validateEtcd.ts";
 import { validateMachineSettings } from "./validateMachines.ts";
 import { validateNetworkSettings } from "./validateNetwork.ts";
@@ -39,6 +40,7 @@ export function validateClusterSettings(options: ResolvedClusterOptions): Settin
     ...validateAccessControl(options.accessControl),
     ...validateArtifactSources(options, options.etcdVersion),
     ...validateSecondRegion(options.backup.secondRegion, options.region),
+    ...validateCopyTo(options),
     ...validateMonitoringSettings(options.monitoring, options),
     ...validateKmsKeySetting(options),
     ...validateIamRoleSettings(options),

@@ -65,8 +65,8 @@ function describeBackupCopy(members: readonly MemberStatusWithInstance[], now: n
   if (times.length === 0) return [];
   const newest = Math.max(...times);
   return newest === 0
-    ? ["second region: no backup is known to have arrived"]
-    : [`second region: its newest backup was taken ${formatTimeAgo(newest, now)}`];
+    ? ["backup copy: no backup is known to have arrived"]
+    : [`backup copy: its newest backup was taken ${formatTimeAgo(newest, now)}`];
 }
 
 /** The names are quoted, because any client with full access can choose them. */

@@ -1,11 +1,15 @@
-/** Tests examples/restore-into-new-cluster. */
+/** Tests examples/restore-into-new-cluster and examples/locked-copy. */
 
 import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { S3 } from "@aws-sdk/client-s3";
+import { labAccountId } from "../../../lab/paths.ts";
 import { until, waitFor } from "../../support/poll.ts";
 import { control, must, repository, run, type Outcome } from "../lab/support.ts";
+import { account } from "./harness/account.ts";
 import { example } from "./harness/example.ts";
+import { copyOut, exampleFolder } from "./harness/project.ts";
 import { ExampleStack } from "./harness/stack.ts";
 import { assertOnlyToleratedAlarms } from "../../support/toleratedAlarms.ts";
 
@@ -58,6 +62,39 @@ async function copied(bucket: string, copy: string): Promise<void> {
   );
 }
 
+/** The lab has one account, so the copy is in the cluster's. */
+async function createLockedCopy({ environment }: ExampleStack): Promise<ExampleStack> {
+  const locked = new ExampleStack(await copyOut(join(exampleFolder, "locked-copy")), environment);
+  await locked.pulumi(["stack", "init", "dev"]);
+  await locked.set("aws:region", secondRegion);
+  await locked.set(
+    "sourceRoleArn",
+    `arn:aws:iam::${labAccountId}:role/orders-backup-copy-${firstRegion}`,
+  );
+  await locked.up();
+  return locked;
+}
+
+/** docs/runbooks/restore.md, "When the account is lost". Leaves a new cluster in the stack. */
+async function restoreFromLockedCopy(
+  stack: ExampleStack,
+  locked: ExampleStack,
+  bucket: string,
+): Promise<void> {
+  await stack.destroy();
+  const { buckets, keys } = await account();
+  assert.deepEqual({ buckets, keys }, { buckets: [bucket], keys: [] });
+  await locked.pulumi(["config", "rm", "sourceRoleArn"]);
+  await locked.up();
+  for (const setting of ["secondRegion", "copyTo"]) await stack.pulumi(["config", "rm", setting]);
+  await stack.set("clusterName", "orders-again");
+  await stack.up();
+  await stack.shell(
+    `npx --no -- etcd-cluster restore --from ${bucket} --confirm orders-again`,
+    600,
+  );
+}
+
 /**
  * docs/runbooks/restore.md, "When a region is down". The new cluster has every key of the first
  * one, also those after its newest backup. The first one is unchanged when its region is back.
@@ -65,6 +102,10 @@ async function copied(bucket: string, copy: string): Promise<void> {
 example("restore-into-new-cluster", async (first) => {
   const keys = Array.from({ length: count }, (_, at) => `/orders/${String(at).padStart(2, "0")}`);
   for (const key of keys) await first.etcdctl("put", key, `value of ${key}`);
+  const locked = await createLockedCopy(first);
+  const { copyTo } = (await locked.outputs()) as { copyTo: { bucketArn: string } };
+  const lockedBucket = copyTo.bucketArn.replace("arn:aws:s3:::", "");
+  await first.set("copyTo", JSON.stringify(copyTo));
   await first.set("secondRegion", secondRegion);
   await first.up();
   // S3 copies only what is stored from now on.
@@ -77,10 +118,11 @@ example("restore-into-new-cluster", async (first) => {
   const [old = "", copy = ""] = [backupBucket, backupCopy];
   const before = await recordOf(old);
   await copied(old, copy);
+  await copied(old, lockedBucket);
   const showsCopyAge = async () => {
     const { stdout } = await first.shell("npx --no -- etcd-cluster status || [ $? = 3 ]");
     assertOnlyToleratedAlarms(stdout);
-    return /^second region: its newest backup was taken /m.test(stdout);
+    return /^backup copy: its newest backup was taken /m.test(stdout);
   };
   await until("status shows the copy's age", showsCopyAge, 180, 300);
   await control("POST", `region/${secondRegion}`);
@@ -133,4 +175,11 @@ example("restore-into-new-cluster", async (first) => {
   const { value: kept } = await waitFor("the first cluster", 300, () => all(first));
   assert.equal(kept, expected);
   assert.deepEqual(await recordOf(old), before);
+
+  await restoreFromLockedCopy(first, locked, lockedBucket);
+  assert.equal(await all(first), expected);
+  // The lab does not lock replicas.
+  await locked.destroy();
+  await locked.pulumi(["stack", "rm", "--yes", "dev"]);
+  rmSync(locked.folder, { recursive: true });
 });

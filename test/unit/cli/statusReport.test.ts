@@ -112,7 +112,7 @@ test("the second region is as recent as the best-informed member says", async ()
   const show = async (...copies: (object | undefined)[]) => {
     deploy(...copies.map((copy) => ({ ...healthy, upkeep: { at: 1, problems: {}, copy } })));
     const { text } = await capture(async () => runStatusCommand(false, false));
-    return /^second region: (.*)/m.exec(text)?.[1];
+    return /^backup copy: (.*)/m.exec(text)?.[1];
   };
   const hoursAgo = (hours: number) => ({ copiedAt: Date.now() - hours * 3_600_000 });
   assert.equal(await show(hoursAgo(9), hoursAgo(5), {}), "its newest backup was taken 5 h ago");

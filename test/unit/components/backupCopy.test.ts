@@ -1,7 +1,8 @@
-/** Tests the bucket's copy in a second region. */
+/** Tests the bucket's copies in a second region and in another account. */
 
+import { validateClusterArgs } from "../../../components/assembly/checks.ts";
 import type { EtcdCluster } from "../../../components/index.ts";
-import { recordCluster } from "../../support/cluster.ts";
+import { minimalArgs, recordCluster } from "../../support/cluster.ts";
 import { resolve, type RecordedResource, type Recording } from "../../support/recordingMocks.ts";
 
 jest.mock("../../../components/artifacts/machineFiles.ts", () => ({
@@ -126,4 +127,70 @@ test("S3 is told to copy only when both buckets keep versions, and the role may"
 test("the output names the copy, and is empty without one", async () => {
   expect((await resolve(cluster.result.backupCopy)).value).toBe(bucket);
   expect((await resolve(without.result.backupCopy)).value).toBe("");
+});
+
+describe("backup.copyTo", () => {
+  const copyTo = {
+    bucketArn: "arn:aws:s3:::locked",
+    kmsKeyArn: "arn:aws:kms:eu-north-1:999999999999:key/1111",
+  };
+  const destination = {
+    bucket: copyTo.bucketArn,
+    encryptionConfiguration: { replicaKmsKeyId: copyTo.kmsKeyArn },
+  };
+  const listRules = (recording: Recording<unknown>) =>
+    recording.find("aws:s3/bucketReplicationConfig:BucketReplicationConfig", "etcd-backup-copy")
+      .inputs["rules"] as { id: string; priority: number }[];
+
+  test("alone, it creates no bucket or key, and is watched like a second region", async () => {
+    const found = await recordCluster({ ...account, backup: { copyTo } });
+    expect(listRules(found)).toEqual(listRules(cluster).map((rule) => ({ ...rule, destination })));
+    const listNames = ({ resources }: Recording<unknown>) =>
+      resources.map(({ name }) => name).sort();
+    expect(listNames(found)).toEqual(
+      listNames(cluster).filter((name) => !name.includes("eu-west-1")),
+    );
+    const desired = ["aws:s3/bucketObjectv2:BucketObjectv2", "etcd-m1-config"] as const;
+    expect(found.find(...desired).inputs).toEqual(inputsOf(...desired));
+    expect((await resolve(found.result.backupCopy)).value).toBe("");
+  });
+
+  test("beside a second region, it adds rules and permissions", async () => {
+    const found = await recordCluster({ size: 1, backup: { copyTo, secondRegion: "eu-west-1" } });
+    const first = listRules(cluster);
+    const added = first.map((rule) => ({
+      ...rule,
+      id: `${rule.id}-2`,
+      priority: rule.priority + 4,
+      destination,
+    }));
+    expect(listRules(found)).toEqual([...first, ...added]);
+    const { policy } = found.find("aws:iam/rolePolicy:RolePolicy", "etcd-backup-copy").inputs;
+    for (const part of [
+      `${bucket}/journal/*`,
+      "locked/journal/*",
+      "s3.eu-west-1.",
+      "s3.eu-north-1.",
+    ])
+      expect(policy).toContain(part);
+  });
+
+  const kmsKeyArn = "arn:aws:kms:eu-central-1:123456789012:key/0000";
+  test.each([
+    ["bucketArn", "locked", "not a bucket's ARN"],
+    ["bucketArn", "arn:aws:s3:::locked/etcd", "not a bucket's ARN"],
+    ["bucketArn", "arn:aws:s3:::lock*", "not a bucket's ARN"],
+    ["bucketArn", "arn:aws-cn:s3:::locked", "begin with arn:aws:"],
+    ["bucketArn", "arn:aws:s3:::etcd-123456789012-eu-central-1", "own bucket"],
+    ["bucketArn", `arn:aws:s3:::${bucket}`, "own bucket"],
+    ["kmsKeyArn", "arn:aws:kms:eu-north-1:999999999999:alias/a", "an alias will not do"],
+    ["kmsKeyArn", "arn:aws:kms:cn-north-1:999999999999:key/1111", "not a region"],
+    ["kmsKeyArn", kmsKeyArn, "own key"],
+    ["kmsKeyArn", undefined, "text is expected"],
+  ])("%s %s is refused", (field, value, rule) => {
+    const backup = { secondRegion: "eu-west-1", copyTo: { ...copyTo, [field]: value } };
+    expect(() =>
+      validateClusterArgs("etcd", { ...minimalArgs, kmsKeyArn, backup }, undefined),
+    ).toThrow(new RegExp(`backup.copyTo.${field}.*${rule}`));
+  });
 });

@@ -10,6 +10,9 @@ jest.mock("../../../components/artifacts/machineFiles.ts", () => ({
   locateAgentBundle: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
 }));
 
+const sshPublicKey =
+  "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIBtdLa+dz+FsQW65QjnEWmdKIVsdDPhl+HnUyoYTNCip";
+
 test("the settings of a cluster with revocations and rotations build a new one", async () => {
   const page = readFileSync(join(import.meta.dirname, "../../../docs/runbooks/restore.md"), "utf8");
   const leftOut = /Leave out .*/.exec(page)?.[0] ?? "";
@@ -20,6 +23,7 @@ test("the settings of a cluster with revocations and rotations build a new one",
     certificateAuthorities: "3",
     rootAuthorities: "2",
     sshKeyGeneration: 2,
+    operators: { ada: { sshPublicKey, role: "admin", generation: 2 } },
   };
   const copied = Object.entries(old).filter(([name]) => !leftOut.includes(`\`${name}\``));
   const cluster = await recordCluster(Object.fromEntries(copied));

@@ -38,9 +38,12 @@ const member = {
 };
 const copied = {
   ...member,
-  secondRegion: "eu-west-1",
-  copyArn: "arn:aws:s3:::etcd-dev-copy",
-  copyKeyArn: "arn:aws:kms:eu-west-1:123456789012:key/1111",
+  destinations: [
+    {
+      bucketArn: "arn:aws:s3:::etcd-dev-copy",
+      kmsKeyArn: "arn:aws:kms:eu-west-1:123456789012:key/1111",
+    },
+  ],
 };
 const pretty = (value: unknown) =>
   `${JSON.stringify(JSON.parse(toCanonicalJson(value)), null, 2)}\n`;
@@ -56,7 +59,7 @@ describe("IAM documents", () => {
     ["machine-trust", buildEc2TrustPolicy()],
     ["copy-role", buildReplicationRolePolicy(copied)],
     ["copy-trust", buildReplicationTrustPolicy()],
-    ["copy-bucket", buildReplicaBucketPolicy(copied.copyArn)],
+    ["copy-bucket", buildReplicaBucketPolicy("arn:aws:s3:::etcd-dev-copy")],
   ];
 
   test("the key admits spot requests only where there are spot machines", () => {

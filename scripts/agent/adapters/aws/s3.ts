@@ -351,7 +351,7 @@ export class Bucket implements ObjectStore {
     return { bytes: head.ContentLength ?? 0, metadata: head.Metadata ?? {} };
   }
 
-  /** Whether S3 has finished replicating an object to the second region. */
+  /** Whether S3 has finished replicating an object to every destination. */
   async isReplicated(key: string): Promise<boolean> {
     const { HeadObjectCommand } = await import("./sdk/s3.ts");
     const s3 = await this.#clients.s3();

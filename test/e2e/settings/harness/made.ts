@@ -5,6 +5,8 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { EC2 } from "@aws-sdk/client-ec2";
 import { IAM } from "@aws-sdk/client-iam";
+import { KMS } from "@aws-sdk/client-kms";
+import { S3 } from "@aws-sdk/client-s3";
 import { SNS } from "@aws-sdk/client-sns";
 import { ensureLabArtifacts } from "../../../../lab/cli/stackConfig.ts";
 import { labAdminCredentials, labApiEndpoint, labStateFolder } from "../../../../lab/paths.ts";
@@ -75,4 +77,16 @@ export const topic: Made = async () => {
   const client = new SNS(lab);
   const { TopicArn } = await client.createTopic({ Name: "alerts" });
   return TopicArn;
+};
+
+/** A versioned bucket with a key of its own. */
+export const copyBucket: Made = async () => {
+  const [s3, Bucket] = [new S3({ ...lab, forcePathStyle: true }), "etcd-copy"];
+  await s3.createBucket({
+    Bucket,
+    CreateBucketConfiguration: { LocationConstraint: "eu-central-1" },
+  });
+  await s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: "Enabled" } });
+  const { KeyMetadata } = await new KMS(lab).createKey({});
+  return { bucketArn: `arn:aws:s3:::${Bucket}`, kmsKeyArn: KeyMetadata?.Arn };
 };

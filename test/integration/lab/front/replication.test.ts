@@ -70,9 +70,7 @@ void describe("replication", { timeout: scaleDeadline(600_000) }, () => {
       region,
       bucketArn: `arn:aws:s3:::${from}`,
       keyArn: keys.original,
-      secondRegion,
-      copyArn: `arn:aws:s3:::${to}`,
-      copyKeyArn: keys.copy,
+      destinations: [{ bucketArn: `arn:aws:s3:::${to}`, kmsKeyArn: keys.copy }],
     });
     const kept = Statement.filter(({ Sid }) => Sid !== sid);
     return {
