@@ -46,6 +46,11 @@ export interface RawHttpRequest {
   readonly sourceVpc?: string;
 }
 
+/** Whether Pulumi's provider `aws` sent a request. */
+export function isProviderRequest({ headers }: RawHttpRequest): boolean {
+  return headers["user-agent"]?.includes("terraform-provider-aws") === true;
+}
+
 /** The identity that signed a request. */
 export type AwsCaller =
   | { readonly kind: "admin"; readonly by?: "official provider" }

@@ -13,7 +13,7 @@ export interface ApiCallLogEntry {
   readonly region: string;
   /** The resource ids and names in the call's parameters. Other values are never logged. */
   readonly resources: readonly string[];
-  /** The IAM permissions that a machine's call needed, with their condition context. */
+  /** The IAM permissions that a call of a role or of Pulumi needed, with their condition context. */
   readonly needs?: readonly IamAccessRequest[];
   readonly allowed: boolean;
   readonly status: number;

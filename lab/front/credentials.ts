@@ -47,12 +47,16 @@ export class AwsCredentialStore {
   ]);
 
   /** Issues temporary credentials for a machine's role, or for an emulated AWS service. */
-  mint(caller: AwsCaller, now = new Date()): TemporaryCredentials {
+  mint(
+    caller: AwsCaller,
+    now = new Date(),
+    lifetimeMs = roleCredentialLifetimeMs,
+  ): TemporaryCredentials {
     const minted: TemporaryCredentials = {
       accessKeyId: `ASIA${generateBase32String(16)}`,
       secretAccessKey: randomBytes(30).toString("base64"),
       sessionToken: randomBytes(96).toString("base64"),
-      expiration: new Date(now.getTime() + roleCredentialLifetimeMs),
+      expiration: new Date(now.getTime() + lifetimeMs),
     };
     // The credentials of emulated AWS services never expire.
     const { expiration, ...lasting } = minted;

@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { AwsApiCall } from "./call.ts";
+import { isProviderRequest, type AwsApiCall } from "./call.ts";
 
 /** Each repetition of a request is delayed this much longer than the previous one. */
 const pollDelayStepMs = 20;
@@ -20,7 +20,7 @@ export class ProviderPollThrottle {
 
   /** Records a request, and returns how long to delay it, in milliseconds. */
   computeDelayMs({ request }: Pick<AwsApiCall, "request">, now: number): number {
-    if (request.headers["user-agent"]?.includes("terraform-provider-aws") !== true) return 0;
+    if (!isProviderRequest(request)) return 0;
     for (const [key, { at }] of this.#recent) {
       if (now - at > repeatedRequestWindowMs) this.#recent.delete(key);
     }

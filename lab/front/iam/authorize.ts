@@ -2,7 +2,13 @@
 
 import { labAccountId } from "../../paths.ts";
 import type { EmulatedAccountSettings } from "../account.ts";
-import { formatCallerArn, protocolByService, type AwsApiCall, type AwsCaller } from "../call.ts";
+import {
+  formatCallerArn,
+  isProviderRequest,
+  protocolByService,
+  type AwsApiCall,
+  type AwsCaller,
+} from "../call.ts";
 import { AwsApiError, buildAccessDeniedError } from "../errors.ts";
 import {
   statementApplies,
@@ -83,15 +89,20 @@ export class IamAuthorizer {
 
   /**
    * Throws AWS's access-denied error unless the caller may make the call. A callback receives the
-   * permissions that a machine's call needs, for the call log.
+   * permissions that a call of a role or of Pulumi needs, for the call log.
    */
   async check(
     call: AwsApiCall,
     onPermissions: (needs: readonly IamAccessRequest[]) => void = () => undefined,
   ): Promise<void> {
+    if (call.caller.kind === "admin" && isProviderRequest(call.request)) {
+      // An unmapped call must not fail for the administrator, but must show in the log.
+      const unmapped = { action: `${call.service}:${call.operation}`, resource: "*", context: {} };
+      onPermissions(await this.listPermissions(call).catch(() => [unmapped]));
+    }
     try {
       if (call.caller.kind === "role") {
-        const needs = await listRequiredPermissions(call, this.lookup);
+        const needs = await this.listPermissions(call);
         await this.checkPermissions(call, needs, onPermissions);
       } else if (call.service === "s3" && isObjectWrite(call)) {
         const needs = await listRequiredPermissions(call, this.lookup);
@@ -128,6 +139,20 @@ export class IamAuthorizer {
     onPermissions(requests.map(({ action, resource, context }) => ({ action, resource, context })));
     this.checkServiceControlPolicy(call, requests);
     for (const request of requests) await this.authorizeRole(call, request);
+  }
+
+  /** Lists a call's permissions, with the tags of the KMS keys that it uses. */
+  private async listPermissions(call: AwsApiCall): Promise<RequiredPermission[]> {
+    const needs = await listRequiredPermissions(call, this.lookup);
+    // No machine's policy has a condition on a key's tags.
+    if (call.caller.kind === "role" && call.caller.instanceId.startsWith("i-")) return needs;
+    return Promise.all(
+      needs.map(async (need) => {
+        if (need.keyId === undefined) return need;
+        const tags = await this.lookup.policies.getKeyTagContext(call.region, need.keyId);
+        return { ...need, context: { ...tags, ...need.context } };
+      }),
+    );
   }
 
   /** Throws if the service control policy denies one of the requests. */

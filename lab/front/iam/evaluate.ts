@@ -10,6 +10,7 @@ export interface ParsedPolicyStatement {
   readonly notActions?: readonly string[];
   /** The statement's resources. Absent in trust policies, which apply to their own role. */
   readonly resources?: readonly string[];
+  readonly notResources?: readonly string[];
   readonly conditions: readonly ParsedPolicyCondition[];
 }
 
@@ -47,6 +48,7 @@ const supportedStatementFields = new Set([
   "Action",
   "NotAction",
   "Resource",
+  "NotResource",
   "Condition",
 ]);
 
@@ -57,7 +59,15 @@ export function parseIamPolicy(text: string): ParsedPolicyStatement[] {
   return (statements as Record<string, unknown>[]).map((statement) => {
     const unknown = Object.keys(statement).find((field) => !supportedStatementFields.has(field));
     if (unknown !== undefined) throw new UnsupportedPolicyError(`policy element ${unknown}`);
-    const { Effect, Principal, Action, NotAction, Resource, Condition: conditions } = statement;
+    const {
+      Effect,
+      Principal,
+      Action,
+      NotAction,
+      Resource,
+      NotResource,
+      Condition: conditions,
+    } = statement;
     if (Effect !== "Allow" && Effect !== "Deny")
       throw new UnsupportedPolicyError(`Effect ${String(Effect)}`);
     return {
@@ -67,6 +77,7 @@ export function parseIamPolicy(text: string): ParsedPolicyStatement[] {
       ...(NotAction === undefined ? {} : { notActions: toStringList(NotAction) }),
       ...(Principal === undefined ? {} : { principals: parsePrincipals(Principal) }),
       ...(Resource === undefined ? {} : { resources: toStringList(Resource) }),
+      ...(NotResource === undefined ? {} : { notResources: toStringList(NotResource) }),
       conditions: Object.entries(
         (conditions ?? {}) as Record<string, Record<string, unknown>>,
       ).flatMap(([operator, keys]) =>
@@ -179,13 +190,14 @@ export function statementApplies(
     notActions === undefined
       ? statement.actions.some((pattern) => matchesWildcard(pattern, request.action, true))
       : !notActions.some((pattern) => matchesWildcard(pattern, request.action, true));
+  const matchesResource = (pattern: string): boolean => {
+    const text = substitutePolicyVariables(pattern, request.context);
+    return text !== undefined && matchesWildcard(text, request.resource);
+  };
   return (
     action &&
-    (statement.resources === undefined ||
-      statement.resources.some((pattern) => {
-        const text = substitutePolicyVariables(pattern, request.context);
-        return text !== undefined && matchesWildcard(text, request.resource);
-      })) &&
+    (statement.resources?.some(matchesResource) ?? true) &&
+    statement.notResources?.some(matchesResource) !== true &&
     statement.conditions.every((condition) => evaluateCondition(condition, request.context))
   );
 }

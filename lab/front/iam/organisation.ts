@@ -22,14 +22,14 @@ const resourceTypeByOperation: Readonly<Record<string, string>> = {
   ImportKeyPair: "key-pair",
 };
 
-function parseTagPairs(tags: readonly ApiCallParams[]): TagPairs {
+export function parseTagPairs(tags: readonly ApiCallParams[]): TagPairs {
   return tags.map((tag) => [
     tag.text("Key") ?? tag.text("TagKey") ?? "",
     tag.text("Value") ?? tag.text("TagValue") ?? "",
   ]);
 }
 
-function buildRequestTagContext(tags: TagPairs): IamConditionContext {
+export function buildRequestTagContext(tags: TagPairs): IamConditionContext {
   return {
     ...Object.fromEntries(
       tags.map(([key, value]) => [`aws:requesttag/${key.toLowerCase()}`, [value]]),

@@ -88,6 +88,19 @@ export class IamPolicyCache {
     });
   }
 
+  /** Returns a key's tags as condition keys. */
+  getKeyTagContext(region: string, keyId: string): Promise<Record<string, string[]>> {
+    return this.cached(`tags/${keyId}`, async () => {
+      const { Tags = [] } = await this.clients.kms(region).listResourceTags({ KeyId: keyId });
+      return Object.fromEntries(
+        Tags.map(({ TagKey = "", TagValue = "" }) => [
+          `aws:resourcetag/${TagKey.toLowerCase()}`,
+          [TagValue],
+        ]),
+      );
+    });
+  }
+
   private cached<Value>(key: string, read: () => Promise<Value>): Promise<Value> {
     const known = this.cache.get(key) as Promise<Value> | undefined;
     if (known !== undefined) return known;

@@ -7,6 +7,17 @@ import { AwsApiError } from "../errors.ts";
 import type { ScalingGroup } from "../autoscaling/model.ts";
 import type { MotoClients } from "../motoClients.ts";
 import { getRequestHeader } from "../signature.ts";
+import {
+  listBucketPermissions,
+  listCloudWatchPermissions,
+  listElbPermissions,
+  listIamPermissions,
+  listKmsPermissions,
+  listParameterPermissions,
+  listRoute53Permissions,
+  listSnsPermissions,
+} from "./deployPermissions.ts";
+import { listEc2DeployPermissions, listTemplateLaunchPermissions } from "./ec2DeployPermissions.ts";
 import type { IamAccessRequest } from "./evaluate.ts";
 import type { IamPolicyCache } from "./policies.ts";
 
@@ -146,7 +157,8 @@ async function listS3Permissions(
     case "HeadObject":
       return [onObject(`s3:GetObject${version}`), ...(await encrypted("kms:Decrypt"))];
     case "GetObjectTagging":
-      return [onObject("s3:GetObjectTagging")];
+    case "DeleteObjectTagging":
+      return [onObject(`s3:${operation}`)];
     case "PutObjectTagging":
       return [onObject("s3:PutObjectTagging", tagging(parseTaggingXml(request.body.toString())))];
     case "PutObject":
@@ -176,16 +188,12 @@ async function listS3Permissions(
       return [onBucket("s3:ListBucketVersions")];
     case "ListMultipartUploads":
       return [onBucket("s3:ListBucketMultipartUploads")];
-    case "GetBucketLocation":
-    case "GetBucketVersioning":
-    case "GetBucketPolicy":
-    case "PutBucketPolicy":
     case "DeleteBucketPolicy":
     case "DeleteBucket":
-    case "CreateBucket":
       return [onBucket(`s3:${operation}`)];
     default:
-      throw unmappedOperationError(call);
+      if (bucket === "" || key !== "") throw unmappedOperationError(call);
+      return listBucketPermissions(call);
   }
 }
 
@@ -224,7 +232,14 @@ async function listSsmPermissions(
       : operation === "GetParameters"
         ? params.list("Names")
         : undefined;
-  if (names === undefined) throw unmappedOperationError(call);
+  if (names === undefined) {
+    const key = params.text("KeyId");
+    const isOwnKey = key !== undefined && !key.startsWith("alias/aws/");
+    return [
+      ...listParameterPermissions(call),
+      ...(isOwnKey ? [buildKmsPermission(call, "kms:Encrypt", key, "ssm")] : []),
+    ];
+  }
   const needs: RequiredPermission[] = names.map((name) => ({
     action: `ssm:${operation}`,
     resource: arn(name),
@@ -287,28 +302,30 @@ async function listEc2Permissions(
     }
     case "CreateVolume":
       return listCreateVolumePermissions(call, arn("volume", "*"));
-    case "TerminateInstances":
-    case "StopInstances":
-    case "StartInstances":
-    case "RebootInstances":
-      return Promise.all(params.list("InstanceId").map((id) => existing("instance", id)));
-    case "GetConsoleOutput":
-      return [await existing("instance", params.text("InstanceId") ?? "")];
-    case "CreateTags": {
-      const [id = "", ...more] = params.list("ResourceId");
-      if (!id.startsWith("vol-") || more.length > 0) throw unmappedOperationError(call);
+    case "DeleteVolume": {
+      const id = params.text("VolumeId") ?? "";
       const needed = await existing("volume", id);
+      const { Volumes = [] } = await ec2.describeVolumes({
+        Filters: [{ Name: "volume-id", Values: [id] }],
+      });
+      // moto keeps the tags of a deleted volume.
+      const type = Volumes[0]?.VolumeType;
       return [
         {
           ...needed,
-          context: { ...needed.context, ...buildRequestTagContext(params.items("Tag")) },
+          context: type === undefined ? {} : { ...needed.context, "ec2:volumetype": [type] },
         },
       ];
     }
-    case "DeleteVolume":
-      return [await existing("volume", params.text("VolumeId") ?? "")];
-    default:
-      throw unmappedOperationError(call);
+    default: {
+      const keys = params
+        .items("BlockDeviceMapping")
+        .flatMap((disk) => disk.text("Ebs.KmsKeyId") ?? []);
+      return [
+        ...(await listEc2DeployPermissions(call, clients)),
+        ...keys.flatMap((key) => listVolumeKeyPermissions(call, key, false)),
+      ];
+    }
   }
 }
 
@@ -354,22 +371,28 @@ function listCreateVolumePermissions(call: AwsApiCall, resource: string): Requir
   ];
 }
 
-function listAutoScalingPermissions(
+async function listAutoScalingPermissions(
   call: AwsApiCall,
-  { group }: AuthorizationLookups,
-): RequiredPermission[] {
+  { group, clients }: AuthorizationLookups,
+): Promise<RequiredPermission[]> {
   const { operation, params, region } = call;
   const action = `autoscaling:${operation}`;
   if (operation.startsWith("Describe")) return [{ action, resource: "*", context: {} }];
-  const id = params.text("InstanceId") ?? params.text("AutoScalingGroupName");
-  const found = id === undefined ? undefined : group(region, id);
-  if (found === undefined) throw unmappedOperationError(call);
-  const tags = found.tags.map(({ key, value }) => [key, value] as const);
+  const name = params.text("AutoScalingGroupName") ?? params.text("Tags.1.ResourceId") ?? "";
+  const found = group(region, params.text("InstanceId") ?? name);
+  const tags = (found?.tags ?? []).map(({ key, value }) => [key, value] as const);
+  const isPinned = /^\d+$/.test(params.text("LaunchTemplate.Version") ?? "");
   return [
+    ...(await listTemplateLaunchPermissions(call, clients)),
     {
       action,
-      resource: found.arn,
+      resource:
+        found?.arn ??
+        `arn:aws:autoscaling:${region}:${labAccountId}:autoScalingGroup:*:autoScalingGroupName/${name}`,
       context: {
+        ...(params.has("LaunchTemplate") && {
+          "autoscaling:launchtemplateversionspecified": [String(isPinned)],
+        }),
         ...buildTagContext("ResourceTag", tags),
         ...Object.fromEntries(
           tags.map(([key, value]) => [`autoscaling:resourcetag/${key}`.toLowerCase(), [value]]),
@@ -379,21 +402,10 @@ function listAutoScalingPermissions(
   ];
 }
 
-/**
- * Describe calls have no resource-level permissions; target calls are scoped to the target group.
- */
-function getElbResourceArn(call: AwsApiCall): string {
-  if (call.operation.startsWith("Describe")) return "*";
-  if (call.operation !== "RegisterTargets" && call.operation !== "DeregisterTargets") {
-    throw unmappedOperationError(call);
-  }
-  return call.params.text("TargetGroupArn") ?? "*";
-}
-
 function unmappedOperationError(call: AwsApiCall): AwsApiError {
   return new AwsApiError(
     "LabCannotAuthorize",
-    `The lab's policy evaluation does not know what ${call.service}:${call.operation} needs (lab/front/iam/requiredPermissions.ts), so it refuses it to machines.`,
+    `The lab's policy evaluation does not know what ${call.service}:${call.operation} needs (lab/front/iam/requiredPermissions.ts), so it refuses it to roles.`,
     403,
   );
 }
@@ -418,7 +430,7 @@ export async function listRequiredPermissions(
     case "monitoring":
       if (call.operation === "DescribeAlarms" || call.operation === "GetMetricStatistics")
         return [{ action: `cloudwatch:${call.operation}`, resource: "*", context: {} }];
-      if (call.operation !== "PutMetricData") throw unmappedOperationError(call);
+      if (call.operation !== "PutMetricData") return listCloudWatchPermissions(call);
       return [
         {
           action: "cloudwatch:PutMetricData",
@@ -427,17 +439,15 @@ export async function listRequiredPermissions(
         },
       ];
     case "elasticloadbalancing":
-      return [
-        {
-          action: `elasticloadbalancing:${call.operation}`,
-          resource: getElbResourceArn(call),
-          context: {},
-        },
-      ];
+      return listElbPermissions(call);
     case "iam":
+      return listIamPermissions(call, lookup.clients);
     case "sns":
+      return listSnsPermissions(call);
     case "kms":
+      return listKmsPermissions(call, lookup.clients);
     case "route53":
+      return listRoute53Permissions(call);
     case "servicequotas":
       throw unmappedOperationError(call);
   }

@@ -20,7 +20,12 @@ export function createAssumeRoleRules(credentials: AwsCredentialStore): ApiRules
           throw new AwsApiError("AccessDenied", "Only the administrator may assume a role.", 403);
         const roleName = params.text("RoleArn")?.split("/").at(-1) ?? "";
         const instanceId = params.text("RoleSessionName") ?? "";
-        const minted = credentials.mint({ kind: "role", roleName, instanceId, region });
+        const lifetimeMs = Number(params.text("DurationSeconds") ?? 3600) * 1000;
+        const minted = credentials.mint(
+          { kind: "role", roleName, instanceId, region },
+          new Date(),
+          lifetimeMs,
+        );
         return buildQueryResponse("AssumeRole", {
           Credentials: {
             AccessKeyId: minted.accessKeyId,

@@ -43,6 +43,7 @@ async function putAlarmWarmUp(outputs: PropertyMap): Promise<void> {
     credentials: {
       accessKeyId: environment["AWS_ACCESS_KEY_ID"] ?? "",
       secretAccessKey: environment["AWS_SECRET_ACCESS_KEY"] ?? "",
+      sessionToken: environment["AWS_SESSION_TOKEN"] ?? "",
     },
   });
   const { MetricAlarms = [] } = await client.describeAlarms({ AlarmNames: [name] });

@@ -103,6 +103,11 @@ export const awsProviderDefinition: BridgedProviderDefinition = {
       environment: {
         AWS_ACCESS_KEY_ID: env["AWS_ACCESS_KEY_ID"] ?? labAdminCredentials.accessKeyId,
         AWS_SECRET_ACCESS_KEY: env["AWS_SECRET_ACCESS_KEY"] ?? labAdminCredentials.secretAccessKey,
+        // The administrator has no session: a token beside that key is left from a real account.
+        AWS_SESSION_TOKEN:
+          env["AWS_ACCESS_KEY_ID"]?.startsWith("ASIA") === true
+            ? (env["AWS_SESSION_TOKEN"] ?? "")
+            : "",
         AWS_EC2_METADATA_DISABLED: "true",
         AWS_ENDPOINT_URL: endpoint,
         // Proxy every other host to the lab too: S3 Control prefixes the host name with the account

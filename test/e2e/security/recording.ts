@@ -37,7 +37,7 @@ export interface CallScope {
 }
 
 /** Reads the front's record: one JSON object a line. A half-written last line is left out. */
-export function readCalls(file: string): RecordedCall[] {
+export function readCalls(file: string | number): RecordedCall[] {
   return readFileSync(file, "utf8")
     .split("\n")
     .slice(0, -1)
@@ -67,7 +67,9 @@ export function ownerOf(roleName: string, { cluster, region }: CallScope): strin
 
 /** The cluster that a call log belongs to; throws if there is none, or more than one. */
 export function scopeOf(calls: readonly RecordedCall[]): CallScope {
-  const resources = calls.flatMap(({ needs = [] }) => needs.map(({ resource }) => resource));
+  const resources = calls
+    .filter((call) => roleOf(call) !== undefined)
+    .flatMap(({ needs = [] }) => needs.map(({ resource }) => resource));
   const one = (what: string, texts: readonly (string | undefined)[], pattern: RegExp): string => {
     const found = new Set(texts.flatMap((text) => pattern.exec(text ?? "")?.[1] ?? []));
     const [value] = found;
