@@ -65,9 +65,9 @@ export default {
     {
       name: "commands-know-the-contract-only",
       comment:
-        "The operator's commands work on clusters of other releases, so they rely only on components/contract.",
+        "The operator's commands work on clusters of other releases, so they rely only on components/contract. `policy` works on no cluster: it describes this release's program.",
       severity: "error",
-      from: { path: "^scripts/(cli|operator)/" },
+      from: { path: "^scripts/(cli|operator)/", pathNot: "^scripts/cli/commands/policy\\.ts$" },
       to: { path: ["^components/(?!contract/)", "^scripts/agent/"] },
     },
     {

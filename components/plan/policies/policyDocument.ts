@@ -7,6 +7,7 @@ export interface PolicyStatement {
   readonly Action: string | readonly string[];
   /** Only trust policies have no resource, because they apply to the role itself. */
   readonly Resource?: string | readonly string[];
+  readonly NotResource?: string | readonly string[];
   readonly Condition?: Readonly<
     Record<string, Readonly<Record<string, string | readonly string[]>>>
   >;

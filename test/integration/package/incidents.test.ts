@@ -4,7 +4,6 @@
  */
 
 import assert from "node:assert/strict";
-import { globSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 
@@ -13,7 +12,7 @@ import type { Instance, Volume } from "@aws-sdk/client-ec2";
 import { bucketKeys } from "../../../components/contract/storage.ts";
 import { hungOnInstanceTagKey, ownerTagKeys } from "../../../components/contract/tags.ts";
 import type { EtcdClusterArgs } from "../../../components/index.ts";
-import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
+import { buildDeployPolicy } from "../../../components/plan/policies/deployPolicies.ts";
 import { findUndoableReplacements } from "../../../scripts/cli/stateRepair/replacements.ts";
 import {
   createAwsClients,
@@ -23,6 +22,14 @@ import {
   type Clients,
   type TestLab,
 } from "../../support/lab/frontSupport.ts";
+import {
+  assertCannotDeleteCluster,
+  assertPolicyCoversCalls,
+  createRoleSession,
+  labScope,
+} from "../../support/lab/deployRoles.ts";
+import { createIdleProject } from "../../support/lab/idleProject.ts";
+import { readCalls } from "../../e2e/security/recording.ts";
 import { RealEngine } from "../../support/lab/realEngine.ts";
 
 let lab: TestLab;
@@ -46,27 +53,7 @@ before(async () => {
   lab = await startTestLab();
   aws = createAwsClients(lab.lab.endpoint);
   engine = await RealEngine.create(lab.lab.endpoint);
-  const [plugin = ""] = globSync(join(engine.folder, "home/plugins/*/pulumi-resource-command"));
-  const launcher = readFileSync(plugin, "utf8");
-  const idle = launcher.replace(
-    "lab/providers/command/main.ts",
-    "test/support/lab/idleCommands.ts",
-  );
-  assert.notEqual(idle, launcher);
-  writeFileSync(plugin, idle);
-  place = join(engine.folder, "incidents");
-  mkdirSync(place);
-  symlinkSync(join(repositoryRoot, "node_modules"), join(engine.folder, "node_modules"));
-  const runtime = { name: "nodejs", options: { typescript: false } };
-  const files = {
-    "Pulumi.yaml": JSON.stringify({ name: "incidents", runtime }),
-    "package.json": JSON.stringify({ type: "module", main: "index.ts" }),
-    "index.ts": `import { EtcdCluster } from ${JSON.stringify(join(repositoryRoot, "components/index.ts"))};
-      new EtcdCluster("etcd", JSON.parse(process.env.SETTINGS));`,
-    node: "node",
-    etcd: "etcd",
-  };
-  for (const [file, text] of Object.entries(files)) writeFileSync(join(place, file), text);
+  place = createIdleProject(engine, "incidents");
   settings.artifacts = { node: { path: join(place, "node") }, etcd: { path: join(place, "etcd") } };
   await run("stack init dev");
   await run(up);
@@ -208,5 +195,19 @@ void test("--take-back undoes a volume's replacement only if the old one is usab
   assert.deepEqual(
     undoable.map(({ id }) => id),
     [usable],
+  );
+});
+
+void test("the deploy policy allows every call that Pulumi has made", () => {
+  const policy = buildDeployPolicy({ ...labScope, cluster: "etcd" });
+  assertPolicyCoversCalls(policy, readCalls(join(lab.folder, "calls.jsonl")));
+});
+
+void test("another cluster's deploy policy deletes nothing of this one", async () => {
+  const policy = JSON.stringify(buildDeployPolicy({ ...labScope, cluster: "etc" }));
+  await assertCannotDeleteCluster(
+    lab.lab.endpoint,
+    await createRoleSession(aws, "other", policy),
+    "etcd",
   );
 });

@@ -1,7 +1,8 @@
 /** Defines the commands that work on Pulumi's state and the AWS account. */
 
-import type { Command } from "commander";
+import { Argument, type Command } from "commander";
 import type { AcceptCommandOptions } from "../../../accept/command.ts";
+import type { PolicyOptions } from "../../commands/policy.ts";
 import { confirmByClusterName } from "../../stack/confirmation.ts";
 import {
   createConfirmOption,
@@ -51,6 +52,8 @@ export function addStackCommands(program: Command): void {
       ),
     );
 
+  addPolicyCommand(program);
+
   defineCommand(program, "explain-denied [file]", {
     summary: "explain the access-denied errors of a `pulumi up`",
     description:
@@ -94,6 +97,39 @@ export function addStackCommands(program: Command): void {
           const { runAcceptCommand } = await import("../../../accept/command.ts");
           return runAcceptCommand({ adminCidr: [], run: [], ...options });
         },
+      ),
+    );
+}
+
+function addPolicyCommand(program: Command): void {
+  defineCommand(program, "policy", {
+    summary: "print the IAM policy for a role that runs Pulumi",
+    description:
+      "Prints an inline policy for one cluster, which need not exist yet. Needs neither a stack nor credentials.",
+    examples: ["policy deploy --cluster shop --region eu-central-1 --account 123456789012"],
+  })
+    .addArgument(new Argument("<role>", "what the role may do").choices(["deploy", "preview"]))
+    .option("--cluster <name>", "the cluster's name (required)")
+    .option("--region <region>", "its region (required)")
+    .option("--account <id>", "its AWS account (required)")
+    .option(
+      "--permissions-boundary <arn>",
+      "its `permissionsBoundary`, which every role must then have",
+    )
+    .option("--iam-path <path>", "its `iamPath`")
+    .option("--kms-key-arn <arn>", "its `kmsKeyArn`")
+    .option("--domain <domain>", "its `domain`")
+    .option(
+      "--network-ids <ids...>",
+      "the ids in `existingNetwork` and `machines.securityGroupIds`",
+    )
+    .option("--parameter-names <names...>", "each client's `parameterName`; a name may end in `*`")
+    .action(
+      withExitCode(async (role: "deploy" | "preview", options: PolicyOptions) =>
+        (await import("../../commands/policy.ts")).runPolicyCommand(role, {
+          ...program.opts<PolicyOptions>(),
+          ...options,
+        }),
       ),
     );
 }

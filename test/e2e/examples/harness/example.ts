@@ -21,6 +21,8 @@ export interface ExampleOptions {
   readonly project?: string;
   /** What is done before the first `up`. */
   readonly prepare?: Body;
+  /** What is done after `destroy`, before the account must be as it was. */
+  readonly finish?: Body;
   /** Time limit of its first `up`, in seconds; 600 by default. */
   readonly upSeconds?: number;
 }
@@ -71,6 +73,7 @@ export function example(name: string, body: Body, options: ExampleOptions = {}):
       await timed("the test", () => body(stack, context));
       await timed("up without a change", () => stack.upWithoutChange());
       await timed("destroy", () => stack.destroy());
+      await options.finish?.(stack, context);
       // The lab's world follows the records of the API within moments.
       await waitFor("nothing that destroy left", 30, async () => {
         assert.deepEqual(await account(), before);

@@ -1,9 +1,14 @@
-/** Tests the lab's size, and `make down`. */
+/** Tests the lab's size, `make down`, and the permissions that the whole run needed. */
 
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { closeSync, openSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
+import { buildDeployPolicy } from "../../../../components/plan/policies/deployPolicies.ts";
 import { takeLabInventory } from "../../../../lab/machines/inventory.ts";
+import { labRunFolder } from "../../../../lab/paths.ts";
+import { assertPolicyCoversCalls, labScope } from "../../../support/lab/deployRoles.ts";
+import { readCalls } from "../../security/recording.ts";
 import { make } from "../support.ts";
 import { last, paste } from "./shared.ts";
 
@@ -25,13 +30,23 @@ export function downTests(): void {
     assert.ok(kibibytes < 4 * 1024 * 1024);
   });
 
+  let callLog: number;
+
   test("make down leaves nothing, and a second one has nothing to do", async (t) => {
     assert.equal(last.trim(), "make down");
+    // `make down` deletes the log, but an open file stays readable.
+    callLog = openSync(join(labRunFolder, "calls.jsonl"), "r");
     t.diagnostic(`make down: ${(await paste([last], 120)).toFixed(1)} s`);
     const left = takeLabInventory();
     for (const [kind, things] of Object.entries(left))
       assert.deepEqual(things, [], `${kind} left behind`);
     const again = await make("down", {}, 60);
     assert.equal(again.code, 0, again.stdout + again.stderr);
+  });
+
+  test("the deploy policy allows every call of Pulumi, from the first up to destroy", () => {
+    const calls = readCalls(callLog);
+    closeSync(callLog);
+    assertPolicyCoversCalls(buildDeployPolicy({ ...labScope, cluster: "etcd-dev" }), calls);
   });
 }

@@ -1,0 +1,7 @@
+config:
+  aws:region: eu-central-1
+  deployer:adminCidrs:
+    # Who may reach the bastion. On AWS, put the address of the machine that runs `pulumi up` here instead.
+    # 198.18.0.0/15 is reserved for benchmarks (RFC 2544) and never routed on the internet, so it admits no address there;
+    # in the lab it is the link between the host and the VPC.
+    - 198.18.0.0/15
