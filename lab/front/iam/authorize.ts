@@ -96,9 +96,14 @@ export class IamAuthorizer {
     onPermissions: (needs: readonly IamAccessRequest[]) => void = () => undefined,
   ): Promise<void> {
     if (call.caller.kind === "admin" && isProviderRequest(call.request)) {
-      // An unmapped call must not fail for the administrator, but must show in the log.
+      // An unmapped call must not fail for the administrator, but must show in the log. A failed
+      // lookup in moto says nothing about the permissions.
       const unmapped = { action: `${call.service}:${call.operation}`, resource: "*", context: {} };
-      onPermissions(await this.listPermissions(call).catch(() => [unmapped]));
+      onPermissions(
+        await this.listPermissions(call).catch((error: unknown) =>
+          error instanceof AwsApiError ? [unmapped] : [],
+        ),
+      );
     }
     try {
       if (call.caller.kind === "role") {

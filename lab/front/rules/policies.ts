@@ -43,7 +43,7 @@ function validatePolicyDocument(
         code,
         `Actions/Conditions must be prefaced by a vendor, e.g., iam, sdb, ec2, etc.: ${action}`,
       );
-    if (!principals && statement.resources === undefined)
+    if (!principals && (statement.resources ?? statement.notResources) === undefined)
       throw new AwsApiError(code, "Policy statement must contain resources.");
     if (principals !== (statement.principals !== undefined)) {
       throw new AwsApiError(
