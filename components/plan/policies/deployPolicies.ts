@@ -61,7 +61,10 @@ function listNamedArns(
   const names = buildPhysicalNames(cluster, scope.region);
   const listIamArns = (type: string, owners: string[]): string[] =>
     owners.map((owner) => formatArn(scope, "iam", type + iamPath + names.role(owner), ""));
-  const parameters = [`/${cluster}/m?/*`, `/${cluster}/bastion/*`, ...parameterNames].map((name) =>
+  const connections = parameterNames.flatMap((name) =>
+    name.endsWith("*") ? name : [name, `${name}.gateway`],
+  );
+  const parameters = [`/${cluster}/m?/*`, `/${cluster}/bastion/*`, ...connections].map((name) =>
     formatArn(scope, "ssm", `parameter/${name.replace(/^\//, "")}`),
   );
   return {

@@ -35,7 +35,7 @@ async function listAllowed(role: PolicyDocument, calls: readonly Call[]): Promis
     accountId,
     principal: `arn:aws:iam::${accountId}:role/ci`,
     role,
-    bucket: buildBackupBucketPolicy(bucketArn),
+    bucket: buildBackupBucketPolicy(bucketArn, scope),
     key: buildKmsKeyPolicy(scope),
   };
   const decisions = await Promise.all(
@@ -104,6 +104,15 @@ test("with a boundary, it grants nothing to a role without that boundary", async
     ["iam:CreatePolicyVersion", permissionsBoundary],
   ]);
   expect(allowed).toEqual(listGrants(bounded));
+});
+
+test("a parameter's name covers its gateway connection, and no other name", async () => {
+  const puts = ["", ".gateway", "2"].map((end): Call => [
+    "ssm:PutParameter",
+    `arn:aws:ssm:${region}:${accountId}:parameter/app/etcd${end}`,
+  ]);
+  const policy = buildDeployPolicy({ ...scope, parameterNames: ["/app/etcd"] });
+  expect(await listAllowed(policy, puts)).toEqual(puts.slice(0, 2));
 });
 
 test("beside ReadOnlyAccess, the preview role reads no data", async () => {
