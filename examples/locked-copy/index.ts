@@ -29,10 +29,15 @@ const { bucket, arn } = new aws.s3.Bucket(
   { objectLockEnabled: true, forceDestroy: !protect },
   { protect },
 );
-const lock = new aws.s3.BucketObjectLockConfiguration("copy", {
-  bucket,
-  rule: { defaultRetention: { mode: "COMPLIANCE", days } },
-});
+const lock = new aws.s3.BucketObjectLockConfiguration(
+  "copy",
+  {
+    bucket,
+    rule: { defaultRetention: { mode: "COMPLIANCE", days } },
+  },
+  // The rule ends with the bucket, and stays if locked objects make a destroy fail.
+  { retainOnDelete: true },
+);
 const encryption = { sseAlgorithm: "aws:kms", kmsMasterKeyId: key.arn };
 new aws.s3.BucketServerSideEncryptionConfiguration("copy", {
   bucket,
