@@ -53,7 +53,12 @@ export class Benchmark {
 
   /** Writes through all members at a steady rate, until `end` or for an hour. */
   startWriting(perSecond: number): void {
-    const args = this.#buildArguments(`--rate=${perSecond}`, `--total=${3600 * perSecond}`);
+    // The program never catches up, so it gets enough clients for half a second's latency.
+    const args = this.#buildArguments(
+      `--clients=${Math.ceil(perSecond / 2)}`,
+      `--rate=${perSecond}`,
+      `--total=${3600 * perSecond}`,
+    );
     this.#writer = spawn("nsenter", args, { stdio: "ignore" });
   }
 
