@@ -66,6 +66,14 @@ export function deriveEtcdMemorySettings(
   };
 }
 
+/** A notice for a database that cannot stay in the page cache, however little memory etcd uses. */
+export function describeOversizedDatabase(dbBytes: number, machineMiB: number): string | undefined {
+  const dbMiB = Math.round(dbBytes / 2 ** 20);
+  return dbMiB > computeEtcdBudgetMiB(machineMiB)
+    ? `its database of ${dbMiB} MiB does not fit in memory, so etcd takes minutes to start. Remedy: a larger instanceType`
+    : undefined;
+}
+
 /** Above this, memory counts as low. Garbage alone takes etcd to 75 %. */
 export const lowMemoryPercent = 85;
 

@@ -4,7 +4,10 @@ import { existsSync } from "node:fs";
 import { stat, statfs } from "node:fs/promises";
 
 import type { AgentResponse } from "../../../components/contract/agentApi.ts";
-import { lowMemoryPercent } from "../../../components/contract/memory.ts";
+import {
+  describeOversizedDatabase,
+  lowMemoryPercent,
+} from "../../../components/contract/memory.ts";
 import { type AgentState, readAgentState } from "../adapters/machine/agentState.ts";
 import { readBootScriptNotice } from "../adapters/machine/bootScript.ts";
 import { readVolumeIdInUse } from "../adapters/volume/device.ts";
@@ -12,7 +15,7 @@ import { listDivergedCopies } from "../adapters/volume/divergedCopies.ts";
 import { isErrno, readFileIfExists } from "../adapters/os/files.ts";
 import { loadCachedApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
-import { readMemoryPeak } from "../adapters/machine/memory.ts";
+import { readMachineMemoryMiB, readMemoryPeak } from "../adapters/machine/memory.ts";
 import { readEarliestCertificateExpiry } from "../adapters/machine/tlsFiles.ts";
 import { readInstanceId } from "../adapters/aws/imds.ts";
 import { paths } from "../adapters/os/paths.ts";
@@ -51,7 +54,11 @@ const serviceWatch = new EtcdServiceWatch();
 
 /** One read at a time: on a hung volume, each would keep one of the agent's threads. */
 const readVolume = cacheAsync(
-  async () => ({ ...(await readVolumeFacts()), ...(await readDivergedCopies()) }),
+  async () => ({
+    facts: { ...(await readVolumeFacts()), ...(await readDivergedCopies()) },
+    // A starting etcd does not report its size.
+    database: await stat(paths.database).catch(() => undefined),
+  }),
   0,
 );
 
@@ -110,6 +117,7 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
     existsSync(paths.rebootRequired) ? reboot : [],
     bootScript ?? [],
     isMemoryLow ? `its memory in use has reached ${memoryPercent} %` : [],
+    describeOversizedDatabase(volume?.database?.size ?? 0, readMachineMemoryMiB(config)) ?? [],
   ].flat();
   return {
     name: config.member,
@@ -126,7 +134,7 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
     quotaBytes: getQuotaBytes(config),
     isCertificateExpired: expiry === undefined ? undefined : expiry < Date.now(),
     ...(isMemoryLow && { isMemoryLow }),
-    ...volume,
+    ...volume?.facts,
     ...etcd,
     // A hung volume overrides etcd's health, because etcd may still answer reads.
     ...(isHanging ? { health: "its volume hangs" } : {}),

@@ -1,7 +1,7 @@
 /** Tests the agent's `status` against a real etcd that is changed by hand, on a failing machine. */
 
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { statusResponseSchema } from "../../../components/contract/agentResponses.ts";
@@ -93,4 +93,13 @@ test("an etcd that cannot be executed is told from one that restarts for another
   mkdirSync(folder);
   writeFileSync(join(folder, "etcd"), "", { mode: 0o644 });
   assert.equal((await runStatus()).etcdFailure, `spawn ${folder}/etcd EACCES`);
+});
+
+test("a database that exceeds the memory is named, although etcd does not answer", async () => {
+  assert.equal((await runStatus()).notice, undefined);
+  truncateSync(onM1("var/lib/etcd/data/member/snap/db"), 2 ** 42);
+  assert.equal(
+    (await runStatus()).notice,
+    "its database of 4194304 MiB does not fit in memory, so etcd takes minutes to start. Remedy: a larger instanceType",
+  );
 });
