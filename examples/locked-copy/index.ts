@@ -27,7 +27,8 @@ const key = new aws.kms.Key(
 const { bucket, arn } = new aws.s3.Bucket(
   "etcd-locked-copy",
   { objectLockEnabled: true, forceDestroy: !protect },
-  { protect },
+  // If locked objects make a destroy fail, the key that opens them must stay too.
+  { protect, dependsOn: key },
 );
 const lock = new aws.s3.BucketObjectLockConfiguration(
   "copy",

@@ -1,8 +1,12 @@
 /** Asks the policy simulator what the cluster's account can do to examples/locked-copy. */
 
+import * as pulumi from "@pulumi/pulumi";
+
 import { buildReplicationRolePolicy } from "../../../components/plan/policies/replicationPolicies.ts";
 import { buildBucketPolicy, buildKeyPolicy } from "../../../examples/locked-copy/policies.ts";
 import { decide, type PolicyDocument } from "../../e2e/security/simulator.ts";
+import { answers, outputs } from "../../support/awsMocks.ts";
+import { record } from "../../support/recordingMocks.ts";
 
 const [first, accountId, region] = ["arn:aws:iam::123456789012", "999999999999", "eu-west-1"];
 const source = `${first}:role/platform/etcd-backup-copy-eu-central-1`;
@@ -79,4 +83,18 @@ test("a sealed copy admits only its own account", async () => {
 
 test("a source that is no single role is refused", () => {
   expect(() => buildBucketPolicy(copy.bucketArn, `${first}:role/*`)).toThrow(/^sourceRoleArn is /);
+});
+
+test("a destroy that cannot delete the locked bucket keeps its key", async () => {
+  pulumi.runtime.setAllConfig({ "aws:region": region });
+  const found = await record(
+    () => jest.requireActual<object>("../../../examples/locked-copy/index.ts"),
+    {
+      ...outputs,
+      "aws:s3/bucketObjectLockConfiguration:BucketObjectLockConfiguration": () => ({}),
+    },
+    answers,
+  );
+  const { typedDependencies } = found.find("aws:s3/bucket:Bucket", "etcd-locked-copy");
+  expect(typedDependencies).toEqual(["aws:kms/key:Key copy"]);
 });
