@@ -7,6 +7,10 @@ import { z } from "zod";
 
 import type { AccessControlConfig } from "../../../../components/contract/accessControl.ts";
 import {
+  initialCaRotation,
+  isForbiddenCaRollback,
+} from "../../../../components/contract/authorities.ts";
+import {
   memberConfigSchema,
   type MemberConfig,
 } from "../../../../components/contract/memberConfig.ts";
@@ -16,8 +20,13 @@ import { describeError, logLine } from "../os/log.ts";
 import { paths } from "../os/paths.ts";
 import { fetchDesiredStateJson, type Machine } from "./desiredState.ts";
 
+const { authorities, roots } = memberConfigSchema.shape.certificates.shape;
+
 /** Ignores all other fields, because the newest desired state may be for a newer agent. */
-const wantedAccessSchema = z.object({ access: memberConfigSchema.shape.access });
+const wantedAccessSchema = z.object({
+  access: memberConfigSchema.shape.access,
+  certificates: z.object({ authorities, roots }),
+});
 
 /** Copies the newest desired state to this machine and returns it; undefined if there is none. */
 export async function fetchWantedStateJson(machine: Machine): Promise<string | undefined> {
@@ -32,8 +41,9 @@ export async function fetchWantedStateJson(machine: Machine): Promise<string | u
 }
 
 /**
- * Reads the newest access settings that this machine has fetched. The approved ones apply only
- * before the first fetch, because they may grant permissions that have been removed since.
+ * Reads the newest access settings that this machine has fetched. The approved ones may grant
+ * permissions that have been removed since. They apply only before the first fetch, and in place of
+ * those from a stale Pulumi state, which would replace the clients' passwords with a dropped CA's.
  */
 export async function loadCachedWantedAccess(
   machine: Machine,
@@ -48,5 +58,11 @@ export async function loadCachedWantedAccess(
       `this agent does not understand the access settings of the desired state ${sha256}; run \`pulumi up\` to update it`,
     );
   }
-  return data.access;
+  const isStale = (["authorities", "roots"] as const).some((field) =>
+    isForbiddenCaRollback(
+      approved.certificates[field] ?? initialCaRotation,
+      data.certificates[field] ?? initialCaRotation,
+    ),
+  );
+  return isStale ? approved.access : data.access;
 }
