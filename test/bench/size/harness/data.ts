@@ -10,6 +10,7 @@ import { runOnMember } from "../../../../lab/cli/fault/processes.ts";
 import { must } from "../../../e2e/lab/support.ts";
 import type { BulkLoad, BulkOutcome } from "./bulkWriter.ts";
 import { printProgress, scaleSize } from "./options.ts";
+import { eventually } from "../../../support/poll.ts";
 
 export const suitePrefix = "size/";
 export const fillPrefix = `${suitePrefix}fill/`;
@@ -54,8 +55,13 @@ export function readLeaderStatus(
   return readField(cluster, field, "endpoint", "status");
 }
 
+/** Asks again, because a member does not answer while it hashes a database that exceeds its memory. */
 export function countKeys(cluster: Cluster, prefix: string): Promise<number> {
-  return readField(cluster, "Count", "get", prefix, "--prefix", "--count-only");
+  return eventually(
+    () => readField(cluster, "Count", "get", prefix, "--prefix", "--count-only"),
+    60,
+    2000,
+  );
 }
 
 async function clearData(cluster: Cluster): Promise<void> {
