@@ -12,7 +12,7 @@ import type { PolicyScope, PolicyStatement } from "./policyDocument.ts";
 
 export type BucketOwner = Pick<PolicyScope, "cluster" | "region">;
 
-/** What Pulumi and operators write. Whoever writes a member's logins or agent is root on it. */
+/** Objects that Pulumi and operators write. Write access to logins or the agent grants root. */
 const keysOfPeople = [
   bucketKeys.description,
   bucketKeys.config("*", "*"),

@@ -191,7 +191,7 @@ function buildKeyStatements(scope: DeployScope): PolicyStatement[] {
       Sid: "CreateKeys",
       Effect: "Allow",
       Action: ["kms:CreateKey", "kms:TagResource"],
-      // Every existing key has a hyphen in its id. Whoever may tag one could then delete it.
+      // Excludes existing keys, whose ids have hyphens: tagging one would allow deleting it.
       NotResource: `arn:${scope.partition}:kms:*:*:key/*-*`,
       Condition: { StringEquals: { [requestTag]: [cluster, replicaTag] } },
     },

@@ -136,7 +136,7 @@ export async function listEc2DeployPermissions(
     : [buildAccessRequest(`ec2:${operation}`, `arn:aws:ec2:${region}:${labAccountId}:*/*`)];
 }
 
-/** Whoever gives an auto scaling group a launch template must be allowed to launch from it. */
+/** Setting an Auto Scaling group's launch template requires permission to launch from it. */
 export async function listTemplateLaunchPermissions(
   call: AwsApiCall,
   clients: MotoClients,
