@@ -107,9 +107,7 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
   const etcdFailure = isRestarting ? await settle("etcdFailure", readEtcdFailure()) : undefined;
   const memoryPercent = (await settle("memory", readMemoryPeak())) ?? 0;
   const isMemoryLow = memoryPercent > lowMemoryPercent;
-  // Without a window, apt's timer installs the updates, and nothing would clear a past failure.
-  const updateFailure =
-    config.maintenanceWindow && (await settle("osUpdate", readFileIfExists(paths.osUpdateFailure)));
+  const updateFailure = await settle("osUpdate", readFileIfExists(paths.osUpdateFailure));
   const turn = config.maintenanceWindow === undefined ? "its turn" : "the maintenance window";
   const reboot =
     config.rebootForUpdates === true
@@ -118,9 +116,7 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
   const notices = [
     notice?.trim() ?? [],
     existsSync(paths.rebootRequired) ? reboot : [],
-    updateFailure === undefined
-      ? []
-      : `Debian's updates failed in the last maintenance window: ${updateFailure}`,
+    updateFailure === undefined ? [] : `Debian's last updates failed: ${updateFailure}`,
     bootScript ?? [],
     isMemoryLow ? `its memory in use has reached ${memoryPercent} %` : [],
     describeOversizedDatabase(volume?.database?.size ?? 0, readMachineMemoryMiB(config)) ?? [],

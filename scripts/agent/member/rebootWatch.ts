@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 
 import { agentBinaryPath } from "../../../components/contract/machinePaths.ts";
+import { configureAptTimer } from "../adapters/machine/aptTimer.ts";
 import { loadCachedApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
@@ -42,11 +43,11 @@ export function createOsUpdateTick(machine: Machine): () => Promise<void> {
  * neither apt nor the renewal of the update lock.
  */
 async function attemptOsUpdate(machine: Machine): Promise<string | undefined> {
+  await configureAptTimer();
   const { config } = await loadCachedApprovedState(machine);
   if (config.maintenanceWindow === undefined) return undefined;
   // Imported lazily, to keep the agent's memory small.
-  const { isOsUpdateDue, suspendAptTimer } = await import("../rollout/osUpdate.ts");
-  await suspendAptTimer();
+  const { isOsUpdateDue } = await import("../rollout/osUpdate.ts");
   if (!(await isOsUpdateDue(config))) return undefined;
   const unit = ["--unit=etcd-os-update", "--property=KillMode=process", "--collect"];
   const args = [...unit, "--quiet", "--pipe", "--wait", agentBinaryPath, "os-update"];

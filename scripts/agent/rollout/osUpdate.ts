@@ -1,6 +1,6 @@
 /**
  * The command `os-update`: installs Debian's updates in the maintenance window, one member at a
- * time. Without a window, apt's own timer installs them.
+ * time. Without a window, apt's timer starts the command on the member's day of the week.
  */
 
 import { existsSync } from "node:fs";
@@ -13,7 +13,7 @@ import { loadCachedApprovedState, loadMachineIdentity } from "../adapters/machin
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
 import { paths } from "../adapters/os/paths.ts";
-import { runOrThrow, runProgram } from "../adapters/os/process.ts";
+import { runProgram } from "../adapters/os/process.ts";
 import { findWindowStart } from "../decisions/maintenanceWindow.ts";
 import { findRestartBlocker } from "./reboot.ts";
 import { readReplacementRequest } from "./replaceMachine.ts";
@@ -24,20 +24,6 @@ const aptTimeoutSeconds = 86_400;
 
 /** A download of package lists is safe to kill, and the other members wait for it. */
 const packageListsTimeoutSeconds = 600;
-
-/**
- * Skips the run of apt's timer while the approved desired state has a window. The condition reads
- * that file itself, so updates resume even if an agent that knows no window is installed.
- */
-const aptTimerDropIn = `[Service]
-ExecCondition=/bin/sh -c '! grep -qs "maintenanceWindow.:{" "${paths.configs}/$$(cat ${paths.approved}).json"'
-`;
-
-export async function suspendAptTimer(): Promise<void> {
-  if (await writeFileDurably(paths.aptDropIn, aptTimerDropIn, { mode: 0o644 })) {
-    await runOrThrow("systemctl", ["daemon-reload"]);
-  }
-}
 
 /** Whether the maintenance window is open, and this machine has not run apt in it yet. */
 export async function isOsUpdateDue({ maintenanceWindow }: MemberConfig): Promise<boolean> {
@@ -82,6 +68,10 @@ async function runApt(): Promise<void> {
 export async function updateOsIfAllowed(): Promise<{ readonly kind: "done" } | UpdateBlocked> {
   const machine = await loadMachineIdentity();
   const { config } = await loadCachedApprovedState(machine);
+  if (config.maintenanceWindow === undefined) {
+    await runApt();
+    return { kind: "done" };
+  }
   if (!(await isOsUpdateDue(config))) return { kind: "wait", needs: "the next maintenance window" };
   const { record } = await requireClusterRecord(machine.bucket);
   const findBlocker = async (): Promise<UpdateBlocked | undefined> => {

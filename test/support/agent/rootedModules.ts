@@ -29,6 +29,6 @@ export * from "../../../scripts/agent/member/runAction.ts";
 export * from "../../../scripts/agent/recovery/newGeneration.ts";
 export * from "../../../scripts/agent/rollout/caRotation.ts";
 export * from "../../../scripts/agent/rollout/converge.ts";
-export * from "../../../scripts/agent/rollout/osUpdate.ts";
+export * from "../../../scripts/agent/adapters/machine/aptTimer.ts";
 export * from "../../../scripts/agent/rollout/updateLock.ts";
 export * from "../../../scripts/agent/member/observeEtcd.ts";

@@ -114,7 +114,7 @@ export const paths = {
   aptUpgradeStamp: `${agentRootFolder}/var/lib/apt/periodic/upgrade-stamp`,
   /** When apt last ran in a maintenance window, in milliseconds since 1970. */
   osUpdatedAt: `${agentRootFolder}/var/cache/etcd-cluster/os-updated-at`,
-  /** Why the updates of the last maintenance window failed; absent if they succeeded. */
+  /** Why the last updates failed; absent if they succeeded. */
   osUpdateFailure: `${agentRootFolder}/var/cache/etcd-cluster/os-update-failure`,
   bootScriptResult: `${agentRootFolder}${bootScriptResultPath}`,
   /** Exists while the data volume hangs. */

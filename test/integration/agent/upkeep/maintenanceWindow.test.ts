@@ -103,16 +103,16 @@ test("in the window, neither an update nor a reboot disturbs a running boot scri
   assert.deepEqual(answers, ["the boot script to finish", "the boot script to finish", ""]);
 });
 
-/** Runs `os-update` on m3 as in a new window; returns what `events` and `status` then show. */
+/** Runs `os-update` on m3 as if it were due; returns what `events` and `status` then show. */
 async function updateM3() {
   const cache = join(cluster.root("m3"), "var/cache/etcd-cluster");
-  rmSync(join(cache, "events"), { force: true });
+  writeOn("m3", "var/cache/etcd-cluster/events", "");
   const exitCode = await eventually(async () => {
     const ran = await cluster.agent("m3", "os-update");
     assert.notEqual(readRuns(), "", ran.stdout + ran.stderr);
     return ran.exitCode;
   });
-  rmSync(join(cache, "os-updated-at"));
+  rmSync(join(cache, "os-updated-at"), { force: true });
   writeFileSync(runs, "");
   const failures = readFileSync(join(cache, "events"), "utf8").match(/Debian's updates have[^"]*/g);
   return { exitCode, failures, notice: await readNoticeOfM3() };
@@ -126,7 +126,7 @@ async function readNoticeOfM3(): Promise<string | undefined> {
 const expectFailure = (cause: string) => ({
   exitCode: 1,
   failures: [`Debian's updates have failed: ${cause}`],
-  notice: `Debian's updates failed in the last maintenance window: ${cause}`,
+  notice: `Debian's last updates failed: ${cause}`,
 });
 
 test("updates that fail are reported, although apt's script exits with 0", async (t) => {
@@ -140,24 +140,26 @@ test("updates that fail are reported, although apt's script exits with 0", async
   );
 });
 
-test("an unreachable mirror is a failure, until an update succeeds or the window is removed", async (t) => {
-  t.after(() => {
+for (const [when, window] of [
+  ["in a window", windowIn(-60)],
+  ["without a window", undefined],
+] as const) {
+  test(`${when}, an unreachable mirror is a failure until an update succeeds`, async (t) => {
+    t.after(() => {
+      installAptGet("m3", mirrorPort);
+    });
+    cluster.desireWindow(window);
+    installAptGet("m3", closedPort);
+    const plain = await execa(join(cluster.root("m3"), "usr/bin/apt-get"), ["update"]);
+    assert.match(plain.stderr, /^W: Failed to fetch/m);
+    assert.deepEqual(
+      await updateM3(),
+      expectFailure("the package lists could not be fetched, and `sudo apt-get update` says why"),
+    );
     installAptGet("m3", mirrorPort);
-    cluster.desireWindow(windowIn(-60));
+    assert.deepEqual(await updateM3(), { exitCode: 0, failures: null, notice: undefined });
   });
-  installAptGet("m3", closedPort);
-  const plain = await execa(join(cluster.root("m3"), "usr/bin/apt-get"), ["update"]);
-  assert.match(plain.stderr, /^W: Failed to fetch/m);
-  assert.deepEqual(
-    await updateM3(),
-    expectFailure("the package lists could not be fetched, and `sudo apt-get update` says why"),
-  );
-  cluster.desireWindow(undefined);
-  assert.equal(await readNoticeOfM3(), undefined);
-  cluster.desireWindow(windowIn(-60));
-  installAptGet("m3", mirrorPort);
-  assert.deepEqual(await updateM3(), { exitCode: 0, failures: null, notice: undefined });
-});
+}
 
 test("in the window, members update once, one at a time, while the others are healthy", async () => {
   cluster.desireWindow(windowIn(-60));
@@ -187,8 +189,8 @@ test("apt's timer is skipped only while the desired state has a window", async (
   process.env["PATH"] = `${cluster.root("m1")}/bin:${path}`;
   t.after(() => (process.env["PATH"] = path));
   const agent = loadAgentAtRoot(cluster.root("m1"));
-  await agent.suspendAptTimer();
-  await agent.suspendAptTimer();
+  await agent.configureAptTimer();
+  await agent.configureAptTimer();
   assert.equal(readFileSync(cluster.root("systemctl"), "utf8"), "daemon-reload\n");
   const dropIn = readFileSync(agent.paths.aptDropIn, "utf8");
   const script = /^ExecCondition=\/bin\/sh -c '([^']+)'$/m.exec(dropIn)?.[1] ?? assert.fail(dropIn);
@@ -197,7 +199,6 @@ test("apt's timer is skipped only while the desired state has a window", async (
   assert.equal(await check(), 1);
   cluster.desireWindow(undefined);
   assert.equal(await check(), 0);
-  assert.equal(await ask("m3"), "the next maintenance window");
 });
 
 test("a defragmentation waits for the window, and for the update lock", async (t) => {
