@@ -1,7 +1,6 @@
 /** What a viewer and an admin can and cannot do without the state. */
 
 import assert from "node:assert/strict";
-import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { AutoScaling } from "@aws-sdk/client-auto-scaling";
@@ -14,17 +13,9 @@ import { assumeRole, changeSettings, listOperators, readEtcdStarts } from "./sho
 import { readOutputs, signIn, ssh } from "./shop.ts";
 import { encodeRemoteCommand } from "../../../../components/contract/agentWire.ts";
 
-/** Takes this release, if the cluster began with an earlier one, and then adds the people. */
 export async function addPeople(stack: ExampleStack): Promise<void> {
   const outputs = await readOutputs(stack);
   const starts = await readEtcdStarts(outputs);
-  const earlier = join(stack.folder, "node_modules");
-  if (existsSync(earlier)) {
-    rmSync(earlier, { recursive: true });
-    await stack.up(1200);
-    assert.deepEqual(await readEtcdStarts(outputs), starts);
-    assert.deepEqual(await readOutputs(stack), outputs);
-  }
   await changeSettings(stack, {
     operators: listOperators(stack, "ada", "lea", "vic"),
     clientCertificates: {

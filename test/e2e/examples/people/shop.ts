@@ -1,12 +1,12 @@
 /** The cluster of the program `people`: its settings, its machines, and the people who use it. */
 
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { STS } from "@aws-sdk/client-sts";
 import { listLabMachines } from "../../../../lab/cli/fault/members.ts";
 import { defaultLabEtcdVersion, findBuiltEtcdFolder } from "../../../../lab/toolchain/artifacts.ts";
-import { inside, run, type Outcome } from "../../lab/support.ts";
+import { inside, must, run, type Outcome } from "../../lab/support.ts";
 import type { ExampleStack } from "../harness/stack.ts";
 import { assertOnlyToleratedAlarms } from "../../../support/toleratedAlarms.ts";
 
@@ -47,6 +47,14 @@ export async function changeSettings(stack: ExampleStack, changes: object): Prom
   const text = JSON.stringify({ ...before, ...changes, revokedClientKeys });
   writeFileSync(file, text);
   await stack.set("settings", text);
+}
+
+/** Creates the people's SSH keys, and the folders in which `signIn` runs their commands. */
+export async function createPeople({ folder }: ExampleStack): Promise<void> {
+  for (const name of ["empty", "bin"]) mkdirSync(join(folder, name));
+  symlinkSync(process.execPath, join(folder, "bin/node"));
+  for (const name of ["ada", "lea", "vic"])
+    await must("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", join(folder, name)]);
 }
 
 /** The setting `operators` for these people. Only vic is a viewer. */

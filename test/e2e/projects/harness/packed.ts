@@ -1,7 +1,8 @@
 /** Builds the npm package for tests. */
 
 import { createHash } from "node:crypto";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { must, repository } from "../../lab/support.ts";
@@ -9,6 +10,21 @@ import { must, repository } from "../../lab/support.ts";
 /** Packs the component into a folder, as it would be published; returns the archive's path. */
 export function pack(into: string): Promise<string> {
   return npmPack(into, join(repository, "components"));
+}
+
+/** Builds and packs the release of a commit, with that commit's own dependencies. */
+export async function packRelease(commit: string, into: string): Promise<string> {
+  const checkout = mkdtempSync(join(tmpdir(), "etcd-release-"));
+  try {
+    const archive = join(checkout, "release.tar");
+    await must("git", ["archive", "--output", archive, commit], { cwd: repository });
+    await must("tar", ["-xf", archive], { cwd: checkout });
+    const install = ["ci", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"];
+    await must("npm", install, { cwd: checkout, timeoutSeconds: 600 });
+    return await npmPack(into, join(checkout, "components"));
+  } finally {
+    rmSync(checkout, { recursive: true, force: true });
+  }
 }
 
 async function npmPack(into: string, folder: string, ...options: string[]): Promise<string> {

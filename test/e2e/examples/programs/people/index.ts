@@ -42,10 +42,9 @@ const assumeRolePolicy = aws.getCallerIdentityOutput().accountId.apply((account)
   return JSON.stringify({ Version: "2012-10-17", Statement });
 });
 
-// Without settings, the program also runs with a release that has no such policies.
-const policies = settings && { viewer: cluster.viewerPolicy, operator: cluster.operatorPolicy };
+const policies = { viewer: cluster.viewerPolicy, operator: cluster.operatorPolicy };
 export const roles = Object.fromEntries(
-  Object.entries(policies ?? {}).map(([name, policy]) => {
+  Object.entries(policies).map(([name, policy]) => {
     const role = new aws.iam.Role(name, { name: `people-${name}`, assumeRolePolicy });
     new aws.iam.RolePolicy(name, { name, role: role.name, policy });
     return [name, role.arn];
