@@ -35,7 +35,8 @@ export function parseTimeOption(option: string, text: string, now = processStart
     const Kind = /M\d/.test(clean) ? InvalidTimeError : UsageError;
     refuse("M could be minutes or months: write m for minutes", Kind);
   }
-  const [, from, to] = /^(\S+Z)\.\.(\S+Z)$/.exec(clean) ?? [];
+  const [, from, to] =
+    /^(\S+Z)\.\.(\S+Z)$/.exec(clean) ?? /^(\d\d?:\d\d)-(\d\d?:\d\d)$/.exec(clean) ?? [];
   if (from !== undefined) refuse(`this is a range: give ${from} or ${to ?? ""}`, InvalidTimeError);
   const time = parseTimestamp(clean, now);
   if (typeof time === "number") return time;

@@ -12,7 +12,8 @@ const timeZoneOffsetHours: Readonly<Record<string, number>> = {
   "Taiwan CST": 8, "India IST": 5.5, "Irish IST": 1, "Israel IST": 2,
 };
 
-const offsetPattern = String.raw`[+-](?:(?:[01]\d|2[0-3])(?::?[0-5]\d)?|\d(?::[0-5]\d)?)`;
+/** Zones range from -12 to +14. The `-15:00` of `14:00-15:00` is the end of a period. */
+const offsetPattern = String.raw`(?:(?:[+-](?:0\d|1[0-2])|\+1[34])(?::?[0-5]\d)?|[+-]\d(?::[0-5]\d)?)`;
 const abbreviationPattern = "Z|[A-Z]{3,5}";
 
 /** Go prints the offset and then the zone's abbreviation, which for many zones is an offset too. */
@@ -39,13 +40,13 @@ function findZoneName(date: Date, timeZone?: string): string {
 
 /**
  * Returns the minutes east of UTC. An ambiguous abbreviation must be this computer's own zone.
- * @param isSystemdForm systemd takes CET, EET and WET for zones with summer time, and PostgreSQL,
- * which prints the same form, for fixed offsets
+ * @param mayMeanSummerTime systemd and people take CET, EET and WET for zones with summer time,
+ * and PostgreSQL for fixed offsets. Only `date`'s form, with the month's name, leaves no doubt
  */
 export function parseTimeZone(
   zone: string,
   date: Date,
-  isSystemdForm: boolean,
+  mayMeanSummerTime: boolean,
 ): number | TimestampProblem {
   if (zone === "") return { rule: "the time zone is missing", isZoneUnknown: true };
   const [first = "", second = first] = zone.split(" ");
@@ -54,7 +55,7 @@ export function parseTimeZone(
     return { rule: `${first} contradicts ${second}` };
   }
   const ownZone = findZoneName(date);
-  if (isSystemdForm && /^[CEW]ET$/.test(zone)) {
+  if (mayMeanSummerTime && /^[CEW]ET$/.test(zone)) {
     const name = findZoneName(date, zone);
     if (name.includes("Summer") && ownZone !== name.replace("Summer", "Standard")) {
       return { rule: `${zone} could mean summer time on that day`, isZoneUnknown: true };

@@ -41,7 +41,9 @@ const timestampPatterns = [
   // PostgreSQL's styles German and SQL. The latter begins with the day or with the month.
   String.raw`${dayPattern}\.(?<month>\d\d?)\.${yearPattern} ${clockPattern}${zonePattern}`,
   String.raw`(?<either>\d\d?)/(?<other>\d\d?)/${yearPattern} ${clockPattern}${zonePattern}`,
-  // The clock of `status --watch`.
+  // Go's `time.Layout`.
+  String.raw`(?<month>\d\d)/${dayPattern} ${clockPattern} '(?<year>\d\d)${zonePattern}`,
+  // The clock of `status --watch`, and git's `--date=human`.
   `${clockPattern} ?(?<zone>${timeZonePattern})`,
 ].map((pattern) => new RegExp(`^${weekdayPattern}${pattern}$`));
 
@@ -63,7 +65,7 @@ const padNumber = (value: string | number): string => String(value).padStart(2, 
 
 /**
  * Returns milliseconds since 1970, or undefined if the text has the form of no timestamp. A time
- * without a date is today's, as for `date` and journalctl.
+ * without a date is today's, as for `date` and journalctl, or on the latest day with its weekday.
  */
 export function parseTimestamp(text: string, now: number): number | TimestampProblem | undefined {
   const clean = normalizeTimestamp(text);
@@ -73,7 +75,7 @@ export function parseTimestamp(text: string, now: number): number | TimestampPro
   if (typeof date !== "string") return date;
   const clock = resolveClock(fields);
   if (typeof clock !== "string") return clock;
-  const { fraction = "", weekday, zone = "" } = fields;
+  const { fraction = "", month = "", weekday, zone = "" } = fields;
   const local = `${date}T${clock}`;
   const asUtc = new Date(`${local}.${fraction.padEnd(3, "0").slice(0, 3)}Z`);
   if (Number.isNaN(asUtc.getTime()) || !asUtc.toISOString().startsWith(local)) {
@@ -83,7 +85,7 @@ export function parseTimestamp(text: string, now: number): number | TimestampPro
     const actual = asUtc.toLocaleDateString("en-US", { weekday: "long", timeZone: "UTC" });
     return { rule: `the weekday does not match ${date}, which is a ${actual}: correct either` };
   }
-  const offset = parseTimeZone(zone, asUtc, /\d{4}-\d\d-\d\d /.test(clean));
+  const offset = parseTimeZone(zone, asUtc, !/[A-Z]/.test(month));
   if (typeof offset === "number") return asUtc.getTime() - offset * 60_000;
   const localMinutes = -new Date(local).getTimezoneOffset();
   const size = Math.abs(localMinutes || 60);
@@ -94,11 +96,16 @@ export function parseTimestamp(text: string, now: number): number | TimestampPro
 
 /** Returns the date as `2026-12-17`, which may not exist. */
 function resolveDate(fields: TimestampFields, now: number): string | TimestampProblem {
-  const { year, month = "", day = "", either, other = "", zone = "" } = fields;
+  const { year, month = "", day = "", either, other = "", weekday, zone = "" } = fields;
   if (year === undefined) {
     const offset = parseTimeZone(zone, new Date(now), false);
     const minutes = typeof offset === "number" ? offset : 0;
-    return new Date(now + minutes * 60_000).toISOString().slice(0, 10);
+    const date = new Date(now + minutes * 60_000);
+    if (weekday !== undefined) {
+      const named = weekdayNames.findIndex((name) => name.startsWith(weekday));
+      date.setUTCDate(date.getUTCDate() - ((date.getUTCDay() - named + 7) % 7));
+    }
+    return date.toISOString().slice(0, 10);
   }
   const formatDate = (...monthAndDay: (string | number)[]): string =>
     [year.padStart(4, "20"), ...monthAndDay.map(padNumber)].join("-");

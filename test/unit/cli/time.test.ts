@@ -98,6 +98,7 @@ const printedTimes = {
     "2026-12-17 23:03:10 +0800 CST",
     "Thursday, 17-Dec-26 16:03:10 CET",
     "Thu Dec 17 16:03:10 +0100 2026",
+    "12/17 04:03:10PM '26 +0100",
     "1797519790000123456",
   ],
   git: [
@@ -127,6 +128,14 @@ test("pasted times keep their milliseconds, and their own day", () => {
     "12/12/2026 15:03 UTC": "2026-12-12T15:03Z",
     "01.02.2026 15:03 UTC": "2026-02-01T15:03Z",
     "17 Dec 2026 15:03 PM UTC": "2026-12-17T15:03Z",
+    "01/02 03:04:05PM '26 -0700": "2026-01-02T22:04:05Z",
+    // git's `--date=human` gives the last days by their weekday.
+    "Thu 16:03 +0100": "2026-12-17T15:03Z",
+    "Mon 09:03 -0600": "2026-12-14T15:03Z",
+    "Sun 16:03 +0100": "2026-12-13T15:03Z",
+    "09:03:10-06": "2026-12-17T15:03:10Z",
+    "2026-12-18 05:03+14:00": "2026-12-17T15:03Z",
+    "2026-12-17 03:03-12:00": "2026-12-17T15:03Z",
     // It is already the 18th in Tokyo.
     "00:01 JST": "2026-12-17T15:01Z",
   })) {
@@ -153,6 +162,15 @@ test("an abbreviation with several meanings is read only as this computer's own 
     if (expected === undefined) assert.throws(() => parse(text), /unknown or ambiguous/, zone);
     else assert.equal(parse(text), Date.parse(expected), `${text} in ${zone}`);
   }
+});
+
+test("a time of today in CET is refused in summer, when journalctl reads it as CEST", () => {
+  assert.equal(parse("16:03:10 CET"), now);
+  assert.throws(
+    () => parseTimeOption("--at", "15:03 CET", Date.parse("2026-07-17T15:03Z")),
+    /^.*--at 15:03 CET: CET could mean summer time on that day: write 2026-07-17T15:03:00Z /,
+  );
+  assert.equal(parse("Fri Jul 17 16:03:10 CET 2026"), Date.parse("2026-07-17T15:03:10Z"));
 });
 
 test("durations count back from now", () => {
@@ -188,7 +206,12 @@ test("what would be a guess is refused, with the remedy", () => {
       "2026-12-17 15:03:10 IST",
     ],
     [`+0100 contradicts UTC: ${ways}`]: ["2026-12-17 15:03:10 +0100 UTC"],
-    "CET could mean summer time on that day": ["2026-07-17 15:03 CET"],
+    "CET could mean summer time on that day": [
+      "2026-07-17 15:03 CET",
+      "2026-07-17T15:03 CET",
+      "17.07.2026 15:03 CET",
+    ],
+    "this is a range: give 09:00 or 10:00": ["09:00-10:00"],
     "the day or the month could be first: write 2026-02-01 or 2026-01-02": ["01/02/2026 15:03 UTC"],
     "the hour 15 contradicts AM": ["Thu Dec 17 15:03 AM UTC 2026"],
     "the hour 00 contradicts PM": ["Thu Dec 17 00:03 PM UTC 2026"],
@@ -212,6 +235,7 @@ test("what would be a guess is refused, with the remedy", () => {
       "2026121715",
       "20261217150310",
       "now+1h",
+      "2026-12-17 14:00-15:00",
       "15:03 AM",
     ],
   };
