@@ -104,8 +104,10 @@ export async function runPulumiUp(
   }
   signal.throwIfAborted();
   if (child.exitCode === 0) return;
+  const ending =
+    child.signalCode === null ? "failed; its errors are above" : `was ended by ${child.signalCode}`;
   throw new Error(
-    `pulumi up failed; its errors are above, and its whole output is in ${pulumiLogFile}\n` +
+    `pulumi up ${ending}, and its whole output is in ${pulumiLogFile}\n` +
       "Fix the cause and run `make up` again: it continues where it stopped.\n" +
       "If the state is locked or has pending operations (after a kill), first run: " +
       `eval "$(make -s env STACK=${environment["PULUMI_STACK"] ?? ""})"; etcd-cluster state repair`,
