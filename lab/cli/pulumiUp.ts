@@ -17,23 +17,22 @@ const eventLogFile = join(labRunFolder, "pulumi-up.jsonl");
 
 const eventPollMs = 500;
 
-/** Passes on the lines that Pulumi appends to its event log. Returns a function that ends it. */
-function followEventLog(onLine: (line: string) => void): () => void {
-  writeFileSync(eventLogFile, "", { mode: 0o600 });
-  const file = openSync(eventLogFile, "r");
+/** Creates an empty event log. `readLines` returns the lines that Pulumi has completed since. */
+export function followEventLog(path: string): { readLines: () => string[]; remove: () => void } {
+  writeFileSync(path, "", { mode: 0o600 });
+  const file = openSync(path, "r");
   const decoder = new StringDecoder();
   let unfinishedLine = "";
-  const readNewLines = (): void => {
-    const lines = (unfinishedLine + decoder.write(readFileSync(file))).split("\n");
-    unfinishedLine = lines.pop() ?? "";
-    for (const line of lines) onLine(line);
-  };
-  const timer = setInterval(readNewLines, eventPollMs);
-  return () => {
-    clearInterval(timer);
-    readNewLines();
-    closeSync(file);
-    rmSync(eventLogFile, { force: true });
+  return {
+    readLines: () => {
+      const lines = (unfinishedLine + decoder.write(readFileSync(file))).split("\n");
+      unfinishedLine = lines.pop() ?? "";
+      return lines;
+    },
+    remove: () => {
+      closeSync(file);
+      rmSync(path, { force: true });
+    },
   };
 }
 
@@ -55,10 +54,13 @@ export async function runPulumiUp(
     );
   }
   const progress = new PulumiProgress();
-  const stopFollowing = followEventLog((line) => {
-    const diagnostic = progress.addEvent(line);
-    if (diagnostic !== undefined) log(diagnostic);
-  });
+  const events = followEventLog(eventLogFile);
+  const showNewEvents = (): void => {
+    for (const line of events.readLines()) {
+      const diagnostic = progress.addEvent(line);
+      if (diagnostic !== undefined) log(diagnostic);
+    }
+  };
   // Continue on errors, so that one run lists every call of the official provider that the lab
   // lacks.
   const extraFlags = process.env["PROVIDER"] === "official" ? ["--continue-on-error"] : [];
@@ -93,6 +95,7 @@ export async function runPulumiUp(
   };
   signal.addEventListener("abort", interruptPulumi, { once: true });
   process.once("exit", killPulumi);
+  const timer = setInterval(showNewEvents, eventPollMs);
   try {
     await progressReporter.during(
       () => progress.describeProgress(),
@@ -100,7 +103,9 @@ export async function runPulumiUp(
     );
   } finally {
     process.off("exit", killPulumi);
-    stopFollowing();
+    clearInterval(timer);
+    showNewEvents();
+    events.remove();
   }
   signal.throwIfAborted();
   if (child.exitCode === 0) return;

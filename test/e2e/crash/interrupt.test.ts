@@ -5,11 +5,12 @@
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { closeSync, mkdtempSync, openSync, readSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { EC2 } from "@aws-sdk/client-ec2";
+import { followEventLog } from "../../../lab/cli/pulumiUp.ts";
 import { takeLabInventory } from "../../../lab/machines/inventory.ts";
 import {
   labEnvironment,
@@ -48,31 +49,6 @@ interface Step {
   readonly type: string;
 }
 
-/** Follows an event log that is being written: complete lines since the last call. */
-function follow(path: string): () => EngineEvent[] {
-  let offset = 0;
-  let rest = "";
-  return () => {
-    let file: number;
-    try {
-      file = openSync(path, "r");
-    } catch {
-      return [];
-    }
-    try {
-      const chunk = Buffer.alloc(1 << 20);
-      const length = readSync(file, chunk, 0, chunk.length, offset);
-      offset += length;
-      rest += chunk.toString("utf8", 0, length);
-    } finally {
-      closeSync(file);
-    }
-    const lines = rest.split("\n");
-    rest = lines.pop() ?? "";
-    return lines.filter((line) => line !== "").map((line) => JSON.parse(line) as EngineEvent);
-  };
-}
-
 /**
  * The type of the resource inside whose create `pulumi up` was killed, or how it ended when it was
  * not.
@@ -104,6 +80,7 @@ async function upKilledWhen(
 ): Promise<Ending> {
   const folder = mkdtempSync(join(tmpdir(), "etcd-crash-"));
   const log = join(folder, "events.json");
+  const events = followEventLog(log);
   const child = spawn("pulumi", ["up", "--yes", "--skip-preview", "--event-log", log, ...options], {
     cwd: repository,
     env: { ...process.env, ...environment, PULUMI_DEBUG_COMMANDS: "true" },
@@ -123,11 +100,11 @@ async function upKilledWhen(
     });
   });
   const running = () => !ended;
-  const read = follow(log);
   let creates = 0;
   try {
     while (running()) {
-      for (const event of read()) {
+      for (const line of events.readLines()) {
+        const event = JSON.parse(line) as EngineEvent;
         const finished = event.resOutputsEvent?.metadata;
         if (finished?.op === "create" && /^(aws|tls):/.test(finished.type)) creates += 1;
         const metadata = event.resourcePreEvent?.metadata;
@@ -149,6 +126,7 @@ async function upKilledWhen(
     }
     return { code: await exited, output };
   } finally {
+    events.remove();
     rmSync(folder, { recursive: true });
   }
 }
