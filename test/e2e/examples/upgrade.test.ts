@@ -23,6 +23,8 @@ const release = process.env["RELEASE"] ?? "61e78196";
 async function prepare(stack: ExampleStack): Promise<void> {
   const tarball = await packRelease(release, stack.folder);
   await unpack(tarball, join(stack.folder, "node_modules/etcd-cluster"));
+  // Only the lab reads this key: it must provide the archive of the earlier release's default etcd.
+  await stack.set("etcdVersion", "3.6.17");
   await createPeople(stack);
   await changeSettings(stack, {
     operators: listOperators(stack, "ada"),
