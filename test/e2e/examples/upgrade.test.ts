@@ -1,6 +1,6 @@
 /**
  * Tests that a running cluster of an earlier release, with data, an operator and revoked keys,
- * takes this release in one `pulumi up` under a writer. RELEASE names the earlier release's commit.
+ * takes this release in one `pulumi up` under a writer.
  */
 
 import assert from "node:assert/strict";
@@ -16,8 +16,8 @@ import { changeSettings, createPeople, findMachinePid, listOperators } from "./p
 import { readEtcdStarts, readOutputs, runFrom, signIn, type ShopOutputs } from "./people/shop.ts";
 import { startWriter } from "./people/writer.ts";
 
-/** By default, the first release with operators and revoked keys. */
-const release = process.env["RELEASE"] ?? "61e78196";
+/** The first release with operators and revoked keys. */
+const release = "61e78196";
 
 /** Installs the earlier release in the project's own folder, where it hides this release. */
 async function prepare(stack: ExampleStack): Promise<void> {
