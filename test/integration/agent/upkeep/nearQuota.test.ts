@@ -28,7 +28,7 @@ interface Stage {
   readonly cluster: UpkeepCluster;
   readonly client: Etcd3;
   readonly readMetric: (metric: string) => Promise<number[]>;
-  /** Overwrites keys until the largest file has this share of the quota; returns the revision. */
+  /** Overwrites keys until the smallest file has this share of the quota; returns the revision. */
   readonly fillTo: (share: number) => Promise<number>;
   readonly startAgents: () => Promise<void>;
   readonly readAgentLogs: () => string;
@@ -38,7 +38,11 @@ interface Stage {
 
 /** Starts a cluster in which a tenth of the quota is live. Its third member, if any, is dead. */
 async function startStage(context: TestContext, size: number, retention: string): Promise<Stage> {
-  const cluster = new UpkeepCluster(size, quotaBytes, { journalSeconds: 1 });
+  // The members' files differ by a few percent. To fill all of them without NOSPACE when
+  // compaction is off, etcd gets a larger quota than the agents know.
+  const etcdQuotaBytes = retention === "0" ? 1.25 * quotaBytes : quotaBytes;
+  const cluster = new UpkeepCluster(size, etcdQuotaBytes, { journalSeconds: 1 });
+  cluster.desiredEnvironment["ETCD_QUOTA_BACKEND_BYTES"] = String(quotaBytes);
   cluster.desiredEnvironment["ETCD_AUTO_COMPACTION_RETENTION"] = retention;
   const agents: BootedAgent[] = [];
   let agentLogs = "";
@@ -76,7 +80,7 @@ async function startStage(context: TestContext, size: number, retention: string)
       // A hash commits the pending writes, which the size leaves out.
       await client.maintenance.hash();
       const sizes = await readMetric("etcd_mvcc_db_total_size_in_bytes");
-      const missing = (share * quotaBytes - Math.max(...sizes)) / value.length;
+      const missing = (share * quotaBytes - Math.min(...sizes)) / value.length;
       if (missing <= 0) return Number((await client.maintenance.status()).header.revision);
       for (const end = at + missing / 2; at < end; at += 1)
         await client.put(`key-${at % 100}`).value(value);
