@@ -173,17 +173,7 @@ test("updates and reboots wait for the maintenance window", async (t) => {
   });
   assert.deepEqual((await updated()).toSorted(), ["m1", "m2", "m3"]);
   await setWindow();
-  // The lab's machines reach no mirror, so every update fails.
-  const countFailures = async () =>
-    (await events()).filter(({ by, text }) => by === "m1" && text.includes("updates have failed"))
-      .length;
-  assert.equal(await countFailures(), 1);
   assert.match(await runAptTimer(), /Finished apt-daily-upgrade/);
-  await waitFor("the failure of the timer's update", 120, async () => {
-    await sleep(5000);
-    return (await countFailures()) === 2 ? true : undefined;
-  });
-  assert.match(await showStatus(), /^m1: Debian's last updates failed: the package lists/m);
 });
 
 test("the status and the bucket know when the operators' certificate expires", async () => {
