@@ -4,8 +4,8 @@
  */
 
 import { bucketKeys } from "../../components/contract/storage.ts";
-import { QuorumLossTimer } from "../../scripts/agent/decisions/liveFacts.ts";
-import { KeyMismatchTracker } from "../../scripts/agent/decisions/keyMismatch.ts";
+import { QuorumLossTimer } from "../../scripts/agent/decisions/member/liveFacts.ts";
+import { KeyMismatchTracker } from "../../scripts/agent/decisions/member/keyMismatch.ts";
 import { RecoveryCache } from "../../scripts/agent/recovery/context.ts";
 import { RollCallObserver } from "../../scripts/agent/recovery/observe.ts";
 import { act } from "./act.ts";

@@ -7,7 +7,7 @@ import type {
 import type { AgentAction, AgentFacts } from "../../scripts/agent/decisions/facts.ts";
 import type { VolumeContents } from "../../scripts/agent/cluster/volumeMarker.ts";
 import type { ClusterRecord } from "../../scripts/agent/cluster/record.ts";
-import type { ResizeFacts } from "../../scripts/agent/decisions/resize.ts";
+import type { ResizeFacts } from "../../scripts/agent/decisions/rollout/resize.ts";
 import { done } from "./coroutines.ts";
 import { realRules, type Order, type Rules } from "./rules.ts";
 

@@ -21,8 +21,8 @@ import {
   shouldReadWal,
   type LocalObservation,
   type WalIdentity,
-} from "../../scripts/agent/decisions/liveFacts.ts";
-import { canCheckRecord, checkRecord } from "../../scripts/agent/decisions/recordCheck.ts";
+} from "../../scripts/agent/decisions/member/liveFacts.ts";
+import { canCheckRecord, checkRecord } from "../../scripts/agent/decisions/member/recordCheck.ts";
 import type { ClusterRecord, RecordReadResult } from "../../scripts/agent/cluster/record.ts";
 import type { RollCallObserver } from "../../scripts/agent/recovery/observe.ts";
 import { perform } from "./coroutines.ts";

@@ -2,8 +2,8 @@
 
 import type { RollCallAttestation } from "../../scripts/agent/cluster/memberReports.ts";
 import type { ClusterRecord, StoredGenerationSource } from "../../scripts/agent/cluster/record.ts";
-import type { ResizeFacts, MemberListView } from "../../scripts/agent/decisions/resize.ts";
-import { judgeRollCall } from "../../scripts/agent/decisions/quorumLoss.ts";
+import type { ResizeFacts, MemberListView } from "../../scripts/agent/decisions/rollout/resize.ts";
+import { judgeRollCall } from "../../scripts/agent/decisions/recovery/quorumLoss.ts";
 import { bucketKeys } from "../../components/contract/storage.ts";
 import { Abandoned, leaderOf } from "./etcd.ts";
 import { assembled, withLog } from "./logArchive.ts";

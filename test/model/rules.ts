@@ -11,10 +11,10 @@ import {
 import {
   chooseHangAction,
   planAbandonResume,
-} from "../../scripts/agent/decisions/hangingVolume.ts";
-import { nextAction } from "../../scripts/agent/decisions/nextAction.ts";
-import { planOperatorRestoreStep } from "../../scripts/agent/decisions/operatorRestore.ts";
-import { planResizeStep } from "../../scripts/agent/decisions/resize.ts";
+} from "../../scripts/agent/decisions/member/hangingVolume.ts";
+import { nextAction } from "../../scripts/agent/decisions/member/nextAction.ts";
+import { planOperatorRestoreStep } from "../../scripts/agent/decisions/recovery/operatorRestore.ts";
+import { planResizeStep } from "../../scripts/agent/decisions/rollout/resize.ts";
 
 /** How effects order their steps; docs/internals/recovery.md promises each of these. */
 export interface Order {

@@ -1,8 +1,8 @@
 /** Tests volumes that hang, and volumes that EC2 denies, in the simulated cluster. */
 
-import { isQuorumLostForGood } from "../../scripts/agent/decisions/quorumLoss.ts";
+import { isQuorumLostForGood } from "../../scripts/agent/decisions/recovery/quorumLoss.ts";
 import type { VolumeLossEvidence } from "../../scripts/agent/cluster/volumeLoss.ts";
-import type { VolumeHangFacts } from "../../scripts/agent/decisions/hangingVolume.ts";
+import type { VolumeHangFacts } from "../../scripts/agent/decisions/member/hangingVolume.ts";
 import { scaleDeadline } from "../support/deadline.ts";
 import { deciding } from "./broken.ts";
 import { explain } from "./explain.ts";

@@ -3,7 +3,7 @@
 import type { VolumeLossEvidence } from "../../scripts/agent/cluster/volumeLoss.ts";
 import type { VolumeContents } from "../../scripts/agent/cluster/volumeMarker.ts";
 import { quorumSize } from "../../scripts/agent/cluster/record.ts";
-import type { VolumeHangAction } from "../../scripts/agent/decisions/hangingVolume.ts";
+import type { VolumeHangAction } from "../../scripts/agent/decisions/member/hangingVolume.ts";
 import { inspect, type Volume } from "./disk.ts";
 import { Abandoned, leaderOf } from "./etcd.ts";
 import { Violation } from "./ledger.ts";

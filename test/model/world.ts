@@ -7,8 +7,8 @@ import type {
   BackupCandidate,
   OwnMemberFacts,
 } from "../../scripts/agent/decisions/facts.ts";
-import type { QuorumLossTimer } from "../../scripts/agent/decisions/liveFacts.ts";
-import type { KeyMismatchTracker } from "../../scripts/agent/decisions/keyMismatch.ts";
+import type { QuorumLossTimer } from "../../scripts/agent/decisions/member/liveFacts.ts";
+import type { KeyMismatchTracker } from "../../scripts/agent/decisions/member/keyMismatch.ts";
 import type { LogArchiveObject } from "../../scripts/agent/cluster/archiveKey.ts";
 import type { ClusterRecord } from "../../scripts/agent/cluster/record.ts";
 import type { RecoveryCache } from "../../scripts/agent/recovery/context.ts";

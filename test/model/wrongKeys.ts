@@ -3,12 +3,12 @@
 import { quorumSize } from "../../scripts/agent/cluster/record.ts";
 import type { MemberList } from "../../scripts/agent/cluster/memberList.ts";
 import type { RevisionRangeHash } from "../../scripts/agent/cluster/memberReports.ts";
-import { judgePeerAgreement } from "../../scripts/agent/decisions/alarms.ts";
+import { judgePeerAgreement } from "../../scripts/agent/decisions/consistency/alarms.ts";
 import type { AgentAction, LiveEtcdFacts } from "../../scripts/agent/decisions/facts.ts";
 import {
   compareKeyHashes,
   type KeyHashComparison,
-} from "../../scripts/agent/decisions/keyHashes.ts";
+} from "../../scripts/agent/decisions/consistency/keyHashes.ts";
 import { leaderOf, type Etcd } from "./etcd.ts";
 import { reachable, type Agent } from "./gather.ts";
 import { Violation } from "./ledger.ts";

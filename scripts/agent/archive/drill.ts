@@ -33,7 +33,7 @@ import {
   mergeLogDrillResult,
   type DrillResult,
   type LogDrillResult,
-} from "../decisions/drill.ts";
+} from "../decisions/backup/drill.ts";
 import { recoverFromArchive, type ArchiveReplayResult } from "./replay.ts";
 
 /** Half the batch size of a real recovery, because the live etcd needs memory too. */

@@ -13,7 +13,7 @@ import { listBackupFacts, fetchBackup, fetchVerifiedSnapshot } from "../backup/s
 import type { ClusterRecord } from "../cluster/record.ts";
 import type { LogArchiveObject } from "../cluster/archiveKey.ts";
 import type { BackupCandidate, GenerationSource } from "../decisions/facts.ts";
-import { rankRestoreCandidates } from "../decisions/restoreSources.ts";
+import { rankRestoreCandidates } from "../decisions/recovery/restoreSources.ts";
 import { recoverFromArchive, type ReplayWorkDir } from "./replay.ts";
 
 /** A snapshot file in the work folder, and its hash. */

@@ -21,7 +21,7 @@ import { paths } from "../adapters/os/paths.ts";
 import { assertFreeSpace, withWorkFolder } from "../adapters/volume/scratch.ts";
 import type { BackupInfo } from "../cluster/backupKey.ts";
 import type { KeyCountAndHash } from "../cluster/memberList.ts";
-import { compareRestoredKeys, type DrillResult } from "../decisions/drill.ts";
+import { compareRestoredKeys, type DrillResult } from "../decisions/backup/drill.ts";
 import {
   readBackupMetadata,
   fetchBackup,

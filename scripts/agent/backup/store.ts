@@ -19,7 +19,7 @@ import {
 } from "../cluster/backupKey.ts";
 import type { KeyCountAndHash } from "../cluster/memberList.ts";
 import type { BackupCandidate } from "../decisions/facts.ts";
-import { selectExpirableBackups, type BackupThinningInputs } from "../decisions/thinning.ts";
+import { selectExpirableBackups, type BackupThinningInputs } from "../decisions/backup/thinning.ts";
 
 /** All backups up to a generation, newest first. */
 export async function listBackups(bucket: Bucket, generation: number): Promise<BackupInfo[]> {

@@ -28,7 +28,7 @@ import { isVolumeAttached, readVolumeIdInUse } from "../adapters/volume/device.t
 import { assertFreeSpace } from "../adapters/volume/scratch.ts";
 import { listBackupFacts } from "../backup/store.ts";
 import { nextGeneration, withRollCallOpened } from "../cluster/recordChanges.ts";
-import { planOperatorRestoreStep } from "../decisions/operatorRestore.ts";
+import { planOperatorRestoreStep } from "../decisions/recovery/operatorRestore.ts";
 import { queryPeerMemberLists, isAnyEtcdListening } from "../member/peers.ts";
 import { addRevisionBump } from "../recovery/source.ts";
 import { readPreparedSource } from "./prepare.ts";

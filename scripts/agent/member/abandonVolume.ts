@@ -13,7 +13,7 @@ import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { stopEtcd } from "../adapters/os/systemd.ts";
 import { tagVolumeAsAbandoned, readHangHistory } from "../adapters/volume/hungTags.ts";
-import { planAbandonResume } from "../decisions/hangingVolume.ts";
+import { planAbandonResume } from "../decisions/member/hangingVolume.ts";
 import { terminateThisMachine } from "../rollout/replaceMachine.ts";
 
 /** When tagging the volume was last attempted, by the monotonic clock; 0 is process start. */

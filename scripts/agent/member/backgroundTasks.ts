@@ -6,7 +6,7 @@ import { uploadSpooledEvents } from "../adapters/machine/eventUpload.ts";
 import { applyRevokedClients } from "../adapters/machine/revokedClients.ts";
 import { createLoginsTick } from "../adapters/machine/sshd.ts";
 import type { LogArchiver } from "../archive/logArchiver.ts";
-import { frozenEtcdProbePolicy } from "../decisions/frozenEtcd.ts";
+import { frozenEtcdProbePolicy } from "../decisions/member/frozenEtcd.ts";
 import { NoSpaceClearer } from "../upkeep/noSpace.ts";
 import { createFrozenEtcdTick } from "./frozenWatch.ts";
 import { createMemoryTick } from "./memoryWatch.ts";

@@ -17,11 +17,11 @@ import {
   frozenEtcdProbePolicy,
   shouldRestartEtcd,
   type TimedOutProbe,
-} from "../decisions/frozenEtcd.ts";
+} from "../decisions/member/frozenEtcd.ts";
 import { hasDefragmentationFile } from "../upkeep/defragment.ts";
 import { readTrustedRecord } from "../upkeep/observe.ts";
 import { queryPeerMemberLists } from "./peers.ts";
-import { countVoters } from "../decisions/rollingUpdate.ts";
+import { countVoters } from "../decisions/rollout/rollingUpdate.ts";
 
 export function createFrozenEtcdTick(machine: Machine): () => Promise<void> {
   // The configuration can be cached, because only its immutable fields are used.

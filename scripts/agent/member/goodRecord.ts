@@ -4,7 +4,7 @@ import { readLastGoodRecord, writeLastGoodRecord } from "../adapters/machine/goo
 import type { ClusterRecord, RecordReadResult } from "../cluster/record.ts";
 import type { VolumeContents } from "../cluster/volumeMarker.ts";
 import type { AgentFacts, LiveEtcdFacts } from "../decisions/facts.ts";
-import { canCheckRecord, checkRecord } from "../decisions/recordCheck.ts";
+import { canCheckRecord, checkRecord } from "../decisions/member/recordCheck.ts";
 
 /**
  * Keeps the last cluster record that matched this machine's data while a quorum confirmed it, so

@@ -9,8 +9,12 @@ import { describeError, logLine } from "../adapters/os/log.ts";
 import type { EtcdServiceStatus } from "../adapters/os/systemd.ts";
 import type { EtcdAlarm, MemberList, MemberStatus } from "../cluster/memberList.ts";
 import type { RosterMember } from "../cluster/record.ts";
-import { findDisarmReason, mayBeCorrupt, unknownMemberAlarmId } from "../decisions/alarms.ts";
-import type { KeyHashComparison } from "../decisions/keyHashes.ts";
+import {
+  findDisarmReason,
+  mayBeCorrupt,
+  unknownMemberAlarmId,
+} from "../decisions/consistency/alarms.ts";
+import type { KeyHashComparison } from "../decisions/consistency/keyHashes.ts";
 import { compareVoterKeys } from "./peers.ts";
 import { RevisionChecker } from "./revisionCheck.ts";
 import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";

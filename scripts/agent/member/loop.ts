@@ -19,7 +19,7 @@ import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { removeJoinIntent } from "../adapters/volume/filesystem.ts";
 import type { AgentAction } from "../decisions/facts.ts";
-import { nextAction } from "../decisions/nextAction.ts";
+import { nextAction } from "../decisions/member/nextAction.ts";
 import {
   requestMachineReplacement,
   drainAndTerminate,

@@ -13,7 +13,7 @@ import { writeFileDurably } from "../adapters/os/files.ts";
 import { cacheAsync } from "../adapters/os/memoize.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { EtcdServiceWatch } from "../adapters/os/systemd.ts";
-import { chooseMemoryPeak, type MemorySample } from "../decisions/memoryPeak.ts";
+import { chooseMemoryPeak, type MemorySample } from "../decisions/member/memoryPeak.ts";
 
 export function createMemoryTick(machine: Machine): () => Promise<void> {
   const service = new EtcdServiceWatch();

@@ -10,7 +10,7 @@ import { logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { runOrThrow } from "../adapters/os/process.ts";
 import { memoizeAsync } from "../adapters/os/memoize.ts";
-import { chooseNoticeReaction } from "../decisions/notices.ts";
+import { chooseNoticeReaction } from "../decisions/member/notices.ts";
 import { acquireUpdateLock } from "../rollout/updateLock.ts";
 import { transferLeadership } from "../rollout/moveLeader.ts";
 import { requestMachineReplacement, readReplacementRequest } from "../rollout/replaceMachine.ts";

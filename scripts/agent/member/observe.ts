@@ -39,7 +39,7 @@ import type { ReachedLogIndex } from "../cluster/memberReports.ts";
 import { getRoster, type RecordReadResult } from "../cluster/record.ts";
 import type { VolumeContents } from "../cluster/volumeMarker.ts";
 import type { AgentFacts, OwnMemberFacts } from "../decisions/facts.ts";
-import { isEtcdRunning } from "../decisions/liveFacts.ts";
+import { isEtcdRunning } from "../decisions/member/liveFacts.ts";
 import { RecoveryCache } from "../recovery/context.ts";
 import { RollCallObserver } from "../recovery/observe.ts";
 import { readOwnReport } from "../recovery/rollCall.ts";

@@ -19,8 +19,8 @@ import {
   shouldQueryPeers,
   shouldReadWal,
   type LocalObservation,
-} from "../decisions/liveFacts.ts";
-import { KeyMismatchTracker } from "../decisions/keyMismatch.ts";
+} from "../decisions/member/liveFacts.ts";
+import { KeyMismatchTracker } from "../decisions/member/keyMismatch.ts";
 import { KeyConsistencyChecker } from "./keyCheck.ts";
 import { comparePeerKeys, queryPeerMemberLists, isAnyEtcdListening } from "./peers.ts";
 import { isEtcdReady } from "../adapters/etcd/metrics.ts";

@@ -11,9 +11,9 @@ import {
   type MemberListEntry,
 } from "../cluster/memberList.ts";
 import type { RosterMember } from "../cluster/record.ts";
-import { unknownMemberAlarmId, judgePeerAgreement } from "../decisions/alarms.ts";
+import { unknownMemberAlarmId, judgePeerAgreement } from "../decisions/consistency/alarms.ts";
 import type { LiveEtcdFacts } from "../decisions/facts.ts";
-import { compareKeyHashes, type KeyHashComparison } from "../decisions/keyHashes.ts";
+import { compareKeyHashes, type KeyHashComparison } from "../decisions/consistency/keyHashes.ts";
 import { queryVoters, type VoterAddress } from "../adapters/etcd/voters.ts";
 import { hashVoters } from "../rollout/hashVoters.ts";
 

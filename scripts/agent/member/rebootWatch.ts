@@ -9,7 +9,7 @@ import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { runOrThrow } from "../adapters/os/process.ts";
 import { recordEventIfChanged } from "../adapters/machine/eventSpool.ts";
-import { findWindowStart } from "../decisions/maintenanceWindow.ts";
+import { findWindowStart } from "../decisions/rollout/maintenanceWindow.ts";
 
 /** apt and unattended-upgrades hold this lock for their whole run. */
 const aptLockPath = "/var/lib/dpkg/lock-frontend";

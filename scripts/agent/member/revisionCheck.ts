@@ -6,8 +6,8 @@ import { EtcdEndpoint, readAgentTls } from "../adapters/etcd/client.ts";
 import type { MemberList, MemberStatus } from "../cluster/memberList.ts";
 import type { RosterMember } from "../cluster/record.ts";
 import { deriveRevisionBounds, type RevisionBounds } from "../cluster/revisionBounds.ts";
-import type { KeyHashComparison } from "../decisions/keyHashes.ts";
-import { compareRevisions } from "../decisions/revisionDrift.ts";
+import type { KeyHashComparison } from "../decisions/consistency/keyHashes.ts";
+import { compareRevisions } from "../decisions/consistency/revisionDrift.ts";
 import { resolveVoterAddresses, selectVoters } from "./peers.ts";
 import type { VoterAddress } from "../adapters/etcd/voters.ts";
 

@@ -1,4 +1,4 @@
-/** Maps each action of decisions/nextAction.ts to the code that does it. */
+/** Maps each action of decisions/member/nextAction.ts to the code that does it. */
 
 import { createClusterRecord } from "../adapters/aws/recordStore.ts";
 import { readAgentTls } from "../adapters/etcd/client.ts";
@@ -10,7 +10,7 @@ import { createReplacementVolume } from "../adapters/volume/create.ts";
 import { listDivergedCopies } from "../adapters/volume/divergedCopies.ts";
 import { getRoster } from "../cluster/record.ts";
 import type { AgentAction } from "../decisions/facts.ts";
-import { describeWait } from "../decisions/waitRemedies.ts";
+import { describeWait } from "../decisions/member/waitRemedies.ts";
 import { publishAttestation } from "../recovery/attest.ts";
 import type { ActionContext } from "../recovery/context.ts";
 import { publishDivergenceNotices } from "../recovery/divergenceNotices.ts";

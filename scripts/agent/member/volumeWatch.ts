@@ -23,7 +23,7 @@ import {
   chooseHangAction,
   hangThresholdSeconds,
   type VolumeHangAction,
-} from "../decisions/hangingVolume.ts";
+} from "../decisions/member/hangingVolume.ts";
 import { publishHangMetric } from "../upkeep/metrics.ts";
 import { abandonVolume, finishAbandoningVolume, terminateHungMachine } from "./abandonVolume.ts";
 import { canPeersCommit } from "./peersCanCommit.ts";

@@ -9,7 +9,10 @@ import { listBackupFacts } from "../backup/store.ts";
 import type { RollCallAttestation } from "../cluster/memberReports.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
 import type { RestoreCutoff } from "../decisions/facts.ts";
-import { rankRestoreCandidates, type RestoreCandidate } from "../decisions/restoreSources.ts";
+import {
+  rankRestoreCandidates,
+  type RestoreCandidate,
+} from "../decisions/recovery/restoreSources.ts";
 import type { ActionContext } from "./context.ts";
 import { listLeaderObjects } from "../history/logWindow.ts";
 

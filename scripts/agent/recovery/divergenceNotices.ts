@@ -4,7 +4,7 @@ import { isLossRecent, lossNoticeLifetimeMs } from "../../../components/contract
 import { putLossNotice } from "../adapters/aws/lossNoticeStore.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
 import type { DivergedCopy } from "../adapters/volume/divergedCopies.ts";
-import { describeDivergenceLoss } from "../decisions/lossNotices.ts";
+import { describeDivergenceLoss } from "../decisions/recovery/lossNotices.ts";
 
 /**
  * Returns whether all notices are in the bucket now. A copy always gives the same key, so this may

@@ -18,7 +18,7 @@ import { compareLogPositions, type LogPosition } from "../cluster/logPosition.ts
 import { explainMkfsRefusal, type ClusterRecord } from "../cluster/record.ts";
 import { nextGeneration } from "../cluster/recordChanges.ts";
 import type { GenerationSource } from "../decisions/facts.ts";
-import { describeRecoveryLoss } from "../decisions/lossNotices.ts";
+import { describeRecoveryLoss } from "../decisions/recovery/lossNotices.ts";
 import { updateClusterRecord, type ActionContext } from "./context.ts";
 import { withProgressReports } from "./rollCall.ts";
 import {

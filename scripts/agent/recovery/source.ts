@@ -19,7 +19,7 @@ import { buildPeerUrl } from "../cluster/memberList.ts";
 import type { ClusterRecord, StoredGenerationSource } from "../cluster/record.ts";
 import type { NextGenerationSource } from "../cluster/recordChanges.ts";
 import type { GenerationSource } from "../decisions/facts.ts";
-import { computeRevisionBump, type RevisionEvidence } from "../decisions/revisionBump.ts";
+import { computeRevisionBump, type RevisionEvidence } from "../decisions/recovery/revisionBump.ts";
 import type { ActionContext } from "./context.ts";
 import type { SnapshotFile } from "../archive/newestSnapshot.ts";
 import { recoverFromArchive } from "../archive/replay.ts";

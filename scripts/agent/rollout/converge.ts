@@ -36,7 +36,7 @@ import {
   decideMemberUpdate,
   type MemberChange,
   type MemberUpdateDecision,
-} from "../decisions/rollingUpdate.ts";
+} from "../decisions/rollout/rollingUpdate.ts";
 import { leaveLoadBalancer, rejoinLoadBalancer } from "./balancer.ts";
 import { refuseBadCaRotation, checkDroppedCaUnused } from "./caRotation.ts";
 import { acquireUpdateLock, withUpdateLock, type UpdateBlocked } from "./updateLock.ts";

@@ -17,7 +17,7 @@ import {
   doHashesDiffer,
   selectRepeatedHashes,
   type MemberKeyHash,
-} from "../decisions/keyHashes.ts";
+} from "../decisions/consistency/keyHashes.ts";
 import { preloadDatabase } from "../adapters/datadir/preload.ts";
 
 /** A hashing leader renews no lease, and etcd's shortest lease lasts this long. */

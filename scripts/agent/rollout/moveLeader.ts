@@ -9,7 +9,7 @@ import {
 } from "../adapters/etcd/client.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
-import { chooseNextLeader } from "../decisions/nextLeader.ts";
+import { chooseNextLeader } from "../decisions/rollout/nextLeader.ts";
 
 /** Timeout for asking each member which leader it follows. */
 const peerStatusTimeoutMs = 1000;

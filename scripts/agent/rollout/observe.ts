@@ -1,4 +1,4 @@
-/** Gathers the facts for decisions/rollingUpdate.ts. */
+/** Gathers the facts for decisions/rollout/rollingUpdate.ts. */
 
 import { stat } from "node:fs/promises";
 
@@ -16,8 +16,12 @@ import { paths } from "../adapters/os/paths.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import { nameMemberEntries } from "../cluster/memberList.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
-import type { DatabaseSize } from "../decisions/noSpace.ts";
-import type { MemberChange, MemberUpdateFacts, PeerStatus } from "../decisions/rollingUpdate.ts";
+import type { DatabaseSize } from "../decisions/space/noSpace.ts";
+import type {
+  MemberChange,
+  MemberUpdateFacts,
+  PeerStatus,
+} from "../decisions/rollout/rollingUpdate.ts";
 
 const etcdCallTimeoutMs = 3000;
 

@@ -14,7 +14,7 @@ import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { runProgram } from "../adapters/os/process.ts";
-import { findWindowStart } from "../decisions/maintenanceWindow.ts";
+import { findWindowStart } from "../decisions/rollout/maintenanceWindow.ts";
 import { findRestartBlocker } from "./reboot.ts";
 import { readReplacementRequest } from "./replaceMachine.ts";
 import { withUpdateLock, type UpdateBlocked } from "./updateLock.ts";

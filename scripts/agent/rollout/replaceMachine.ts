@@ -19,7 +19,7 @@ import { runOrThrow, runProgram } from "../adapters/os/process.ts";
 import { queryEtcdServiceState, stopEtcd } from "../adapters/os/systemd.ts";
 import { readVolumeIdInUse } from "../adapters/volume/device.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
-import { isNeededForQuorum } from "../decisions/rollingUpdate.ts";
+import { isNeededForQuorum } from "../decisions/rollout/rollingUpdate.ts";
 import { hasLeftLoadBalancer, leaveLoadBalancer, rejoinLoadBalancer } from "./balancer.ts";
 import { acquireUpdateLock } from "./updateLock.ts";
 import { transferLeadership } from "./moveLeader.ts";

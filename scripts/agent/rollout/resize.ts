@@ -31,7 +31,7 @@ import {
   type ResizeFacts,
   type ResizeStep,
   type MemberListView,
-} from "../decisions/resize.ts";
+} from "../decisions/rollout/resize.ts";
 import { withUpdateLock } from "./updateLock.ts";
 import { readReplacementRequest } from "./replaceMachine.ts";
 

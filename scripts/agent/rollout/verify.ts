@@ -24,9 +24,9 @@ import {
   findHashProblems,
   findHealthProblems,
   type HealthObservation,
-} from "../decisions/health.ts";
+} from "../decisions/consistency/health.ts";
 import { smallDatabaseBytes } from "../adapters/datadir/preload.ts";
-import type { MemberKeyHash } from "../decisions/keyHashes.ts";
+import type { MemberKeyHash } from "../decisions/consistency/keyHashes.ts";
 import { hashVoters } from "./hashVoters.ts";
 
 export interface VerifyTarget {

@@ -8,7 +8,7 @@ import {
   type AuthAction,
   type EtcdAuthState,
   type KeyRangePermission,
-} from "../decisions/accessControl.ts";
+} from "../decisions/upkeep/accessControl.ts";
 
 const etcdPermissionTypes = {
   [KeyAccess.read]: "Read",

@@ -13,7 +13,7 @@ import {
 } from "../adapters/etcd/client.ts";
 import { fetchWantedStateJson, loadCachedWantedAccess } from "../adapters/machine/wantedState.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
-import { summarizeUnmanagedUsers } from "../decisions/accessControl.ts";
+import { summarizeUnmanagedUsers } from "../decisions/upkeep/accessControl.ts";
 import { readUsers, syncUsersAndRoles } from "./accessControl.ts";
 import type { UpkeepState } from "./upkeepState.ts";
 import { type UpkeepObservation, readTlsIfInstalled } from "./observe.ts";

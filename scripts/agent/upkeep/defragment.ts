@@ -1,4 +1,4 @@
-/** Defragments members, as decisions/defragment.ts has decided. */
+/** Defragments members, as decisions/space/defragment.ts has decided. */
 
 import { readdir } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -7,8 +7,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { scaleTimeoutSeconds } from "../../../components/contract/dataTimeout.ts";
 import { tcpPorts } from "../../../components/contract/ports.ts";
 import { withRetries } from "../../../components/contract/retry.ts";
-import type { DefragAction } from "../decisions/defragment.ts";
-import { hasNoSpaceAlarm } from "../decisions/noSpace.ts";
+import type { DefragAction } from "../decisions/space/defragment.ts";
+import { hasNoSpaceAlarm } from "../decisions/space/noSpace.ts";
 import {
   readAgentTls,
   withEtcdClient,

@@ -12,7 +12,7 @@ import type { Machine } from "../adapters/machine/desiredState.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { withTimeout } from "../adapters/os/timeout.ts";
-import { formatMebibytes } from "../decisions/noSpace.ts";
+import { formatMebibytes } from "../decisions/space/noSpace.ts";
 
 const freeSpaceReportSchema = z.object({ spareBytes: z.number().min(0), at: z.number() });
 

@@ -1,4 +1,4 @@
-/** Prevents NOSPACE on this member while writes flow, as decisions/nearQuota.ts decides. */
+/** Prevents NOSPACE on this member while writes flow, as decisions/space/nearQuota.ts decides. */
 
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
 import { ensureDatabaseCached, preloadDatabase } from "../adapters/datadir/preload.ts";
@@ -17,8 +17,8 @@ import {
   shouldCompactEarly,
   type SizeSample,
   type SpaceForecast,
-} from "../decisions/nearQuota.ts";
-import { formatMebibytes, hasNoSpaceAlarm } from "../decisions/noSpace.ts";
+} from "../decisions/space/nearQuota.ts";
+import { formatMebibytes, hasNoSpaceAlarm } from "../decisions/space/noSpace.ts";
 import { isUpdateLockHeld, withUpdateLock } from "../rollout/updateLock.ts";
 import { compactAndWait, defragmentMember } from "./defragment.ts";
 import { requireSpaceToDefragment } from "./freeSpace.ts";

@@ -1,5 +1,5 @@
 /**
- * Clears a NOSPACE alarm, as decisions/noSpace.ts decides. etcd accepts no writes under the alarm,
+ * Clears a NOSPACE alarm, as decisions/space/noSpace.ts decides. etcd accepts no writes under the alarm,
  * so this runs in its own loop: it does not wait for the next upkeep run, a backup, a drill or S3.
  * Without the alarm, the same loop runs nearQuota.ts.
  */
@@ -29,7 +29,7 @@ import {
   mayDefragHelp,
   type DatabaseUsage,
   type NoSpaceStep,
-} from "../decisions/noSpace.ts";
+} from "../decisions/space/noSpace.ts";
 import {
   compactAndWait,
   computeScanTimeoutMs,

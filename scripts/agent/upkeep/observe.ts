@@ -23,7 +23,7 @@ import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import { findNewestBackup } from "../backup/store.ts";
 import type { ClusterRecord, RosterMember } from "../cluster/record.ts";
 import type { VolumeMarker } from "../cluster/volumeMarker.ts";
-import type { ObservedMember, UpkeepFacts } from "../decisions/upkeepPlan.ts";
+import type { ObservedMember, UpkeepFacts } from "../decisions/upkeep/upkeepPlan.ts";
 import { readClientCertificateExpiry } from "./clientCertificates.ts";
 
 const etcdCallTimeoutMs = 3000;

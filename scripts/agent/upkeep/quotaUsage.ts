@@ -6,7 +6,7 @@ import { readBackendQuota } from "../adapters/etcd/metrics.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import type { RosterMember } from "../cluster/record.ts";
-import { shouldClearNoSpace, type MemberQuotaUsage } from "../decisions/noSpace.ts";
+import { shouldClearNoSpace, type MemberQuotaUsage } from "../decisions/space/noSpace.ts";
 import { readTrustedRecord } from "./observe.ts";
 
 const etcdCallTimeoutMs = 3000;

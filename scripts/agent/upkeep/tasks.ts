@@ -19,8 +19,8 @@ import { tagArchiveForExpiry } from "../archive/list.ts";
 import { isBackupCopied, tagBackupsForExpiry } from "../backup/store.ts";
 import { takeBackup } from "../backup/take.ts";
 import type { BackupInfo } from "../cluster/backupKey.ts";
-import { trackLogGrowth } from "../decisions/backupSchedule.ts";
-import { formatDrillResult, type DrillResult } from "../decisions/drill.ts";
+import { trackLogGrowth } from "../decisions/backup/backupSchedule.ts";
+import { formatDrillResult, type DrillResult } from "../decisions/backup/drill.ts";
 import {
   confirmedGeneration,
   findProvenBackup,
@@ -29,7 +29,7 @@ import {
   runsRegularDrills,
   shouldRunDrill,
   trackRole,
-} from "../decisions/upkeepPlan.ts";
+} from "../decisions/upkeep/upkeepPlan.ts";
 import { isUpdateLockHeld, withUpdateLock } from "../rollout/updateLock.ts";
 import { syncAuthIfDue, isAuthSyncDue } from "./accessTask.ts";
 import { runDefragAction } from "./defragment.ts";

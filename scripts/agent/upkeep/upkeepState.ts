@@ -9,9 +9,9 @@ import { unmanagedUsersSchema } from "../../../components/contract/agentResponse
 import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
 import { etcdCountersSchema } from "../adapters/etcd/metrics.ts";
 import { paths } from "../adapters/os/paths.ts";
-import { logGrowthSchema } from "../decisions/backupSchedule.ts";
-import { drillResultSchema } from "../decisions/drill.ts";
-import { thinningInputsSchema } from "../decisions/thinning.ts";
+import { logGrowthSchema } from "../decisions/backup/backupSchedule.ts";
+import { drillResultSchema } from "../decisions/backup/drill.ts";
+import { thinningInputsSchema } from "../decisions/backup/thinning.ts";
 import { backupCopyStateSchema } from "./backupCopy.ts";
 import { dataLossStateSchema } from "./dataLoss.ts";
 

@@ -135,7 +135,7 @@ try {
     fs.cpSync(join(repositoryRoot, name), join(checkoutCopyDir, name), { recursive: true, filter });
   }
   fs.symlinkSync(join(repositoryRoot, "node_modules"), join(checkoutCopyDir, "node_modules"));
-  const files = fs.globSync("scripts/agent/{cluster,decisions}/*.ts", { cwd: checkoutCopyDir });
+  const files = fs.globSync("scripts/agent/{cluster,decisions}/**/*.ts", { cwd: checkoutCopyDir });
   const sources = new Map(files.map((file) => [file, readCheckoutCopyFile(file)]));
   const byFile = [...sources].map(([file, text]) => {
     const mutants = listMutants(file, text);

@@ -14,7 +14,7 @@ import { attachArchivedLog } from "../../../scripts/agent/archive/list.ts";
 import { recoverFromArchive } from "../../../scripts/agent/archive/replay.ts";
 import { listBackups } from "../../../scripts/agent/backup/store.ts";
 import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
-import { rankRestoreCandidates } from "../../../scripts/agent/decisions/restoreSources.ts";
+import { rankRestoreCandidates } from "../../../scripts/agent/decisions/recovery/restoreSources.ts";
 import { BootedAgent } from "../../support/agent/bootedAgent.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";

@@ -17,7 +17,7 @@ import type {
   AgentAction,
   OwnMemberFacts,
 } from "../../../scripts/agent/decisions/facts.ts";
-import { nextAction } from "../../../scripts/agent/decisions/nextAction.ts";
+import { nextAction } from "../../../scripts/agent/decisions/member/nextAction.ts";
 import { RecoveryCache, type ActionContext } from "../../../scripts/agent/recovery/context.ts";
 import { config } from "../../unit/agent/config.ts";
 import { allocateRoster } from "../etcd/addresses.ts";

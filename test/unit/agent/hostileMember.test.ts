@@ -21,13 +21,13 @@ import {
 import { readClusterRecord } from "../../../scripts/agent/adapters/aws/recordStore.ts";
 import type { AwsClients } from "../../../scripts/agent/adapters/aws/clients.ts";
 import { Bucket } from "../../../scripts/agent/adapters/aws/s3.ts";
-import { findBackupDueReason } from "../../../scripts/agent/decisions/backupSchedule.ts";
-import { isDrillDue } from "../../../scripts/agent/decisions/drill.ts";
-import { nextAction } from "../../../scripts/agent/decisions/nextAction.ts";
-import { findRecordContradiction } from "../../../scripts/agent/decisions/recordCheck.ts";
-import { judgeRollCall } from "../../../scripts/agent/decisions/quorumLoss.ts";
-import { rankRestoreCandidates } from "../../../scripts/agent/decisions/restoreSources.ts";
-import { confirmedGeneration } from "../../../scripts/agent/decisions/upkeepPlan.ts";
+import { findBackupDueReason } from "../../../scripts/agent/decisions/backup/backupSchedule.ts";
+import { isDrillDue } from "../../../scripts/agent/decisions/backup/drill.ts";
+import { nextAction } from "../../../scripts/agent/decisions/member/nextAction.ts";
+import { findRecordContradiction } from "../../../scripts/agent/decisions/member/recordCheck.ts";
+import { judgeRollCall } from "../../../scripts/agent/decisions/recovery/quorumLoss.ts";
+import { rankRestoreCandidates } from "../../../scripts/agent/decisions/recovery/restoreSources.ts";
+import { confirmedGeneration } from "../../../scripts/agent/decisions/upkeep/upkeepPlan.ts";
 import {
   buildPeerUrl,
   findMajorityMemberList,

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { after, before, beforeEach, test } from "node:test";
 import { buildLossNoticeKey, type LossNoticeId } from "../../../components/contract/lossNotices.ts";
 import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
-import { describeRecoveryLoss } from "../../../scripts/agent/decisions/lossNotices.ts";
+import { describeRecoveryLoss } from "../../../scripts/agent/decisions/recovery/lossNotices.ts";
 import {
   hasRecentDataLoss,
   trackDataLoss,

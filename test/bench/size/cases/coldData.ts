@@ -10,7 +10,7 @@ import {
   drillResultSchema,
   hasDrillPassed,
   type DrillResult,
-} from "../../../../scripts/agent/decisions/drill.ts";
+} from "../../../../scripts/agent/decisions/backup/drill.ts";
 import { announced, memberNow, on } from "../../../e2e/faults/harness/machine.ts";
 import { untilAged } from "../../../e2e/faults/harness/volumes.ts";
 import { must, type Outcome } from "../../../e2e/lab/support.ts";

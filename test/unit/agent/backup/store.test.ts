@@ -8,7 +8,7 @@ import {
   findNewestRestorableBackup,
 } from "../../../../scripts/agent/backup/store.ts";
 import type { BackupInfo } from "../../../../scripts/agent/cluster/backupKey.ts";
-import type { BackupThinningInputs } from "../../../../scripts/agent/decisions/thinning.ts";
+import type { BackupThinningInputs } from "../../../../scripts/agent/decisions/backup/thinning.ts";
 import { backup, minute, noon } from "../backups.ts";
 
 describe("retention", () => {

@@ -13,8 +13,8 @@ import {
   withRollCallOpened,
   withRollCallClosed,
 } from "../../../../scripts/agent/cluster/recordChanges.ts";
-import { isFirstStart } from "../../../../scripts/agent/decisions/nextAction.ts";
-import { judgeRollCall } from "../../../../scripts/agent/decisions/quorumLoss.ts";
+import { isFirstStart } from "../../../../scripts/agent/decisions/member/nextAction.ts";
+import { judgeRollCall } from "../../../../scripts/agent/decisions/recovery/quorumLoss.ts";
 import { config } from "../config.ts";
 import { attestation, record, roll, volumes } from "../facts.ts";
 

@@ -1,7 +1,7 @@
 /** Tests the samples of the memory in use. */
 
 import { readAnonymousMiB } from "../../../../scripts/agent/adapters/machine/memory.ts";
-import { chooseMemoryPeak } from "../../../../scripts/agent/decisions/memoryPeak.ts";
+import { chooseMemoryPeak } from "../../../../scripts/agent/decisions/member/memoryPeak.ts";
 
 test.each([
   ["a higher sample replaces the peak", 95, 1, true, 95],

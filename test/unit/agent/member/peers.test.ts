@@ -5,7 +5,7 @@
 import type { EtcdEndpoint } from "../../../../scripts/agent/adapters/etcd/client.ts";
 import type { EtcdAlarm, MemberStatus } from "../../../../scripts/agent/cluster/memberList.ts";
 import { compareVoterKeys, comparePeerKeys } from "../../../../scripts/agent/member/peers.ts";
-import { computeShareSeconds } from "../../../../scripts/agent/decisions/keyHashes.ts";
+import { computeShareSeconds } from "../../../../scripts/agent/decisions/consistency/keyHashes.ts";
 
 /** What the member at an address answers; what is undefined comes too late. */
 interface Answers {

@@ -1,0 +1,127 @@
+/** Decides when a backup is due. */
+
+import { z } from "zod";
+
+import type { BackupInfo } from "../../cluster/backupKey.ts";
+import type { MemberStatus } from "../../cluster/memberList.ts";
+
+/**
+ * How much raft log was written since a backup. The figure comes from etcd's own counter, so it
+ * costs no S3 request.
+ */
+export const logGrowthSchema = z.strictObject({
+  /** Key of the backup. */
+  after: z.string(),
+  /** When etcd started, and the bytes of log that it had written since then at the last reading. */
+  startedAt: z.number(),
+  written: z.number(),
+  /** Bytes of raft log written since this machine first saw the backup. */
+  bytes: z.number(),
+});
+
+export type LogGrowth = z.infer<typeof logGrowthSchema>;
+
+/**
+ * Adds a reading of etcd's log counter. A new backup resets the total; an etcd restart does not.
+ */
+export function trackLogGrowth(
+  last: LogGrowth | undefined,
+  now: Omit<LogGrowth, "bytes">,
+): LogGrowth {
+  if (last?.after !== now.after) return { ...now, bytes: 0 };
+  const counted = last.startedAt === now.startedAt ? last.written : 0;
+  return { ...now, bytes: last.bytes + now.written - counted };
+}
+
+export interface BackupScheduleFacts {
+  /** This member's role. Only the leader takes the scheduled backups, to avoid duplicates. */
+  readonly status: Pick<MemberStatus, "id" | "leader" | "isLearner"> | undefined;
+  /** Generation of this member's data, if a quorum confirms it. */
+  readonly generation: number | undefined;
+  /** etcd's CORRUPT alarm names this member, or cannot tell which one it means. */
+  readonly corrupt: boolean;
+  /** The newest of all members' backups, by the time in their names. */
+  readonly newest: BackupInfo | undefined;
+  /** The last backup that this machine took. */
+  readonly own: { readonly at: number; readonly generation: number } | undefined;
+  /** When this member became leader or follower. */
+  readonly since: number;
+  /** Sizes of the log since the newest backup and of the database; absent without a log archive. */
+  readonly log?: { readonly bytes: number; readonly dbBytes: number } | undefined;
+  /** Whether the log in the bucket has a gap that no backup covers. */
+  readonly hasLogGap?: boolean;
+  /** When the recent steps that may have lost acknowledged writes took place. */
+  readonly lossTimes?: readonly number[] | undefined;
+  readonly everyMinutes: number;
+  /** Milliseconds since 1970. */
+  readonly now: number;
+}
+
+/**
+ * Half the upkeep interval. A backup may start this early, or it would often be a whole run late.
+ */
+const scheduleSlackMs = 30_000;
+
+/**
+ * Upper bound on clock skew. A backup dated further in the future does not delay the next backup.
+ */
+export const maxClockSkewMs = 5 * 60_000;
+
+/** How often a follower takes its own backup, in case the leader's cannot be trusted. */
+const followerBackupMinutes = 24 * 60;
+
+/** A restore replays this much log in one batch, so a backup would hardly speed it up. */
+const minLogBytesForBackup = 128 * 2 ** 20;
+
+/** Minimum time between two backups triggered by a long log, to limit their cost. */
+const longLogBackupPauseMs = 15 * 60_000;
+
+function isLogLongEnoughForBackup({ log, own, now }: BackupScheduleFacts): boolean {
+  const hasPaused = own === undefined || now - own.at >= longLogBackupPauseMs;
+  return hasPaused && log !== undefined && log.bytes >= Math.max(log.dbBytes, minLogBytesForBackup);
+}
+
+/**
+ * If the diverged member was the leader, the log archive and the newest backup may have its
+ * revisions, so that every replay from there on differs. A recovery begins a new generation instead.
+ */
+function hasDivergedSinceBackup(facts: BackupScheduleFacts): boolean {
+  const { lossTimes = [], newest, own, generation, now } = facts;
+  if (newest === undefined || newest.rank.generation !== generation) return false;
+  return lossTimes.some((at) => at > Math.max(newest.takenAt, own?.at ?? 0) && at <= now);
+}
+
+/**
+ * Why a backup is due now; undefined when none is. A compromised member can upload a backup with a
+ * false name, so another member's backup delays the leader's own by one interval at most.
+ */
+export function findBackupDueReason(
+  situation: BackupScheduleFacts,
+): "formed" | "scheduled" | "grown" | "gap" | "diverged" | undefined {
+  const { status, generation, corrupt, newest, own, since, everyMinutes, now } = situation;
+  if (status?.leader === undefined || status.isLearner || generation === undefined || corrupt) {
+    return undefined;
+  }
+  const leads = status.leader === status.id;
+  if (leads && situation.hasLogGap === true) {
+    return "gap";
+  }
+  if (leads && hasDivergedSinceBackup(situation)) {
+    return "diverged";
+  }
+  if (leads && isLogLongEnoughForBackup(situation)) {
+    return "grown";
+  }
+  const intervalMs = (leads ? everyMinutes : followerBackupMinutes) * 60_000 - scheduleSlackMs;
+  const isRecent = (at: number): boolean => now - at < intervalMs && now - at >= -maxClockSkewMs;
+  if (own?.generation === generation && isRecent(own.at)) {
+    return undefined;
+  }
+  if (!leads) {
+    return isRecent(since) ? undefined : "scheduled";
+  }
+  if (newest === undefined || newest.rank.generation < generation) {
+    return "formed";
+  }
+  return isRecent(newest.takenAt) && isRecent(since) ? undefined : "scheduled";
+}

@@ -1,0 +1,21 @@
+/** Suggests a command to the operator for each wait that may never end by itself. */
+
+import type { AgentAction, AgentWaitName } from "../facts.ts";
+
+const restoreRecordHint =
+  "If it was deleted, follow `etcd-cluster runbook put-the-cluster-record-back`";
+
+const remediesByWait: Partial<Record<AgentWaitName, string>> = {
+  record: restoreRecordHint,
+  etcdWithoutRecord: restoreRecordHint,
+  roster: "`pulumi up` adds or removes the member",
+  leaving: "`pulumi up` finishes the removal",
+  quorum: "If members are gone for good, run `etcd-cluster restore`",
+  survivor: "Choose a copy with `etcd-cluster restore`",
+};
+
+/** The reason that `status` shows for a wait. */
+export function describeWait({ name, needs }: Extract<AgentAction, { kind: "wait" }>): string {
+  const remedy = remediesByWait[name];
+  return remedy === undefined ? `needs ${needs}` : `needs ${needs}. ${remedy}`;
+}

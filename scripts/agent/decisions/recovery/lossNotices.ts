@@ -1,0 +1,78 @@
+/** Words the notices of possible data loss, which `status` shows for a week. */
+
+import type { LossNotice } from "../../../../components/contract/lossNotices.ts";
+import { compareLogPositions, type LogPosition } from "../../cluster/logPosition.ts";
+import type { GenerationSource } from "../facts.ts";
+
+/** What an automatic recovery has made of the copy that it chose. */
+export interface RecoveredData {
+  readonly rank: LogPosition;
+  /** The revision of the last change of a key. */
+  readonly revision: number;
+  /** How the replay of the log archive differs from what the cluster had, if it does. */
+  readonly replayMismatch?: string | undefined;
+}
+
+type ChosenCopy = Exclude<GenerationSource, { kind: "new" }>;
+
+/** `generation` is the one that ends. */
+export function describeRecoveryLoss(
+  member: string,
+  generation: number,
+  source: ChosenCopy,
+  { rank, revision, replayMismatch }: RecoveredData,
+): LossNotice {
+  const { copy, words, until } = describeChosenCopy(member, source, rank);
+  const time = until === undefined ? "" : ` (about ${formatUtcSecond(until)})`;
+  const missing = [
+    `writes after revision ${revision}${time}`,
+    ...(rank.generation < generation
+      ? [`all writes since generation ${rank.generation} ended`]
+      : []),
+    ...(replayMismatch === undefined
+      ? []
+      : [`earlier writes too: ${replayMismatch.slice(0, 1000)}`]),
+  ];
+  return {
+    what: `the cluster recovered from ${words}, as generation ${generation + 1}`,
+    copy,
+    missing: missing.join(", and "),
+  };
+}
+
+const formatUtcSecond = (time: number): string => new Date(time).toISOString().replace(/\.\d+/, "");
+
+/** The copy's name as `restore --copy` takes it, and the time that it reaches, if that is known. */
+function describeChosenCopy(
+  member: string,
+  source: ChosenCopy,
+  end: LogPosition,
+): { copy: string; words: string; until?: number | undefined } {
+  switch (source.kind) {
+    case "own": {
+      const copy = source.folder === undefined ? member : `${member}/${source.folder}`;
+      return { copy, words: `the copy on ${copy}` };
+    }
+    case "named":
+      return { copy: source.key, words: `the snapshot ${source.key}` };
+    case "backup": {
+      const { key, journal = [] } = source.backup;
+      const last = journal.find(({ rank }) => compareLogPositions(rank, end) === 0);
+      return source.upTo === undefined
+        ? { copy: key, words: `the backup ${key}` }
+        : {
+            copy: last?.key ?? key,
+            words: `${key} and the log archive`,
+            until: last?.committedAt,
+          };
+    }
+  }
+}
+
+export function describeDivergenceLoss(member: string, volumeId: string): LossNotice {
+  return {
+    what: `${member} gave up its data for the majority's, because they differed`,
+    copy: volumeId,
+    missing: `writes that only ${member} had applied; its old copy was kept on ${volumeId}`,
+  };
+}

@@ -1,0 +1,150 @@
+/** Decides which upkeep tasks are due, from one observation and the results of earlier runs. */
+
+import type { MemberConfig } from "../../../../components/contract/memberConfig.ts";
+import { parseBackupKey, type BackupInfo } from "../../cluster/backupKey.ts";
+import type { EtcdAlarm, MemberStatus } from "../../cluster/memberList.ts";
+import type { VolumeMarker } from "../../cluster/volumeMarker.ts";
+import { mayBeCorrupt } from "../consistency/alarms.ts";
+import {
+  findBackupDueReason,
+  type BackupScheduleFacts,
+  type LogGrowth,
+} from "../backup/backupSchedule.ts";
+import { chooseDefragAction, type DefragAction, type DefragMember } from "../space/defragment.ts";
+import { isDrillDue, leaderDrillIntervalHours, type DrillResult } from "../backup/drill.ts";
+import { findWindowStart } from "../rollout/maintenanceWindow.ts";
+
+/** A roster member's status, as this machine sees it. */
+export interface ObservedMember {
+  readonly name: string;
+  readonly address: string;
+  /** Undefined if the member does not answer. */
+  readonly status: MemberStatus | undefined;
+  /** Whether the member answers and has a quorum. */
+  readonly healthy: boolean;
+}
+
+/** The observations that decide which upkeep tasks are due. */
+export interface UpkeepFacts {
+  readonly config: MemberConfig;
+  readonly marker: VolumeMarker | undefined;
+  readonly members: readonly ObservedMember[];
+  readonly own: ObservedMember;
+  /** Undefined when this machine's etcd does not answer. */
+  readonly alarms: readonly EtcdAlarm[] | undefined;
+  /** The newest backup of any member. */
+  readonly newest: BackupInfo | undefined;
+  /** Why listing the backups in the bucket failed, if it did. */
+  readonly bucketProblem: string | undefined;
+  /**
+   * Set while the log archive has a gap that no backup covers: the time that a restore would reach,
+   * in milliseconds since 1970.
+   */
+  readonly archiveGapSince: number | undefined;
+  readonly now: number;
+}
+
+/**
+ * The results of earlier upkeep runs that scheduling needs; upkeep/upkeepState.ts describes them.
+ */
+export interface UpkeepHistory {
+  readonly leads?: boolean | undefined;
+  readonly since?: number | undefined;
+  readonly own?: BackupScheduleFacts["own"];
+  readonly logGrowth?: LogGrowth | undefined;
+  readonly drilled?: DrillResult | undefined;
+  readonly dataLoss?: { readonly times: readonly number[] } | undefined;
+  readonly defragmentedAt: Readonly<Record<string, number>>;
+}
+
+/** Generation of the data here, if a quorum confirms it. Only then may this member upload data. */
+export function confirmedGeneration({ own, marker }: UpkeepFacts): number | undefined {
+  return own.healthy ? marker?.generation : undefined;
+}
+
+/** Whether this member leads, and since when. Without a leader, members keep their last role. */
+export function trackRole(
+  { own: { status }, now }: UpkeepFacts,
+  { leads, since = now }: UpkeepHistory,
+): Pick<UpkeepHistory, "leads" | "since"> {
+  const leadsNow = status?.leader === undefined ? leads : status.leader === status.id;
+  return { since: leadsNow === leads ? Math.min(since, now) : now, leads: leadsNow };
+}
+
+/** Why this member should take a backup now; undefined if it should not. */
+export function planBackup(facts: UpkeepFacts, history: UpkeepHistory): string | undefined {
+  if (facts.bucketProblem !== undefined) return undefined;
+  const { config, newest, now, alarms } = facts;
+  const { status } = facts.own;
+  const { own, since = now, logGrowth } = history;
+  const archivesLog = config.backup.journalSeconds !== undefined;
+  const log = logGrowth && status && { bytes: logGrowth.bytes, dbBytes: status.dbSizeBytes };
+  return findBackupDueReason({
+    status,
+    newest,
+    own,
+    since,
+    now,
+    everyMinutes: config.backup.everyMinutes,
+    generation: confirmedGeneration(facts),
+    log: archivesLog ? log : undefined,
+    hasLogGap: archivesLog && facts.archiveGapSince !== undefined,
+    lossTimes: history.dataLoss?.times,
+    corrupt: mayBeCorrupt(alarms ?? [], status?.id),
+  });
+}
+
+function toDefragMember({ name, status, healthy }: ObservedMember): DefragMember | [] {
+  if (status === undefined) return [];
+  const { id, isLearner, leader, dbSizeBytes: dbBytes, dbInUseBytes: inUseBytes } = status;
+  return { name, healthy, id, isLearner, isLeader: leader === id, dbBytes, inUseBytes };
+}
+
+export function planDefragmentation(facts: UpkeepFacts, history: UpkeepHistory): DefragAction {
+  const { config, own, members, alarms, now } = facts;
+  const isOpen = findWindowStart(config.maintenanceWindow, now) !== undefined;
+  const quotaBytes = Number(config.etcd.environment["ETCD_QUOTA_BACKEND_BYTES"] ?? 0);
+  return alarms === undefined || confirmedGeneration(facts) === undefined
+    ? { kind: "idle", reason: "the alarms cannot be read, or this is not the cluster's data" }
+    : chooseDefragAction({
+        self: own.name,
+        alarms,
+        now,
+        expected: members.length,
+        members: members.flatMap(toDefragMember),
+        defragmentedAt: history.defragmentedAt,
+        outsideWindow: isOpen ? undefined : { quotaBytes },
+      });
+}
+
+/** Followers run the regular restore drills, and so does a leader without followers. */
+export function runsRegularDrills({ members }: UpkeepFacts, { leads }: UpkeepHistory): boolean {
+  return leads === false || members.length === 1;
+}
+
+export function shouldRunDrill(facts: UpkeepFacts, history: UpkeepHistory): boolean {
+  const { config, now, own, newest } = facts;
+  const { since = now, drilled: last } = history;
+  const isRegular = runsRegularDrills(facts, history);
+  // A leader's backups and archived log expire only after a drill of its own.
+  const leadsLong = now - since >= leaderDrillIntervalHours * 3_600_000;
+  return isDrillDue({
+    isOurs: own.status?.isLearner === false && (isRegular || leadsLong),
+    newest,
+    last,
+    now,
+    generation: confirmedGeneration(facts),
+    everyHours: isRegular ? config.backup.drillEveryHours : leaderDrillIntervalHours,
+  });
+}
+
+/** The backup that this member last restored in a drill, if it matched the live cluster. */
+export function findProvenBackup(
+  facts: UpkeepFacts,
+  history: UpkeepHistory,
+): BackupInfo | undefined {
+  const { proven = "", against, generation } = history.drilled ?? {};
+  return against === "live" && generation === confirmedGeneration(facts)
+    ? parseBackupKey(proven)
+    : undefined;
+}
