@@ -30,7 +30,7 @@ import {
   getRecordedKeyHash,
   checkDownloadedFile,
 } from "./store.ts";
-import { hashLiveKeys } from "./liveHash.ts";
+import { hashLiveKeys } from "../consistency/liveHash.ts";
 
 export interface RestoreDrillContext {
   readonly machine: Machine;

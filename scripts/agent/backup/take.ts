@@ -20,7 +20,7 @@ import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import { assertFreeSpace, withWorkFolder } from "../adapters/volume/scratch.ts";
 import { buildBackupKey, parseBackupKey, type BackupInfo } from "../cluster/backupKey.ts";
 import type { VolumeMarker } from "../cluster/volumeMarker.ts";
-import { hashLiveKeys } from "./liveHash.ts";
+import { hashLiveKeys } from "../consistency/liveHash.ts";
 import { buildCopyMetadata } from "./store.ts";
 
 /** How long to wait for another backup on this machine to finish. */

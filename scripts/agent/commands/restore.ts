@@ -15,7 +15,7 @@ import { updateClusterRecord, type ActionContext } from "../recovery/context.ts"
 import { listRestoreCandidates, type CopyChoice } from "../recovery/copies.ts";
 import { proposeNextGeneration } from "../recovery/newGeneration.ts";
 import { FactGatherer } from "../member/observe.ts";
-import { queryPeerMemberLists } from "../member/peers.ts";
+import { queryPeerMemberLists } from "../consistency/peers.ts";
 
 export interface OperatorRestoreOptions extends CopyChoice {
   /** The cluster's name, typed as confirmation. Without it, the restore is a dry run. */

@@ -29,7 +29,7 @@ import { assertFreeSpace } from "../adapters/volume/scratch.ts";
 import { listBackupFacts } from "../backup/store.ts";
 import { nextGeneration, withRollCallOpened } from "../cluster/recordChanges.ts";
 import { planOperatorRestoreStep } from "../decisions/recovery/operatorRestore.ts";
-import { queryPeerMemberLists, isAnyEtcdListening } from "../member/peers.ts";
+import { queryPeerMemberLists, isAnyEtcdListening } from "../consistency/peers.ts";
 import { addRevisionBump } from "../recovery/source.ts";
 import { readPreparedSource } from "./prepare.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";

@@ -20,7 +20,7 @@ import {
 } from "../decisions/member/frozenEtcd.ts";
 import { hasDefragmentationFile } from "../upkeep/defragment.ts";
 import { readTrustedRecord } from "../upkeep/observe.ts";
-import { queryPeerMemberLists } from "./peers.ts";
+import { queryPeerMemberLists } from "../consistency/peers.ts";
 import { countVoters } from "../decisions/rollout/rollingUpdate.ts";
 
 export function createFrozenEtcdTick(machine: Machine): () => Promise<void> {

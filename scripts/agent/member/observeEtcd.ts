@@ -21,8 +21,8 @@ import {
   type LocalObservation,
 } from "../decisions/member/liveFacts.ts";
 import { KeyMismatchTracker } from "../decisions/member/keyMismatch.ts";
-import { KeyConsistencyChecker } from "./keyCheck.ts";
-import { comparePeerKeys, queryPeerMemberLists, isAnyEtcdListening } from "./peers.ts";
+import { KeyConsistencyChecker } from "../consistency/keyCheck.ts";
+import { comparePeerKeys, queryPeerMemberLists, isAnyEtcdListening } from "../consistency/peers.ts";
 import { isEtcdReady } from "../adapters/etcd/metrics.ts";
 
 const localEtcdTimeoutMs = 3000;

@@ -24,7 +24,7 @@ import {
   reportKeyHashes,
 } from "../recovery/rollCall.ts";
 import { promoteLearner } from "./learner.ts";
-import { raiseCorruptAlarm } from "./peers.ts";
+import { raiseCorruptAlarm } from "../consistency/peers.ts";
 import {
   bootstrapInitialMember,
   installAndStartEtcd,

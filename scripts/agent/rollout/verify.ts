@@ -27,7 +27,7 @@ import {
 } from "../decisions/consistency/health.ts";
 import { smallDatabaseBytes } from "../adapters/datadir/preload.ts";
 import type { MemberKeyHash } from "../decisions/consistency/keyHashes.ts";
-import { hashVoters } from "./hashVoters.ts";
+import { hashVoters } from "../consistency/hashVoters.ts";
 
 export interface VerifyTarget {
   readonly member: string;

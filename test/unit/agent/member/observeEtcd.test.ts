@@ -17,7 +17,7 @@ const list: MemberList = {
   members: ["a1", "a2", "a3"].map((id) => ({ id, name: "", peerUrls: [], isLearner: id === "a1" })),
 };
 
-jest.mock("../../../../scripts/agent/member/peers.ts", () => ({
+jest.mock("../../../../scripts/agent/consistency/peers.ts", () => ({
   queryPeerMemberLists: () => Promise.resolve([list]),
   comparePeerKeys: () => Promise.resolve({ othersAgree: false }),
 }));

@@ -4,7 +4,7 @@
 
 import type { EtcdEndpoint } from "../../../../scripts/agent/adapters/etcd/client.ts";
 import type { EtcdAlarm, MemberStatus } from "../../../../scripts/agent/cluster/memberList.ts";
-import { compareVoterKeys, comparePeerKeys } from "../../../../scripts/agent/member/peers.ts";
+import { compareVoterKeys, comparePeerKeys } from "../../../../scripts/agent/consistency/peers.ts";
 import { computeShareSeconds } from "../../../../scripts/agent/decisions/consistency/keyHashes.ts";
 
 /** What the member at an address answers; what is undefined comes too late. */
@@ -29,7 +29,7 @@ jest.mock("../../../../scripts/agent/adapters/os/log.ts");
 jest.mock("../../../../scripts/agent/adapters/etcd/preloadRequests.ts", () => ({
   requestPreload: (_: unknown, dbBytes: number) => Promise.resolve(dbBytes === 0),
 }));
-jest.mock("../../../../scripts/agent/adapters/machine/sharedHashes.ts", () => ({
+jest.mock("../../../../scripts/agent/consistency/sharedHashes.ts", () => ({
   readSharedHashes: () => Promise.resolve(shared),
   shareHashes: () => Promise.resolve(),
 }));

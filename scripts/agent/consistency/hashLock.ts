@@ -5,10 +5,10 @@
 
 import { randomUUID } from "node:crypto";
 
-import { scaleTimeoutSeconds } from "../../../../components/contract/dataTimeout.ts";
-import { withRetries } from "../../../../components/contract/retry.ts";
-import { smallDatabaseBytes } from "../datadir/preload.ts";
-import { withEtcdClient, type ClientTls, type EtcdEndpoint } from "./client.ts";
+import { scaleTimeoutSeconds } from "../../../components/contract/dataTimeout.ts";
+import { withRetries } from "../../../components/contract/retry.ts";
+import { smallDatabaseBytes } from "../adapters/datadir/preload.ts";
+import { withEtcdClient, type ClientTls, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 
 const hashLockKey = "etcd-cluster/hashing";
 const hashLockTtlSeconds = 30;

@@ -4,8 +4,8 @@ import { uptime } from "node:os";
 
 import { z } from "zod";
 
-import { readFileIfExists, writeFileDurably } from "../os/files.ts";
-import { paths } from "../os/paths.ts";
+import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
+import { paths } from "../adapters/os/paths.ts";
 
 const sharedHashesSchema = z.object({
   /** The cluster and the members that were asked. */

@@ -4,10 +4,10 @@
  */
 
 import type { ClientTls } from "../adapters/etcd/client.ts";
-import { computeHashTimeoutMs, withHashLock } from "../adapters/etcd/hashLock.ts";
+import { computeHashTimeoutMs, withHashLock } from "./hashLock.ts";
 import { requestPreload } from "../adapters/etcd/preloadRequests.ts";
 import { callVoter, queryVoters, type VoterAddress } from "../adapters/etcd/voters.ts";
-import { readSharedHashes, shareHashes } from "../adapters/machine/sharedHashes.ts";
+import { readSharedHashes, shareHashes } from "./sharedHashes.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
 import {

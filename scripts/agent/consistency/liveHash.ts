@@ -2,7 +2,7 @@
 
 import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
 import { readAgentTls, type EtcdEndpoint } from "../adapters/etcd/client.ts";
-import { computeHashTimeoutMs, withHashLock } from "../adapters/etcd/hashLock.ts";
+import { computeHashTimeoutMs, withHashLock } from "./hashLock.ts";
 import { requestPreload } from "../adapters/etcd/preloadRequests.ts";
 import type { KeyCountAndHash } from "../cluster/memberList.ts";
 

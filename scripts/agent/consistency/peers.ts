@@ -15,7 +15,7 @@ import { unknownMemberAlarmId, judgePeerAgreement } from "../decisions/consisten
 import type { LiveEtcdFacts } from "../decisions/facts.ts";
 import { compareKeyHashes, type KeyHashComparison } from "../decisions/consistency/keyHashes.ts";
 import { queryVoters, type VoterAddress } from "../adapters/etcd/voters.ts";
-import { hashVoters } from "../rollout/hashVoters.ts";
+import { hashVoters } from "./hashVoters.ts";
 
 const etcdCallTimeoutMs = 2000;
 
