@@ -32,6 +32,14 @@ export default {
       "plan/",
       "contract/",
     ]),
+    ...buildLayerRules("components/contract", [
+      "api/",
+      "stored/",
+      "access/",
+      "names/",
+      "limits/",
+      "util/",
+    ]),
     ...buildLayerRules("scripts/cli", [
       "main/",
       "run/",

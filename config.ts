@@ -5,8 +5,8 @@ import { existsSync, readFileSync } from "node:fs";
 import * as pulumi from "@pulumi/pulumi";
 
 import { hashFile as hashFileCached } from "./components/artifacts/fileHash.ts";
-import { errorMessage } from "./components/contract/errorMessage.ts";
-import type { SettingProblem } from "./components/contract/problems.ts";
+import { errorMessage } from "./components/contract/util/errorMessage.ts";
+import type { SettingProblem } from "./components/contract/util/problems.ts";
 import type { EtcdClusterArgs } from "./components/index.ts";
 import { pickSettings } from "./components/plan/settings/entry.ts";
 import { resolveClusterOptions, type ClusterOptions } from "./components/plan/settings/options.ts";

@@ -2,8 +2,8 @@
 
 import type * as pulumi from "@pulumi/pulumi";
 
-import type { AccessControlOptions } from "./contract/accessControl.ts";
-import type { OperatorOptions } from "./contract/operatorOptions.ts";
+import type { AccessControlOptions } from "./contract/access/accessControl.ts";
+import type { OperatorOptions } from "./contract/access/operatorOptions.ts";
 import type { EtcdMemoryArgs } from "./etcdMemoryArgs.ts";
 import type { MachinesArgs } from "./machinesArgs.ts";
 import type { ArtifactSource } from "./plan/machine/artifacts.ts";

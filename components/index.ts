@@ -1,7 +1,7 @@
 /** The package's public API. */
 
-export type { AccessControlOptions, KeyPermission } from "./contract/accessControl.ts";
-export { OperatorRole, type OperatorOptions } from "./contract/operatorOptions.ts";
+export type { AccessControlOptions, KeyPermission } from "./contract/access/accessControl.ts";
+export { OperatorRole, type OperatorOptions } from "./contract/access/operatorOptions.ts";
 export { EtcdCluster, type BastionLogin } from "./etcdCluster.ts";
 export type {
   ArtifactsArgs,

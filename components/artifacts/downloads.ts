@@ -7,9 +7,9 @@ import { dirname } from "node:path";
 import { Readable, Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
 
-import { errorMessage } from "../contract/errorMessage.ts";
-import type { SettingProblem } from "../contract/problems.ts";
-import { describeFailures, NonRetryableError, withRetries } from "../contract/retry.ts";
+import { errorMessage } from "../contract/util/errorMessage.ts";
+import type { SettingProblem } from "../contract/util/problems.ts";
+import { describeFailures, NonRetryableError, withRetries } from "../contract/util/retry.ts";
 import { redactUrl, type ArtifactSource } from "../plan/machine/artifacts.ts";
 import { getCachePath, hashFile } from "./fileHash.ts";
 

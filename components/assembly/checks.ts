@@ -7,7 +7,7 @@ import {
   limitProblems,
   formatRemedy,
   type SettingProblem,
-} from "../contract/problems.ts";
+} from "../contract/util/problems.ts";
 import { fetchAndVerifyArtifacts } from "../artifacts/downloads.ts";
 import { markAsRunError } from "../engine/refusal.ts";
 import type { EtcdClusterArgs } from "../etcdClusterArgs.ts";

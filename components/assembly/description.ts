@@ -2,9 +2,9 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { toCanonicalJson } from "../contract/canonicalJson.ts";
-import type { ClusterDescription } from "../contract/clusterDescription.ts";
-import { formatOperatorLogin } from "../contract/operators.ts";
+import { toCanonicalJson } from "../contract/util/canonicalJson.ts";
+import type { ClusterDescription } from "../contract/stored/clusterDescription.ts";
+import { formatOperatorLogin } from "../contract/access/operators.ts";
 import { buildOperatorPolicy, buildViewerPolicy } from "../plan/policies/peoplePolicies.ts";
 import type { ClusterContext } from "./context.ts";
 import type { ClusterInfrastructure } from "./foundation.ts";

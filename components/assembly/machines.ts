@@ -5,9 +5,9 @@ import * as tls from "@pulumi/tls";
 
 import * as aws from "../engine/aws.ts";
 import { Bastion } from "../resources/bastion.ts";
-import { formatSshKeySuffix } from "../contract/operators.ts";
+import { formatSshKeySuffix } from "../contract/access/operators.ts";
 import { waitForResources } from "../engine/order.ts";
-import { tcpPorts } from "../contract/ports.ts";
+import { tcpPorts } from "../contract/names/ports.ts";
 import type { BastionOptions } from "../etcdClusterArgs.ts";
 import { ClusterMembers, type ClusterMembersOptions } from "../resources/members.ts";
 import { buildExtraTags } from "../resources/tags.ts";

@@ -2,7 +2,7 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { tcpPorts } from "../contract/ports.ts";
+import { tcpPorts } from "../contract/names/ports.ts";
 import { formatPrometheusRules } from "../plan/monitoring/prometheusRules.ts";
 import {
   type GatewayConnection,

@@ -8,8 +8,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import * as pulumi from "@pulumi/pulumi";
 import type { z } from "zod";
 
-import { toCanonicalJson } from "../contract/canonicalJson.ts";
-import { runRecordVersion, unknownValueMarker } from "../contract/runRecords.ts";
+import { toCanonicalJson } from "../contract/util/canonicalJson.ts";
+import { runRecordVersion, unknownValueMarker } from "../contract/stored/runRecords.ts";
 import { checkRunRecord } from "../plan/changes/runRecords.ts";
 import { resolveIfKnown } from "./knownValues.ts";
 import { abortOnProblems } from "./refusal.ts";

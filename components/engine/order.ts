@@ -2,7 +2,7 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { unknownValueMarker } from "../contract/runRecords.ts";
+import { unknownValueMarker } from "../contract/stored/runRecords.ts";
 import { resolveIfKnown } from "./knownValues.ts";
 import { readResourceId } from "./lastRun.ts";
 

@@ -2,7 +2,7 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { formatProblems, type SettingProblem } from "../contract/problems.ts";
+import { formatProblems, type SettingProblem } from "../contract/util/problems.ts";
 
 /**
  * Aborts the program if there are problems. For problems that are only found asynchronously, after

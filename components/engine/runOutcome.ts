@@ -6,7 +6,7 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { toCanonicalJson } from "../contract/canonicalJson.ts";
+import { toCanonicalJson } from "../contract/util/canonicalJson.ts";
 import { resolveIfKnown } from "./knownValues.ts";
 import { readResult, waitForResources } from "./order.ts";
 import { abortProgram } from "./refusal.ts";

@@ -4,9 +4,9 @@ import type * as pulumi from "@pulumi/pulumi";
 import { z } from "zod";
 
 import * as aws from "../engine/aws.ts";
-import { errorMessage } from "../contract/errorMessage.ts";
-import { allMemberNames, bucketKeys } from "../contract/storage.ts";
-import { ownerTagKeys } from "../contract/tags.ts";
+import { errorMessage } from "../contract/util/errorMessage.ts";
+import { allMemberNames, bucketKeys } from "../contract/names/storage.ts";
+import { ownerTagKeys } from "../contract/names/tags.ts";
 import type { CpuArchitecture } from "../plan/machine/artifacts.ts";
 import {
   debianAwsAccountId,

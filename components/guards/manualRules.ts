@@ -5,7 +5,7 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { ownerTagKeys } from "../contract/tags.ts";
+import { ownerTagKeys } from "../contract/names/tags.ts";
 import * as aws from "../engine/aws.ts";
 import { abortOnProblems } from "../engine/refusal.ts";
 import {

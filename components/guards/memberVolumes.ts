@@ -4,8 +4,8 @@ import * as pulumi from "@pulumi/pulumi";
 
 import type { AwsInventory } from "./inventory.ts";
 import type { RequestedSettings } from "./requestedSettings.ts";
-import { buildPhysicalNames } from "../contract/names.ts";
-import { formatAbandonedVolumeTag } from "../contract/tags.ts";
+import { buildPhysicalNames } from "../contract/names/names.ts";
+import { formatAbandonedVolumeTag } from "../contract/names/tags.ts";
 import { abortOnProblems } from "../engine/refusal.ts";
 import {
   checkVolumesAccount,

@@ -2,7 +2,7 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import type { SettingProblem } from "../contract/problems.ts";
+import type { SettingProblem } from "../contract/util/problems.ts";
 
 /**
  * The region of a component's default AWS provider, from the config or the environment. Undefined

@@ -2,7 +2,7 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import type { SettingProblem } from "../contract/problems.ts";
+import type { SettingProblem } from "../contract/util/problems.ts";
 import { readResourceId, resolveUrn } from "../engine/lastRun.ts";
 import { waitForLateChildren } from "../engine/lateResource.ts";
 import { filterByResult } from "../engine/order.ts";

@@ -2,14 +2,14 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { toCanonicalJson } from "../contract/canonicalJson.ts";
+import { toCanonicalJson } from "../contract/util/canonicalJson.ts";
 import {
   begunRunSchema,
   completedRunSchema,
   placesSchema,
   previousNetworkOutputsSchema,
   appliedStashSuffix,
-} from "../contract/runRecords.ts";
+} from "../contract/stored/runRecords.ts";
 import { parseRunRecord, readPreviousOutputs, RunStateStore } from "../engine/lastRun.ts";
 import { withholdUntil } from "../engine/order.ts";
 import { abortOnProblems } from "../engine/refusal.ts";

@@ -2,7 +2,7 @@
 
 import { connect } from "node:net";
 
-import type { SettingProblem } from "../contract/problems.ts";
+import type { SettingProblem } from "../contract/util/problems.ts";
 
 /**
  * Reports a dead SSH agent socket. Pulumi's command provider always connects to the agent, even

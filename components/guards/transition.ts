@@ -5,14 +5,14 @@ import * as pulumi from "@pulumi/pulumi";
 import type { RequestedSettings } from "./requestedSettings.ts";
 import { AwsInventory } from "./inventory.ts";
 import type { CpuArchitecture } from "../plan/machine/artifacts.ts";
-import { keySettingsSchema } from "../contract/runRecords.ts";
+import { keySettingsSchema } from "../contract/stored/runRecords.ts";
 import { checkBootScript } from "../plan/changes/bootScript.ts";
 import { checkImmutableSettings } from "../plan/changes/immutableSettings.ts";
 import { checkProviderDefaultTags } from "../plan/settings/defaultTags.ts";
 import { checkClusterNameUnused } from "../plan/changes/earlierCluster.ts";
-import type { SettingProblem } from "../contract/problems.ts";
+import type { SettingProblem } from "../contract/util/problems.ts";
 import type { MemberSummary, ZonePlacement } from "../plan/network/layout.ts";
-import { buildPhysicalNames } from "../contract/names.ts";
+import { buildPhysicalNames } from "../contract/names/names.ts";
 import {
   checkImageArchitecture,
   listPlannedLaunches,
@@ -40,7 +40,7 @@ import {
   updateOperatorGrants,
   type OperatorGrants,
 } from "../plan/changes/operatorGrants.ts";
-import type { OperatorOptions } from "../contract/operatorOptions.ts";
+import type { OperatorOptions } from "../contract/access/operatorOptions.ts";
 import type { RecordedClusterState } from "../plan/changes/runRecords.ts";
 import { appendKeys, checkUnfinishedKeys } from "../plan/changes/unfinishedKeys.ts";
 import { approveMemberVolumes, noApprovedVolumes, type ApprovedVolumes } from "./memberVolumes.ts";

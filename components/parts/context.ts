@@ -7,9 +7,9 @@ import * as pulumi from "@pulumi/pulumi";
 import type { z } from "zod";
 
 import { throwOnInvalidArgs, type ValidatedArgs } from "../assembly/checks.ts";
-import { builtPartSchema } from "../contract/runRecords.ts";
+import { builtPartSchema } from "../contract/stored/runRecords.ts";
 import { buildNamesAndTags, type PartContext } from "../assembly/context.ts";
-import { getTopLevelSetting, type SettingProblem } from "../contract/problems.ts";
+import { getTopLevelSetting, type SettingProblem } from "../contract/util/problems.ts";
 import { RunStateStore } from "../engine/lastRun.ts";
 import { abortOnProblems } from "../engine/refusal.ts";
 import type { EtcdClusterArgs } from "../etcdClusterArgs.ts";

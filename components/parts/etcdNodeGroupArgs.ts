@@ -3,7 +3,7 @@
 import type * as pulumi from "@pulumi/pulumi";
 
 import { throwOnInvalidArgs, type ValidatedArgs } from "../assembly/checks.ts";
-import type { SettingProblem } from "../contract/problems.ts";
+import type { SettingProblem } from "../contract/util/problems.ts";
 import type { BackupArgs, EtcdClusterArgs } from "../etcdClusterArgs.ts";
 import { getDefaultProviderRegion, checkProviderRegion } from "../guards/providerRegion.ts";
 import { pickSettings } from "../plan/settings/entry.ts";

@@ -2,8 +2,8 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { tcpPorts } from "../contract/ports.ts";
-import type { SettingProblem } from "../contract/problems.ts";
+import { tcpPorts } from "../contract/names/ports.ts";
+import type { SettingProblem } from "../contract/util/problems.ts";
 import * as aws from "../engine/aws.ts";
 import { ReplacementGuard } from "../guards/replacements.ts";
 import { parseIpv4Address } from "../plan/network/ipv4.ts";

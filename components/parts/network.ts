@@ -4,7 +4,7 @@ import * as pulumi from "@pulumi/pulumi";
 
 import { abortOnProblems } from "../engine/refusal.ts";
 import type { ExistingNetworkArgs } from "../etcdClusterArgs.ts";
-import { runRecordVersion } from "../contract/runRecords.ts";
+import { runRecordVersion } from "../contract/stored/runRecords.ts";
 import { keepKnownOutputs, preserveOutputs } from "../engine/lastRun.ts";
 import { ReplacementGuard } from "../guards/replacements.ts";
 import type { Egress } from "../plan/settings/choices.ts";

@@ -5,7 +5,7 @@ import {
   allMemberNames,
   bucketKeys,
   thinnedBackupTag,
-} from "../contract/storage.ts";
+} from "../contract/names/storage.ts";
 
 /** How long S3 keeps the old version of an overwritten or deleted backup. */
 const supersededVersionDays = 30;

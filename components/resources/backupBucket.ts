@@ -6,7 +6,7 @@ import * as pulumi from "@pulumi/pulumi";
 import * as aws from "../engine/aws.ts";
 import { requireMockedValue } from "../engine/mockedValues.ts";
 import type { HashedArtifactFile } from "../plan/machine/artifacts.ts";
-import { bucketKeys } from "../contract/storage.ts";
+import { bucketKeys } from "../contract/names/storage.ts";
 import type { BucketOwner } from "../plan/policies/bucketDenials.ts";
 import { buildBackupBucketPolicy } from "../plan/policies/resourcePolicies.ts";
 import { createPrivateBucket } from "./privateBucket.ts";

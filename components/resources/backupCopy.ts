@@ -9,8 +9,8 @@ import {
 } from "../plan/policies/resourcePolicies.ts";
 import type { BucketResources } from "./backupBucket.ts";
 import { createKeyWithAlias } from "./clusterKey.ts";
-import { replicatedKeyPrefixes } from "../contract/storage.ts";
-import { ownerTagKeys } from "../contract/tags.ts";
+import { replicatedKeyPrefixes } from "../contract/names/storage.ts";
+import { ownerTagKeys } from "../contract/names/tags.ts";
 import { createPrivateBucket, type PrivateBucket } from "./privateBucket.ts";
 import { createRoleWithPolicy } from "./machineRole.ts";
 import {
@@ -19,7 +19,7 @@ import {
   type ReplicationDestination,
 } from "../plan/policies/replicationPolicies.ts";
 import { buildReplicaLifecycleRules } from "../plan/bucketLifecycle.ts";
-import { buildPhysicalNames } from "../contract/names.ts";
+import { buildPhysicalNames } from "../contract/names/names.ts";
 import type { ResolvedClusterOptions } from "../plan/settings/options.ts";
 import { buildPolicyDocument } from "../plan/policies/policyDocument.ts";
 import type { InputTags } from "./tags.ts";

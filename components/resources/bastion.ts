@@ -4,16 +4,16 @@ import * as pulumi from "@pulumi/pulumi";
 import * as tls from "@pulumi/tls";
 
 import * as aws from "../engine/aws.ts";
-import { formatSshKeySuffix } from "../contract/operators.ts";
-import { tcpPorts } from "../contract/ports.ts";
+import { formatSshKeySuffix } from "../contract/access/operators.ts";
+import { tcpPorts } from "../contract/names/ports.ts";
 import { defaultSshUser, type JumpHost } from "./jumpHost.ts";
 import { readMachineScript } from "../artifacts/machineFiles.ts";
 import { MachineRole } from "./machineRole.ts";
 import { getArchitectureSuffix } from "../plan/machine/artifacts.ts";
 import { buildBastionRolePolicy } from "../plan/policies/iamDocuments.ts";
-import { buildPhysicalNames } from "../contract/names.ts";
+import { buildPhysicalNames } from "../contract/names/names.ts";
 import type { ResolvedClusterOptions } from "../plan/settings/options.ts";
-import { memberSecretNames, buildSsmParameterName } from "../contract/storage.ts";
+import { memberSecretNames, buildSsmParameterName } from "../contract/names/storage.ts";
 import type { ExtraTags, InputTags } from "./tags.ts";
 import { renderUserData } from "../plan/machine/userData.ts";
 

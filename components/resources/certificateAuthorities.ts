@@ -3,7 +3,7 @@
 import type * as pulumi from "@pulumi/pulumi";
 import * as tls from "@pulumi/tls";
 
-import type { CaRotationState } from "../contract/authorities.ts";
+import type { CaRotationState } from "../contract/access/authorities.ts";
 
 /** Client and peer certificates have separate CA hierarchies. */
 export type CaHierarchyName = "client" | "peer";

@@ -3,7 +3,7 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import { resolveIfKnown } from "../engine/knownValues.ts";
-import { clientLedgerSchema, mergeAuthorities } from "../contract/runRecords.ts";
+import { clientLedgerSchema, mergeAuthorities } from "../contract/stored/runRecords.ts";
 import { RunStateStore } from "../engine/lastRun.ts";
 import { withholdUntil } from "../engine/order.ts";
 import { abortOnProblems } from "../engine/refusal.ts";

@@ -3,7 +3,7 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "../engine/aws.ts";
-import { toCanonicalJson } from "../contract/canonicalJson.ts";
+import { toCanonicalJson } from "../contract/util/canonicalJson.ts";
 import { buildKmsKeyPolicy } from "../plan/policies/resourcePolicies.ts";
 import { checkKmsKeyArn } from "../plan/settings/kmsKey.ts";
 import type { PolicyDocument, PolicyScope } from "../plan/policies/policyDocument.ts";

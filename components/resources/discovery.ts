@@ -3,7 +3,7 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "../engine/aws.ts";
-import { tcpPorts } from "../contract/ports.ts";
+import { tcpPorts } from "../contract/names/ports.ts";
 import { waitForResources } from "../engine/order.ts";
 import {
   maxHostedZoneTags,

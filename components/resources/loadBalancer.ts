@@ -3,8 +3,8 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "../engine/aws.ts";
-import { balancerHealthCheck } from "../contract/balancerCheck.ts";
-import { tcpPorts } from "../contract/ports.ts";
+import { balancerHealthCheck } from "../contract/limits/balancerCheck.ts";
+import { tcpPorts } from "../contract/names/ports.ts";
 import { waitForResources } from "../engine/order.ts";
 
 export interface LoadBalancerResourcesArgs {

@@ -4,7 +4,7 @@ import * as command from "@pulumi/command";
 import * as pulumi from "@pulumi/pulumi";
 
 import { readMachineScript } from "../artifacts/machineFiles.ts";
-import type { OperatorOptions } from "../contract/operatorOptions.ts";
+import type { OperatorOptions } from "../contract/access/operatorOptions.ts";
 import { waitForResources } from "../engine/order.ts";
 import { computeSha256Hex } from "../plan/machine/artifacts.ts";
 import {

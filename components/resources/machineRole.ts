@@ -3,7 +3,7 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "../engine/aws.ts";
-import { toCanonicalJson } from "../contract/canonicalJson.ts";
+import { toCanonicalJson } from "../contract/util/canonicalJson.ts";
 import { buildEc2TrustPolicy } from "../plan/policies/iamDocuments.ts";
 import type { ResolvedClusterOptions } from "../plan/settings/options.ts";
 import type { PolicyDocument } from "../plan/policies/policyDocument.ts";

@@ -13,7 +13,7 @@ import {
 import { listInitialMembers, type InitialClusterMember } from "../plan/machine/initialMembers.ts";
 import { parseMemberHealth, type MemberHealth } from "../plan/machine/health.ts";
 import { listMemberNames, type MemberSummary } from "../plan/network/layout.ts";
-import { tcpPorts } from "../contract/ports.ts";
+import { tcpPorts } from "../contract/names/ports.ts";
 import { defaultSshUser, type JumpHost } from "./jumpHost.ts";
 import { readMachineScript } from "../artifacts/machineFiles.ts";
 import { updateBastionLogins, updateMemberLogins } from "./logins.ts";
@@ -21,7 +21,7 @@ import { MemberIdentity, type SharedMemberArgs } from "./memberIdentity.ts";
 import { MemberMachine, type SharedMachineArgs } from "./memberMachine.ts";
 import type { NetworkResources } from "./network.ts";
 import { waitForResources, waitForSuccess } from "../engine/order.ts";
-import { buildPhysicalNames } from "../contract/names.ts";
+import { buildPhysicalNames } from "../contract/names/names.ts";
 import { requireResizeBeforeDeletion } from "../guards/leavingMembers.ts";
 import { refuseVolumeReplacements } from "../guards/replacements.ts";
 

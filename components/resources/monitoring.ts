@@ -6,11 +6,11 @@ import * as aws from "../engine/aws.ts";
 import type { AlarmSettings } from "../plan/monitoring/alarm.ts";
 import { buildAlarmTopicPolicy } from "../plan/policies/alarmPolicies.ts";
 import { defineAlarms } from "../plan/monitoring/alarms.ts";
-import { toCanonicalJson } from "../contract/canonicalJson.ts";
+import { toCanonicalJson } from "../contract/util/canonicalJson.ts";
 import { buildCloudWatchAlarms } from "../plan/monitoring/cloudWatchAlarms.ts";
 import { buildDashboardBody } from "../plan/monitoring/dashboard.ts";
 import { checkAlarmTopicArn } from "../plan/settings/monitoring.ts";
-import { buildPhysicalNames } from "../contract/names.ts";
+import { buildPhysicalNames } from "../contract/names/names.ts";
 import { waitForResources } from "../engine/order.ts";
 import { abortOnProblems } from "../engine/refusal.ts";
 

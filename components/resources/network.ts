@@ -7,7 +7,7 @@ import type { ExistingNetworkArgs } from "../etcdClusterArgs.ts";
 import { computeZoneSubnetCidrs, type ZonePlacement } from "../plan/network/layout.ts";
 import { getVpcEndpointServiceName } from "../plan/network/regions.ts";
 import { Egress } from "../plan/settings/choices.ts";
-import { tcpPorts } from "../contract/ports.ts";
+import { tcpPorts } from "../contract/names/ports.ts";
 import { deleteBeforeReplaceOptions } from "../guards/replacements.ts";
 
 export interface NetworkResourcesArgs {

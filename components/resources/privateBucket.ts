@@ -3,7 +3,7 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "../engine/aws.ts";
-import { toCanonicalJson } from "../contract/canonicalJson.ts";
+import { toCanonicalJson } from "../contract/util/canonicalJson.ts";
 import type { PolicyDocument } from "../plan/policies/policyDocument.ts";
 import { deleteBeforeReplaceOptions } from "../guards/replacements.ts";
 import type { InputTags } from "./tags.ts";

@@ -2,7 +2,7 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { ownerTagKeys, maxS3ObjectTags } from "../contract/tags.ts";
+import { ownerTagKeys, maxS3ObjectTags } from "../contract/names/tags.ts";
 
 export type InputTags = Record<string, pulumi.Input<string>>;
 

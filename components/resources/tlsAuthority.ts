@@ -3,9 +3,9 @@
 import * as pulumi from "@pulumi/pulumi";
 import * as tls from "@pulumi/tls";
 
-import { checkClientName, operatorUserName } from "../contract/accessControl.ts";
-import { parseCaRotationOrThrow } from "../contract/authorities.ts";
-import { deriveGatewayLogin } from "../contract/gatewayLogin.ts";
+import { checkClientName, operatorUserName } from "../contract/access/accessControl.ts";
+import { parseCaRotationOrThrow } from "../contract/access/authorities.ts";
+import { deriveGatewayLogin } from "../contract/access/gatewayLogin.ts";
 import { markAsRunError } from "../engine/refusal.ts";
 import type { ClientCertificateOptions } from "../etcdClusterArgs.ts";
 import { countRevokedKeys } from "../plan/changes/revocation.ts";
@@ -39,7 +39,7 @@ export interface CertificateIssuerArgs {
   members: CertificateLifetime;
   /** Lifetime of all other client certificates. */
   clients: CertificateLifetime;
-  /** The CAs that sign and are trusted, for instance `1` or `1+2`; see contract/authorities.ts. */
+  /** The CAs that sign and are trusted, for instance `1` or `1+2`; see contract/access/authorities.ts. */
   authorities: string;
   /** The roots that sign and are trusted, in the same form. */
   roots: string;

@@ -15,7 +15,7 @@ import { ChildExitCode, commandHandlers } from "./commands/handlers.ts";
 import { formatAgentUsage, UsageError } from "./commands/options.ts";
 import { replayV8Flags } from "./adapters/os/heap.ts";
 import { enableEventSpool } from "./adapters/machine/eventSpool.ts";
-import { findAgentCommand } from "../../components/contract/agentApi.ts";
+import { findAgentCommand } from "../../components/contract/api/agentApi.ts";
 
 async function runAgentCommand(
   name: string | undefined,

@@ -26,7 +26,7 @@ ask_running_agent() {
   exit
 }
 
-# A viewer's `status` and `status --watch`, as components/contract/agentWire.ts encodes them.
+# A viewer's `status` and `status --watch`, as components/contract/api/agentWire.ts encodes them.
 once=WyIvdXNyL2xvY2FsL2Jpbi9ldGNkLWFnZW50Iiwic3RhdHVzIl0=
 repeated=WyJzaCIsIi1jIiwid2hpbGUgXCIkQFwiIDI+JjEgfCB0YWlsIC1uIDE7IGRvIHNsZWVwIDI7IGRvbmUiLCJzaCIsIi91c3IvbG9jYWwvYmluL2V0Y2QtYWdlbnQiLCJzdGF0dXMiXQ==
 case "$*" in

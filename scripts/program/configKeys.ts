@@ -1,6 +1,6 @@
 /** Finds stack config keys that are meant for the cluster but would never reach it. */
 
-import type { SettingProblem } from "../../components/contract/problems.ts";
+import type { SettingProblem } from "../../components/contract/util/problems.ts";
 import { suggestSettingName } from "../../components/plan/settings/parse.ts";
 import { settingsTable } from "../../components/plan/settings/table.ts";
 

@@ -5,7 +5,7 @@ import {
   formatProblems,
   getTopLevelSetting,
   type SettingProblem,
-} from "../../components/contract/problems.ts";
+} from "../../components/contract/util/problems.ts";
 import { splitListText } from "../../components/plan/settings/schemas.ts";
 
 /**

@@ -5,7 +5,7 @@
 
 import { isMap, isScalar, isSeq, parseDocument, visit } from "yaml";
 
-import type { SettingProblem } from "../../components/contract/problems.ts";
+import type { SettingProblem } from "../../components/contract/util/problems.ts";
 import { isPlainObject } from "../../components/plan/settings/schemas.ts";
 import { toStackConfigKey } from "./configKeys.ts";
 

@@ -3,7 +3,7 @@
  * backup.
  */
 
-import { bucketKeys } from "../../components/contract/storage.ts";
+import { bucketKeys } from "../../components/contract/names/storage.ts";
 import { QuorumLossTimer } from "../../scripts/agent/decisions/member/liveFacts.ts";
 import { KeyMismatchTracker } from "../../scripts/agent/decisions/member/keyMismatch.ts";
 import { RecoveryCache } from "../../scripts/agent/recovery/context.ts";

@@ -2,7 +2,7 @@
 
 import { compareLogPositions, type LogPosition } from "../../scripts/agent/cluster/logPosition.ts";
 import type { ClusterRecord } from "../../scripts/agent/cluster/record.ts";
-import { bucketKeys } from "../../components/contract/storage.ts";
+import { bucketKeys } from "../../components/contract/names/storage.ts";
 import type { Hostile } from "./hostile.ts";
 import { Violation } from "./ledger.ts";
 import { nameOf, positionAt, writesOf } from "./log.ts";

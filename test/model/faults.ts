@@ -1,6 +1,6 @@
 /** Picks the next step of a run: an agent's move, a raft message, or a fault. */
 
-import { bucketKeys } from "../../components/contract/storage.ts";
+import { bucketKeys } from "../../components/contract/names/storage.ts";
 import { startProcess } from "./agent.ts";
 import { campaign, replicate, sync } from "./etcd.ts";
 import { attack } from "./hostile.ts";

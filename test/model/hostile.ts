@@ -8,7 +8,7 @@ import type {
 } from "../../scripts/agent/cluster/memberReports.ts";
 import type { BackupCandidate } from "../../scripts/agent/decisions/facts.ts";
 import type { ClusterRecord } from "../../scripts/agent/cluster/record.ts";
-import { bucketKeys } from "../../components/contract/storage.ts";
+import { bucketKeys } from "../../components/contract/names/storage.ts";
 import { startProcess, stepProcess } from "./agent.ts";
 import { Abandoned } from "./etcd.ts";
 import { Violation } from "./ledger.ts";

@@ -5,7 +5,7 @@ import type {
   MemberReport,
 } from "../../scripts/agent/cluster/memberReports.ts";
 import type { ClusterRecord } from "../../scripts/agent/cluster/record.ts";
-import { bucketKeys } from "../../components/contract/storage.ts";
+import { bucketKeys } from "../../components/contract/names/storage.ts";
 import type { Etcd } from "./etcd.ts";
 import type { HonestCopy } from "./eviction.ts";
 import { idOf } from "./firstLog.ts";

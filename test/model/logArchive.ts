@@ -1,6 +1,6 @@
 /** The log in the bucket: how a leader uploads it, and what a restore gets back. */
 
-import { bucketKeys } from "../../components/contract/storage.ts";
+import { bucketKeys } from "../../components/contract/names/storage.ts";
 import { findGaplessLog } from "../../scripts/agent/cluster/logArchive.ts";
 import { buildArchiveKey, type LogArchiveObject } from "../../scripts/agent/cluster/archiveKey.ts";
 import { compareLogPositions, type LogPosition } from "../../scripts/agent/cluster/logPosition.ts";

@@ -4,7 +4,7 @@ import type { RollCallAttestation } from "../../scripts/agent/cluster/memberRepo
 import type { ClusterRecord, StoredGenerationSource } from "../../scripts/agent/cluster/record.ts";
 import type { ResizeFacts, MemberListView } from "../../scripts/agent/decisions/rollout/resize.ts";
 import { judgeRollCall } from "../../scripts/agent/decisions/recovery/quorumLoss.ts";
-import { bucketKeys } from "../../components/contract/storage.ts";
+import { bucketKeys } from "../../components/contract/names/storage.ts";
 import { Abandoned, leaderOf } from "./etcd.ts";
 import { assembled, withLog } from "./logArchive.ts";
 import { nameOf, writesOf } from "./log.ts";

@@ -9,7 +9,7 @@ import type {
   RecordReadResult,
   StartingMember,
 } from "../../scripts/agent/cluster/record.ts";
-import { bucketKeys } from "../../components/contract/storage.ts";
+import { bucketKeys } from "../../components/contract/names/storage.ts";
 import type { Condition } from "./bucket.ts";
 import { Abandoned } from "./etcd.ts";
 import { readMembers } from "./requests.ts";

@@ -12,7 +12,7 @@ import type { KeyMismatchTracker } from "../../scripts/agent/decisions/member/ke
 import type { LogArchiveObject } from "../../scripts/agent/cluster/archiveKey.ts";
 import type { ClusterRecord } from "../../scripts/agent/cluster/record.ts";
 import type { RecoveryCache } from "../../scripts/agent/recovery/context.ts";
-import { bucketKeys } from "../../components/contract/storage.ts";
+import { bucketKeys } from "../../components/contract/names/storage.ts";
 import { Bucket } from "./bucket.ts";
 import { freshVolume, type Folder, type Volume } from "./disk.ts";
 import { Etcd, lastWords, type Network } from "./etcd.ts";

@@ -4,7 +4,7 @@ import {
   buildBastionRolePolicy,
   buildMemberRolePolicy,
 } from "../../components/plan/policies/iamDocuments.ts";
-import { buildPhysicalNames } from "../../components/contract/names.ts";
+import { buildPhysicalNames } from "../../components/contract/names/names.ts";
 import type { PolicyDocument } from "../../components/plan/policies/policyDocument.ts";
 import {
   buildBackupBucketPolicy,

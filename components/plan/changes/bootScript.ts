@@ -3,7 +3,7 @@
  * them, so the one that a running cluster already has gets only a warning.
  */
 
-import { formatProblem, type SettingProblem } from "../../contract/problems.ts";
+import { formatProblem, type SettingProblem } from "../../contract/util/problems.ts";
 import { isMisreadUtf16 } from "../settings/schemas.ts";
 import type { RecordedClusterState } from "./runRecords.ts";
 

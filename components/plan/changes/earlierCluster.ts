@@ -1,6 +1,6 @@
 /** Refuses the name of an existing cluster, or of a destroyed one whose data was kept. */
 
-import type { SettingProblem } from "../../contract/problems.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
 
 /** What AWS already holds under the same cluster name, outside this component's Pulumi state. */
 export interface EarlierClusterResources {

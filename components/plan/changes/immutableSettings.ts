@@ -1,6 +1,6 @@
 /** Refuses changes to settings that are immutable once a cluster exists. */
 
-import type { SettingProblem } from "../../contract/problems.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
 import {
   listSettingDefinitions,
   type SettingChangeEffect,

@@ -1,6 +1,6 @@
 /** Decides how a run treats volumes that were lost, given up, replaced, or grown by hand. */
 
-import type { SettingProblem } from "../../contract/problems.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
 
 /** A volume's size in GiB, its IOPS, and its throughput in MiB/s. */
 export type VolumeCapacity = Readonly<Record<"size" | "iops" | "throughput", number>>;

@@ -1,6 +1,6 @@
 /** Checks that AWS offers the configured zones, instance types and images. */
 
-import type { SettingProblem } from "../../contract/problems.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
 import { getInstanceArchitecture, type CpuArchitecture } from "../machine/artifacts.ts";
 import type { ZonePlacement } from "../network/layout.ts";
 import { isZoneInRegion } from "../network/regions.ts";

@@ -5,9 +5,9 @@
 
 import type { z } from "zod";
 
-import { OperatorRole, type OperatorOptions } from "../../contract/operatorOptions.ts";
-import type { SettingProblem } from "../../contract/problems.ts";
-import type { operatorGrantsSchema } from "../../contract/runRecords.ts";
+import { OperatorRole, type OperatorOptions } from "../../contract/access/operatorOptions.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
+import type { operatorGrantsSchema } from "../../contract/stored/runRecords.ts";
 import { computeSha256Hex } from "../machine/artifacts.ts";
 import { formatPathSegment } from "../settings/parse.ts";
 

@@ -6,8 +6,8 @@
 
 import { z } from "zod";
 
-import type { SettingProblem } from "../../contract/problems.ts";
-import { previousNetworkOutputsSchema } from "../../contract/runRecords.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
+import { previousNetworkOutputsSchema } from "../../contract/stored/runRecords.ts";
 import type { ComparableSettingValues } from "./immutableSettings.ts";
 import {
   cidrContainsAddress,
@@ -25,7 +25,7 @@ import {
   type MemberSummary,
   type ZonePlacement,
 } from "../network/layout.ts";
-import { buildPhysicalNames } from "../../contract/names.ts";
+import { buildPhysicalNames } from "../../contract/names/names.ts";
 
 /** What earlier runs have already built of this cluster. */
 export interface ExistingCluster {

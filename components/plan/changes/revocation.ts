@@ -5,8 +5,8 @@
 
 import type { z } from "zod";
 
-import type { SettingProblem } from "../../contract/problems.ts";
-import type { clientLedgerSchema } from "../../contract/runRecords.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
+import type { clientLedgerSchema } from "../../contract/stored/runRecords.ts";
 
 export type ClientLedger = z.output<typeof clientLedgerSchema>;
 export type LedgerCertificate = ClientLedger["certificates"][number];

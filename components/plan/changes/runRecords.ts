@@ -2,7 +2,7 @@
 
 import type { z } from "zod";
 
-import type { SettingProblem } from "../../contract/problems.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
 import {
   type begunRunSchema,
   type completedRunSchema,
@@ -12,7 +12,7 @@ import {
   previousNetworkOutputsSchema,
   previousRunSettingsSchema,
   runRecordVersion,
-} from "../../contract/runRecords.ts";
+} from "../../contract/stored/runRecords.ts";
 import { deriveOperatorGrants, type OperatorGrants } from "./operatorGrants.ts";
 import type { ExistingCluster } from "./placement.ts";
 import type { KeySettings } from "./transition.ts";

@@ -5,16 +5,19 @@
 
 import type { z } from "zod";
 
-import { checkCaRotationStep, initialCaRotation } from "../../contract/authorities.ts";
-import type { keySettingsSchema, previousRunSettingsSchema } from "../../contract/runRecords.ts";
+import { checkCaRotationStep, initialCaRotation } from "../../contract/access/authorities.ts";
+import type {
+  keySettingsSchema,
+  previousRunSettingsSchema,
+} from "../../contract/stored/runRecords.ts";
 import {
   checkEtcdMinorFlaw,
   checkEtcdVersionRecommended,
   classifyVersionChange,
-} from "../../contract/etcdVersions.ts";
+} from "../../contract/limits/etcdVersions.ts";
 import { getInstanceArchitecture } from "../machine/artifacts.ts";
 import { validClusterSizes } from "../network/layout.ts";
-import type { SettingProblem } from "../../contract/problems.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
 
 /** The properties of a cluster that cannot change freely, which each run records for the next. */
 export interface GuardedClusterSettings {

@@ -3,9 +3,9 @@
  * to some machines and clients and not to others, so the next step must be safe for them all.
  */
 
-import { checkCaRotationStep, initialCaRotation } from "../../contract/authorities.ts";
-import { toCanonicalJson } from "../../contract/canonicalJson.ts";
-import type { SettingProblem } from "../../contract/problems.ts";
+import { checkCaRotationStep, initialCaRotation } from "../../contract/access/authorities.ts";
+import { toCanonicalJson } from "../../contract/util/canonicalJson.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
 import type { RecordedClusterState } from "./runRecords.ts";
 import type { KeySettings } from "./transition.ts";
 

@@ -1,6 +1,9 @@
 /** The cloud-config that runs the setting `machines.bootScript` once on a new machine. */
 
-import { bootScriptResultPath, bootScriptTimeoutMinutes } from "../../contract/bootScript.ts";
+import {
+  bootScriptResultPath,
+  bootScriptTimeoutMinutes,
+} from "../../contract/stored/bootScript.ts";
 
 /** The most that fits into the user data, in Base64, beside the cluster's own script. */
 export const maxBootScriptBytes = 4096;

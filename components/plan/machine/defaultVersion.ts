@@ -1,6 +1,9 @@
 /** Chooses the etcd version of a new cluster whose program sets no `etcdVersion`. */
 
-import { checkEtcdVersionSupported, defaultEtcdVersion } from "../../contract/etcdVersions.ts";
+import {
+  checkEtcdVersionSupported,
+  defaultEtcdVersion,
+} from "../../contract/limits/etcdVersions.ts";
 import { getUrlFileName, type ArtifactSource } from "./artifacts.ts";
 import { publishedArchiveHashes } from "./releases.ts";
 

@@ -1,8 +1,8 @@
 /** Computes the ETCD_* environment variables that configure a member's etcd. */
 
-import { getEtcdMinorVersion, type EtcdMinorVersion } from "../../contract/etcdVersions.ts";
-import { etcdDataDirectory, pkiFiles } from "../../contract/machinePaths.ts";
-import { tcpPorts } from "../../contract/ports.ts";
+import { getEtcdMinorVersion, type EtcdMinorVersion } from "../../contract/limits/etcdVersions.ts";
+import { etcdDataDirectory, pkiFiles } from "../../contract/names/machinePaths.ts";
+import { tcpPorts } from "../../contract/names/ports.ts";
 
 export const etcdFlagDefaults = {
   maxRequestMiB: 1.5,

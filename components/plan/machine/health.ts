@@ -1,6 +1,6 @@
 /** Parses a member's health from the output of `etcd-agent verify`. */
 
-import { verifyResponseSchema } from "../../contract/agentResponses.ts";
+import { verifyResponseSchema } from "../../contract/api/agentResponses.ts";
 
 /** Whether a member is the leader. */
 export const MemberRole = {

@@ -1,6 +1,6 @@
 /** Computes `initialMembers`, from which agents bootstrap a cluster that has no record yet. */
 
-import type { MemberConfig } from "../../contract/memberConfig.ts";
+import type { MemberConfig } from "../../contract/stored/memberConfig.ts";
 
 export type InitialClusterMember = MemberConfig["initialMembers"][number];
 

@@ -3,15 +3,15 @@
  * prints a failed command in full. Each enforces its own timeout.
  */
 
-import { scaleTimeoutSeconds } from "../../contract/dataTimeout.ts";
+import { scaleTimeoutSeconds } from "../../contract/limits/dataTimeout.ts";
 import {
   buildAgentArgv,
   type AgentCommandName,
   type AgentCommandOptions,
-} from "../../contract/agentApi.ts";
-import { agentBinaryPath } from "../../contract/machinePaths.ts";
-import type { OperatorOptions } from "../../contract/operatorOptions.ts";
-import { listOperatorAccounts } from "../../contract/operators.ts";
+} from "../../contract/api/agentApi.ts";
+import { agentBinaryPath } from "../../contract/names/machinePaths.ts";
+import type { OperatorOptions } from "../../contract/access/operatorOptions.ts";
+import { listOperatorAccounts } from "../../contract/access/operators.ts";
 
 /**
  * Formats a shell command that runs the agent. Options are not quoted, so they must be plain words.

@@ -1,8 +1,8 @@
 /** Converts the table of alarms into the arguments of CloudWatch alarms. */
 
-import { metricNamespace } from "../../contract/tags.ts";
+import { metricNamespace } from "../../contract/names/tags.ts";
 import { listMemberNames } from "../network/layout.ts";
-import { buildPhysicalNames } from "../../contract/names.ts";
+import { buildPhysicalNames } from "../../contract/names/names.ts";
 import { alarmWarmUpMinutes, type AlarmDefinition, type AlarmSettings } from "./alarm.ts";
 
 export interface CloudWatchAlarmMetric {

@@ -1,6 +1,6 @@
 /** The CloudWatch dashboard: a row of graphs for each operator's question, most urgent first. */
 
-import { metricNamespace } from "../../contract/tags.ts";
+import { metricNamespace } from "../../contract/names/tags.ts";
 import type { AlarmSettings } from "./alarm.ts";
 import { defineAlarms } from "./alarms.ts";
 import { listMemberNames, computeQuorumSize } from "../network/layout.ts";

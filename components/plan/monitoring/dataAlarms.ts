@@ -1,6 +1,6 @@
 /** The alarms about lost writes, memory, disks and backups. Part of the table in alarms.ts. */
 
-import { lowMemoryPercent } from "../../contract/memory.ts";
+import { lowMemoryPercent } from "../../contract/limits/memory.ts";
 import {
   type AlarmSettings,
   AlarmSeverity,

@@ -1,6 +1,6 @@
 /** Generates the alerting rules for Prometheus. */
 
-import { metricNamespace } from "../../contract/tags.ts";
+import { metricNamespace } from "../../contract/names/tags.ts";
 import { AlarmSeverity, type AlarmDefinition, type AlarmSettings } from "./alarm.ts";
 import { defineAlarms } from "./alarms.ts";
 

@@ -2,7 +2,7 @@
  * Finds planned security group rules that were already added by hand, since AWS refuses duplicates.
  */
 
-import type { SettingProblem } from "../../contract/problems.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
 import type { FirewallRule, SecurityGroupName } from "./firewall.ts";
 
 /** A security group rule as EC2 describes it. */

@@ -1,6 +1,6 @@
 /** The complete table of the cluster's security group rules. */
 
-import { tcpPorts } from "../../contract/ports.ts";
+import { tcpPorts } from "../../contract/names/ports.ts";
 
 /** The descriptions of the cluster's security groups, by group. */
 export const securityGroupDescriptions = {

@@ -1,6 +1,6 @@
 /** Policies that let CloudWatch publish the cluster's alarms. */
 
-import { buildPhysicalNames } from "../../contract/names.ts";
+import { buildPhysicalNames } from "../../contract/names/names.ts";
 import type { PolicyDocument, PolicyScope, PolicyStatement } from "./policyDocument.ts";
 
 /** An IAM condition that CloudWatch is calling on behalf of one of this cluster's alarms. */

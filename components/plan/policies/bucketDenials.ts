@@ -4,10 +4,10 @@
  * policy has no room for them under IAM's size limit.
  */
 
-import { cliEventWriter } from "../../contract/events.ts";
-import { buildPhysicalNames } from "../../contract/names.ts";
-import { allMemberNames, bucketKeys } from "../../contract/storage.ts";
-import { ownerTagKeys } from "../../contract/tags.ts";
+import { cliEventWriter } from "../../contract/stored/events.ts";
+import { buildPhysicalNames } from "../../contract/names/names.ts";
+import { allMemberNames, bucketKeys } from "../../contract/names/storage.ts";
+import { ownerTagKeys } from "../../contract/names/tags.ts";
 import type { PolicyScope, PolicyStatement } from "./policyDocument.ts";
 
 export type BucketOwner = Pick<PolicyScope, "cluster" | "region">;

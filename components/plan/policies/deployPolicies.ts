@@ -3,9 +3,9 @@
  * the cluster's own resources have wildcards, because a full list would exceed IAM's size limit.
  */
 
-import { buildPhysicalNames } from "../../contract/names.ts";
-import { bucketKeys } from "../../contract/storage.ts";
-import { ownerTagKeys } from "../../contract/tags.ts";
+import { buildPhysicalNames } from "../../contract/names/names.ts";
+import { bucketKeys } from "../../contract/names/storage.ts";
+import { ownerTagKeys } from "../../contract/names/tags.ts";
 import {
   buildPolicyDocument,
   formatKmsViaService,

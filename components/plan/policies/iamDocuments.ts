@@ -3,14 +3,14 @@
  * each action to its resource where AWS supports that, and never allow deleting from the bucket.
  */
 
-import { backupExpiryTag, bucketKeys, thinnedBackupTag } from "../../contract/storage.ts";
+import { backupExpiryTag, bucketKeys, thinnedBackupTag } from "../../contract/names/storage.ts";
 import {
   formatAbandonedVolumeTag,
   hungAtTimeTagKey,
   hungOnInstanceTagKey,
   ownerTagKeys,
   metricNamespace,
-} from "../../contract/tags.ts";
+} from "../../contract/names/tags.ts";
 import {
   buildPolicyDocument,
   formatKmsViaService,

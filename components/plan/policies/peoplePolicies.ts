@@ -3,10 +3,10 @@
  * where the machines' keys are, or writes the cluster's description.
  */
 
-import { cliEventWriter } from "../../contract/events.ts";
-import { buildPhysicalNames } from "../../contract/names.ts";
-import { bucketKeys, thinnedBackupTag } from "../../contract/storage.ts";
-import { formatAbandonedVolumeTag, ownerTagKeys } from "../../contract/tags.ts";
+import { cliEventWriter } from "../../contract/stored/events.ts";
+import { buildPhysicalNames } from "../../contract/names/names.ts";
+import { bucketKeys, thinnedBackupTag } from "../../contract/names/storage.ts";
+import { formatAbandonedVolumeTag, ownerTagKeys } from "../../contract/names/tags.ts";
 import {
   buildPolicyDocument,
   formatKmsViaService,

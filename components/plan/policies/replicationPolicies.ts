@@ -1,6 +1,6 @@
 /** The IAM policies with which S3 replicates the backup bucket to its copies. */
 
-import { replicatedKeyPrefixes } from "../../contract/storage.ts";
+import { replicatedKeyPrefixes } from "../../contract/names/storage.ts";
 import {
   buildPolicyDocument,
   formatKmsViaService,

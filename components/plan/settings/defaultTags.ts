@@ -1,7 +1,7 @@
 /** Checks the AWS provider's default tags. */
 
-import type { SettingProblem } from "../../contract/problems.ts";
-import { ownerTagKeys } from "../../contract/tags.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
+import { ownerTagKeys } from "../../contract/names/tags.ts";
 
 const maxTagsPerResource = 50;
 

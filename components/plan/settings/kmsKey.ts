@@ -1,7 +1,7 @@
 /** Checks the setting `kmsKeyArn`. */
 
-import { kmsKeyArnPattern } from "../../contract/memberConfig.ts";
-import type { SettingProblem } from "../../contract/problems.ts";
+import { kmsKeyArnPattern } from "../../contract/stored/memberConfig.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
 
 /**
  * Checks the ARN of a user's own KMS key. An alias is refused, because IAM policies must name the

@@ -1,7 +1,7 @@
 /** Parses and validates the setting `maintenanceWindow`. */
 
-import type { MaintenanceWindow } from "../../contract/memberConfig.ts";
-import type { SettingProblem } from "../../contract/problems.ts";
+import type { MaintenanceWindow } from "../../contract/stored/memberConfig.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
 
 /** In the order of `Date.getUTCDay`. */
 const weekdays = ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];

@@ -7,7 +7,7 @@ import {
   computeEtcdBudgetMiB,
   deriveEtcdMemorySettings,
   estimateInstanceMemoryMiB,
-} from "../../contract/memory.ts";
+} from "../../contract/limits/memory.ts";
 import type { ResolvedClusterOptions } from "./options.ts";
 
 /** At 1,000 writes a second, this is a delay of one default heartbeat. */

@@ -1,6 +1,6 @@
 /** Defaults and limits of the monitoring settings. */
 
-import type { SettingProblem } from "../../contract/problems.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
 import type { SettingsWithDefaults } from "./entry.ts";
 import { checkNumberRange } from "./range.ts";
 import type { settingsTable } from "./table.ts";

@@ -1,7 +1,7 @@
 /** Fills in the settings' defaults, including those that depend on other settings. */
 
-import { resolveAccessControl } from "../../contract/accessControl.ts";
-import { buildPhysicalNames } from "../../contract/names.ts";
+import { resolveAccessControl } from "../../contract/access/accessControl.ts";
+import { buildPhysicalNames } from "../../contract/names/names.ts";
 import { listDefaultZones } from "../network/regions.ts";
 import { CompactionMode } from "./choices.ts";
 import { applySettingDefaults, type UserSettingValues } from "./entry.ts";

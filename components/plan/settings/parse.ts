@@ -5,7 +5,7 @@
 
 import { z } from "zod";
 
-import { getTopLevelSetting, type SettingProblem } from "../../contract/problems.ts";
+import { getTopLevelSetting, type SettingProblem } from "../../contract/util/problems.ts";
 import {
   getValueAtPath,
   type SettingDefinition,

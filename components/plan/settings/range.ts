@@ -1,6 +1,6 @@
 /** Checks that numbers are within their limits. */
 
-import type { SettingProblem } from "../../contract/problems.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
 import {
   listSettingDefinitions,
   getValueAtPath,

@@ -1,6 +1,6 @@
 /** Recognizes SSH keys that were saved in another format than a line of OpenSSH. */
 
-import type { SettingProblem } from "../../contract/problems.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
 import { isMisreadUtf16 } from "./schemas.ts";
 
 /** How each format begins, its name, and the command that converts it. */

@@ -6,12 +6,12 @@
 
 import { z } from "zod";
 
-import { KeyAccess } from "../../contract/accessControl.ts";
-import { initialCaRotation } from "../../contract/authorities.ts";
-import { defaultEtcdVersion } from "../../contract/etcdVersions.ts";
-import { maxSnapshotCount, minRaftEntries } from "../../contract/memory.ts";
-import { OperatorRole } from "../../contract/operatorOptions.ts";
-import { maxS3ObjectTags } from "../../contract/tags.ts";
+import { KeyAccess } from "../../contract/access/accessControl.ts";
+import { initialCaRotation } from "../../contract/access/authorities.ts";
+import { defaultEtcdVersion } from "../../contract/limits/etcdVersions.ts";
+import { maxSnapshotCount, minRaftEntries } from "../../contract/limits/memory.ts";
+import { OperatorRole } from "../../contract/access/operatorOptions.ts";
+import { maxS3ObjectTags } from "../../contract/names/tags.ts";
 import { etcdFlagDefaults as etcd } from "../machine/etcdEnvironment.ts";
 import { maxAvailabilityZones } from "../network/layout.ts";
 import { CompactionMode, Egress, LogLevel, RecoveryMode } from "./choices.ts";

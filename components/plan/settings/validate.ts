@@ -1,13 +1,13 @@
 /** Validates parsed settings: their limits, and the rules between them. */
 
-import { validateAccessControl } from "../../contract/accessControl.ts";
-import { backupExpiryTag } from "../../contract/storage.ts";
+import { validateAccessControl } from "../../contract/access/accessControl.ts";
+import { backupExpiryTag } from "../../contract/names/storage.ts";
 import { checkKmsKeyArn } from "./kmsKey.ts";
 import { computeQuorumSize, validClusterSizes, countToleratedFailures } from "../network/layout.ts";
 import { validateMonitoringSettings } from "./monitoring.ts";
-import { checkClusterName } from "../../contract/names.ts";
+import { checkClusterName } from "../../contract/names/names.ts";
 import type { ResolvedClusterOptions } from "./options.ts";
-import type { SettingProblem } from "../../contract/problems.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
 import {
   isKnownRegion,
   looksLikeRegionName,

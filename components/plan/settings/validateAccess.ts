@@ -9,9 +9,9 @@ import {
   type Cidr,
   overlapsCidrString,
 } from "../network/ipv4.ts";
-import { isValidCertificateDnsName } from "../../contract/names.ts";
+import { isValidCertificateDnsName } from "../../contract/names/names.ts";
 import type { ResolvedClusterOptions } from "./options.ts";
-import type { SettingProblem } from "../../contract/problems.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
 import { checkPublicKeyFormat, isPuttyPrivateKey } from "./sshKeyFormats.ts";
 
 export function validateAdminCidrs(options: ResolvedClusterOptions): SettingProblem[] {

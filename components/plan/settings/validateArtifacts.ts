@@ -1,7 +1,10 @@
 /** Checks the setting `artifacts`. */
 
-import type { SettingProblem } from "../../contract/problems.ts";
-import { defaultEtcdVersion, checkEtcdVersionSupported } from "../../contract/etcdVersions.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
+import {
+  defaultEtcdVersion,
+  checkEtcdVersionSupported,
+} from "../../contract/limits/etcdVersions.ts";
 import {
   getInstanceArchitecture,
   findMismatchedHashOwner,

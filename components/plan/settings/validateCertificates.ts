@@ -1,8 +1,8 @@
 /** Validates the settings of certificates: their renewal, rotation, revocation and delivery. */
 
-import { checkClientName } from "../../contract/accessControl.ts";
-import { checkCaRotationFormat } from "../../contract/authorities.ts";
-import type { SettingProblem } from "../../contract/problems.ts";
+import { checkClientName } from "../../contract/access/accessControl.ts";
+import { checkCaRotationFormat } from "../../contract/access/authorities.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
 import type { ResolvedClusterOptions } from "./options.ts";
 import { checkNumberRange } from "./range.ts";
 

@@ -1,7 +1,7 @@
 /** Checks the setting `backup.copyTo`. */
 
-import { buildPhysicalNames } from "../../contract/names.ts";
-import type { SettingProblem } from "../../contract/problems.ts";
+import { buildPhysicalNames } from "../../contract/names/names.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
 import { getAwsPartition, looksLikeRegionName } from "../network/regions.ts";
 import { checkKmsKeyArn } from "./kmsKey.ts";
 import type { ResolvedClusterOptions } from "./options.ts";

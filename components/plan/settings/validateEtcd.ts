@@ -1,7 +1,7 @@
 /** Validates etcd's version, election timeout and compaction against each other. */
 
-import { checkEtcdVersionSupported } from "../../contract/etcdVersions.ts";
-import type { SettingProblem } from "../../contract/problems.ts";
+import { checkEtcdVersionSupported } from "../../contract/limits/etcdVersions.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
 import { CompactionMode } from "./choices.ts";
 import type { ResolvedClusterOptions } from "./options.ts";
 

@@ -5,7 +5,7 @@ import { maxBootScriptBytes } from "../machine/bootScript.ts";
 import { validateMaintenanceWindow } from "./maintenanceWindow.ts";
 import type { ResolvedClusterOptions } from "./options.ts";
 import { isMisreadUtf16 } from "./schemas.ts";
-import type { SettingProblem } from "../../contract/problems.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
 import { hasDebianImages } from "../network/regions.ts";
 
 export function validateMachineSettings(options: ResolvedClusterOptions): SettingProblem[] {

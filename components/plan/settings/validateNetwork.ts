@@ -1,6 +1,6 @@
 /** Validates the settings for zones, the VPC, addresses and DNS names. */
 
-import { etcdAdminUsers, checkClientName } from "../../contract/accessControl.ts";
+import { etcdAdminUsers, checkClientName } from "../../contract/access/accessControl.ts";
 import { parseIpv4Address, parseCidr, overlapsCidrString } from "../network/ipv4.ts";
 import {
   findSubnetIndex,
@@ -10,9 +10,9 @@ import {
   countToleratedFailures,
   countRequiredZones,
 } from "../network/layout.ts";
-import { checkDnsDomain, isValidCertificateDnsName } from "../../contract/names.ts";
+import { checkDnsDomain, isValidCertificateDnsName } from "../../contract/names/names.ts";
 import type { ResolvedClusterOptions } from "./options.ts";
-import type { SettingProblem } from "../../contract/problems.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
 import { isKnownRegion, looksLikeRegionName, isZoneInRegion } from "../network/regions.ts";
 import {
   validateAdminCidrs,

@@ -1,7 +1,7 @@
 /** Validates the names and public keys of `operators`. */
 
-import { operatorNamePattern } from "../../contract/operators.ts";
-import type { SettingProblem } from "../../contract/problems.ts";
+import { operatorNamePattern } from "../../contract/access/operators.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
 import type { ResolvedClusterOptions } from "./options.ts";
 import { formatPathSegment } from "./parse.ts";
 import { checkNumberRange } from "./range.ts";

@@ -3,8 +3,8 @@
  * provider makes only one call.
  */
 
-import type { SettingProblem } from "../../contract/problems.ts";
-import { ownerTagKeys } from "../../contract/tags.ts";
+import type { SettingProblem } from "../../contract/util/problems.ts";
+import { ownerTagKeys } from "../../contract/names/tags.ts";
 
 /** The limit of one call to Route 53's `ChangeTagsForResource`. */
 export const maxHostedZoneTags = 10;

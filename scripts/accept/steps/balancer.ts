@@ -4,7 +4,7 @@
  */
 
 import { z } from "zod";
-import { ownerTagKeys } from "../../../components/contract/tags.ts";
+import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import { findLeaderAndFollower, type AcceptanceStepContext } from "./context.ts";
 import { findBastionInstance } from "./volumeProbe.ts";
 

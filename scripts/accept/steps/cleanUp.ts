@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { STSServiceException } from "@aws-sdk/client-sts";
-import { errorMessage } from "../../../components/contract/errorMessage.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { exportPulumiState } from "../../cli/stack/deployment.ts";
 import { listPulumiProcesses, readEnvironVariable } from "../../cli/stateRepair/processes.ts";
 import type { LeftoverResource } from "../leftovers.ts";

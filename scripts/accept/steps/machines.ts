@@ -1,6 +1,6 @@
 /** Terminates members' machines, and measures how long AWS takes to replace them. */
 
-import { ownerTagKeys } from "../../../components/contract/tags.ts";
+import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import { measureReplacementLaunches } from "../launches.ts";
 import type { AwsQuestionName } from "../questions.ts";
 import { measureSecondsUntil, startStopwatch, pollUntilDefined } from "./clock.ts";

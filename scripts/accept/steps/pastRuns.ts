@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { errorMessage } from "../../../components/contract/errorMessage.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { parsePastRun, findReasonToSkipCleanup } from "../pastRuns.ts";
 import { parseRunName } from "../settings.ts";
 import { getCallerIdentity } from "./accountFacts.ts";

@@ -2,7 +2,7 @@
 
 import { AutoScaling } from "@aws-sdk/client-auto-scaling";
 import { EC2 } from "@aws-sdk/client-ec2";
-import { errorMessage } from "../../../components/contract/errorMessage.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { summarizeLeftovers, listManualCleanupSteps, type LeftoverResource } from "../leftovers.ts";
 import { AcceptanceResultRecorder } from "../resultRecorder.ts";
 import type { AcceptanceStepOutcome } from "../report.ts";

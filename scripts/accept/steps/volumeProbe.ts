@@ -4,7 +4,7 @@
  */
 
 import type { Filter } from "@aws-sdk/client-ec2";
-import { ownerTagKeys } from "../../../components/contract/tags.ts";
+import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import { measureSecondsUntil, startStopwatch } from "./clock.ts";
 import { listMemberStatuses, type AcceptanceStepContext } from "./context.ts";
 import { deleteVolumeWhenDetached, measureVolumeDeletionSeconds } from "./machines.ts";

@@ -7,8 +7,8 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 
-import { scaleTimeoutSeconds } from "../../../components/contract/dataTimeout.ts";
-import { describeReplayMismatch } from "../../../components/contract/replayMismatch.ts";
+import { scaleTimeoutSeconds } from "../../../components/contract/limits/dataTimeout.ts";
+import { describeReplayMismatch } from "../../../components/contract/api/replayMismatch.ts";
 import { hashKeys } from "../adapters/datadir/keyHashes.ts";
 import { inspectRestoredData } from "../adapters/etcd/restoredEtcd.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";

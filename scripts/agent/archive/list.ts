@@ -9,7 +9,7 @@ import {
   allMemberNames,
   bucketKeys,
   thinnedBackupTag,
-} from "../../../components/contract/storage.ts";
+} from "../../../components/contract/names/storage.ts";
 import { retryWhileThrottled } from "../adapters/aws/throttling.ts";
 import { BadObjectError } from "../adapters/aws/objectStore.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";

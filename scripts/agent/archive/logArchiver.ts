@@ -3,7 +3,7 @@
 import { rename, rm, utimes, writeFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
 import { readLastGoodRecord } from "../adapters/machine/goodRecord.ts";

@@ -2,9 +2,9 @@
 
 import { join } from "node:path";
 
-import type { ReplayMismatch } from "../../../components/contract/replayMismatch.ts";
-import { NonRetryableError } from "../../../components/contract/retry.ts";
-import { bucketKeys } from "../../../components/contract/storage.ts";
+import type { ReplayMismatch } from "../../../components/contract/api/replayMismatch.ts";
+import { NonRetryableError } from "../../../components/contract/util/retry.ts";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { BadObjectError } from "../adapters/aws/objectStore.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";

@@ -3,11 +3,11 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import { verboseLinePrefix } from "../../../components/contract/events.ts";
+import { verboseLinePrefix } from "../../../components/contract/stored/events.ts";
 import {
   describeReplayMismatch,
   type ReplayMismatch,
-} from "../../../components/contract/replayMismatch.ts";
+} from "../../../components/contract/api/replayMismatch.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { readDatabase } from "../adapters/datadir/database.ts";
 import { pruneDatabase, type PruneState } from "../adapters/datadir/prune.ts";

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import {
   describeReplayMismatch,
   type ReplayMismatch,
-} from "../../../components/contract/replayMismatch.ts";
+} from "../../../components/contract/api/replayMismatch.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { readNearbyBackupReadings } from "../backup/readings.ts";

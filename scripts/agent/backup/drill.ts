@@ -3,7 +3,7 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { BadObjectError } from "../adapters/aws/objectStore.ts";
 import { readDatabase } from "../adapters/datadir/database.ts";
 import type { EtcdEndpoint } from "../adapters/etcd/client.ts";

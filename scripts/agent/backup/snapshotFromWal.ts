@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { copyFile, mkdir, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
-import { verboseLinePrefix } from "../../../components/contract/events.ts";
+import { verboseLinePrefix } from "../../../components/contract/stored/events.ts";
 import {
   checkDatabase,
   readLastApplied,

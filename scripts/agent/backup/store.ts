@@ -5,8 +5,8 @@
 
 import { z } from "zod";
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
-import { allMemberNames, bucketKeys } from "../../../components/contract/storage.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
+import { allMemberNames, bucketKeys } from "../../../components/contract/names/storage.ts";
 import { BadObjectError } from "../adapters/aws/objectStore.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { checkDatabase, readDatabase } from "../adapters/datadir/database.ts";

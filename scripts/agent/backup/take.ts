@@ -2,9 +2,12 @@
 
 import { join } from "node:path";
 
-import { maxQuotaBytes, scaleTimeoutSeconds } from "../../../components/contract/dataTimeout.ts";
-import { backupReasonPattern } from "../../../components/contract/agentApi.ts";
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import {
+  maxQuotaBytes,
+  scaleTimeoutSeconds,
+} from "../../../components/contract/limits/dataTimeout.ts";
+import { backupReasonPattern } from "../../../components/contract/api/agentApi.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { rewriteRecordForReplication } from "../adapters/aws/recordStore.ts";
 import { readDatabase, type DatabaseFacts } from "../adapters/datadir/database.ts";
 import { verifySnapshotFile } from "../adapters/datadir/snapshotFile.ts";

@@ -10,8 +10,8 @@
  * second's object for expiry would cost as much as putting it.
  */
 
-import { memberNamePattern } from "../../../components/contract/memberName.ts";
-import { bucketKeys } from "../../../components/contract/storage.ts";
+import { memberNamePattern } from "../../../components/contract/names/memberName.ts";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { zeroPad } from "./backupKey.ts";
 import type { LogPosition } from "./logPosition.ts";
 

@@ -5,8 +5,8 @@
  * Numbers have leading zeros, so that the bucket lists a member's backups oldest first.
  */
 
-import { memberNamePattern } from "../../../components/contract/memberName.ts";
-import { bucketKeys } from "../../../components/contract/storage.ts";
+import { memberNamePattern } from "../../../components/contract/names/memberName.ts";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { compareLogPositions, type LogPosition } from "./logPosition.ts";
 
 /** A backup, as its key describes it. */

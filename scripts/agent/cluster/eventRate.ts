@@ -1,6 +1,9 @@
 /** Limits how many events a member uploads to the bucket. */
 
-import { clusterEventLimits, type ClusterEvent } from "../../../components/contract/events.ts";
+import {
+  clusterEventLimits,
+  type ClusterEvent,
+} from "../../../components/contract/stored/events.ts";
 
 /** Caps the events of one upload: keeps the first and last, and replaces the rest with a count. */
 export function capEventsPerUpload(events: readonly ClusterEvent[]): readonly ClusterEvent[] {

@@ -7,8 +7,8 @@
 
 import { isDeepStrictEqual } from "node:util";
 
-import { etcdAdminUsers, etcdRootUser } from "../../../components/contract/accessControl.ts";
-import type { KeyHistoryEntry } from "../../../components/contract/pastKeys.ts";
+import { etcdAdminUsers, etcdRootUser } from "../../../components/contract/access/accessControl.ts";
+import type { KeyHistoryEntry } from "../../../components/contract/api/pastKeys.ts";
 
 /**
  * A change of one key, as the database has it. Keys are strings of bytes (latin1), so that they

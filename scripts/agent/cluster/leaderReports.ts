@@ -5,8 +5,8 @@
  * `journal/m3/leaders/g000001-t0000000005-m1` says that m3 follows m1 in term 5 of generation 1.
  */
 
-import { memberNamePattern } from "../../../components/contract/memberName.ts";
-import { bucketKeys } from "../../../components/contract/storage.ts";
+import { memberNamePattern } from "../../../components/contract/names/memberName.ts";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { zeroPad } from "./backupKey.ts";
 import { quorumSize } from "./record.ts";
 

@@ -3,7 +3,7 @@
  * has started, so entries are matched by peer address.
  */
 
-import { tcpPorts } from "../../../components/contract/ports.ts";
+import { tcpPorts } from "../../../components/contract/names/ports.ts";
 
 /** A member's status as it reports it. Ids are hexadecimal, as etcdctl prints them. */
 export interface MemberStatus {

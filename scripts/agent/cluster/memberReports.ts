@@ -5,7 +5,7 @@
 
 import { z } from "zod";
 
-import { memberNameSchema as name } from "../../../components/contract/memberName.ts";
+import { memberNameSchema as name } from "../../../components/contract/names/memberName.ts";
 import { logPositionSchema } from "./logPosition.ts";
 
 const volumeIdSchema = z.string().regex(/^vol-[0-9a-f]{8,17}$/);

@@ -6,8 +6,8 @@
 
 import { z } from "zod";
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
-import { memberNameSchema as name } from "../../../components/contract/memberName.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
+import { memberNameSchema as name } from "../../../components/contract/names/memberName.ts";
 import { logPositionSchema } from "./logPosition.ts";
 
 const rosterEntrySchema = z.strictObject({

@@ -2,7 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import type { RollCallAttestation } from "./memberReports.ts";
 import {
   maxRecordEpoch,

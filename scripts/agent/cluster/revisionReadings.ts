@@ -3,7 +3,7 @@
  * their outcomes, and etcd 3.5 and 3.6 apply some transactions in a replay that they refused live.
  */
 
-import type { ReplayMismatch } from "../../../components/contract/replayMismatch.ts";
+import type { ReplayMismatch } from "../../../components/contract/api/replayMismatch.ts";
 import type { BackupInfo } from "./backupKey.ts";
 import type { MemberStatus } from "./memberList.ts";
 

@@ -1,6 +1,6 @@
 /** How long EC2's answers have to agree before a volume counts as lost. */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 
 /** What is known of a volume that cannot be used. */
 export type VolumeLossEvidence =

@@ -1,6 +1,6 @@
 /** Asks this machine's etcd for its part of `status`. */
 
-import type { AgentResponse } from "../../../components/contract/agentApi.ts";
+import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
 import {
   accessDeniedMessage,
   EtcdEndpoint,

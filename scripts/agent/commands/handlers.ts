@@ -2,7 +2,7 @@
 
 import { paths } from "../adapters/os/paths.ts";
 import { readFileSize } from "../adapters/os/files.ts";
-import { scaleTimeoutSeconds } from "../../../components/contract/dataTimeout.ts";
+import { scaleTimeoutSeconds } from "../../../components/contract/limits/dataTimeout.ts";
 import {
   agentCommands,
   computeAgentTimeout,
@@ -11,7 +11,7 @@ import {
   type AgentCommandOptions,
   type MismatchedFieldPaths,
   type AgentCommandSpec,
-} from "../../../components/contract/agentApi.ts";
+} from "../../../components/contract/api/agentApi.ts";
 import { retryWhileBooting } from "../adapters/aws/throttling.ts";
 import { withTimeout } from "../adapters/os/timeout.ts";
 import type { RestoreCutoff } from "../decisions/facts.ts";

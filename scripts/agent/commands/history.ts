@@ -7,9 +7,9 @@ import {
   progressLinePrefix,
   type AgentResponse,
   type AgentCommandOptions,
-} from "../../../components/contract/agentApi.ts";
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
-import { NonRetryableError } from "../../../components/contract/retry.ts";
+} from "../../../components/contract/api/agentApi.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
+import { NonRetryableError } from "../../../components/contract/util/retry.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { withEtcdClient } from "../adapters/etcd/client.ts";
 import { saveSnapshotUnlessDefragmenting } from "../adapters/etcd/snapshot.ts";

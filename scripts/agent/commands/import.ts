@@ -3,7 +3,7 @@
  * cluster.
  */
 
-import { bucketKeys } from "../../../components/contract/storage.ts";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { readDatabase } from "../adapters/datadir/database.ts";
 import { loadApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";

@@ -3,13 +3,13 @@
 import { rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 
-import type { AgentResponse } from "../../../components/contract/agentApi.ts";
+import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
 import {
   migrationRevisionBump,
   type DatabaseFileSummary,
-} from "../../../components/contract/migrationData.ts";
-import { NonRetryableError } from "../../../components/contract/retry.ts";
-import { bucketKeys } from "../../../components/contract/storage.ts";
+} from "../../../components/contract/api/migrationData.ts";
+import { NonRetryableError } from "../../../components/contract/util/retry.ts";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { MalformedDatabase } from "../adapters/datadir/bbolt.ts";

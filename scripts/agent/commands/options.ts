@@ -5,7 +5,7 @@ import {
   agentCommands,
   type AgentCommandName,
   type AgentCommandOptions,
-} from "../../../components/contract/agentApi.ts";
+} from "../../../components/contract/api/agentApi.ts";
 
 export class UsageError extends Error {}
 

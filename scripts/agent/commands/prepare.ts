@@ -5,8 +5,8 @@
 
 import { z } from "zod";
 
-import { NonRetryableError } from "../../../components/contract/retry.ts";
-import { bucketKeys } from "../../../components/contract/storage.ts";
+import { NonRetryableError } from "../../../components/contract/util/retry.ts";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { readDatabase } from "../adapters/datadir/database.ts";
 import {

@@ -1,6 +1,6 @@
 /** The command `restore`: begins the next generation at an operator's request. */
 
-import { NonRetryableError, withRetries } from "../../../components/contract/retry.ts";
+import { NonRetryableError, withRetries } from "../../../components/contract/util/retry.ts";
 import { readAttestations, readMemberReports } from "../adapters/aws/reportStore.ts";
 import { readAgentTls } from "../adapters/etcd/client.ts";
 import { loadMachineIdentity, type Machine } from "../adapters/machine/desiredState.ts";

@@ -3,11 +3,11 @@
 import { existsSync } from "node:fs";
 import { stat, statfs } from "node:fs/promises";
 
-import type { AgentResponse } from "../../../components/contract/agentApi.ts";
+import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
 import {
   describeOversizedDatabase,
   lowMemoryPercent,
-} from "../../../components/contract/memory.ts";
+} from "../../../components/contract/limits/memory.ts";
 import { type AgentState, readAgentState } from "../adapters/machine/agentState.ts";
 import { readBootScriptNotice } from "../adapters/machine/bootScript.ts";
 import { readVolumeIdInUse } from "../adapters/volume/device.ts";

@@ -7,8 +7,8 @@ import { mkdir, rm } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import type { AgentResponse } from "../../../components/contract/agentApi.ts";
-import { NonRetryableError } from "../../../components/contract/retry.ts";
+import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
+import { NonRetryableError } from "../../../components/contract/util/retry.ts";
 import { requireClusterRecord, writeClusterRecord } from "../adapters/aws/recordStore.ts";
 import { readAttestations } from "../adapters/aws/reportStore.ts";
 import { hasClientWritesAfter } from "../adapters/datadir/wal/clientWrites.ts";

@@ -2,8 +2,8 @@
 
 import { join } from "node:path";
 
-import { progressLinePrefix } from "../../../components/contract/agentApi.ts";
-import type { KeyspaceUsage } from "../../../components/contract/usage.ts";
+import { progressLinePrefix } from "../../../components/contract/api/agentApi.ts";
+import type { KeyspaceUsage } from "../../../components/contract/api/usage.ts";
 import { measureUsage } from "../adapters/datadir/usage.ts";
 import { withEtcdClient } from "../adapters/etcd/client.ts";
 import { saveSnapshotUnlessDefragmenting } from "../adapters/etcd/snapshot.ts";

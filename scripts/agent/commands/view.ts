@@ -2,14 +2,14 @@
 
 import { spawnSync } from "node:child_process";
 
-import { agentBinaryPath } from "../../../components/contract/machinePaths.ts";
-import { viewerRefusalExitCode } from "../../../components/contract/operators.ts";
+import { agentBinaryPath } from "../../../components/contract/names/machinePaths.ts";
+import { viewerRefusalExitCode } from "../../../components/contract/access/operators.ts";
 import {
   decodeRemoteArgv,
   journalArgv,
   repeatArgv,
-} from "../../../components/contract/agentWire.ts";
-import { findAgentCommand } from "../../../components/contract/agentApi.ts";
+} from "../../../components/contract/api/agentWire.ts";
+import { findAgentCommand } from "../../../components/contract/api/agentApi.ts";
 import { paths } from "../adapters/os/paths.ts";
 
 /** The cluster's own units. The rest of the journal has admins' command lines, with values. */

@@ -5,8 +5,8 @@
 
 import { randomUUID } from "node:crypto";
 
-import { scaleTimeoutSeconds } from "../../../components/contract/dataTimeout.ts";
-import { withRetries } from "../../../components/contract/retry.ts";
+import { scaleTimeoutSeconds } from "../../../components/contract/limits/dataTimeout.ts";
+import { withRetries } from "../../../components/contract/util/retry.ts";
 import { smallDatabaseBytes } from "../adapters/datadir/preload.ts";
 import { withEtcdClient, type ClientTls, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 

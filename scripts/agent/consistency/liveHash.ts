@@ -1,6 +1,6 @@
 /** Counts and hashes this member's live keys, for a restored backup to be compared with. */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { readAgentTls, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { computeHashTimeoutMs, withHashLock } from "./hashLock.ts";
 import { requestPreload } from "../adapters/etcd/preloadRequests.ts";

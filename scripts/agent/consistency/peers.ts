@@ -2,7 +2,7 @@
 
 import { connect } from "node:net";
 
-import { tcpPorts } from "../../../components/contract/ports.ts";
+import { tcpPorts } from "../../../components/contract/names/ports.ts";
 import { withEtcdClient, type ClientTls, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { describeError } from "../adapters/os/log.ts";
 import {

@@ -6,8 +6,8 @@
 import type {
   RestorePointBoundary,
   KeyHistoryEntry,
-} from "../../../components/contract/pastKeys.ts";
-import type { ReplayMismatch } from "../../../components/contract/replayMismatch.ts";
+} from "../../../components/contract/api/pastKeys.ts";
+import type { ReplayMismatch } from "../../../components/contract/api/replayMismatch.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { listBackups } from "../backup/store.ts";
 import { isBackupTakenBefore, type BackupInfo } from "../cluster/backupKey.ts";

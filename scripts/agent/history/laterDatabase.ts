@@ -6,8 +6,8 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import { verboseLinePrefix } from "../../../components/contract/events.ts";
-import { withRetries } from "../../../components/contract/retry.ts";
+import { verboseLinePrefix } from "../../../components/contract/stored/events.ts";
+import { withRetries } from "../../../components/contract/util/retry.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { BboltReader } from "../adapters/datadir/bbolt.ts";
 import { readCompaction, readDatabase } from "../adapters/datadir/database.ts";

@@ -1,8 +1,8 @@
 /** Reads the keys under a prefix as they were at a restore point. */
 
-import type { AgentResponse } from "../../../components/contract/agentApi.ts";
-import { describePointMismatch } from "../../../components/contract/pastKeys.ts";
-import { NonRetryableError } from "../../../components/contract/retry.ts";
+import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
+import { describePointMismatch } from "../../../components/contract/api/pastKeys.ts";
+import { NonRetryableError } from "../../../components/contract/util/retry.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { findBoundaryChanges } from "./keyChanges.ts";
 import type { HistoryWorkDir } from "./laterDatabase.ts";

@@ -2,12 +2,12 @@
 
 import { join } from "node:path";
 
-import type { AgentResponse } from "../../../components/contract/agentApi.ts";
+import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
 import {
   describePointMismatch,
   type PointMismatch,
-} from "../../../components/contract/pastKeys.ts";
-import { NonRetryableError } from "../../../components/contract/retry.ts";
+} from "../../../components/contract/api/pastKeys.ts";
+import { NonRetryableError } from "../../../components/contract/util/retry.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { retryWhileThrottled } from "../adapters/aws/throttling.ts";
 import { fetchObjectReadings } from "../archive/download.ts";

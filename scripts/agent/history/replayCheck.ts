@@ -1,6 +1,6 @@
 /** Checks the revisions that were read from the log against those that the cluster had. Pure. */
 
-import type { ReplayMismatch } from "../../../components/contract/replayMismatch.ts";
+import type { ReplayMismatch } from "../../../components/contract/api/replayMismatch.ts";
 import type { AttributedRevision } from "../cluster/keyHistory.ts";
 import { findReplayMismatch, type RevisionReading } from "../cluster/revisionReadings.ts";
 

@@ -2,8 +2,8 @@
 
 import { rm } from "node:fs/promises";
 
-import type { RestorePointBoundary } from "../../../components/contract/pastKeys.ts";
-import type { ReplayMismatch } from "../../../components/contract/replayMismatch.ts";
+import type { RestorePointBoundary } from "../../../components/contract/api/pastKeys.ts";
+import type { ReplayMismatch } from "../../../components/contract/api/replayMismatch.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { recoverFromArchive } from "../archive/replay.ts";
 import { findGaplessLog } from "../cluster/logArchive.ts";

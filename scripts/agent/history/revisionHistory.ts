@@ -1,6 +1,6 @@
 /** What is asked of a part of the log archive, and what reading it gives. */
 
-import type { AgentResponse } from "../../../components/contract/agentApi.ts";
+import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
 import type { RawRaftEntry } from "../adapters/datadir/wal/entries.ts";
 import { parseEntryRequest, type RaftEntryRequest } from "../adapters/datadir/wal/request.ts";
 import type { AttributedRevision, LoggedRequest } from "../cluster/keyHistory.ts";

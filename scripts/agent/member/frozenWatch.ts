@@ -2,7 +2,7 @@
 
 import { readFile } from "node:fs/promises";
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { readAgentTls } from "../adapters/etcd/client.ts";
 import { isEtcdUnresponsive } from "../adapters/etcd/metrics.ts";
 import { readVolumeHangSeconds } from "../adapters/machine/agentState.ts";

@@ -3,7 +3,7 @@
  * is added as a learner, which has no vote until it has caught up.
  */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { withEtcdClient, type ClientTls, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { findMemberByPeerUrl, buildPeerUrl, type MemberListEntry } from "../cluster/memberList.ts";

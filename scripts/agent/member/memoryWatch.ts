@@ -2,7 +2,7 @@
 
 import { freemem } from "node:os";
 
-import { computeMemoryUsedPercent } from "../../../components/contract/memory.ts";
+import { computeMemoryUsedPercent } from "../../../components/contract/limits/memory.ts";
 import { loadCachedApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
 import {
   readAnonymousMiB,

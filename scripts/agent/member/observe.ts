@@ -1,8 +1,8 @@
 /** Gathers the facts for the agent's decisions. */
 
-import { scaleTimeoutSeconds } from "../../../components/contract/dataTimeout.ts";
-import { toCanonicalJson } from "../../../components/contract/canonicalJson.ts";
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { scaleTimeoutSeconds } from "../../../components/contract/limits/dataTimeout.ts";
+import { toCanonicalJson } from "../../../components/contract/util/canonicalJson.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { readVolumeUsedSeconds } from "../adapters/aws/firstUse.ts";
 import { readInstanceId as askInstanceId } from "../adapters/aws/imds.ts";
 import { readClusterRecord } from "../adapters/aws/recordStore.ts";

@@ -1,6 +1,6 @@
 /** Gathers facts from this machine's etcd and from the other members. */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { readAgentTls, EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { readLastGoodRecord } from "../adapters/machine/goodRecord.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";

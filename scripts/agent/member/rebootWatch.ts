@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 
-import { agentBinaryPath } from "../../../components/contract/machinePaths.ts";
+import { agentBinaryPath } from "../../../components/contract/names/machinePaths.ts";
 import { configureAptTimer } from "../adapters/machine/aptTimer.ts";
 import { loadCachedApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";

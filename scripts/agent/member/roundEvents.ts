@@ -1,6 +1,6 @@
 /** Turns a round of the main loop into events. */
 
-import type { PendingEvent } from "../../../components/contract/events.ts";
+import type { PendingEvent } from "../../../components/contract/stored/events.ts";
 import { actionToEvent } from "../decisions/member/events.ts";
 import type { AgentAction } from "../decisions/facts.ts";
 import { recordEventIfChanged } from "../adapters/machine/eventSpool.ts";

@@ -3,7 +3,7 @@
  * learner on an empty volume.
  */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { markMemberJoined } from "../adapters/aws/recordStore.ts";
 import { readAgentTls } from "../adapters/etcd/client.ts";
 import { publishAgentState } from "../adapters/machine/agentState.ts";

@@ -3,7 +3,7 @@
  * named.
  */
 
-import { NonRetryableError } from "../../../components/contract/retry.ts";
+import { NonRetryableError } from "../../../components/contract/util/retry.ts";
 import { attachArchivedLog } from "../archive/list.ts";
 import { listBackupFacts } from "../backup/store.ts";
 import type { RollCallAttestation } from "../cluster/memberReports.ts";

@@ -1,6 +1,9 @@
 /** Reports this member's diverged copies in the bucket, where the notice outlives the volume. */
 
-import { isLossRecent, lossNoticeLifetimeMs } from "../../../components/contract/lossNotices.ts";
+import {
+  isLossRecent,
+  lossNoticeLifetimeMs,
+} from "../../../components/contract/stored/lossNotices.ts";
 import { putLossNotice } from "../adapters/aws/lossNoticeStore.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
 import type { DivergedCopy } from "../adapters/volume/divergedCopies.ts";

@@ -4,8 +4,8 @@ import { randomBytes } from "node:crypto";
 import { rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 
-import { describeReplayMismatch } from "../../../components/contract/replayMismatch.ts";
-import { bucketKeys } from "../../../components/contract/storage.ts";
+import { describeReplayMismatch } from "../../../components/contract/api/replayMismatch.ts";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { retryWhileThrottled } from "../adapters/aws/throttling.ts";
 import { readLastKeyRevision } from "../adapters/datadir/database.ts";
 import { restoreSnapshot } from "../adapters/etcd/snapshot.ts";

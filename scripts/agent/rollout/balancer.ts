@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { unhealthyDetectionSeconds } from "../../../components/contract/balancerCheck.ts";
+import { unhealthyDetectionSeconds } from "../../../components/contract/limits/balancerCheck.ts";
 import { logLine } from "../adapters/os/log.ts";
 import { runProgram } from "../adapters/os/process.ts";
 import type { ClusterRecord } from "../cluster/record.ts";

@@ -9,11 +9,11 @@ import {
   initialCaRotation,
   isForbiddenCaRollback,
   staleStateMessage,
-} from "../../../components/contract/authorities.ts";
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
-import { tcpPorts } from "../../../components/contract/ports.ts";
-import { formatProblem } from "../../../components/contract/problems.ts";
-import { NonRetryableError } from "../../../components/contract/retry.ts";
+} from "../../../components/contract/access/authorities.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
+import { tcpPorts } from "../../../components/contract/names/ports.ts";
+import { formatProblem } from "../../../components/contract/util/problems.ts";
+import { NonRetryableError } from "../../../components/contract/util/retry.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { splitPemCertificates } from "../adapters/machine/tlsFiles.ts";
 import type { ClusterRecord } from "../cluster/record.ts";

@@ -1,8 +1,8 @@
 /** Takes this machine's member from one desired state to another. */
 
-import { toCanonicalJson } from "../../../components/contract/canonicalJson.ts";
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
-import { NonRetryableError } from "../../../components/contract/retry.ts";
+import { toCanonicalJson } from "../../../components/contract/util/canonicalJson.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
+import { NonRetryableError } from "../../../components/contract/util/retry.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { enableOrCancelDowngrade } from "../adapters/etcd/etcdctl.ts";
 import { describeAgentState } from "../adapters/machine/agentState.ts";

@@ -1,6 +1,6 @@
 /** Transfers leadership before this member stops. */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import {
   readAgentTls,
   collectMemberAnswers,

@@ -1,7 +1,7 @@
 /** The commands `restart` and `move-leader`. */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
-import type { AgentResponse } from "../../../components/contract/agentApi.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
+import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
 import { requireClusterRecord, readClusterRecord } from "../adapters/aws/recordStore.ts";
 import { withEtcdClient } from "../adapters/etcd/client.ts";
 import { readVolumeHangSeconds } from "../adapters/machine/agentState.ts";
@@ -25,7 +25,7 @@ import { transferLeadership } from "./moveLeader.ts";
 import { findRestartBlocker } from "./reboot.ts";
 import { readReplacementRequest } from "./replaceMachine.ts";
 import { countVoters } from "../decisions/rollout/rollingUpdate.ts";
-import { scaleTimeoutSeconds } from "../../../components/contract/dataTimeout.ts";
+import { scaleTimeoutSeconds } from "../../../components/contract/limits/dataTimeout.ts";
 import { readFileSize } from "../adapters/os/files.ts";
 import { paths } from "../adapters/os/paths.ts";
 

@@ -1,7 +1,7 @@
 /** Checks that a restarted member has caught up. */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
-import { tcpPorts } from "../../../components/contract/ports.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
+import { tcpPorts } from "../../../components/contract/names/ports.ts";
 import {
   readAgentTls,
   withEtcdClient,

@@ -2,7 +2,7 @@
 
 import { stat } from "node:fs/promises";
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { withEtcdClient } from "../adapters/etcd/client.ts";
 import { findBootScriptBlocker } from "../adapters/machine/bootScript.ts";

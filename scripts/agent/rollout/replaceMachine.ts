@@ -3,8 +3,8 @@
  * writes a request file; the main loop does the work, and resumes it after any interruption.
  */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
-import { NonRetryableError, withRetries } from "../../../components/contract/retry.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
+import { NonRetryableError, withRetries } from "../../../components/contract/util/retry.ts";
 import { readInstanceId, readAmiAndInstanceType } from "../adapters/aws/imds.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { collectMemberAnswers, withEtcdClient } from "../adapters/etcd/client.ts";

@@ -1,6 +1,6 @@
 /** The command `resize`: adds and removes members. */
 
-import { NonRetryableError, withRetries } from "../../../components/contract/retry.ts";
+import { NonRetryableError, withRetries } from "../../../components/contract/util/retry.ts";
 import { requireClusterRecord, writeClusterRecord } from "../adapters/aws/recordStore.ts";
 import {
   readAgentTls,

@@ -4,8 +4,8 @@
  * find all others healthy. The lock is a key with a lease.
  */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
-import { allMemberNames } from "../../../components/contract/storage.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
+import { allMemberNames } from "../../../components/contract/names/storage.ts";
 import { withEtcdClient } from "../adapters/etcd/client.ts";
 import { describeError } from "../adapters/os/log.ts";
 

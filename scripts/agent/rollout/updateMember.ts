@@ -4,7 +4,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { NonRetryableError, withRetries } from "../../../components/contract/retry.ts";
+import { NonRetryableError, withRetries } from "../../../components/contract/util/retry.ts";
 import { readInstanceId } from "../adapters/aws/imds.ts";
 import { readClusterRecord } from "../adapters/aws/recordStore.ts";
 import { retryWhileBooting } from "../adapters/aws/throttling.ts";

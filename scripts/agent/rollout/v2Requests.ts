@@ -3,8 +3,8 @@
  * 3.7 panics at the v2 requests that 3.5 has written. A quiet cluster keeps them for months.
  */
 
-import { maxSnapshotCount } from "../../../components/contract/memory.ts";
-import { withRetries } from "../../../components/contract/retry.ts";
+import { maxSnapshotCount } from "../../../components/contract/limits/memory.ts";
+import { withRetries } from "../../../components/contract/util/retry.ts";
 import {
   parseRaftEntry,
   parseSnapshotRecord,

@@ -5,8 +5,11 @@
 
 import { randomUUID } from "node:crypto";
 
-import { progressLinePrefix, type AgentResponse } from "../../../components/contract/agentApi.ts";
-import { withRetries } from "../../../components/contract/retry.ts";
+import {
+  progressLinePrefix,
+  type AgentResponse,
+} from "../../../components/contract/api/agentApi.ts";
+import { withRetries } from "../../../components/contract/util/retry.ts";
 import { readClusterRecord } from "../adapters/aws/recordStore.ts";
 import {
   queryAuthStatus,

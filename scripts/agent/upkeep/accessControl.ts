@@ -1,7 +1,10 @@
 /** Applies the setting `accessControl` to etcd. */
 
-import { KeyAccess, type AccessControlConfig } from "../../../components/contract/accessControl.ts";
-import { deriveGatewayLogin } from "../../../components/contract/gatewayLogin.ts";
+import {
+  KeyAccess,
+  type AccessControlConfig,
+} from "../../../components/contract/access/accessControl.ts";
+import { deriveGatewayLogin } from "../../../components/contract/access/gatewayLogin.ts";
 import type { AuthCalls } from "../adapters/etcd/client.ts";
 import {
   planAuthActions,

@@ -2,8 +2,8 @@
 
 import { createHash } from "node:crypto";
 
-import type { AccessControlConfig } from "../../../components/contract/accessControl.ts";
-import { toCanonicalJson } from "../../../components/contract/canonicalJson.ts";
+import type { AccessControlConfig } from "../../../components/contract/access/accessControl.ts";
+import { toCanonicalJson } from "../../../components/contract/util/canonicalJson.ts";
 import { readPrivateKeyParameter } from "../adapters/aws/parameterStore.ts";
 import {
   queryAuthStatus,

@@ -3,7 +3,7 @@
  * named after its expiry time.
  */
 
-import { bucketKeys } from "../../../components/contract/storage.ts";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 
 /** How long the listing is cached; the expiry alarm clears up to this long after a renewal. */

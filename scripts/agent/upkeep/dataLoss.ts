@@ -6,7 +6,7 @@ import {
   isLossRecent,
   lossNoticeLifetimeMs,
   selectLossNotices,
-} from "../../../components/contract/lossNotices.ts";
+} from "../../../components/contract/stored/lossNotices.ts";
 import { listLossNoticeKeys } from "../adapters/aws/lossNoticeStore.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";

@@ -4,9 +4,9 @@ import { readdir } from "node:fs/promises";
 import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { scaleTimeoutSeconds } from "../../../components/contract/dataTimeout.ts";
-import { tcpPorts } from "../../../components/contract/ports.ts";
-import { withRetries } from "../../../components/contract/retry.ts";
+import { scaleTimeoutSeconds } from "../../../components/contract/limits/dataTimeout.ts";
+import { tcpPorts } from "../../../components/contract/names/ports.ts";
+import { withRetries } from "../../../components/contract/util/retry.ts";
 import type { DefragAction } from "../decisions/space/defragment.ts";
 import { hasNoSpaceAlarm } from "../decisions/space/noSpace.ts";
 import {

@@ -7,7 +7,7 @@ import { readdir, statfs } from "node:fs/promises";
 
 import { z } from "zod";
 
-import { bucketKeys } from "../../../components/contract/storage.ts";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";

@@ -6,7 +6,7 @@
 
 import type { MetricDatum } from "@aws-sdk/client-cloudwatch";
 
-import { metricNamespace } from "../../../components/contract/tags.ts";
+import { metricNamespace } from "../../../components/contract/names/tags.ts";
 import type { AwsClients } from "../adapters/aws/clients.ts";
 import { computeEtcdRates, type EtcdCounters } from "../adapters/etcd/metrics.ts";
 import type { AgentState } from "../adapters/machine/agentState.ts";

@@ -1,6 +1,6 @@
 /** Prevents NOSPACE on this member while writes flow, as decisions/space/nearQuota.ts decides. */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { ensureDatabaseCached, preloadDatabase } from "../adapters/datadir/preload.ts";
 import { readAgentTls, withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { readCompactionState } from "../adapters/etcd/metrics.ts";

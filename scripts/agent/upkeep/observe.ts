@@ -2,7 +2,7 @@
 
 import { stat } from "node:fs/promises";
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { readClusterRecord } from "../adapters/aws/recordStore.ts";
 import {
   collectMemberAnswers,

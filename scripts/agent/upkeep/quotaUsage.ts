@@ -1,6 +1,6 @@
 /** Asks every member how full its database is. */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { withEtcdClient, type ClientTls, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { readBackendQuota } from "../adapters/etcd/metrics.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";

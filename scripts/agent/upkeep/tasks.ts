@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { toCanonicalJson } from "../../../components/contract/canonicalJson.ts";
+import { toCanonicalJson } from "../../../components/contract/util/canonicalJson.ts";
 import { readAgentTls, withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { requestPreload } from "../adapters/etcd/preloadRequests.ts";
 import {

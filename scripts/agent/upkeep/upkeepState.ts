@@ -5,7 +5,7 @@
 
 import { z } from "zod";
 
-import { unmanagedUsersSchema } from "../../../components/contract/agentResponses.ts";
+import { unmanagedUsersSchema } from "../../../components/contract/api/agentResponses.ts";
 import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
 import { etcdCountersSchema } from "../adapters/etcd/metrics.ts";
 import { paths } from "../adapters/os/paths.ts";

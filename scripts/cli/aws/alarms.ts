@@ -1,7 +1,7 @@
 /** Finds a cluster's alarms in CloudWatch. */
 
 import { CloudWatch, paginateDescribeAlarms, type MetricAlarm } from "@aws-sdk/client-cloudwatch";
-import { errorMessage } from "../../../components/contract/errorMessage.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { getAwsClientConfig, type AwsRetryMode } from "./credentials.ts";
 import { sanitizeToOneLine } from "../terminal/untrustedText.ts";
 

@@ -10,9 +10,9 @@ import {
   type _Object,
 } from "@aws-sdk/client-s3";
 import { z } from "zod";
-import { errorMessage } from "../../../components/contract/errorMessage.ts";
-import { memberNamePattern } from "../../../components/contract/memberName.ts";
-import { bucketKeys } from "../../../components/contract/storage.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
+import { memberNamePattern } from "../../../components/contract/names/memberName.ts";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { parseSanitizedJson } from "../terminal/untrustedText.ts";
 import { UsageError } from "../terminal/errors.ts";
 

@@ -3,7 +3,7 @@
  */
 
 import { AssumeRoleCommand, GetCallerIdentityCommand, STSClient } from "@aws-sdk/client-sts";
-import { errorMessage } from "../../../components/contract/errorMessage.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import {
   getTargetCluster,
   describeTargetCluster,

@@ -4,10 +4,10 @@ import { GetObjectCommand, S3Client } from "@aws-sdk/client-s3";
 import {
   clusterDescriptionSchema,
   type ClusterDescription,
-} from "../../../components/contract/clusterDescription.ts";
-import { errorMessage } from "../../../components/contract/errorMessage.ts";
-import { bucketKeys } from "../../../components/contract/storage.ts";
-import { buildPhysicalNames, checkClusterName } from "../../../components/contract/names.ts";
+} from "../../../components/contract/stored/clusterDescription.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
+import { buildPhysicalNames, checkClusterName } from "../../../components/contract/names/names.ts";
 import type { ClusterStackOutputs, NamedOperator } from "../stack/outputs.ts";
 import { getClusterSelection } from "../stack/pulumi.ts";
 import {

@@ -4,8 +4,8 @@
  */
 
 import { ListObjectVersionsCommand, type S3Client } from "@aws-sdk/client-s3";
-import { cliEventWriter, type ClusterEvent } from "../../../components/contract/events.ts";
-import { bucketKeys } from "../../../components/contract/storage.ts";
+import { cliEventWriter, type ClusterEvent } from "../../../components/contract/stored/events.ts";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
 
 /** A command writes twice, and the SDK tries each write three times. */
 const maxCommandEventVersions = 6;

@@ -3,7 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { hostname, userInfo } from "node:os";
 import { paginateListObjectsV2, PutObjectCommand, S3Client } from "@aws-sdk/client-s3";
-import { errorMessage } from "../../../components/contract/errorMessage.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import {
   clusterEventLimits,
   buildEventObjectKey,
@@ -12,8 +12,8 @@ import {
   cliEventWriter,
   type ClusterEvent,
   type CommandOutcome,
-} from "../../../components/contract/events.ts";
-import { allMemberNames, bucketKeys } from "../../../components/contract/storage.ts";
+} from "../../../components/contract/stored/events.ts";
+import { allMemberNames, bucketKeys } from "../../../components/contract/names/storage.ts";
 import { readJsonObject } from "./backups.ts";
 import { getAwsClientConfig } from "./credentials.ts";
 import { chooseOriginalEvents, listCommandEventVersions } from "./eventVersions.ts";

@@ -5,7 +5,7 @@
 
 import { AutoScaling, type AutoScalingGroup } from "@aws-sdk/client-auto-scaling";
 import { EC2 } from "@aws-sdk/client-ec2";
-import { ownerTagKeys } from "../../../components/contract/tags.ts";
+import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import type { StackMember } from "../stack/outputs.ts";
 import { pollWithProgress, type PollResult } from "../terminal/poll.ts";
 import { getAwsClientConfig } from "./credentials.ts";

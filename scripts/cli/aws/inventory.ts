@@ -2,7 +2,7 @@
 
 import type { EC2 } from "@aws-sdk/client-ec2";
 import * as ec2 from "@aws-sdk/client-ec2";
-import { ownerTagKeys } from "../../../components/contract/tags.ts";
+import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 
 /** An EC2 resource with the cluster's tag. */
 export interface TaggedEc2Resource {

@@ -7,7 +7,7 @@ import { checkServerIdentity } from "node:tls";
 import { Agent, type AgentConnectOpts } from "agent-base";
 import { HttpProxyAgent } from "http-proxy-agent";
 import { HttpsProxyAgent } from "https-proxy-agent";
-import { errorMessage } from "../../../components/contract/errorMessage.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { chooseProxy, hasProxyVariables, type ProxyDestination } from "./proxyVariables.ts";
 
 /** The SDK's timeouts do not close the socket to a silent proxy, so the process would never exit. */

@@ -5,7 +5,7 @@
 
 import { GetCallerIdentityCommand, STSClient, type STSClientConfig } from "@aws-sdk/client-sts";
 import { getProfileName, parseKnownFiles } from "@smithy/core/config";
-import { errorMessage } from "../../../components/contract/errorMessage.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { CommandRefusedError, UsageError } from "../terminal/errors.ts";
 import { getShellClientConfig } from "./shellConfig.ts";
 

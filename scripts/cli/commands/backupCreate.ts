@@ -1,6 +1,6 @@
 /** `backup create`: takes a backup now. */
 
-import { backupReasonPattern } from "../../../components/contract/agentApi.ts";
+import { backupReasonPattern } from "../../../components/contract/api/agentApi.ts";
 import { resolveMemberOrLeader } from "../status/leader.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { exitCodes, printResult } from "../terminal/output.ts";

@@ -11,15 +11,15 @@ import {
   backupLockPath,
   getEtcdInstallDir,
   dataVolumeMountPoint,
-} from "../../../components/contract/machinePaths.ts";
-import { tcpPorts } from "../../../components/contract/ports.ts";
+} from "../../../components/contract/names/machinePaths.ts";
+import { tcpPorts } from "../../../components/contract/names/ports.ts";
 import { parseEtcdctlArguments, type EtcdctlInvocation } from "../remote/etcdctlArguments.ts";
 import { SshSession, sshFailureExitCode } from "../remote/sshSession.ts";
 import { requireMember, findClientTls, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { printResult, printProgress } from "../terminal/output.ts";
 import { parseUnsanitizedJson, escapeControlCharacters } from "../terminal/untrustedText.ts";
-import { encodeRemoteCommand } from "../../../components/contract/agentWire.ts";
+import { encodeRemoteCommand } from "../../../components/contract/api/agentWire.ts";
 import { readRemoteProgram } from "../terminal/installation.ts";
 import { openCluster } from "../remote/openCluster.ts";
 

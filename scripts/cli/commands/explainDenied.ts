@@ -3,8 +3,11 @@
 import { text } from "node:stream/consumers";
 import { STS } from "@aws-sdk/client-sts";
 import { z } from "zod";
-import { errorMessage } from "../../../components/contract/errorMessage.ts";
-import { parseAccessDenials, formatAccessDenial } from "../../../components/contract/denial.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
+import {
+  parseAccessDenials,
+  formatAccessDenial,
+} from "../../../components/contract/util/denial.ts";
 import { exitCodes, printResult, printJson } from "../terminal/output.ts";
 import { readFile } from "node:fs/promises";
 import { getAwsClientConfig } from "../aws/credentials.ts";

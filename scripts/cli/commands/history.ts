@@ -1,8 +1,8 @@
 /** `history`: lists key changes from the log archive. */
 
-import type { AgentResponse } from "../../../components/contract/agentApi.ts";
-import type { KeyHistoryEntry } from "../../../components/contract/pastKeys.ts";
-import { describeReplayMismatch } from "../../../components/contract/replayMismatch.ts";
+import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
+import type { KeyHistoryEntry } from "../../../components/contract/api/pastKeys.ts";
+import { describeReplayMismatch } from "../../../components/contract/api/replayMismatch.ts";
 import { assertUtf8Prefix, formatKeyChangeRow } from "../recovery/restorePoint.ts";
 import { callAgent } from "../remote/agentCalls.ts";
 import { pickFollowerOrAny } from "../status/members.ts";

@@ -4,7 +4,7 @@ import { UsageError } from "../terminal/errors.ts";
 import { resolveMemberOrLeader } from "../status/leader.ts";
 import { printProgress } from "../terminal/output.ts";
 import { InvalidTimeError, parseTimeOption, parseTimeRangeOptions } from "../terminal/time.ts";
-import { encodeRemoteCommand, journalArgv } from "../../../components/contract/agentWire.ts";
+import { encodeRemoteCommand, journalArgv } from "../../../components/contract/api/agentWire.ts";
 import { openCluster } from "../remote/openCluster.ts";
 
 /** The systemd units in a member's journal, by the names that `--unit` takes. */

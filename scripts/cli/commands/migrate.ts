@@ -3,7 +3,7 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { migrationRevisionBump } from "../../../components/contract/migrationData.ts";
+import { migrationRevisionBump } from "../../../components/contract/api/migrationData.ts";
 import { FailoverEtcdClient, type EtcdConnectionConfig } from "../migration/failoverClient.ts";
 import {
   inspectMigrationDestination,

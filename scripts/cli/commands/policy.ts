@@ -1,6 +1,6 @@
 /** `etcd-cluster policy`: prints the IAM policy for a role that runs Pulumi. */
 
-import { checkClusterName, checkDnsDomain } from "../../../components/contract/names.ts";
+import { checkClusterName, checkDnsDomain } from "../../../components/contract/names/names.ts";
 import { getAwsPartition, looksLikeRegionName } from "../../../components/plan/network/regions.ts";
 import {
   buildDeployPolicy,

@@ -3,7 +3,7 @@
 import { EC2, paginateDescribeVolumes } from "@aws-sdk/client-ec2";
 import { KMS, paginateListAliases } from "@aws-sdk/client-kms";
 import { paginateListBuckets, S3 } from "@aws-sdk/client-s3";
-import { ownerTagKeys } from "../../../components/contract/tags.ts";
+import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import { findClusterKmsKeys } from "../stateRepair/find.ts";
 import { listTaggedResources } from "../aws/inventory.ts";
 import { UsageError } from "../terminal/errors.ts";

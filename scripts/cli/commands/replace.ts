@@ -21,7 +21,7 @@ import { pollWithProgress, type PollResult } from "../terminal/poll.ts";
 import { formatCliCommand } from "../stack/pulumi.ts";
 import { AgentCallError, callAgent } from "../remote/agentCalls.ts";
 import { openCluster } from "../remote/openCluster.ts";
-import { withRetries } from "../../../components/contract/retry.ts";
+import { withRetries } from "../../../components/contract/util/retry.ts";
 
 /** How long the agent waits for its turn to take the member down. */
 const turnTimeoutSeconds = 90;

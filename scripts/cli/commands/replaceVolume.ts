@@ -1,7 +1,7 @@
 /** `replace-volume`: gives members empty volumes, and keeps the old ones in EC2. */
 
 import { EC2 } from "@aws-sdk/client-ec2";
-import { formatAbandonedVolumeTag, ownerTagKeys } from "../../../components/contract/tags.ts";
+import { formatAbandonedVolumeTag, ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import { readClusterNameTag, fenceMembers, unfenceMembers } from "../aws/fencing.ts";
 import { callAgentVerify } from "../remote/verification.ts";
 import { resolveMemberNames } from "../stack/outputs.ts";

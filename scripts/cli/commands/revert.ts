@@ -2,8 +2,11 @@
 
 import { isUtf8 } from "node:buffer";
 import { constants } from "node:os";
-import type { AgentResponse, AgentCommandOptions } from "../../../components/contract/agentApi.ts";
-import { describePointMismatch } from "../../../components/contract/pastKeys.ts";
+import type {
+  AgentResponse,
+  AgentCommandOptions,
+} from "../../../components/contract/api/agentApi.ts";
+import { describePointMismatch } from "../../../components/contract/api/pastKeys.ts";
 import { FailoverEtcdClient } from "../migration/failoverClient.ts";
 import {
   assertUtf8Prefix,

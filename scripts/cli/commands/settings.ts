@@ -1,7 +1,10 @@
 /** `settings`: shows the settings that the last `pulumi up` applied, or checks some of them. */
 
 import { z } from "zod";
-import { appliedStashSuffix, isGarbledRecord } from "../../../components/contract/runRecords.ts";
+import {
+  appliedStashSuffix,
+  isGarbledRecord,
+} from "../../../components/contract/stored/runRecords.ts";
 import { exportPulumiState } from "../stack/deployment.ts";
 import { findClustersByName } from "../stack/outputs.ts";
 import { getClusterSelection } from "../stack/pulumi.ts";

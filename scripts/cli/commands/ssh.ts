@@ -3,7 +3,7 @@
 import { bastionHostAlias } from "../remote/sshFiles.ts";
 import { requireMember } from "../stack/outputs.ts";
 import { UsageError } from "../terminal/errors.ts";
-import { encodeRemoteCommand } from "../../../components/contract/agentWire.ts";
+import { encodeRemoteCommand } from "../../../components/contract/api/agentWire.ts";
 import { openCluster } from "../remote/openCluster.ts";
 
 export async function runSshCommand(member: string, words: readonly string[]): Promise<number> {

@@ -2,8 +2,8 @@
 
 import { EC2, type Volume } from "@aws-sdk/client-ec2";
 import { z } from "zod";
-import { statusResponseSchema } from "../../../components/contract/agentResponses.ts";
-import { ownerTagKeys } from "../../../components/contract/tags.ts";
+import { statusResponseSchema } from "../../../components/contract/api/agentResponses.ts";
+import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import {
   exportPulumiState,
   importPulumiState,

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { realpathSync } from "node:fs";
 import { EC2 } from "@aws-sdk/client-ec2";
-import { ownerTagKeys } from "../../../components/contract/tags.ts";
+import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import {
   exportPulumiState,
   findHalfReplacedResources,

@@ -1,6 +1,6 @@
 /** `usage`: shows what fills the database, by prefix. */
 
-import type { KeyspaceUsage, UsageCounts } from "../../../components/contract/usage.ts";
+import type { KeyspaceUsage, UsageCounts } from "../../../components/contract/api/usage.ts";
 import { assertUtf8Prefix } from "../recovery/restorePoint.ts";
 import { callAgent } from "../remote/agentCalls.ts";
 import { pickFollowerOrAny } from "../status/members.ts";

@@ -1,7 +1,7 @@
 /** Generates the bash and zsh completion scripts from the command tree. */
 
 import type { Command } from "commander";
-import { allMemberNames } from "../../../components/contract/storage.ts";
+import { allMemberNames } from "../../../components/contract/names/storage.ts";
 
 /** Builds a shell `case` branch with the completions of each command, subcommands first. */
 function buildCompletionBranches(

@@ -9,7 +9,7 @@ import { EtcdLeaseInvalidError, type ICompare, type IRequestOp, type ITxnRequest
 import {
   agentKeyPrefix,
   KeyspaceStatsCounter,
-} from "../../../components/contract/migrationData.ts";
+} from "../../../components/contract/api/migrationData.ts";
 import type { KeyWrite } from "./changes.ts";
 import { isNoSpaceError, isTooLargeError, type FailoverEtcdClient } from "./failoverClient.ts";
 import { LeaseMirror } from "./leases.ts";

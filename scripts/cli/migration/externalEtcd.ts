@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
-import { describeFailures } from "../../../components/contract/retry.ts";
+import { describeFailures } from "../../../components/contract/util/retry.ts";
 import { UsageError } from "../terminal/errors.ts";
 import {
   FailoverEtcdClient,

@@ -3,8 +3,8 @@
 import { InterceptingCall, type Interceptor } from "@grpc/grpc-js";
 import { noop } from "cockatiel";
 import { Etcd3, isRecoverableError, type IKeyValue, type IOptions } from "etcd3";
-import { agentKeyPrefix } from "../../../components/contract/migrationData.ts";
-import { withRetries } from "../../../components/contract/retry.ts";
+import { agentKeyPrefix } from "../../../components/contract/api/migrationData.ts";
+import { withRetries } from "../../../components/contract/util/retry.ts";
 import {
   createScanCursor,
   advanceScanCursor,

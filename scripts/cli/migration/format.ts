@@ -1,6 +1,6 @@
 /** Formats counts and lists for a migration's messages. */
 
-import type { NameSample } from "../../../components/contract/migrationData.ts";
+import type { NameSample } from "../../../components/contract/api/migrationData.ts";
 import { formatKeyOrValue } from "../terminal/untrustedText.ts";
 
 /** Formats a count with its noun, such as `1 key` or `2 keys`. */

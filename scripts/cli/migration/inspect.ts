@@ -8,7 +8,7 @@ import {
   KeyspaceStatsCounter,
   type KeyspaceStats,
   type NameSample,
-} from "../../../components/contract/migrationData.ts";
+} from "../../../components/contract/api/migrationData.ts";
 import {
   isCompactedError,
   isPermissionError,

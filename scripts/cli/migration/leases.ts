@@ -5,7 +5,7 @@
  */
 
 import { castGrpcError, EtcdLeaseInvalidError, GRPCUnavailableError } from "etcd3";
-import { sampleNames } from "../../../components/contract/migrationData.ts";
+import { sampleNames } from "../../../components/contract/api/migrationData.ts";
 import { mapInBatches, errorMatches, type FailoverEtcdClient } from "./failoverClient.ts";
 import { formatCountWithExamples } from "./format.ts";
 

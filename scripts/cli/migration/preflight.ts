@@ -4,7 +4,7 @@ import {
   agentKeyPrefix,
   type KeyspaceStats,
   type NameSample,
-} from "../../../components/contract/migrationData.ts";
+} from "../../../components/contract/api/migrationData.ts";
 import { formatByteSize } from "../terminal/table.ts";
 import type { EtcdAlarmKind } from "./readOnly.ts";
 import { formatCount, formatCountWithExamples, formatKeySample } from "./format.ts";

@@ -8,7 +8,7 @@ import { createReadStream, mkdtempSync } from "node:fs";
 import { open, opendir, stat } from "node:fs/promises";
 import { join, relative, resolve } from "node:path";
 import { execa } from "execa";
-import { sampleNames } from "../../../components/contract/migrationData.ts";
+import { sampleNames } from "../../../components/contract/api/migrationData.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { formatByteSize } from "../terminal/table.ts";
 import { formatCountWithExamples } from "./format.ts";

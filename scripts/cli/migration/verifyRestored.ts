@@ -4,7 +4,7 @@ import {
   KeyspaceFingerprint,
   sampleNames,
   type DatabaseFileSummary,
-} from "../../../components/contract/migrationData.ts";
+} from "../../../components/contract/api/migrationData.ts";
 import type { FailoverEtcdClient } from "./failoverClient.ts";
 import { verifyLeaseTtls } from "./leases.ts";
 import type { MigrationVerification, MigrationReporter } from "./migrate.ts";

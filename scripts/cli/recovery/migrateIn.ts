@@ -4,9 +4,15 @@
 
 import { createReadStream } from "node:fs";
 import { S3 } from "@aws-sdk/client-s3";
-import { maxQuotaBytes, scaleTimeoutSeconds } from "../../../components/contract/dataTimeout.ts";
-import type { AgentResponse, AgentCommandOptions } from "../../../components/contract/agentApi.ts";
-import { bucketKeys } from "../../../components/contract/storage.ts";
+import {
+  maxQuotaBytes,
+  scaleTimeoutSeconds,
+} from "../../../components/contract/limits/dataTimeout.ts";
+import type {
+  AgentResponse,
+  AgentCommandOptions,
+} from "../../../components/contract/api/agentApi.ts";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { readRecordSummary } from "../aws/backups.ts";
 import type { SnapshotFileInfo } from "../migration/snapshotFile.ts";
 import { callAgent } from "../remote/agentCalls.ts";

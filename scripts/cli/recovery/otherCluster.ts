@@ -8,7 +8,7 @@ import {
   allMemberNames,
   bucketKeys,
   thinnedBackupTag,
-} from "../../../components/contract/storage.ts";
+} from "../../../components/contract/names/storage.ts";
 import {
   parseListedBackup,
   parseBucketName,

@@ -2,7 +2,7 @@
  * Plans a restore from the agents' reports: which members stop for it, and which must be fenced.
  */
 
-import type { AgentResponse } from "../../../components/contract/agentApi.ts";
+import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
 
 export interface MemberRestoreReport {
   readonly name: string;

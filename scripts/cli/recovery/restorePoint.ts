@@ -1,10 +1,13 @@
 /** Parses and describes a restore point, given by `--at` or `--before-revision`. */
 
-import type { AgentResponse, AgentCommandOptions } from "../../../components/contract/agentApi.ts";
+import type {
+  AgentResponse,
+  AgentCommandOptions,
+} from "../../../components/contract/api/agentApi.ts";
 import type {
   RestorePointBoundary,
   KeyHistoryEntry,
-} from "../../../components/contract/pastKeys.ts";
+} from "../../../components/contract/api/pastKeys.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { printProgress } from "../terminal/output.ts";
 import { progressReporter } from "../terminal/progress.ts";

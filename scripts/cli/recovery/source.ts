@@ -1,10 +1,13 @@
 /** Finds the data to restore, describes what restoring it loses, and has a member prepare it. */
 
 import { S3 } from "@aws-sdk/client-s3";
-import type { AgentResponse, AgentCommandOptions } from "../../../components/contract/agentApi.ts";
-import { describeReplayMismatch } from "../../../components/contract/replayMismatch.ts";
-import { memberNamePattern } from "../../../components/contract/memberName.ts";
-import { dataVolumeMountPoint } from "../../../components/contract/machinePaths.ts";
+import type {
+  AgentResponse,
+  AgentCommandOptions,
+} from "../../../components/contract/api/agentApi.ts";
+import { describeReplayMismatch } from "../../../components/contract/api/replayMismatch.ts";
+import { memberNamePattern } from "../../../components/contract/names/memberName.ts";
+import { dataVolumeMountPoint } from "../../../components/contract/names/machinePaths.ts";
 import { parseListedBackup } from "../aws/backups.ts";
 import { callAgent } from "../remote/agentCalls.ts";
 import { type SshSession } from "../remote/sshSession.ts";
@@ -14,7 +17,7 @@ import { progressReporter } from "../terminal/progress.ts";
 import { describeRestorePoint, parseRestorePointOptions } from "./restorePoint.ts";
 import { copyImportObjects, describeImportObjects, findImportObjects } from "./otherCluster.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";
-import { encodeRemoteCommand } from "../../../components/contract/agentWire.ts";
+import { encodeRemoteCommand } from "../../../components/contract/api/agentWire.ts";
 
 /** The options of `restore` that select the data. */
 export interface RestoreSourceOptions {

@@ -2,8 +2,8 @@
 
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { errorMessage } from "../../../components/contract/errorMessage.ts";
-import { buildAgentArgv, type AgentResponse } from "../../../components/contract/agentApi.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
+import { buildAgentArgv, type AgentResponse } from "../../../components/contract/api/agentApi.ts";
 import { AgentCallError, callAgent, takeBackupOnMember } from "../remote/agentCalls.ts";
 import type { SshSession } from "../remote/sshSession.ts";
 import { CommandRefusedError } from "../terminal/errors.ts";

@@ -3,7 +3,10 @@
  * works with the agents of every release.
  */
 
-import type { AgentResponse, AgentCommandOptions } from "../../../components/contract/agentApi.ts";
+import type {
+  AgentResponse,
+  AgentCommandOptions,
+} from "../../../components/contract/api/agentApi.ts";
 import { checkMemberFenced } from "../aws/fencing.ts";
 import { callAgent } from "../remote/agentCalls.ts";
 import { pickFollowerOrAny } from "../status/members.ts";

@@ -11,11 +11,11 @@ import {
   progressLinePrefix,
   type AgentResponse,
   type AgentCommandOptions,
-} from "../../../components/contract/agentApi.ts";
+} from "../../../components/contract/api/agentApi.ts";
 import {
   agentBinaryPath,
   dataVolumeMountPoint,
-} from "../../../components/contract/machinePaths.ts";
+} from "../../../components/contract/names/machinePaths.ts";
 import {
   sanitizeToOneLine,
   parseSanitizedJson,
@@ -23,10 +23,13 @@ import {
 } from "../terminal/untrustedText.ts";
 import { exitCodes, printProgress } from "../terminal/output.ts";
 import { parseAgentAnswer, type SshSession, type RemoteCommandResult } from "./sshSession.ts";
-import { verboseLinePrefix } from "../../../components/contract/events.ts";
-import { bucketKeys } from "../../../components/contract/storage.ts";
+import { verboseLinePrefix } from "../../../components/contract/stored/events.ts";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { progressReporter } from "../terminal/progress.ts";
-import { newerAgentOptions, encodeRemoteCommand } from "../../../components/contract/agentWire.ts";
+import {
+  newerAgentOptions,
+  encodeRemoteCommand,
+} from "../../../components/contract/api/agentWire.ts";
 import { CommandRefusedError } from "../terminal/errors.ts";
 
 /**

@@ -11,11 +11,11 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { createServer, type TLSSocket } from "node:tls";
 import * as x509 from "@peculiar/x509";
-import { nodeBinaryPath, pkiFiles } from "../../../components/contract/machinePaths.ts";
-import { tcpPorts } from "../../../components/contract/ports.ts";
+import { nodeBinaryPath, pkiFiles } from "../../../components/contract/names/machinePaths.ts";
+import { tcpPorts } from "../../../components/contract/names/ports.ts";
 import type { ClientTlsCredentials, StackMember } from "../stack/outputs.ts";
 import { type SshSession } from "./sshSession.ts";
-import { encodeRemoteCommand } from "../../../components/contract/agentWire.ts";
+import { encodeRemoteCommand } from "../../../components/contract/api/agentWire.ts";
 import { readRemoteProgram } from "../terminal/installation.ts";
 
 /** Creates one self-signed certificate that serves as CA, server and client certificate. */

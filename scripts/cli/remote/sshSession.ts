@@ -11,7 +11,7 @@ import type { Readable } from "node:stream";
 import { text as readText } from "node:stream/consumers";
 import { execa as execaAsIs, type Options } from "execa";
 import type { z } from "zod";
-import { agentBinaryPath } from "../../../components/contract/machinePaths.ts";
+import { agentBinaryPath } from "../../../components/contract/names/machinePaths.ts";
 import {
   sanitizeToOneLine,
   parseSanitizedJson,
@@ -27,8 +27,8 @@ import { bastionHostAlias, writeSshFiles } from "./sshFiles.ts";
 import {
   buildFollowStatusCommand,
   encodeRemoteCommand,
-} from "../../../components/contract/agentWire.ts";
-import { withRetries } from "../../../components/contract/retry.ts";
+} from "../../../components/contract/api/agentWire.ts";
+import { withRetries } from "../../../components/contract/util/retry.ts";
 
 // ssh starts the jump through the bastion with $SHELL, which may be `nologin`.
 const execaWithPosixShell = execaAsIs({ env: { SHELL: "/bin/sh" } });

@@ -3,8 +3,8 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { connect, createServer, Socket, type AddressInfo } from "node:net";
-import { tcpPorts } from "../../../components/contract/ports.ts";
-import { withRetries } from "../../../components/contract/retry.ts";
+import { tcpPorts } from "../../../components/contract/names/ports.ts";
+import { withRetries } from "../../../components/contract/util/retry.ts";
 import {
   requireClientTls,
   type ClientTlsCredentials,

@@ -1,8 +1,8 @@
 /** Runs the agent's `verify` command on a member. */
 
 import type { z } from "zod";
-import { verifyResponseSchema } from "../../../components/contract/agentResponses.ts";
-import { withRetries } from "../../../components/contract/retry.ts";
+import { verifyResponseSchema } from "../../../components/contract/api/agentResponses.ts";
+import { withRetries } from "../../../components/contract/util/retry.ts";
 import {
   parseAgentAnswer,
   explainRemoteFailure,

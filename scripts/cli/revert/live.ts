@@ -1,9 +1,9 @@
 /** Reads and writes the live keys for a revert. */
 
 import { Range, type IKeyValue, type IRequestOp } from "etcd3";
-import { errorMessage } from "../../../components/contract/errorMessage.ts";
-import type { AgentResponse } from "../../../components/contract/agentApi.ts";
-import { keysResponseLimits } from "../../../components/contract/pastKeys.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
+import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
+import { keysResponseLimits } from "../../../components/contract/api/pastKeys.ts";
 import {
   isCompactedError,
   isAgentKey,

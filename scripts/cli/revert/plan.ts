@@ -1,6 +1,6 @@
 /** Decides what a revert writes. Pure. */
 
-import { keysResponseLimits } from "../../../components/contract/pastKeys.ts";
+import { keysResponseLimits } from "../../../components/contract/api/pastKeys.ts";
 
 /** A key's value and lease. The value is a latin1 string of bytes; lease `0` means no lease. */
 export interface KeyValueAndLease {

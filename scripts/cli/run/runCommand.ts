@@ -1,7 +1,7 @@
 /** Runs a command of either command line: selects the cluster, and records the command's event. */
 
-import { errorMessage } from "../../../components/contract/errorMessage.ts";
-import type { CommandOutcome } from "../../../components/contract/events.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
+import type { CommandOutcome } from "../../../components/contract/stored/events.ts";
 import { setClusterSelection } from "../stack/pulumi.ts";
 import { describeTargetCluster, type TargetCluster } from "../stack/target.ts";
 import { CommandRefusedError, UsageError } from "../terminal/errors.ts";

@@ -3,7 +3,7 @@
  * and file contents.
  */
 
-import type { ClusterDescription } from "../../../components/contract/clusterDescription.ts";
+import type { ClusterDescription } from "../../../components/contract/stored/clusterDescription.ts";
 import { exportPulumiState, getStateResources, type PulumiCheckpoint } from "./deployment.ts";
 import { getClusterSelection } from "./pulumi.ts";
 import {
@@ -14,7 +14,7 @@ import {
   unwrapStateSecrets,
   type ClusterStateResources,
 } from "./stateOutputs.ts";
-import { operatorUserName } from "../../../components/contract/accessControl.ts";
+import { operatorUserName } from "../../../components/contract/access/accessControl.ts";
 import { deriveTargetCluster, activateTargetCluster } from "./target.ts";
 import { commandContext } from "./context.ts";
 import {

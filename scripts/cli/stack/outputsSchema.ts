@@ -4,7 +4,7 @@ import { z } from "zod";
 import {
   clusterDescriptionSchema,
   type ClusterDescription,
-} from "../../../components/contract/clusterDescription.ts";
+} from "../../../components/contract/stored/clusterDescription.ts";
 
 const { shape: described } = clusterDescriptionSchema;
 

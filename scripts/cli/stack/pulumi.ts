@@ -3,7 +3,7 @@
 import { statSync } from "node:fs";
 import { resolve } from "node:path";
 import { execa } from "execa";
-import { loginNameSchema } from "../../../components/contract/clusterDescription.ts";
+import { loginNameSchema } from "../../../components/contract/stored/clusterDescription.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { progressReporter } from "../terminal/progress.ts";
 import { type ClusterSelection, commandContext } from "./context.ts";

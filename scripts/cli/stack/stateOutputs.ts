@@ -4,9 +4,9 @@
  */
 
 import { z } from "zod";
-import { formatSshKeySuffix } from "../../../components/contract/operators.ts";
-import { unknownValueMarker } from "../../../components/contract/runRecords.ts";
-import { allMemberNames } from "../../../components/contract/storage.ts";
+import { formatSshKeySuffix } from "../../../components/contract/access/operators.ts";
+import { unknownValueMarker } from "../../../components/contract/stored/runRecords.ts";
+import { allMemberNames } from "../../../components/contract/names/storage.ts";
 import {
   getStateResources,
   type PulumiCheckpoint,

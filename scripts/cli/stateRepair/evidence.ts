@@ -1,7 +1,7 @@
 /** Reads the facts from which records are rebuilt out of the resources in Pulumi's state. */
 
 import { z } from "zod";
-import { initialCaRotation } from "../../../components/contract/authorities.ts";
+import { initialCaRotation } from "../../../components/contract/access/authorities.ts";
 import type { PulumiStateResource } from "../stack/deployment.ts";
 import { readResourceProperty } from "../stack/stateOutputs.ts";
 

@@ -8,7 +8,7 @@ import * as kms from "@aws-sdk/client-kms";
 import * as route53 from "@aws-sdk/client-route-53";
 import * as s3 from "@aws-sdk/client-s3";
 import * as ssm from "@aws-sdk/client-ssm";
-import { ownerTagKeys } from "../../../components/contract/tags.ts";
+import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import type { PulumiStateResource } from "../stack/deployment.ts";
 import type { TaggedEc2Resource } from "../aws/inventory.ts";
 import { monitoringOrphanFinders } from "./findMonitoring.ts";

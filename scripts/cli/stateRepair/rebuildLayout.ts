@@ -1,9 +1,9 @@
 /** Rebuilds the records of where things are: `Places`, `Network` and `Built`. */
 
 import { z } from "zod";
-import { buildPhysicalNames } from "../../../components/contract/names.ts";
-import { allMemberNames } from "../../../components/contract/storage.ts";
-import { ownerTagKeys } from "../../../components/contract/tags.ts";
+import { buildPhysicalNames } from "../../../components/contract/names/names.ts";
+import { allMemberNames } from "../../../components/contract/names/storage.ts";
+import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import type { PulumiStateResource } from "../stack/deployment.ts";
 import { buildComponentType, readResourceProperty } from "../stack/stateOutputs.ts";
 import {

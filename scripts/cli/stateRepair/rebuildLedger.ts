@@ -3,7 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import { z } from "zod";
 import type { PulumiStateResource } from "../stack/deployment.ts";
-import { mergeAuthorities, recordSchemas } from "../../../components/contract/runRecords.ts";
+import { mergeAuthorities, recordSchemas } from "../../../components/contract/stored/runRecords.ts";
 import { getResourceName, isKnownValue, readRunRecord } from "../stack/stateOutputs.ts";
 import {
   findResource,

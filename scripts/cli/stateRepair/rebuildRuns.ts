@@ -1,7 +1,7 @@
 /** Rebuilds the records of a cluster's runs: `Transition` and `Begun`. */
 
-import { parseCaRotationOrThrow } from "../../../components/contract/authorities.ts";
-import { operatorGrantsSchema } from "../../../components/contract/runRecords.ts";
+import { parseCaRotationOrThrow } from "../../../components/contract/access/authorities.ts";
+import { operatorGrantsSchema } from "../../../components/contract/stored/runRecords.ts";
 import { readResourceProperty, readRunRecord } from "../stack/stateOutputs.ts";
 import {
   findResource,

@@ -10,7 +10,7 @@ import {
   recordSchemas,
   type RecordKind,
   runRecordVersion,
-} from "../../../components/contract/runRecords.ts";
+} from "../../../components/contract/stored/runRecords.ts";
 import {
   buildComponentType,
   collectResourceSubtrees,

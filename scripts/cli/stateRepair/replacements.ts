@@ -1,8 +1,8 @@
 /** Finds the unfinished replacements that `state repair --take-back` may undo. */
 
 import { EC2 } from "@aws-sdk/client-ec2";
-import { allMemberNames } from "../../../components/contract/storage.ts";
-import { ownerTagKeys } from "../../../components/contract/tags.ts";
+import { allMemberNames } from "../../../components/contract/names/storage.ts";
+import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";
 import {
   findHalfReplacedResources,

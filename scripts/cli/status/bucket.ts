@@ -2,8 +2,8 @@
 
 import { NoSuchKey, paginateListObjectsV2, S3Client } from "@aws-sdk/client-s3";
 import { z } from "zod";
-import { errorMessage } from "../../../components/contract/errorMessage.ts";
-import { bucketKeys } from "../../../components/contract/storage.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import {
   listBucketBackups,
   readJsonObject,

@@ -1,7 +1,7 @@
 /** Reads the last week's notices of possible data loss from the bucket. */
 
 import type { S3Client } from "@aws-sdk/client-s3";
-import { errorMessage } from "../../../components/contract/errorMessage.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import {
   buildLossNoticeKey,
   buildLossNoticePrefix,
@@ -10,8 +10,8 @@ import {
   selectLossNotices,
   type GenerationSources,
   type LossNoticeId,
-} from "../../../components/contract/lossNotices.ts";
-import { allMemberNames, bucketKeys } from "../../../components/contract/storage.ts";
+} from "../../../components/contract/stored/lossNotices.ts";
+import { allMemberNames, bucketKeys } from "../../../components/contract/names/storage.ts";
 import { listBucketObjects, readJsonObject } from "../aws/backups.ts";
 
 /** An automatic step that may have lost acknowledged writes, as in `status --json`. */

@@ -1,9 +1,9 @@
 /** Queries the members' agents for their status, and formats it. */
 
 import type { Activity, AutoScalingGroup } from "@aws-sdk/client-auto-scaling";
-import { statusResponseSchema } from "../../../components/contract/agentResponses.ts";
-import type { AgentResponse } from "../../../components/contract/agentApi.ts";
-import { dataVolumeMountPoint } from "../../../components/contract/machinePaths.ts";
+import { statusResponseSchema } from "../../../components/contract/api/agentResponses.ts";
+import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
+import { dataVolumeMountPoint } from "../../../components/contract/names/machinePaths.ts";
 import {
   parseAgentAnswer,
   sshFailureExitCode,

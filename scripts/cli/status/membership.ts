@@ -1,6 +1,6 @@
 /** Compares etcd's own member list with the stack's members. */
 
-import { tcpPorts } from "../../../components/contract/ports.ts";
+import { tcpPorts } from "../../../components/contract/names/ports.ts";
 import type { MemberStatusRow } from "./members.ts";
 
 export type EtcdMember = NonNullable<MemberStatusRow["etcdMembers"]>[number];

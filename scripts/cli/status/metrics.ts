@@ -1,8 +1,8 @@
 /** Gathers the facts about members without SSH, from the metrics that they send every minute. */
 
 import { CloudWatch, type Datapoint } from "@aws-sdk/client-cloudwatch";
-import { errorMessage } from "../../../components/contract/errorMessage.ts";
-import { metricNamespace } from "../../../components/contract/tags.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
+import { metricNamespace } from "../../../components/contract/names/tags.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";
 import type { StackMember } from "../stack/outputs.ts";
 import type { MemberStatusWithInstance } from "./diagnosis.ts";

@@ -1,6 +1,6 @@
 /** Turns a command's result or error into an exit code and a message. */
 
-import { errorMessage } from "../../../components/contract/errorMessage.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { escapeControlCharacters } from "./untrustedText.ts";
 
 /**

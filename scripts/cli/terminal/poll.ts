@@ -1,6 +1,6 @@
 /** Waits for a condition, and reports what is still missing. */
 
-import { withRetries } from "../../../components/contract/retry.ts";
+import { withRetries } from "../../../components/contract/util/retry.ts";
 import { progressReporter } from "./progress.ts";
 
 /** The result of one poll: the awaited value, or a text that says what is still pending. */

@@ -1,7 +1,7 @@
 /** Runs the older scripts, which keep the flags and exit codes that they were released with. */
 
 import { parseArgs, type ParseArgsConfig } from "node:util";
-import { errorMessage } from "../../../components/contract/errorMessage.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { runCliMain, UsageError } from "../../cli/terminal/errors.ts";
 import { exitCodes, printResult } from "../../cli/terminal/output.ts";
 import { runCommand, type CommandSpec } from "../../cli/run/runCommand.ts";

@@ -14,7 +14,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
 import { buildSync } from "esbuild";
-import { lowPriorityNodeOption } from "../../../components/contract/agentApi.ts";
+import { lowPriorityNodeOption } from "../../../components/contract/api/agentApi.ts";
 import { encodeWalFrame } from "../../../scripts/agent/adapters/datadir/wal/frame.ts";
 import { encodeVarintFields } from "../../../scripts/agent/adapters/datadir/wal/protobuf.ts";
 import { recoverFromArchive } from "../../../scripts/agent/archive/replay.ts";

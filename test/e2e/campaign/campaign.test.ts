@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { randomInt } from "node:crypto";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { checkEtcdMinorFlaw } from "../../../components/contract/etcdVersions.ts";
+import { checkEtcdMinorFlaw } from "../../../components/contract/limits/etcdVersions.ts";
 import { defaultLabEtcdVersion } from "../../../lab/toolchain/artifacts.ts";
 import { formatTable } from "../../../scripts/cli/terminal/table.ts";
 import { waitFor } from "../../support/poll.ts";

@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { formatAbandonedVolumeTag } from "../../../components/contract/tags.ts";
+import { formatAbandonedVolumeTag } from "../../../components/contract/names/tags.ts";
 import {
   hideVolumesFromMachines,
   hangVolumes,

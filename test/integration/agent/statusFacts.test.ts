@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { statusResponseSchema } from "../../../components/contract/agentResponses.ts";
+import { statusResponseSchema } from "../../../components/contract/api/agentResponses.ts";
 import { loadAgentAtRoot } from "../../support/agent/agentLibrary.ts";
 import { installStubs } from "../../support/agent/agentMachine.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";

@@ -16,7 +16,10 @@ import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { execa } from "execa";
-import { agentBinaryPath, statusSocketPath } from "../../../components/contract/machinePaths.ts";
+import {
+  agentBinaryPath,
+  statusSocketPath,
+} from "../../../components/contract/names/machinePaths.ts";
 import {
   createStatusCollector,
   serveStatus,
@@ -24,7 +27,7 @@ import {
 import { BootedAgent } from "../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
 import { waitFor } from "../../support/poll.ts";
-import { encodeRemoteCommand, repeatArgv } from "../../../components/contract/agentWire.ts";
+import { encodeRemoteCommand, repeatArgv } from "../../../components/contract/api/agentWire.ts";
 
 const script = readFileSync(join(import.meta.dirname, "../../../scripts/machine/launcher.sh"));
 const view = (...argv: string[]) => ["view", encodeRemoteCommand(argv, { root: true })];

@@ -5,7 +5,7 @@ import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it, type TestContext } from "node:test";
-import { bucketKeys } from "../../../components/contract/storage.ts";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
 import type { AgentAction } from "../../../scripts/agent/decisions/facts.ts";
 import {

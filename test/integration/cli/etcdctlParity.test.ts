@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
-import * as paths from "../../../components/contract/machinePaths.ts";
+import * as paths from "../../../components/contract/names/machinePaths.ts";
 import { createTestCa } from "../../support/agent/testCertificates.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 import { allocateAddress } from "../../support/etcd/addresses.ts";

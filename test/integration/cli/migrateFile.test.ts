@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { Etcd3 } from "etcd3";
 import { execa } from "execa";
-import type { DatabaseFileSummary } from "../../../components/contract/migrationData.ts";
+import type { DatabaseFileSummary } from "../../../components/contract/api/migrationData.ts";
 import { checkDatabase } from "../../../scripts/agent/adapters/datadir/database.ts";
 import { mergeDatabases } from "../../../scripts/agent/adapters/datadir/mergedDatabase.ts";
 import { appendSnapshotHash } from "../../../scripts/agent/adapters/datadir/snapshotFile.ts";

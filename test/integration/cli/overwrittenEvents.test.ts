@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { buildEventObjectKey } from "../../../components/contract/events.ts";
+import { buildEventObjectKey } from "../../../components/contract/stored/events.ts";
 import { FakeMachineBackend } from "../../../lab/daemon/machineBackend.ts";
 import { readClusterEvents } from "../../../scripts/cli/aws/events.ts";
 import { createAwsClients, region, startTestLab } from "../../support/lab/frontSupport.ts";

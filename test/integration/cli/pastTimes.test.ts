@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { KeyHistoryEntry } from "../../../components/contract/pastKeys.ts";
+import type { KeyHistoryEntry } from "../../../components/contract/api/pastKeys.ts";
 import { describeRestorePoint } from "../../../scripts/cli/recovery/restorePoint.ts";
 import { putBackupFile } from "../../support/agent/archiveSupport.ts";
 import { startArchivedCluster } from "../../support/etcd/archivedCluster.ts";

@@ -7,7 +7,7 @@ import { createServer, type AddressInfo } from "node:net";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-import { nodeBinaryPath, pkiFiles } from "../../../components/contract/machinePaths.ts";
+import { nodeBinaryPath, pkiFiles } from "../../../components/contract/names/machinePaths.ts";
 import { FailoverEtcdClient } from "../../../scripts/cli/migration/failoverClient.ts";
 import { openClusterConnection } from "../../../scripts/cli/migration/ownCluster.ts";
 import { SshSession } from "../../../scripts/cli/remote/sshSession.ts";

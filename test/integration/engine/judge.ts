@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
-import type { MemberLogins } from "../../../components/contract/operators.ts";
-import { allMemberNames, bucketKeys } from "../../../components/contract/storage.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
+import type { MemberLogins } from "../../../components/contract/access/operators.ts";
+import { allMemberNames, bucketKeys } from "../../../components/contract/names/storage.ts";
 import type { Operation } from "../../support/engine/providers.ts";
 import {
   parseMemberName,

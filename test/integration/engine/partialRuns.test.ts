@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, beforeEach, test } from "node:test";
 
-import { unknownValueMarker } from "../../../components/contract/runRecords.ts";
+import { unknownValueMarker } from "../../../components/contract/stored/runRecords.ts";
 import { readAppliedSettings } from "../../../scripts/cli/commands/settings.ts";
 import { findClustersInState } from "../../../scripts/cli/stack/stateOutputs.ts";
 import {

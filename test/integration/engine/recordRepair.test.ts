@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 
-import { unknownValueMarker } from "../../../components/contract/runRecords.ts";
+import { unknownValueMarker } from "../../../components/contract/stored/runRecords.ts";
 import { prepareProviderArguments } from "../../../lab/providers/launch.ts";
 import { bridgeTerraformProvider } from "../../../lab/providers/terraform/bridge.ts";
 import { tlsProviderDefinition } from "../../../lab/providers/tls/definition.ts";

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { checkEtcdMinorFlaw } from "../../../components/contract/etcdVersions.ts";
+import { checkEtcdMinorFlaw } from "../../../components/contract/limits/etcdVersions.ts";
 import {
   defaultLabEtcdVersion,
   ensureEtcdBuilt,

@@ -33,7 +33,7 @@ test("the bundles are built after a change of a source or of a bundle, and not o
   assert.deepEqual([await builds(), await builds()], [2, 0]);
   for (const name of [
     "scripts/agent/main.ts",
-    "components/contract/tags.ts",
+    "components/contract/names/tags.ts",
     "docs/runbooks/members.md",
     "package-lock.json",
     "components/dist/agent.tar.gz",

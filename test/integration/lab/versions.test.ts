@@ -15,7 +15,10 @@ after(() => {
 });
 
 test("the lab's default etcd is the program's", () => {
-  const plan = readFileSync(join(repositoryRoot, "components/contract/etcdVersions.ts"), "utf8");
+  const plan = readFileSync(
+    join(repositoryRoot, "components/contract/limits/etcdVersions.ts"),
+    "utf8",
+  );
   assert.match(
     plan,
     new RegExp(`^export const defaultEtcdVersion = "${selectLabEtcdVersion("", "any")}";$`, "m"),

@@ -9,8 +9,8 @@ import { after, before, test } from "node:test";
 
 import type { Instance, Volume } from "@aws-sdk/client-ec2";
 
-import { bucketKeys } from "../../../components/contract/storage.ts";
-import { hungOnInstanceTagKey, ownerTagKeys } from "../../../components/contract/tags.ts";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
+import { hungOnInstanceTagKey, ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import type { EtcdClusterArgs } from "../../../components/index.ts";
 import { buildDeployPolicy } from "../../../components/plan/policies/deployPolicies.ts";
 import { findUndoableReplacements } from "../../../scripts/cli/stateRepair/replacements.ts";

@@ -9,7 +9,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { agentBinaryPath } from "../../../components/contract/machinePaths.ts";
+import { agentBinaryPath } from "../../../components/contract/names/machinePaths.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 
 /** sudo only prints its arguments, and systemctl only reloads sshd. */

@@ -3,7 +3,7 @@
  * `world.contents` has what is in it.
  */
 
-import { bucketKeys } from "../../../components/contract/storage.ts";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import type { PutCondition } from "../../../scripts/agent/adapters/aws/objectStore.ts";
 import type {
   RollCallAttestation,

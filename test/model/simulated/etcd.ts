@@ -1,6 +1,6 @@
 /** etcd's client. */
 
-import { tcpPorts } from "../../../components/contract/ports.ts";
+import { tcpPorts } from "../../../components/contract/names/ports.ts";
 import { buildPeerUrl, type MemberListEntry } from "../../../scripts/agent/cluster/memberList.ts";
 import { acting, done, gone } from "../coroutines.ts";
 import { reachable } from "../gather.ts";

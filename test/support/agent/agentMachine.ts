@@ -7,7 +7,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { S3 } from "@aws-sdk/client-s3";
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { defaultLabEtcdVersion } from "../../../lab/toolchain/artifacts.ts";
 import { Bucket } from "../../../scripts/agent/adapters/aws/s3.ts";
 import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";

@@ -9,7 +9,7 @@ import { join, resolve } from "node:path";
 import type { ResourceTransformation } from "@pulumi/pulumi";
 import { execa } from "execa";
 
-import { errorMessage } from "../../../components/contract/errorMessage.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import type { EtcdClusterArgs } from "../../../components/index.ts";
 import { ProviderUserError } from "../../../lab/providers/shared/errors.ts";
 import { serveProvider } from "../../../lab/providers/shared/main.ts";

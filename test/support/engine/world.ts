@@ -1,7 +1,7 @@
 /** What the stand-ins for AWS and the machines hold, and how they react to Pulumi. */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
-import { bucketKeys } from "../../../components/contract/storage.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { answers } from "../awsMocks.ts";
 
 export type Fields = Record<string, unknown>;

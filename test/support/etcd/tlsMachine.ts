@@ -6,7 +6,7 @@ import { join } from "node:path";
 import {
   renderMemberConfig,
   type MemberConfig,
-} from "../../../components/contract/memberConfig.ts";
+} from "../../../components/contract/stored/memberConfig.ts";
 import { buildRevocationList } from "../../../scripts/agent/adapters/machine/revocationList.ts";
 import { getSerialNumbers } from "../../../scripts/agent/adapters/machine/tlsFiles.ts";
 import { config } from "../../unit/agent/config.ts";

@@ -1,7 +1,7 @@
 /** Roles that run Pulumi in the lab, and the check of its logged calls against their policies. */
 
 import assert from "node:assert/strict";
-import { buildPhysicalNames } from "../../../components/contract/names.ts";
+import { buildPhysicalNames } from "../../../components/contract/names/names.ts";
 import type { PolicyDocument } from "../../../components/plan/policies/policyDocument.ts";
 import type { ApiCallLogEntry } from "../../../lab/front/callLog.ts";
 import { evaluatePolicy, parseIamPolicy } from "../../../lab/front/iam/evaluate.ts";

@@ -1,6 +1,6 @@
 /** Tests the report of `make accept`. */
 
-import { unhealthyDetectionSeconds } from "../../../components/contract/balancerCheck.ts";
+import { unhealthyDetectionSeconds } from "../../../components/contract/limits/balancerCheck.ts";
 import { awsBehaviourQuestions, compareAnswerWithLab } from "../../../scripts/accept/questions.ts";
 import {
   hasAcceptancePassed,

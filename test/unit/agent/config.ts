@@ -1,6 +1,6 @@
 /** A desired state for the agent's tests. */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { buildEtcdEnvironment } from "../../../components/plan/machine/etcdEnvironment.ts";
 import { volumes } from "./facts.ts";
 

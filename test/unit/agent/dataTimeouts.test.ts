@@ -17,8 +17,8 @@ jest.mock("../../../scripts/agent/adapters/os/process.ts", () => ({
 jest.mock("../../../scripts/agent/adapters/os/timeout.ts", () => ({
   withTimeout: (seconds: number) => mockReportLimit(seconds),
 }));
-jest.mock("../../../components/contract/retry.ts", () => ({
-  ...jest.requireActual<object>("../../../components/contract/retry.ts"),
+jest.mock("../../../components/contract/util/retry.ts", () => ({
+  ...jest.requireActual<object>("../../../components/contract/util/retry.ts"),
   withRetries: (policy: { timeoutSeconds: number }) => mockReportLimit(policy.timeoutSeconds),
 }));
 jest.mock("../../../scripts/agent/adapters/etcd/sandbox.ts", () => ({

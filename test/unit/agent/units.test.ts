@@ -5,11 +5,11 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 
-import { agentCommands, computeAgentTimeout } from "../../../components/contract/agentApi.ts";
+import { agentCommands, computeAgentTimeout } from "../../../components/contract/api/agentApi.ts";
 import {
   etcdDataDirectory,
   dataVolumeMountPoint,
-} from "../../../components/contract/machinePaths.ts";
+} from "../../../components/contract/names/machinePaths.ts";
 import { paths } from "../../../scripts/agent/adapters/os/paths.ts";
 
 /** Settings of a unit, by section and name; a name may stand several times. */

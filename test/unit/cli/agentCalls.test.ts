@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeRemoteArgv } from "../../../components/contract/agentWire.ts";
+import { decodeRemoteArgv } from "../../../components/contract/api/agentWire.ts";
 import { AgentTooOldError, callAgent } from "../../../scripts/cli/remote/agentCalls.ts";
 import { outcome } from "./outcomes.ts";
 

@@ -2,7 +2,10 @@
 
 import assert from "node:assert/strict";
 import { after, before, beforeEach, test } from "node:test";
-import { buildLossNoticeKey, type LossNoticeId } from "../../../components/contract/lossNotices.ts";
+import {
+  buildLossNoticeKey,
+  type LossNoticeId,
+} from "../../../components/contract/stored/lossNotices.ts";
 import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
 import { describeRecoveryLoss } from "../../../scripts/agent/decisions/recovery/lossNotices.ts";
 import {

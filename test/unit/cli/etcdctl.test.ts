@@ -13,7 +13,7 @@ import {
 import { parseEtcdctlArguments } from "../../../scripts/cli/remote/etcdctlArguments.ts";
 import { splitScriptArguments } from "../../../scripts/operator/shared/arguments.ts";
 import { needs } from "../../support/programs.ts";
-import { encodeRemoteCommand } from "../../../components/contract/agentWire.ts";
+import { encodeRemoteCommand } from "../../../components/contract/api/agentWire.ts";
 
 describe("etcdctl's arguments", () => {
   const addresses = ["10.42.0.10", "10.42.1.10"];

@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, beforeEach, test } from "node:test";
-import { buildEventObjectKey } from "../../../components/contract/events.ts";
+import { buildEventObjectKey } from "../../../components/contract/stored/events.ts";
 import { readClusterEvents } from "../../../scripts/cli/aws/events.ts";
 import { buildMachineIdentity } from "../../support/agent/agentClients.ts";
 import { loadAgentAtRoot } from "../../support/agent/agentLibrary.ts";

@@ -4,8 +4,11 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { test } from "node:test";
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
-import { clientLedgerSchema, unknownValueMarker } from "../../../components/contract/runRecords.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
+import {
+  clientLedgerSchema,
+  unknownValueMarker,
+} from "../../../components/contract/stored/runRecords.ts";
 import { listRevokedCertificates } from "../../../components/plan/changes/revocation.ts";
 import type { PulumiStateResource } from "../../../scripts/cli/stack/deployment.ts";
 import { getResourceName, signatureKey } from "../../../scripts/cli/stack/stateOutputs.ts";

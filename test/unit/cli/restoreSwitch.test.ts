@@ -8,7 +8,7 @@ import {
   type GenerationSwitchRequest,
 } from "../../../scripts/cli/recovery/switch.ts";
 import { outcome } from "./outcomes.ts";
-import { decodeRemoteArgv } from "../../../components/contract/agentWire.ts";
+import { decodeRemoteArgv } from "../../../components/contract/api/agentWire.ts";
 
 const plan = {
   generation: 1,

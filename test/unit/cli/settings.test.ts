@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { unknownValueMarker } from "../../../components/contract/runRecords.ts";
+import { unknownValueMarker } from "../../../components/contract/stored/runRecords.ts";
 import {
   readAppliedSettings,
   requireWholeUpdate,

@@ -26,7 +26,7 @@ import { scaleDeadline } from "../../support/deadline.ts";
 import { outputs } from "../../support/operatorStack.ts";
 import { member as firstMember, stack } from "./outcomes.ts";
 import { needs } from "../../support/programs.ts";
-import { encodeRemoteCommand } from "../../../components/contract/agentWire.ts";
+import { encodeRemoteCommand } from "../../../components/contract/api/agentWire.ts";
 import { sendAgentCommand } from "../../../scripts/cli/remote/agentCalls.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "etcd-ssh-test-"));

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { unknownValueMarker } from "../../../components/contract/runRecords.ts";
+import { unknownValueMarker } from "../../../components/contract/stored/runRecords.ts";
 import {
   selectClusterOutputs,
   getClusterName,

@@ -10,7 +10,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { ownerTagKeys } from "../../../components/contract/tags.ts";
+import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import { clusterResources } from "../../support/operatorStack.ts";
 
 export const [staging, production] = ["111111111111", "222222222222"];

@@ -1,7 +1,7 @@
 /** Tests the bucket's copies in a second region and in another account. */
 
 import { validateClusterArgs } from "../../../components/assembly/checks.ts";
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import type { EtcdCluster } from "../../../components/index.ts";
 import { minimalArgs, recordCluster } from "../../support/cluster.ts";
 import { resolve, type RecordedResource, type Recording } from "../../support/recordingMocks.ts";

@@ -1,6 +1,6 @@
 /** Tests the description and the policies that a cluster publishes for people. */
 
-import { clusterDescriptionSchema } from "../../../components/contract/clusterDescription.ts";
+import { clusterDescriptionSchema } from "../../../components/contract/stored/clusterDescription.ts";
 import type { EtcdClusterArgs } from "../../../components/index.ts";
 import { recordCluster } from "../../support/cluster.ts";
 import { resolve } from "../../support/recordingMocks.ts";

@@ -2,8 +2,8 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { deriveGatewayLogin } from "../../../components/contract/gatewayLogin.ts";
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import { deriveGatewayLogin } from "../../../components/contract/access/gatewayLogin.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { RunStateStore } from "../../../components/engine/lastRun.ts";
 import { EtcdCluster, type EtcdClusterArgs } from "../../../components/index.ts";
 import { answers, outputs } from "../../support/awsMocks.ts";

@@ -1,6 +1,6 @@
 /** Tests the resources for other images and for Graviton; the lab cannot run such machines. */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { publishedArchiveHashes } from "../../../components/plan/machine/releases.ts";
 import { EtcdCluster } from "../../../components/index.ts";
 import { answers, outputs } from "../../support/awsMocks.ts";

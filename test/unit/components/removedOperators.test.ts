@@ -2,7 +2,7 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { begunRunSchema } from "../../../components/contract/runRecords.ts";
+import { begunRunSchema } from "../../../components/contract/stored/runRecords.ts";
 import { RunStateStore } from "../../../components/engine/lastRun.ts";
 import { EtcdCluster, type EtcdClusterArgs } from "../../../components/index.ts";
 import { answers, outputs } from "../../support/awsMocks.ts";

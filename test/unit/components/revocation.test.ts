@@ -1,7 +1,7 @@
 /** Tests revoking a client's key, delivering its connection, and rotating the roots. */
 
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
-import { clientLedgerSchema } from "../../../components/contract/runRecords.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
+import { clientLedgerSchema } from "../../../components/contract/stored/runRecords.ts";
 import { EtcdCluster, type EtcdClusterArgs } from "../../../components/index.ts";
 import {
   checkKeyOwners,

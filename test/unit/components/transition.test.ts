@@ -9,7 +9,7 @@ import { join } from "node:path";
 import * as pulumi from "@pulumi/pulumi";
 
 import { EtcdCluster, type EtcdClusterArgs } from "../../../components/index.ts";
-import type { MemberConfig } from "../../../components/contract/memberConfig.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { publishedArchiveHashes } from "../../../components/plan/machine/releases.ts";
 import { checkSshAgent } from "../../../components/guards/sshAgent.ts";
 import { answers, outputs } from "../../support/awsMocks.ts";

@@ -1,6 +1,6 @@
 /** Tests size, region, zones and network. */
 
-import { formatProblems } from "../../../components/contract/problems.ts";
+import { formatProblems } from "../../../components/contract/util/problems.ts";
 import { formatRedactedProblems, parseStackConfig } from "../../../config.ts";
 import { accepts, base, noFiles, problemsOf, raw, refuses } from "./settings.ts";
 

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";
 
-import { formatProblems } from "../../../components/contract/problems.ts";
+import { formatProblems } from "../../../components/contract/util/problems.ts";
 import { formatRedactedProblems, parseStackConfig } from "../../../config.ts";
 import { accepts, base, noFiles, problemsOf, raw, refuses } from "./settings.ts";
 

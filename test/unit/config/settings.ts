@@ -1,6 +1,6 @@
 /** Declares tests of stack settings that are accepted or refused. */
 
-import { formatRemedy } from "../../../components/contract/problems.ts";
+import { formatRemedy } from "../../../components/contract/util/problems.ts";
 import { parseStackConfig, type RawStackConfig } from "../../../config.ts";
 
 /** Pulumi hands over text; lists and objects as JSON. */

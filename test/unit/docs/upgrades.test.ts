@@ -9,7 +9,7 @@ import {
   checkEtcdVersionRecommended,
   classifyVersionChange,
   checkEtcdVersionSupported,
-} from "../../../components/contract/etcdVersions.ts";
+} from "../../../components/contract/limits/etcdVersions.ts";
 
 const root = join(import.meta.dirname, "../../..");
 const page = readFileSync(join(root, "docs/upgrades.md"), "utf8");

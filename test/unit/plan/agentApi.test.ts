@@ -4,7 +4,7 @@ import {
   buildAgentArgv,
   type AgentResponse,
   type MismatchedFieldPaths,
-} from "../../../components/contract/agentApi.ts";
+} from "../../../components/contract/api/agentApi.ts";
 import { parseCommandOptions } from "../../../scripts/agent/commands/options.ts";
 
 it("the agent reads the options that a caller has given", () => {

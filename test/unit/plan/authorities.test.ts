@@ -8,7 +8,7 @@ import {
   checkCaRotationStep,
   staleStateMessage,
   parseCaRotation,
-} from "../../../components/contract/authorities.ts";
+} from "../../../components/contract/access/authorities.ts";
 
 /** The value after so many steps, told apart from the code's own way of counting. */
 function after(steps: number): string {

@@ -2,7 +2,7 @@
 
 import fc from "fast-check";
 
-import { toCanonicalJson } from "../../../components/contract/canonicalJson.ts";
+import { toCanonicalJson } from "../../../components/contract/util/canonicalJson.ts";
 
 describe("canonical JSON", () => {
   test("the order of building does not matter, and JSON reads it back", () => {

@@ -4,7 +4,7 @@ import {
   parseAccessDenials,
   formatAccessDenial,
   explainAccessDenied,
-} from "../../../components/contract/denial.ts";
+} from "../../../components/contract/util/denial.ts";
 
 const caller = "arn:aws:sts::123456789012:assumed-role/etcd-m1-eu-central-1/i-0abc";
 const volume = "arn:aws:ec2:eu-central-1:123456789012:volume/*";

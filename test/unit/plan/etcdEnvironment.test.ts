@@ -3,7 +3,7 @@
 import {
   getEtcdMinorVersion,
   checkEtcdVersionSupported,
-} from "../../../components/contract/etcdVersions.ts";
+} from "../../../components/contract/limits/etcdVersions.ts";
 import { buildEtcdEnvironment } from "../../../components/plan/machine/etcdEnvironment.ts";
 import {
   resolveClusterOptions,

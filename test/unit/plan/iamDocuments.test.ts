@@ -1,6 +1,6 @@
 /** Tests the generated policies. */
 
-import { toCanonicalJson } from "../../../components/contract/canonicalJson.ts";
+import { toCanonicalJson } from "../../../components/contract/util/canonicalJson.ts";
 import {
   buildReplicationRolePolicy,
   buildReplicationTrustPolicy,

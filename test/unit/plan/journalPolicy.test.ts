@@ -1,6 +1,6 @@
 /** Tests a member's permissions on the journal. */
 
-import { toCanonicalJson } from "../../../components/contract/canonicalJson.ts";
+import { toCanonicalJson } from "../../../components/contract/util/canonicalJson.ts";
 import { buildMemberRolePolicy } from "../../../components/plan/policies/iamDocuments.ts";
 
 const member = {

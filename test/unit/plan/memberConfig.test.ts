@@ -7,7 +7,7 @@ import {
   parseMemberConfig,
   renderMemberConfig,
   type MemberConfig,
-} from "../../../components/contract/memberConfig.ts";
+} from "../../../components/contract/stored/memberConfig.ts";
 import { checkKmsKeyArn } from "../../../components/plan/settings/kmsKey.ts";
 
 describe("a member's desired state", () => {

@@ -4,7 +4,7 @@ import {
   computeMemoryUsedPercent,
   deriveEtcdMemorySettings,
   estimateInstanceMemoryMiB,
-} from "../../../components/contract/memory.ts";
+} from "../../../components/contract/limits/memory.ts";
 import { listMemoryWarnings } from "../../../components/plan/settings/memoryWarnings.ts";
 import {
   resolveClusterOptions,

@@ -2,7 +2,7 @@
 
 import fc from "fast-check";
 
-import { checkClusterName, buildPhysicalNames } from "../../../components/contract/names.ts";
+import { checkClusterName, buildPhysicalNames } from "../../../components/contract/names/names.ts";
 import { knownRegions } from "../../../components/plan/network/regions.ts";
 
 describe("names", () => {

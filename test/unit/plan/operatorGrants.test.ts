@@ -1,6 +1,6 @@
 /** Tests which changes of `operators` may follow each other. */
 
-import type { OperatorOptions } from "../../../components/contract/operatorOptions.ts";
+import type { OperatorOptions } from "../../../components/contract/access/operatorOptions.ts";
 import {
   checkOperatorGrants,
   deriveOperatorGrants,

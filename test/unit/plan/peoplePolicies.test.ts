@@ -1,6 +1,6 @@
 /** Tests the viewer's and the operator's policies with the independent policy simulator. */
 
-import { toCanonicalJson } from "../../../components/contract/canonicalJson.ts";
+import { toCanonicalJson } from "../../../components/contract/util/canonicalJson.ts";
 import {
   buildOperatorPolicy,
   buildViewerPolicy,

@@ -3,7 +3,7 @@
 import {
   defaultEtcdVersion,
   checkEtcdVersionSupported,
-} from "../../../components/contract/etcdVersions.ts";
+} from "../../../components/contract/limits/etcdVersions.ts";
 import {
   resolveArtifactSources as allSources,
   type CpuArchitecture,

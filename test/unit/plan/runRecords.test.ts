@@ -6,7 +6,7 @@ import {
   completedRunSchema,
   keySettingsSchema,
   unknownValueMarker,
-} from "../../../components/contract/runRecords.ts";
+} from "../../../components/contract/stored/runRecords.ts";
 import {
   checkRecordsPresent,
   checkRunRecord,

@@ -1,12 +1,12 @@
 /** Tests which changes of a running cluster are refused. */
 
-import { staleStateMessage } from "../../../components/contract/authorities.ts";
+import { staleStateMessage } from "../../../components/contract/access/authorities.ts";
 import fc from "fast-check";
 
 import {
   compareEtcdVersions,
   classifyVersionChange,
-} from "../../../components/contract/etcdVersions.ts";
+} from "../../../components/contract/limits/etcdVersions.ts";
 import {
   resolveEtcdVersion,
   listEtcdVersionWarnings,

@@ -6,7 +6,7 @@ import {
   resolveClusterOptions,
   type ClusterOptions,
 } from "../../../components/plan/settings/options.ts";
-import { formatProblem } from "../../../components/contract/problems.ts";
+import { formatProblem } from "../../../components/contract/util/problems.ts";
 import { validateClusterSettings } from "../../../components/plan/settings/validate.ts";
 
 const least: ClusterOptions = {

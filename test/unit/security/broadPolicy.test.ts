@@ -1,6 +1,6 @@
 /** Tests that machines cannot read each other's keys when a company attaches a broad policy. */
 
-import { memberSecretNames } from "../../../components/contract/storage.ts";
+import { memberSecretNames } from "../../../components/contract/names/storage.ts";
 import { Asker } from "../../e2e/security/questions/question.ts";
 import { decide, type PolicyStatement } from "../../e2e/security/simulator.ts";
 import { getPoliciesInForce, renderPolicyDocuments, scope } from "../../support/policiesInForce.ts";

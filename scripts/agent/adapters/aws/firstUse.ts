@@ -3,7 +3,7 @@
  * that it no longer knows.
  */
 
-import { bucketKeys } from "../../../../components/contract/storage.ts";
+import { bucketKeys } from "../../../../components/contract/names/storage.ts";
 import type { ObjectStore } from "./objectStore.ts";
 
 /** Records the current time as the volume's first use, unless a time is already recorded. */

@@ -5,8 +5,8 @@ import {
   buildLossNoticePrefix,
   type LossNotice,
   type LossNoticeId,
-} from "../../../../components/contract/lossNotices.ts";
-import { allMemberNames, bucketKeys } from "../../../../components/contract/storage.ts";
+} from "../../../../components/contract/stored/lossNotices.ts";
+import { allMemberNames, bucketKeys } from "../../../../components/contract/names/storage.ts";
 import { describeError, logLine } from "../os/log.ts";
 import type { ObjectStore } from "./objectStore.ts";
 import type { Bucket } from "./s3.ts";

@@ -2,9 +2,9 @@
 
 import { randomUUID } from "node:crypto";
 
-import { toCanonicalJson } from "../../../../components/contract/canonicalJson.ts";
-import type { MemberConfig } from "../../../../components/contract/memberConfig.ts";
-import { bucketKeys } from "../../../../components/contract/storage.ts";
+import { toCanonicalJson } from "../../../../components/contract/util/canonicalJson.ts";
+import type { MemberConfig } from "../../../../components/contract/stored/memberConfig.ts";
+import { bucketKeys } from "../../../../components/contract/names/storage.ts";
 import {
   clusterRecordSchema,
   type ClusterRecord,

@@ -5,8 +5,8 @@
 
 import type { z } from "zod";
 
-import { toCanonicalJson } from "../../../../components/contract/canonicalJson.ts";
-import { bucketKeys } from "../../../../components/contract/storage.ts";
+import { toCanonicalJson } from "../../../../components/contract/util/canonicalJson.ts";
+import { bucketKeys } from "../../../../components/contract/names/storage.ts";
 import {
   attestationSchema,
   memberReportSchema,

@@ -8,7 +8,7 @@ import { pipeline } from "node:stream/promises";
 
 import type { GetObjectCommandOutput, PutObjectCommandInput } from "@aws-sdk/client-s3";
 
-import { wasRetried, withRetries } from "../../../../components/contract/retry.ts";
+import { wasRetried, withRetries } from "../../../../components/contract/util/retry.ts";
 import { s3TransferTimeoutMs, type AwsClients } from "./clients.ts";
 import { getHttpStatus } from "./throttling.ts";
 import { listObjects, maxListedKeys, type ObjectKeyRange, type ObjectListing } from "./listing.ts";

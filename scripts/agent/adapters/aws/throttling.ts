@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 
-import { wasRetried, withRetries } from "../../../../components/contract/retry.ts";
+import { wasRetried, withRetries } from "../../../../components/contract/util/retry.ts";
 import { BadObjectError } from "./objectStore.ts";
 
 const iamPropagationMs = 120_000;

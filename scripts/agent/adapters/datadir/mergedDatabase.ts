@@ -12,7 +12,7 @@ import {
   agentKeyPrefix,
   KeyspaceStatsCounter,
   type DatabaseFileSummary,
-} from "../../../../components/contract/migrationData.ts";
+} from "../../../../components/contract/api/migrationData.ts";
 import { BboltReader, MalformedDatabase } from "./bbolt.ts";
 import { writeBboltDatabase, type BboltKeyValue, type SortedKeyValues } from "./bboltWriter.ts";
 import { readDatabase, parseRevisionKey } from "./database.ts";

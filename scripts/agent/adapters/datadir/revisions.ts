@@ -5,9 +5,9 @@ import { BboltReader, type BboltBucket } from "./bbolt.ts";
 import { parseRevisionKey } from "./database.ts";
 import { emptyBuffer, ProtobufReader } from "./wal/protobuf.ts";
 import { crc32c } from "./wal/crc32c.ts";
-import type { AgentResponse } from "../../../../components/contract/agentApi.ts";
-import { keysResponseLimits } from "../../../../components/contract/pastKeys.ts";
-import { NonRetryableError } from "../../../../components/contract/retry.ts";
+import type { AgentResponse } from "../../../../components/contract/api/agentApi.ts";
+import { keysResponseLimits } from "../../../../components/contract/api/pastKeys.ts";
+import { NonRetryableError } from "../../../../components/contract/util/retry.ts";
 
 /**
  * Reads from etcd's database what the revisions after `after` have changed. They must not have been

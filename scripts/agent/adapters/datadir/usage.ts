@@ -4,7 +4,7 @@ import {
   usageResponseLimits,
   type KeyspaceUsage,
   type UsageCounts,
-} from "../../../../components/contract/usage.ts";
+} from "../../../../components/contract/api/usage.ts";
 import { BboltReader } from "./bbolt.ts";
 import { parseRevisionKey, readCompaction, readDatabase } from "./database.ts";
 import { parseKeyValue, tombstoneKeyBytes } from "./revisions.ts";

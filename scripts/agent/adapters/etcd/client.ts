@@ -16,7 +16,7 @@ import {
   type IHashKVResponse,
 } from "etcd3";
 
-import { tcpPorts } from "../../../../components/contract/ports.ts";
+import { tcpPorts } from "../../../../components/contract/names/ports.ts";
 import type {
   EtcdAlarm,
   HashKvResult,

@@ -9,7 +9,7 @@ import { text } from "node:stream/consumers";
 
 import { z } from "zod";
 
-import { tcpPorts } from "../../../../components/contract/ports.ts";
+import { tcpPorts } from "../../../../components/contract/names/ports.ts";
 import type { EtcdClusterVersion, DowngradeStep } from "../../cluster/clusterVersion.ts";
 import { paths } from "../os/paths.ts";
 import { runOrThrow } from "../os/process.ts";

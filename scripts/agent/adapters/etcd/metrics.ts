@@ -9,7 +9,7 @@ import { get } from "node:https";
 
 import { z } from "zod";
 
-import { tcpPorts } from "../../../../components/contract/ports.ts";
+import { tcpPorts } from "../../../../components/contract/names/ports.ts";
 import { sendHttpRequest } from "../os/http.ts";
 import type { ClientTls } from "./client.ts";
 import { isErrno } from "../os/files.ts";

@@ -5,7 +5,7 @@
 
 import { stat } from "node:fs/promises";
 
-import { withRetries } from "../../../../components/contract/retry.ts";
+import { withRetries } from "../../../../components/contract/util/retry.ts";
 import { ensureDatabaseCached, smallDatabaseBytes } from "../datadir/preload.ts";
 import { describeError, logLine } from "../os/log.ts";
 import { paths } from "../os/paths.ts";

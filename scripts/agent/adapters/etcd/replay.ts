@@ -9,8 +9,8 @@ import { text as readText } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { readFileSize } from "../os/files.ts";
-import { scaleTimeoutSeconds } from "../../../../components/contract/dataTimeout.ts";
-import { withRetries } from "../../../../components/contract/retry.ts";
+import { scaleTimeoutSeconds } from "../../../../components/contract/limits/dataTimeout.ts";
+import { withRetries } from "../../../../components/contract/util/retry.ts";
 import { readDatabase } from "../datadir/database.ts";
 import { withSandboxedEtcd, type SandboxFolders } from "./sandbox.ts";
 

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { z } from "zod";
 
 import { readFileSize } from "../os/files.ts";
-import { scaleTimeoutSeconds } from "../../../../components/contract/dataTimeout.ts";
-import { withRetries } from "../../../../components/contract/retry.ts";
+import { scaleTimeoutSeconds } from "../../../../components/contract/limits/dataTimeout.ts";
+import { withRetries } from "../../../../components/contract/util/retry.ts";
 import type { KeyCountAndHash } from "../../cluster/memberList.ts";
 import { paths } from "../os/paths.ts";
 import { BadObjectError } from "../aws/objectStore.ts";

@@ -4,7 +4,7 @@ import { mkdir, readdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
 import { readFileSize } from "../os/files.ts";
-import { scaleTimeoutSeconds } from "../../../../components/contract/dataTimeout.ts";
+import { scaleTimeoutSeconds } from "../../../../components/contract/limits/dataTimeout.ts";
 import { BadObjectError } from "../aws/objectStore.ts";
 import { downgradeDatabaseVersions } from "../datadir/versions.ts";
 import { paths } from "../os/paths.ts";

@@ -3,7 +3,7 @@
 import { rm } from "node:fs/promises";
 import { uptime } from "node:os";
 
-import { NonRetryableError } from "../../../../components/contract/retry.ts";
+import { NonRetryableError } from "../../../../components/contract/util/retry.ts";
 import { readFileIfExists, writeFileDurably } from "../os/files.ts";
 import { logLine } from "../os/log.ts";
 import { paths } from "../os/paths.ts";

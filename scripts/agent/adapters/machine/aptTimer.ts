@@ -1,6 +1,6 @@
 /** Configures the service that apt's timer starts on the member's day of the week. */
 
-import { agentBinaryPath } from "../../../../components/contract/machinePaths.ts";
+import { agentBinaryPath } from "../../../../components/contract/names/machinePaths.ts";
 import { writeFileDurably } from "../os/files.ts";
 import { paths } from "../os/paths.ts";
 import { runOrThrow } from "../os/process.ts";

@@ -15,8 +15,8 @@ import {
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-import type { MemberConfig } from "../../../../components/contract/memberConfig.ts";
-import { bucketKeys } from "../../../../components/contract/storage.ts";
+import type { MemberConfig } from "../../../../components/contract/stored/memberConfig.ts";
+import { bucketKeys } from "../../../../components/contract/names/storage.ts";
 import { writeFileDurably, syncFolder, syncTree } from "../os/files.ts";
 import { describeError } from "../os/log.ts";
 import { matchesLocalArchitecture, type Machine } from "./desiredState.ts";

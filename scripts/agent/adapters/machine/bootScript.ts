@@ -2,7 +2,7 @@
 
 import { stat } from "node:fs/promises";
 
-import { bootScriptTimeoutMinutes } from "../../../../components/contract/bootScript.ts";
+import { bootScriptTimeoutMinutes } from "../../../../components/contract/stored/bootScript.ts";
 import { readFileIfExists } from "../os/files.ts";
 import { paths } from "../os/paths.ts";
 

@@ -5,9 +5,9 @@ import { createHash } from "node:crypto";
 import {
   parseMemberConfig,
   type MemberConfig,
-} from "../../../../components/contract/memberConfig.ts";
-import { NonRetryableError } from "../../../../components/contract/retry.ts";
-import { followWantedPointer, bucketKeys } from "../../../../components/contract/storage.ts";
+} from "../../../../components/contract/stored/memberConfig.ts";
+import { NonRetryableError } from "../../../../components/contract/util/retry.ts";
+import { followWantedPointer, bucketKeys } from "../../../../components/contract/names/storage.ts";
 import { createAwsClients, type AwsClients } from "../aws/clients.ts";
 import { Bucket } from "../aws/s3.ts";
 import { readFileIfExists, writeFileDurably } from "../os/files.ts";

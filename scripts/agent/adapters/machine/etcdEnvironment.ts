@@ -1,7 +1,7 @@
 /** Writes the file with etcd's settings. */
 
-import type { MemberConfig } from "../../../../components/contract/memberConfig.ts";
-import { deriveEtcdMemorySettings } from "../../../../components/contract/memory.ts";
+import type { MemberConfig } from "../../../../components/contract/stored/memberConfig.ts";
+import { deriveEtcdMemorySettings } from "../../../../components/contract/limits/memory.ts";
 import {
   findMemberByPeerUrl,
   buildPeerUrl,

@@ -11,8 +11,8 @@ import {
   type ClusterEvent,
   type ClusterEventKind,
   type PendingEvent,
-} from "../../../../components/contract/events.ts";
-import { parseOperatorLogin } from "../../../../components/contract/operators.ts";
+} from "../../../../components/contract/stored/events.ts";
+import { parseOperatorLogin } from "../../../../components/contract/access/operators.ts";
 import { paths } from "../os/paths.ts";
 import { readFileIfExists, writeFileDurably } from "../os/files.ts";
 

@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { uptime } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { buildEventObjectKey } from "../../../../components/contract/events.ts";
+import { buildEventObjectKey } from "../../../../components/contract/stored/events.ts";
 import type { Machine } from "./desiredState.ts";
 import { drainEvents } from "./eventSpool.ts";
 import { readFileIfExists, writeFileDurably } from "../os/files.ts";

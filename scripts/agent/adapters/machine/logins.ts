@@ -6,8 +6,8 @@ import {
   memberLoginsSchema,
   parseOperatorLogin,
   type MemberLogins,
-} from "../../../../components/contract/operators.ts";
-import { bucketKeys } from "../../../../components/contract/storage.ts";
+} from "../../../../components/contract/access/operators.ts";
+import { bucketKeys } from "../../../../components/contract/names/storage.ts";
 import { readFileIfExists, writeFileDurably } from "../os/files.ts";
 import { paths } from "../os/paths.ts";
 import { runOrThrow } from "../os/process.ts";

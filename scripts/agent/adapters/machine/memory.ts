@@ -4,8 +4,8 @@ import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { totalmem } from "node:os";
 
-import type { MemberConfig } from "../../../../components/contract/memberConfig.ts";
-import { estimateInstanceMemoryMiB } from "../../../../components/contract/memory.ts";
+import type { MemberConfig } from "../../../../components/contract/stored/memberConfig.ts";
+import { estimateInstanceMemoryMiB } from "../../../../components/contract/limits/memory.ts";
 import { readFileIfExists } from "../os/files.ts";
 import { paths } from "../os/paths.ts";
 

@@ -5,7 +5,7 @@ import { appendFile, constants, rename, rm } from "node:fs/promises";
 import {
   buildSsmParameterName,
   memberSecretNames,
-} from "../../../../components/contract/storage.ts";
+} from "../../../../components/contract/names/storage.ts";
 import { readPrivateKeyParameter } from "../aws/parameterStore.ts";
 import { readFileIfExists, writeFileDurably } from "../os/files.ts";
 import { describeError, logLine } from "../os/log.ts";

@@ -4,8 +4,8 @@ import { createPrivateKey, randomUUID, X509Certificate } from "node:crypto";
 import { lstat, mkdir, open, readdir, readFile, rename, rm, stat, symlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
-import type { pkiFiles } from "../../../../components/contract/machinePaths.ts";
-import type { MemberConfig } from "../../../../components/contract/memberConfig.ts";
+import type { pkiFiles } from "../../../../components/contract/names/machinePaths.ts";
+import type { MemberConfig } from "../../../../components/contract/stored/memberConfig.ts";
 import type { AwsClients } from "../aws/clients.ts";
 import { readPrivateKeyParameter } from "../aws/parameterStore.ts";
 import { isErrno, readFileIfExists, syncFolder, writeNewFile } from "../os/files.ts";

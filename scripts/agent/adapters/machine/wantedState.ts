@@ -5,16 +5,16 @@
 
 import { z } from "zod";
 
-import type { AccessControlConfig } from "../../../../components/contract/accessControl.ts";
+import type { AccessControlConfig } from "../../../../components/contract/access/accessControl.ts";
 import {
   initialCaRotation,
   isForbiddenCaRollback,
-} from "../../../../components/contract/authorities.ts";
+} from "../../../../components/contract/access/authorities.ts";
 import {
   memberConfigSchema,
   type MemberConfig,
-} from "../../../../components/contract/memberConfig.ts";
-import { bucketKeys } from "../../../../components/contract/storage.ts";
+} from "../../../../components/contract/stored/memberConfig.ts";
+import { bucketKeys } from "../../../../components/contract/names/storage.ts";
 import { readFileIfExists, writeFileDurably } from "../os/files.ts";
 import { describeError, logLine } from "../os/log.ts";
 import { paths } from "../os/paths.ts";

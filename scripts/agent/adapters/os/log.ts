@@ -1,8 +1,8 @@
 /** The agent's logging. */
 
-import { explainAccessDenied } from "../../../../components/contract/denial.ts";
-import { errorMessage } from "../../../../components/contract/errorMessage.ts";
-import { describeFailures } from "../../../../components/contract/retry.ts";
+import { explainAccessDenied } from "../../../../components/contract/util/denial.ts";
+import { errorMessage } from "../../../../components/contract/util/errorMessage.ts";
+import { describeFailures } from "../../../../components/contract/util/retry.ts";
 
 /**
  * Logs progress to stderr, one line each. stdout is for the one line of JSON that a command prints.

@@ -1,6 +1,6 @@
 /** Where the agent keeps its files. */
 
-import { bootScriptResultPath } from "../../../../components/contract/bootScript.ts";
+import { bootScriptResultPath } from "../../../../components/contract/stored/bootScript.ts";
 import {
   agentBinaryPath,
   etcdDataDirectory,
@@ -9,7 +9,7 @@ import {
   backupLockPath,
   getEtcdInstallDir,
   statusSocketPath,
-} from "../../../../components/contract/machinePaths.ts";
+} from "../../../../components/contract/names/machinePaths.ts";
 
 /** Tests set another root than /, to run the real bundle in a folder. */
 const agentRootFolder = process.env["ETCD_AGENT_ROOT"] ?? "";

@@ -5,7 +5,7 @@
 
 import { readFile, rm } from "node:fs/promises";
 
-import { scaleTimeoutSeconds } from "../../../../components/contract/dataTimeout.ts";
+import { scaleTimeoutSeconds } from "../../../../components/contract/limits/dataTimeout.ts";
 import { writeFileDurably, readFileSize } from "./files.ts";
 import { paths } from "./paths.ts";
 import { runOrThrow, runProgram } from "./process.ts";

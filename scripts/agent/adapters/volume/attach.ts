@@ -5,9 +5,9 @@
 
 import type { Volume } from "@aws-sdk/client-ec2";
 
-import type { MemberConfig } from "../../../../components/contract/memberConfig.ts";
-import { withRetries } from "../../../../components/contract/retry.ts";
-import { hungOnInstanceTagKey, ownerTagKeys } from "../../../../components/contract/tags.ts";
+import type { MemberConfig } from "../../../../components/contract/stored/memberConfig.ts";
+import { withRetries } from "../../../../components/contract/util/retry.ts";
+import { hungOnInstanceTagKey, ownerTagKeys } from "../../../../components/contract/names/tags.ts";
 import {
   chooseVolumeLossSeconds,
   needsLossConfirmation,

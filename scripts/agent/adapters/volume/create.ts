@@ -2,8 +2,8 @@
 
 import { createHash } from "node:crypto";
 
-import type { MemberConfig } from "../../../../components/contract/memberConfig.ts";
-import { ownerTagKeys } from "../../../../components/contract/tags.ts";
+import type { MemberConfig } from "../../../../components/contract/stored/memberConfig.ts";
+import { ownerTagKeys } from "../../../../components/contract/names/tags.ts";
 import type { AwsClients } from "../aws/clients.ts";
 import { withFailpoints } from "../os/failpoint.ts";
 import { writeFileDurably } from "../os/files.ts";

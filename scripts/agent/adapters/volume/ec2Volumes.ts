@@ -2,7 +2,10 @@
 
 import type { Volume, VolumeAttachment } from "@aws-sdk/client-ec2";
 
-import { formatAbandonedVolumeTag, ownerTagKeys } from "../../../../components/contract/tags.ts";
+import {
+  formatAbandonedVolumeTag,
+  ownerTagKeys,
+} from "../../../../components/contract/names/tags.ts";
 import type { AwsClients } from "../aws/clients.ts";
 
 /** Whether EC2 has answered with one of these error codes. */

@@ -1,7 +1,7 @@
 /** Grows the data volume's file system after EC2 has grown the volume. */
 
-import type { MemberConfig } from "../../../../components/contract/memberConfig.ts";
-import { withRetries } from "../../../../components/contract/retry.ts";
+import type { MemberConfig } from "../../../../components/contract/stored/memberConfig.ts";
+import { withRetries } from "../../../../components/contract/util/retry.ts";
 import { getDevicePath, isVolumeMounted, readVolumeIdInUse } from "./device.ts";
 import { runOrThrow } from "../os/process.ts";
 import { logLine } from "../os/log.ts";

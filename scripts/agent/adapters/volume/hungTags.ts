@@ -10,7 +10,7 @@ import {
   hungAtTimeTagKey,
   hungOnInstanceTagKey,
   ownerTagKeys,
-} from "../../../../components/contract/tags.ts";
+} from "../../../../components/contract/names/tags.ts";
 import { readInstanceId } from "../aws/imds.ts";
 import type { Machine } from "../machine/desiredState.ts";
 import { isVolumeAttached } from "./device.ts";

@@ -2,7 +2,10 @@
 
 import { z } from "zod";
 
-import { backupExpiryTag, thinnedBackupTag } from "../../../../components/contract/storage.ts";
+import {
+  backupExpiryTag,
+  thinnedBackupTag,
+} from "../../../../components/contract/names/storage.ts";
 import { compareBackupsNewestFirst, type BackupInfo } from "../../cluster/backupKey.ts";
 import { compareLogPositions, logPositionSchema } from "../../cluster/logPosition.ts";
 

@@ -1,6 +1,6 @@
 /** Decides which of the agent's actions appear in the cluster's event log. */
 
-import type { PendingEvent } from "../../../../components/contract/events.ts";
+import type { PendingEvent } from "../../../../components/contract/stored/events.ts";
 import type { AgentAction } from "../facts.ts";
 
 /** The event to record for a completed action; undefined for routine actions. */

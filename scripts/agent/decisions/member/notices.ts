@@ -1,6 +1,6 @@
 /** Decides how a member reacts to spot interruptions and scheduled EC2 maintenance. */
 
-import { unhealthyDetectionSeconds } from "../../../../components/contract/balancerCheck.ts";
+import { unhealthyDetectionSeconds } from "../../../../components/contract/limits/balancerCheck.ts";
 import type { InstanceNotices } from "../../cluster/notices.ts";
 
 export type NoticeReaction = {

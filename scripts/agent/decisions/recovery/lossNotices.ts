@@ -1,6 +1,6 @@
 /** Words the notices of possible data loss, which `status` shows for a week. */
 
-import type { LossNotice } from "../../../../components/contract/lossNotices.ts";
+import type { LossNotice } from "../../../../components/contract/stored/lossNotices.ts";
 import { compareLogPositions, type LogPosition } from "../../cluster/logPosition.ts";
 import type { GenerationSource } from "../facts.ts";
 

@@ -1,6 +1,6 @@
 /** Decides whether the maintenance window is open. */
 
-import type { MaintenanceWindow } from "../../../../components/contract/memberConfig.ts";
+import type { MaintenanceWindow } from "../../../../components/contract/stored/memberConfig.ts";
 
 const minuteMs = 60_000;
 const dayMs = 86_400_000;

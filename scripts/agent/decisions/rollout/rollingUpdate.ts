@@ -5,7 +5,7 @@
  * certificates.
  */
 
-import { classifyVersionChange } from "../../../../components/contract/etcdVersions.ts";
+import { classifyVersionChange } from "../../../../components/contract/limits/etcdVersions.ts";
 import type { EtcdClusterVersion, DowngradeStep } from "../../cluster/clusterVersion.ts";
 import type { NamedMemberEntry } from "../../cluster/memberList.ts";
 import { quorumSize, type ClusterRecord } from "../../cluster/record.ts";

@@ -7,7 +7,7 @@ import {
   etcdRootUser,
   type AccessControlConfig,
   type KeyAccess,
-} from "../../../../components/contract/accessControl.ts";
+} from "../../../../components/contract/access/accessControl.ts";
 
 /**
  * A permission for the keys from `key` up to, but not including, `end`, as etcd keeps it; bytes in

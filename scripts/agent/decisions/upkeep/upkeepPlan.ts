@@ -1,6 +1,6 @@
 /** Decides which upkeep tasks are due, from one observation and the results of earlier runs. */
 
-import type { MemberConfig } from "../../../../components/contract/memberConfig.ts";
+import type { MemberConfig } from "../../../../components/contract/stored/memberConfig.ts";
 import { parseBackupKey, type BackupInfo } from "../../cluster/backupKey.ts";
 import type { EtcdAlarm, MemberStatus } from "../../cluster/memberList.ts";
 import type { VolumeMarker } from "../../cluster/volumeMarker.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { etcdDataDirectory } from "../../../../components/contract/machinePaths.ts";
+import { etcdDataDirectory } from "../../../../components/contract/names/machinePaths.ts";
 import {
   requireMachine,
   resolveMachinePath,

@@ -6,12 +6,12 @@ import type { TestContext } from "node:test";
 import { AutoScaling } from "@aws-sdk/client-auto-scaling";
 import { S3 } from "@aws-sdk/client-s3";
 import { SSM } from "@aws-sdk/client-ssm";
-import { agentBinaryPath } from "../../../../components/contract/machinePaths.ts";
+import { agentBinaryPath } from "../../../../components/contract/names/machinePaths.ts";
 import { waitFor } from "../../../support/poll.ts";
 import type { ExampleStack } from "../harness/stack.ts";
 import { assumeRole, changeSettings, listOperators, readEtcdStarts } from "./shop.ts";
 import { readOutputs, signIn, ssh } from "./shop.ts";
-import { encodeRemoteCommand } from "../../../../components/contract/agentWire.ts";
+import { encodeRemoteCommand } from "../../../../components/contract/api/agentWire.ts";
 
 export async function addPeople(stack: ExampleStack): Promise<void> {
   const outputs = await readOutputs(stack);

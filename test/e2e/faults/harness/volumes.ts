@@ -2,8 +2,11 @@
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { bucketKeys } from "../../../../components/contract/storage.ts";
-import { formatAbandonedVolumeTag, ownerTagKeys } from "../../../../components/contract/tags.ts";
+import { bucketKeys } from "../../../../components/contract/names/storage.ts";
+import {
+  formatAbandonedVolumeTag,
+  ownerTagKeys,
+} from "../../../../components/contract/names/tags.ts";
 import {
   deleteVolume,
   createLabEc2Client,

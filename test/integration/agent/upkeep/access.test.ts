@@ -8,7 +8,7 @@ import { request as post } from "node:https";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { after, before, describe, it } from "node:test";
-import { deriveGatewayLogin } from "../../../../components/contract/gatewayLogin.ts";
+import { deriveGatewayLogin } from "../../../../components/contract/access/gatewayLogin.ts";
 import { generateTestKey } from "../../../support/agent/testCertificates.ts";
 import { UpkeepCluster, type Access } from "../../../support/agent/upkeepCluster.ts";
 import { scaleDeadline } from "../../../support/deadline.ts";

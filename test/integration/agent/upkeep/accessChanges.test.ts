@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { statusResponseSchema } from "../../../../components/contract/agentResponses.ts";
-import { deriveGatewayLogin } from "../../../../components/contract/gatewayLogin.ts";
+import { statusResponseSchema } from "../../../../components/contract/api/agentResponses.ts";
+import { deriveGatewayLogin } from "../../../../components/contract/access/gatewayLogin.ts";
 import { generateTestKey } from "../../../support/agent/testCertificates.ts";
 import { UpkeepCluster, type Access } from "../../../support/agent/upkeepCluster.ts";
 import { scaleDeadline } from "../../../support/deadline.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import { statusResponseSchema } from "../../../../components/contract/agentResponses.ts";
+import { statusResponseSchema } from "../../../../components/contract/api/agentResponses.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { scaleDeadline } from "../../../support/deadline.ts";
 

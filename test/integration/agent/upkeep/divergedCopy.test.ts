@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { execa } from "execa";
-import { statusResponseSchema } from "../../../../components/contract/agentResponses.ts";
+import { statusResponseSchema } from "../../../../components/contract/api/agentResponses.ts";
 import type { ActionContext } from "../../../../scripts/agent/recovery/context.ts";
 import { readPossibleDataLoss } from "../../../../scripts/cli/status/dataLoss.ts";
 import { buildMachineIdentity } from "../../../support/agent/agentClients.ts";

@@ -11,7 +11,7 @@ import { createServer } from "node:http";
 import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import { execa } from "execa";
-import { statusResponseSchema } from "../../../../components/contract/agentResponses.ts";
+import { statusResponseSchema } from "../../../../components/contract/api/agentResponses.ts";
 import { loadAgentAtRoot } from "../../../support/agent/agentLibrary.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { connectToFirstMember } from "../../../support/agent/usageCommand.ts";

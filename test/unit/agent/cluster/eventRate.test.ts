@@ -1,6 +1,6 @@
 /** Tests how many events a member may put into the bucket. */
 
-import { eventBatchSchema } from "../../../../components/contract/events.ts";
+import { eventBatchSchema } from "../../../../components/contract/stored/events.ts";
 import {
   capEventsPerUpload,
   takeUploadToken,

@@ -1,6 +1,6 @@
 /** Tests when `restore` begins a generation, and what it reports about that. */
 
-import { bucketKeys } from "../../../../components/contract/storage.ts";
+import { bucketKeys } from "../../../../components/contract/names/storage.ts";
 import type { Machine } from "../../../../scripts/agent/adapters/machine/desiredState.ts";
 import {
   beginRestoredGeneration,

@@ -5,13 +5,13 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { agentBinaryPath } from "../../../../components/contract/machinePaths.ts";
+import { agentBinaryPath } from "../../../../components/contract/names/machinePaths.ts";
 import { resolveViewerCommand } from "../../../../scripts/agent/commands/view.ts";
 import {
   buildJournalTimeFlags,
   buildJournalUnitFlags,
 } from "../../../../scripts/cli/commands/logs.ts";
-import { encodeRemoteCommand } from "../../../../components/contract/agentWire.ts";
+import { encodeRemoteCommand } from "../../../../components/contract/api/agentWire.ts";
 
 jest.mock("execa", () => ({ execa: () => undefined }));
 

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { bucketKeys } from "../../../../components/contract/storage.ts";
+import { bucketKeys } from "../../../../components/contract/names/storage.ts";
 import { readMemberReport } from "../../../../scripts/agent/adapters/aws/reportStore.ts";
 import type { MemberStatus } from "../../../../scripts/agent/cluster/memberList.ts";
 import {

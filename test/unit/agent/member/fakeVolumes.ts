@@ -1,6 +1,6 @@
 /** A clock, one machine's files, and an EC2 in memory that applies the member's real IAM policy. */
 
-import { ownerTagKeys } from "../../../../components/contract/tags.ts";
+import { ownerTagKeys } from "../../../../components/contract/names/tags.ts";
 import { buildMemberRolePolicy } from "../../../../components/plan/policies/iamDocuments.ts";
 import { parseIamPolicy, evaluatePolicy } from "../../../../lab/front/iam/evaluate.ts";
 import { config } from "../config.ts";

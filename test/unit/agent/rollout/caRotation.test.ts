@@ -4,7 +4,7 @@
  * authority's certificate.
  */
 
-import { NonRetryableError } from "../../../../components/contract/retry.ts";
+import { NonRetryableError } from "../../../../components/contract/util/retry.ts";
 import { refuseBadCaRotation } from "../../../../scripts/agent/rollout/caRotation.ts";
 import { config } from "../config.ts";
 

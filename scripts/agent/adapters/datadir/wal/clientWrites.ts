@@ -1,6 +1,6 @@
 /** Searches etcd's log for writes of clients. */
 
-import { agentKeyPrefix } from "../../../../../components/contract/migrationData.ts";
+import { agentKeyPrefix } from "../../../../../components/contract/api/migrationData.ts";
 import { WalTailReader } from "./follow.ts";
 import { parseRaftEntry, walRecordTypes } from "./protobuf.ts";
 import { parseEntryRequest } from "./request.ts";

@@ -1,6 +1,6 @@
 /** Tests reading and conditionally writing the cluster record. */
 
-import { bucketKeys } from "../../../../../components/contract/storage.ts";
+import { bucketKeys } from "../../../../../components/contract/names/storage.ts";
 import {
   createClusterRecord,
   markMemberJoined,

@@ -1,6 +1,6 @@
 /** Tests storing reports and attestations. */
 
-import { bucketKeys } from "../../../../../components/contract/storage.ts";
+import { bucketKeys } from "../../../../../components/contract/names/storage.ts";
 import { BadObjectError } from "../../../../../scripts/agent/adapters/aws/objectStore.ts";
 import {
   putAttestation,

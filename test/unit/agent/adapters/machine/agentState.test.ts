@@ -1,6 +1,6 @@
 /** Tests when a command that waits for the agent gives up. */
 
-import { NonRetryableError } from "../../../../../components/contract/retry.ts";
+import { NonRetryableError } from "../../../../../components/contract/util/retry.ts";
 import {
   AgentRefusalWatch,
   type AgentState,

@@ -5,7 +5,10 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 
-import { followWantedPointer, bucketKeys } from "../../../../../components/contract/storage.ts";
+import {
+  followWantedPointer,
+  bucketKeys,
+} from "../../../../../components/contract/names/storage.ts";
 import type { Machine } from "../../../../../scripts/agent/adapters/machine/desiredState.ts";
 import { config } from "../../config.ts";
 import { FakeStore } from "../../fakeStore.ts";

@@ -1,6 +1,6 @@
 /** Tests which access settings apply when Pulumi's newest desired state is not the approved one. */
 
-import type { MemberConfig } from "../../../../../components/contract/memberConfig.ts";
+import type { MemberConfig } from "../../../../../components/contract/stored/memberConfig.ts";
 import {
   fetchDesiredStateJson,
   type Machine,

@@ -1,6 +1,6 @@
 /** Tests which actions are told as events. */
 
-import type { PendingEvent } from "../../../../../components/contract/events.ts";
+import type { PendingEvent } from "../../../../../components/contract/stored/events.ts";
 import { actionToEvent } from "../../../../../scripts/agent/decisions/member/events.ts";
 import type { AgentAction } from "../../../../../scripts/agent/decisions/facts.ts";
 import { record } from "../../facts.ts";

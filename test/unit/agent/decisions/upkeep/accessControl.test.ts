@@ -8,7 +8,7 @@ import {
   checkClientName,
   resolveAccessControl,
   type AccessControlConfig,
-} from "../../../../../components/contract/accessControl.ts";
+} from "../../../../../components/contract/access/accessControl.ts";
 import {
   planAuthActions,
   prefixToKeyRange,

@@ -12,7 +12,7 @@
  * `certificateAuthorities` numbers the intermediate CAs, and `rootAuthorities` the roots.
  */
 
-import type { SettingProblem } from "./problems.ts";
+import type { SettingProblem } from "../util/problems.ts";
 
 /** The `certificateAuthorities` value of a new cluster. */
 export const initialCaRotation = "1";

@@ -8,7 +8,7 @@ import { z } from "zod";
 
 import { databaseFileSummarySchema } from "./migrationData.ts";
 
-import { memberNamePattern } from "./memberName.ts";
+import { memberNamePattern } from "../names/memberName.ts";
 import { restorePointBoundarySchema, keyHistoryEntrySchema } from "./pastKeys.ts";
 import { replayMismatchSchema } from "./replayMismatch.ts";
 

@@ -8,10 +8,14 @@
 import { createHash } from "node:crypto";
 import { z } from "zod";
 
-import { KeyAccess, etcdUserNamePattern, type AccessControlConfig } from "./accessControl.ts";
-import { parseCaRotation } from "./authorities.ts";
-import { toCanonicalJson } from "./canonicalJson.ts";
-import { memberNameSchema } from "./memberName.ts";
+import {
+  KeyAccess,
+  etcdUserNamePattern,
+  type AccessControlConfig,
+} from "../access/accessControl.ts";
+import { parseCaRotation } from "../access/authorities.ts";
+import { toCanonicalJson } from "../util/canonicalJson.ts";
+import { memberNameSchema } from "../names/memberName.ts";
 
 const sha256HexSchema = z.string().regex(/^[0-9a-f]{64}$/, "64 lower-case hexadecimal digits");
 const ipv4Schema = z.ipv4();

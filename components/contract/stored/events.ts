@@ -5,7 +5,7 @@
 
 import { z } from "zod";
 
-import { bucketKeys } from "./storage.ts";
+import { bucketKeys } from "../names/storage.ts";
 
 export type ClusterEventKind =
   | "election"

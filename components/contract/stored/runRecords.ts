@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 
-import { initialCaRotation, parseCaRotation } from "./authorities.ts";
+import { initialCaRotation, parseCaRotation } from "../access/authorities.ts";
 
 /** The `version` of the records that this release writes. Earlier releases wrote none. */
 export const runRecordVersion = 1;

@@ -4,8 +4,8 @@
  * every other user has the configured permissions.
  */
 
-import type { SettingProblem } from "./problems.ts";
-import { allMemberNames } from "./storage.ts";
+import type { SettingProblem } from "../util/problems.ts";
+import { allMemberNames } from "../names/storage.ts";
 
 /** The kinds of access that a permission can grant on a key prefix. */
 export const KeyAccess = {

@@ -6,7 +6,7 @@
 import { z } from "zod";
 
 import type { AgentCommandName } from "./agentApi.ts";
-import { agentBinaryPath } from "./machinePaths.ts";
+import { agentBinaryPath } from "../names/machinePaths.ts";
 
 /**
  * Builds a remote command that runs `argv` exactly as given, with no shell interpretation. ssh

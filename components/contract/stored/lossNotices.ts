@@ -5,8 +5,8 @@
 
 import { z } from "zod";
 
-import { memberNamePattern } from "./memberName.ts";
-import { bucketKeys } from "./storage.ts";
+import { memberNamePattern } from "../names/memberName.ts";
+import { bucketKeys } from "../names/storage.ts";
 
 /** How long a notice raises the alarm, and how long `status` shows it. */
 export const lossNoticeLifetimeMs = { alarm: 3_600_000, status: 7 * 86_400_000 } as const;

@@ -5,12 +5,12 @@
 
 import { z } from "zod";
 
-import { maxQuotaBytes, scaleTimeoutSeconds } from "./dataTimeout.ts";
+import { maxQuotaBytes, scaleTimeoutSeconds } from "../limits/dataTimeout.ts";
 import * as answers from "./agentResponses.ts";
-import { memberNamePattern } from "./memberName.ts";
+import { memberNamePattern } from "../names/memberName.ts";
 import { keysResponseSchema } from "./pastKeys.ts";
 import { usageResponseSchema } from "./usage.ts";
-import { unhealthyDetectionSeconds } from "./balancerCheck.ts";
+import { unhealthyDetectionSeconds } from "../limits/balancerCheck.ts";
 
 const secondsPattern = /^[1-9][0-9]{0,4}$/;
 

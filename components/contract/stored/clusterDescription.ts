@@ -5,7 +5,7 @@
 
 import { z } from "zod";
 
-import { memberNameSchema } from "./memberName.ts";
+import { memberNameSchema } from "../names/memberName.ts";
 
 const sshPublicKeySchema = z
   .string()
