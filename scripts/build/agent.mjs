@@ -2,14 +2,14 @@
 // units. npm runs this script with the host's Node, so it is plain JavaScript.
 // Usage: node scripts/build/agent.mjs [OUTPUT]
 import { join, resolve } from "node:path";
-import { buildReproducibleTarGz } from "./archive.mjs";
+import { buildReproducibleTarGz } from "./package/archive.mjs";
 import {
   bundleProgram,
   readFolderFiles,
   repositoryRoot,
   readTextWithLf,
   writeFileIfChanged,
-} from "./bundle.mjs";
+} from "./package/bundle.mjs";
 
 const agentEntryPoint = join(repositoryRoot, "scripts", "agent", "main.ts");
 const systemdUnitsDir = join(repositoryRoot, "scripts/machine/systemd");
@@ -18,7 +18,7 @@ const agentArchivePath = resolve(
 );
 
 try {
-  const { importTypeScript } = await import("./importTypeScript.mjs");
+  const { importTypeScript } = await import("./package/importTypeScript.mjs");
   const { agentScripts, sourcesFile, sourcesHash } = await importTypeScript(
     "scripts/program/agentSources.ts",
   );

@@ -8,7 +8,7 @@ import {
   readTextWithLf,
   repositoryRoot,
   writeFileIfChanged,
-} from "./bundle.mjs";
+} from "./package/bundle.mjs";
 
 const cliBundleDir = join(repositoryRoot, "components", "dist", "cli");
 

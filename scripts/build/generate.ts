@@ -8,8 +8,8 @@ import { join } from "node:path";
 import { execa } from "execa";
 
 import { formatPrometheusRules } from "../../components/plan/monitoring/prometheusRules.ts";
-import { documentedCluster, withAlarmRunbooks } from "./alarmRunbooks.ts";
-import { renderCliReference, cliReferencePath } from "./cliReference.ts";
+import { documentedCluster, withAlarmRunbooks } from "./pages/alarmRunbooks.ts";
+import { renderCliReference, cliReferencePath } from "./pages/cliReference.ts";
 
 const repositoryRoot = join(import.meta.dirname, "../..");
 

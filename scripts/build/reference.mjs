@@ -9,8 +9,8 @@ import ts from "typescript";
 
 import { listSettingDefinitions } from "../../components/plan/settings/entry.ts";
 import { settingsTable } from "../../components/plan/settings/table.ts";
-import { formatPolicyReference } from "./policyReference.ts";
-import { readTestSuites } from "./suites.ts";
+import { formatPolicyReference } from "./pages/policyReference.ts";
+import { readTestSuites } from "./testRunner/suites.ts";
 
 const repositoryRoot = resolve(dirname(fileURLToPath(import.meta.url)), "..", "..");
 const readRepositoryFile = (path) => readFileSync(join(repositoryRoot, path), "utf8");

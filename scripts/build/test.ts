@@ -3,11 +3,16 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { formatCostliestFiles, readHostSeconds } from "./testCost.ts";
-import { otherLabSkipReason } from "./testResults.ts";
-import { recordFailedFiles, runTestStages } from "./testStages.ts";
-import { getStepFile, runTestStep, type TestStep, type TestStepOutcome } from "./testStep.ts";
-import { buildSuiteStages, failedFilesFolder } from "./testSuites.ts";
+import { formatCostliestFiles, readHostSeconds } from "./testRunner/testCost.ts";
+import { otherLabSkipReason } from "./testRunner/testResults.ts";
+import { recordFailedFiles, runTestStages } from "./testRunner/testStages.ts";
+import {
+  getStepFile,
+  runTestStep,
+  type TestStep,
+  type TestStepOutcome,
+} from "./testRunner/testStep.ts";
+import { buildSuiteStages, failedFilesFolder } from "./testRunner/testSuites.ts";
 
 const suite = process.argv[2];
 /** A long suite goes on after a failure, because it runs unattended. */

@@ -3,7 +3,7 @@
  * which has only loopback. Files that run at once then share no address or port. It needs root.
  */
 
-import { ownNetworkPrefix } from "./ownNetwork.ts";
+import { ownNetworkPrefix } from "./testRunner/ownNetwork.ts";
 
 const { env, execPath, execArgv, argv } = process;
 if (env["NODE_TEST_CONTEXT"] !== undefined && env["TEST_HAS_OWN_NETWORK"] === undefined) {

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
 import type { ScreenLine } from "../cli/status/screen.ts";
-import { renderTerminalSvg, splitRecordingIntoScreens } from "./terminalPicture.ts";
+import { renderTerminalSvg, splitRecordingIntoScreens } from "./pages/terminalPicture.ts";
 
 const repositoryRoot = join(import.meta.dirname, "..", "..");
 const watchCommand = "etcd-cluster status --watch";

@@ -1,6 +1,6 @@
 /** Records the processor time of each file that Jest runs. */
 
-import { readOwnSeconds, recordFileCost } from "../../scripts/build/testCost.ts";
+import { readOwnSeconds, recordFileCost } from "../../scripts/build/testRunner/testCost.ts";
 
 const before = readOwnSeconds();
 afterAll(() => {

@@ -6,7 +6,7 @@
 import { seededRandom } from "../../../lab/front/weather.ts";
 import { faultKinds } from "../../../lab/cli/fault/kinds.ts";
 import type { MemberImpact } from "../../../lab/cli/fault/faultKind.ts";
-import { chosen } from "../../../scripts/build/chosen.ts";
+import { chosen } from "../../../scripts/build/testRunner/chosen.ts";
 import type { Fault } from "../faults/harness/kind.ts";
 
 /** One possible event, as in the table of `make fault`. */

@@ -12,7 +12,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 import { waitFor, eventually } from "../../support/poll.ts";
-import { chosen } from "../../../scripts/build/chosen.ts";
+import { chosen } from "../../../scripts/build/testRunner/chosen.ts";
 import { install } from "./installed.ts";
 import { recipes } from "./page.ts";
 import { Program } from "./program.ts";

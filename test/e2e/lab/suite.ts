@@ -3,8 +3,8 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { after, test, type TestContext } from "node:test";
-import { otherLabSkipReason } from "../../../scripts/build/testResults.ts";
-import { chosen } from "../../../scripts/build/chosen.ts";
+import { otherLabSkipReason } from "../../../scripts/build/testRunner/testResults.ts";
+import { chosen } from "../../../scripts/build/testRunner/chosen.ts";
 import type { Kept } from "./kept.ts";
 
 /** One of the things that a suite does with its lab. */

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 
-import { chosen } from "../../../scripts/build/chosen.ts";
+import { chosen } from "../../../scripts/build/testRunner/chosen.ts";
 import { pack } from "./harness/packed.ts";
 import { Workshop } from "./harness/workshop.ts";
 import { kinds } from "./kinds.ts";

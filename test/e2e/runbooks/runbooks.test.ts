@@ -10,7 +10,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { chosen } from "../../../scripts/build/chosen.ts";
+import { chosen } from "../../../scripts/build/testRunner/chosen.ts";
 import { labEnvironment, make, repository, run } from "../lab/support.ts";
 import { rehearsals, scriptsOf } from "./rehearsals.ts";
 import { assertOnlyToleratedAlarms } from "../../support/toleratedAlarms.ts";

@@ -7,7 +7,7 @@ import {
   type SettingPath,
 } from "../../../components/plan/changes/immutableSettings.ts";
 import { now } from "../faults/writer/clock.ts";
-import { chosen } from "../../../scripts/build/chosen.ts";
+import { chosen } from "../../../scripts/build/testRunner/chosen.ts";
 import { stateLines } from "../lab/support.ts";
 import { figuresOf } from "../rolls/harness/figures.ts";
 import { assertUnnoticed, endLoad, underLoad } from "../rolls/harness/load.ts";

@@ -10,7 +10,7 @@ import type { Stored } from "../../e2e/faults/writer/endpoint.ts";
 import { judge, judgeRejoin, redundant, resumption } from "../../e2e/faults/writer/judge.ts";
 import type { Acknowledged, Health, Line, Unknown } from "../../e2e/faults/writer/lines.ts";
 import { Tail } from "../../e2e/faults/writer/tail.ts";
-import { chosen } from "../../../scripts/build/chosen.ts";
+import { chosen } from "../../../scripts/build/testRunner/chosen.ts";
 
 function ack(key: string, revision: number, more: Partial<Acknowledged> = {}): Acknowledged {
   const base = { kind: "ack", key, value: `v-${key}`, revision: String(revision) } as const;

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, test } from "node:test";
 import { execa } from "execa";
-import { readTestSuites } from "../../../scripts/build/suites.ts";
+import { readTestSuites } from "../../../scripts/build/testRunner/suites.ts";
 import { repository, source } from "../../e2e/lab/support.ts";
 
 const fakeSuites = `

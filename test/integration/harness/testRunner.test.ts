@@ -12,8 +12,8 @@ import {
   parseJestReport,
   parseTapReport,
   type TestStepResults,
-} from "../../../scripts/build/testResults.ts";
-import { planParallelLabs } from "../../../scripts/build/parallelLabs.ts";
+} from "../../../scripts/build/testRunner/testResults.ts";
+import { planParallelLabs } from "../../../scripts/build/testRunner/parallelLabs.ts";
 
 const oneOfTwo = `TAP version 13
 # Subtest: a member

@@ -17,8 +17,12 @@ import {
   recordFailedFiles,
   runTestStages,
   selectFailedSteps,
-} from "../../../scripts/build/testStages.ts";
-import { repositoryRoot, runTestStep, type TestStep } from "../../../scripts/build/testStep.ts";
+} from "../../../scripts/build/testRunner/testStages.ts";
+import {
+  repositoryRoot,
+  runTestStep,
+  type TestStep,
+} from "../../../scripts/build/testRunner/testStep.ts";
 import { parseDeadlineFactor } from "../../support/deadline.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-steps-"));

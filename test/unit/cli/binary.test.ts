@@ -23,7 +23,7 @@ import { execa } from "execa";
 import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
 import { examplesByCommand } from "../../../scripts/cli/main/define.ts";
 import { createCliProgram } from "../../../scripts/cli/main/program.ts";
-import { renderCliReference, cliReferencePath } from "../../../scripts/build/cliReference.ts";
+import { renderCliReference, cliReferencePath } from "../../../scripts/build/pages/cliReference.ts";
 import { loadManualSections } from "../../../scripts/cli/commands/runbook.ts";
 import { listProcessesWithPs } from "../../../scripts/cli/stateRepair/processes.ts";
 import { scaleDeadline } from "../../support/deadline.ts";

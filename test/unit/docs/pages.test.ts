@@ -3,7 +3,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
 
-import { readTestSuites } from "../../../scripts/build/suites.ts";
+import { readTestSuites } from "../../../scripts/build/testRunner/suites.ts";
 import { readPage } from "../../support/markdown.ts";
 import { filesMatching, root } from "./files.ts";
 

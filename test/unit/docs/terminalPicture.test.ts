@@ -3,7 +3,7 @@
 import {
   renderTerminalSvg,
   splitRecordingIntoScreens,
-} from "../../../scripts/build/terminalPicture.ts";
+} from "../../../scripts/build/pages/terminalPicture.ts";
 
 test("a recording is cut into screens, without the one that is still being painted", () => {
   const recording = [

@@ -20,7 +20,7 @@ import {
   buildMetricData,
   type MemberMetricValues,
 } from "../../../scripts/agent/upkeep/metrics.ts";
-import { withAlarmRunbooks } from "../../../scripts/build/alarmRunbooks.ts";
+import { withAlarmRunbooks } from "../../../scripts/build/pages/alarmRunbooks.ts";
 import {
   evaluateMOutOfN,
   MetricDataStore,

@@ -13,7 +13,7 @@ import { bridgeTerraformProvider } from "../../../../lab/providers/terraform/bri
 import { ensureTerraformProvider } from "../../../../lab/providers/terraform/install.ts";
 import { runQuietAlarmsStep } from "../../../../scripts/accept/steps/alarms.ts";
 import type { AcceptanceStepContext } from "../../../../scripts/accept/steps/context.ts";
-import { documentedCluster } from "../../../../scripts/build/alarmRunbooks.ts";
+import { documentedCluster } from "../../../../scripts/build/pages/alarmRunbooks.ts";
 import {
   createAwsClients,
   region,

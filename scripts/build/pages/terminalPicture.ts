@@ -4,7 +4,7 @@
  */
 
 import { stripVTControlCharacters } from "node:util";
-import type { ScreenLine } from "../cli/status/screen.ts";
+import type { ScreenLine } from "../../cli/status/screen.ts";
 
 /** The ANSI escape codes that begin and end a screen, and that colour a problem red. */
 const ansiEscapeCodes = { home: "\u001b[H", eraseBelow: "\u001b[J", red: "\u001b[31m" } as const;

@@ -1,7 +1,7 @@
 /** Runs several labs on one host, for tests that spend most of their time waiting. */
 
-import { buildSideLabEnvironment } from "../../lab/cli/sideLabs.ts";
-import type { BuildableEtcdVersion } from "../../lab/toolchain/artifacts.ts";
+import { buildSideLabEnvironment } from "../../../lab/cli/sideLabs.ts";
+import type { BuildableEtcdVersion } from "../../../lab/toolchain/artifacts.ts";
 import { ownNetworkPrefix } from "./ownNetwork.ts";
 
 /** One of several labs that run in parallel. */
@@ -37,10 +37,10 @@ export function planParallelLabs(variables: NodeJS.ProcessEnv, claims: string): 
 
 /** Builds the toolchain beforehand, because parallel labs have no network to download it. */
 export async function prepareParallelLabs(): Promise<void> {
-  const { ensureToolchain } = await import("../../lab/cli/up.ts");
+  const { ensureToolchain } = await import("../../../lab/cli/up.ts");
   const { ensureEtcdBuilt, ensureHistoryChecker, goModuleByEtcdVersion } =
-    await import("../../lab/toolchain/artifacts.ts");
-  const { logToStderr } = await import("../../lab/toolchain/progress.ts");
+    await import("../../../lab/toolchain/artifacts.ts");
+  const { logToStderr } = await import("../../../lab/toolchain/progress.ts");
   await ensureToolchain("dev", logToStderr);
   await ensureHistoryChecker(logToStderr);
   for (const version of Object.keys(goModuleByEtcdVersion) as BuildableEtcdVersion[]) {

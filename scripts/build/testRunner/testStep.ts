@@ -3,7 +3,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { execa } from "execa";
-import { nodeCompileCacheFolder } from "../../lab/paths.ts";
+import { nodeCompileCacheFolder } from "../../../lab/paths.ts";
 import {
   countStepResults,
   listFailedJestFiles,
@@ -12,7 +12,7 @@ import {
   type TestStepResults,
 } from "./testResults.ts";
 
-export const repositoryRoot = join(import.meta.dirname, "../..");
+export const repositoryRoot = join(import.meta.dirname, "../../..");
 
 /** One program that a test run starts. */
 export interface TestStep {
@@ -42,7 +42,7 @@ function listReportFlags({ runner }: TestStep, report: string): string[] {
   if (runner === undefined) return [];
   if (runner === "jest") return ["--ci", "--json", `--outputFile=${report}`];
   return [
-    "--import=./scripts/build/testCost.ts",
+    "--import=./scripts/build/testRunner/testCost.ts",
     "--test-reporter=spec",
     "--test-reporter-destination=stdout",
     "--test-reporter=tap",

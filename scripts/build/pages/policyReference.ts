@@ -1,17 +1,17 @@
 /** Generates docs/reference/policies.md from the functions that build the deployed policies. */
 
 import { isDeepStrictEqual } from "node:util";
-import { buildReplicationRolePolicy } from "../../components/plan/policies/replicationPolicies.ts";
+import { buildReplicationRolePolicy } from "../../../components/plan/policies/replicationPolicies.ts";
 import {
   buildBastionRolePolicy,
   buildMemberRolePolicy,
-} from "../../components/plan/policies/iamDocuments.ts";
+} from "../../../components/plan/policies/iamDocuments.ts";
 import {
   buildOperatorPolicy,
   buildViewerPolicy,
-} from "../../components/plan/policies/peoplePolicies.ts";
-import type { PolicyDocument } from "../../components/plan/policies/policyDocument.ts";
-import { buildKmsKeyPolicy } from "../../components/plan/policies/resourcePolicies.ts";
+} from "../../../components/plan/policies/peoplePolicies.ts";
+import type { PolicyDocument } from "../../../components/plan/policies/policyDocument.ts";
+import { buildKmsKeyPolicy } from "../../../components/plan/policies/resourcePolicies.ts";
 
 const examplePolicyScope = {
   partition: "aws",

@@ -11,7 +11,7 @@ import { createRequire } from "node:module";
 import { dirname, join, relative, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 
-export const repositoryRoot = resolve(dirname(fileURLToPath(import.meta.url)), "..", "..");
+export const repositoryRoot = resolve(dirname(fileURLToPath(import.meta.url)), "..", "..", "..");
 
 /** etcd3 is CommonJS and needs `require` and `__dirname`, which an ES module lacks. */
 const commonJsShimBanner = [

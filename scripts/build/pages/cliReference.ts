@@ -3,11 +3,12 @@
 import { join } from "node:path";
 import type { Command, Option } from "commander";
 import { format } from "prettier";
-import { examplesByCommand, clusterOptionsHeading } from "../cli/main/define.ts";
-import { createCliProgram, exitCodeDescriptions } from "../cli/main/program.ts";
+import { examplesByCommand, clusterOptionsHeading } from "../../cli/main/define.ts";
+import { createCliProgram, exitCodeDescriptions } from "../../cli/main/program.ts";
 
 export const cliReferencePath: string = join(
   import.meta.dirname,
+  "..",
   "..",
   "..",
   "docs",
@@ -74,7 +75,7 @@ export async function renderCliReference(): Promise<string> {
   const shared = listSharedOptions(commands.map(([, command]) => command));
   const parts = [
     "# The command etcd-cluster",
-    "<!-- Written by npm run generate, from scripts/build/cliReference.ts. -->",
+    "<!-- Written by npm run generate, from scripts/build/pages/cliReference.ts. -->",
     `${program.description()} [How to get it on your PATH](../operations.md#set-up-your-shell).`,
     "Results go to standard output, progress to standard error. A destructive command shows its plan and asks for the cluster's name. `--confirm` skips that prompt; without a terminal and without `--confirm`, the command changes nothing. Every command on a cluster takes these options; [Commands without the state](../without-the-state.md) explains the last four:",
     ...formatOptionTable(program.options.filter(isStackSelectionOption)),

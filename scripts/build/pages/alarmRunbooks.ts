@@ -1,8 +1,8 @@
 /** Generates the alarms' runbooks in docs/operations.md from the table of alarms. */
 
-import type { AlarmDefinition, AlarmSettings } from "../../components/plan/monitoring/alarm.ts";
-import { defineAlarms } from "../../components/plan/monitoring/alarms.ts";
-import { resolveClusterOptions } from "../../components/plan/settings/options.ts";
+import type { AlarmDefinition, AlarmSettings } from "../../../components/plan/monitoring/alarm.ts";
+import { defineAlarms } from "../../../components/plan/monitoring/alarms.ts";
+import { resolveClusterOptions } from "../../../components/plan/settings/options.ts";
 
 /** The documentation gives the thresholds of a cluster with default settings. */
 export const documentedCluster: AlarmSettings = resolveClusterOptions("etcd", {

@@ -4,7 +4,7 @@ import { dirname, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 
-const absWorkingDir = resolve(dirname(fileURLToPath(import.meta.url)), "..", "..");
+const absWorkingDir = resolve(dirname(fileURLToPath(import.meta.url)), "..", "..", "..");
 
 /** `path` is relative to the checkout's root. */
 export async function importTypeScript(path) {
