@@ -44,4 +44,4 @@ jobs:
       - run: npm ci
       # Not through npm, whose scripts run the checkout's own Node 24 from node_modules/.bin.
       - run: node node_modules/jest/bin/jest.js test/unit/components/etcdCluster.test.ts
-      - run: node --test test/unit/cli/binary.test.ts
+      - run: node --test test/unit/cli/main/binary.test.ts

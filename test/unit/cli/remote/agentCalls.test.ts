@@ -1,0 +1,32 @@
+/** Tests the call of an agent's command. */
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { decodeRemoteArgv } from "../../../../components/contract/api/agentWire.ts";
+import { AgentTooOldError, callAgent } from "../../../../scripts/cli/remote/agentCalls.ts";
+import { outcome } from "../outcomes.ts";
+
+test("an agent that rejects a valid call is too old, after a try without the newer options", async () => {
+  const sent: string[] = [];
+  const run = (_: string, command: string) => {
+    sent.push(
+      decodeRemoteArgv(command)
+        .join(" ")
+        .replace(/ .*etcd-agent/, ""),
+    );
+    return { ...outcome, code: 2 };
+  };
+  const session = { run } as never;
+  await assert.rejects(
+    callAgent(session, "m1", "keys", { prefix: "$a", plan: "yes" }),
+    AgentTooOldError,
+  );
+  assert.deepEqual(sent, [
+    "systemd-run keys --prefix $$a --plan yes",
+    "systemd-run keys --prefix $$a",
+  ]);
+  await assert.rejects(
+    callAgent(session, "m1", "restore", { copy: "a b" }),
+    /m1: --copy a b must match/,
+  );
+});

@@ -1,0 +1,138 @@
+/** Tests the members' status rows, and the table of `make status`. */
+
+import assert from "node:assert/strict";
+import { describe, test } from "node:test";
+import type { Activity, AutoScalingGroup } from "@aws-sdk/client-auto-scaling";
+import {
+  buildMemberStatusRow,
+  explainMissingInstance,
+} from "../../../../scripts/cli/status/members.ts";
+import { formatStatusTable } from "../../../../scripts/operator/shared/statusTable.ts";
+import { member, outcome } from "../outcomes.ts";
+
+test("a member without a machine: what AWS says, and how a suspended group is resumed", () => {
+  const StatusMessage = "You have requested more vCPU capacity. Launching EC2 instance failed.";
+  const activities = [
+    { Description: "Terminating EC2 instance: i-1", StatusCode: "Successful" },
+    { Description: "Launching a new EC2 instance.", StatusCode: "Failed", StatusMessage },
+    { Description: "Launching a new EC2 instance: i-1", StatusCode: "Successful" },
+  ] as Activity[];
+  const group = { AutoScalingGroupName: "dev-m1" } as AutoScalingGroup;
+  assert.equal(explainMissingInstance(group, activities), `no machine: ${StatusMessage}`);
+  const suspended = { ...group, SuspendedProcesses: [{ ProcessName: "Launch" }] };
+  assert.equal(
+    explainMissingInstance(suspended, activities),
+    `no machine, and launching is suspended: ${StatusMessage} When the cause is fixed: \`aws autoscaling resume-processes --scaling-processes Launch --auto-scaling-group-name dev-m1\``,
+  );
+});
+
+describe("status", () => {
+  test("a row shows what the machine reports", () => {
+    const said = {
+      name: "m1",
+      instanceId: "i-1",
+      memberId: "a1",
+      role: "leader",
+      version: "3.6.17",
+      revision: 7,
+      dbSizeBytes: 20480,
+      health: "healthy",
+    };
+    const row = buildMemberStatusRow(member, { ...outcome, stdout: JSON.stringify(said) });
+    assert.equal(row.instanceId, "i-1");
+    assert.equal(row.health, "healthy");
+    assert.equal(row.volumeId, "vol-01");
+    assert.match(
+      formatStatusTable([row]),
+      /^m1 +eu-central-1a +10\.42\.0\.10 +i-1 +leader +3\.6\.17 +20 KiB +7 +healthy$/m,
+    );
+  });
+  test("what a machine waits for is shown below the table", () => {
+    const agent = {
+      state: "waiting",
+      wait: "volume-elsewhere",
+      reason: "vol-01 is still attached to i-2",
+    };
+    const said = { name: "m1", health: "etcd does not answer", agent };
+    const row = buildMemberStatusRow(member, { ...outcome, stdout: JSON.stringify(said) });
+    assert.deepEqual(row.agent, agent);
+    assert.match(
+      formatStatusTable([row]),
+      /^m1 is waiting \(volume-elsewhere\): vol-01 is still attached to i-2$/m,
+    );
+  });
+  test("what a machine refuses is shown below the table", () => {
+    const agent = { state: "refused", reason: "the volume is a copy" };
+    const said = { name: "m1", health: "etcd does not answer", agent };
+    assert.match(
+      formatStatusTable([
+        buildMemberStatusRow(member, { ...outcome, stdout: JSON.stringify(said) }),
+      ]),
+      /^m1 refuses to continue: the volume is a copy$/m,
+    );
+  });
+  test("the last backup, the last drill and problems are shown below the table, once", () => {
+    const now = 10_000_000;
+    const minute = 60_000;
+    const upkeepOf = (age: number, changes: object = {}) => ({
+      name: "m1",
+      health: "healthy",
+      upkeep: {
+        at: now,
+        problems: {},
+        newest: { key: `backups/m1/${age}`, takenAt: now - age * minute },
+        drill: { at: now - age * minute, ok: true, by: "m3", said: `drill ${age}` },
+        ...changes,
+      },
+    });
+    const rows = [upkeepOf(5), upkeepOf(3, { problems: { backup: "no room" } })].map((said) =>
+      buildMemberStatusRow(member, { ...outcome, stdout: JSON.stringify(said) }),
+    );
+    assert.deepEqual(formatStatusTable(rows, now).split("\n").slice(3), [
+      "last backup 3 min ago: backups/m1/3",
+      "last restore drill 3 min ago: drill 3",
+      "m1: backup failed: no room",
+    ]);
+    const bad = upkeepOf(180, {
+      drill: { at: now, ok: false, by: "m3", said: "it is not good" },
+      defragmentation: { at: now, said: "m2 defragmented" },
+    });
+    const row = buildMemberStatusRow(member, { ...outcome, stdout: JSON.stringify(bad) });
+    assert.deepEqual(formatStatusTable([row], now).split("\n").slice(2), [
+      "last backup 3 h ago: backups/m1/180",
+      "last restore drill 0 min ago: FAILED: it is not good",
+      "m1, 0 min ago: m2 defragmented",
+    ]);
+  });
+  test("the last defragmentation has both of its names, whichever the agent knows", () => {
+    const last = { at: 7, said: "defragmented m2" };
+    const none = { at: 9, problems: {} };
+    const printed = (fields: object): unknown => {
+      const stdout = JSON.stringify({ health: "healthy", upkeep: { ...none, ...fields } });
+      return JSON.parse(
+        JSON.stringify(buildMemberStatusRow(member, { ...outcome, stdout }).upkeep),
+      );
+    };
+    const both = { ...none, defragmentation: last, budget: last };
+    assert.deepEqual(printed({ budget: last }), both);
+    assert.deepEqual(printed({ defragmentation: last }), both);
+    assert.deepEqual(printed({}), none);
+  });
+  test("a machine that cannot be reached has a row, and never a healthy one", () => {
+    for (const bad of [
+      {
+        ...outcome,
+        code: 255,
+        stderr: "ssh: connect to host 10.42.0.10 port 22: Connection timed out",
+      },
+      { ...outcome, timedOut: true, code: -1 },
+      { ...outcome, stdout: "not JSON" },
+      { ...outcome, stdout: '{"name":"m1"}' },
+    ]) {
+      const row = buildMemberStatusRow(member, bad);
+      assert.equal(row.name, "m1");
+      assert.notEqual(row.health, "healthy");
+      assert.equal(row.memberId, null);
+    }
+  });
+});
