@@ -1,10 +1,6 @@
 /** Tests the contract between the agent and its callers. */
 
-import {
-  buildAgentArgv,
-  type AgentResponse,
-  type MismatchedFieldPaths,
-} from "../../../components/contract/api/agentApi.ts";
+import { buildAgentArgv } from "../../../components/contract/api/agentApi.ts";
 import { parseCommandOptions } from "../../../scripts/agent/commands/options.ts";
 
 it("the agent reads the options that a caller has given", () => {
@@ -26,17 +22,4 @@ it.each([
   [["--constructor", "a"], "--constructor a is not an option of this command"],
 ])("the agent refuses backup %j", (args, message) => {
   expect(() => parseCommandOptions("backup", args)).toThrow(message);
-});
-
-it("the compiler names a field that an answer has renamed or retyped, even an optional one", () => {
-  type Status = AgentResponse<"status">;
-  type Changed = Omit<Status, "agent" | "revision"> & {
-    agent: { state: string; wait?: string; because?: string };
-    revision: string;
-  };
-  const found: Record<MismatchedFieldPaths<Changed, Status>, true> = {
-    ".agent.reason": true,
-    ".revision": true,
-  };
-  expect(Object.keys(found)).toEqual([".agent.reason", ".revision"]);
 });

@@ -11,8 +11,6 @@ import type { EtcdClusterArgs } from "../../../components/index.ts";
 import { parseStackConfig } from "../../../config.ts";
 import { renderJsonReport } from "../../../scripts/accept/report.ts";
 import { acceptanceStepNames } from "../../../scripts/accept/stepList.ts";
-import type { AgentState } from "../../../scripts/agent/adapters/machine/agentState.ts";
-import type { UpkeepState } from "../../../scripts/agent/upkeep/upkeepState.ts";
 import { recordCluster } from "../../support/cluster.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 import { testWith } from "../../support/programs.ts";
@@ -78,9 +76,9 @@ test("the fields of JSON for programs", () => {
     sshPrivateKey: "-----BEGIN not a key",
     etcdVersion: "3.6.17",
   };
-  // The agent's own types make a field that it renames an error here.
-  const agent: Required<AgentState> = { state: "waiting", wait: "volume", reason: "attaching" };
-  const upkeep: Partial<UpkeepState> = {
+  // scripts/agent/commands/typeAssertions.ts checks that the agent still has these fields.
+  const agent = { state: "waiting", wait: "volume", reason: "attaching" };
+  const upkeep = {
     at: 1,
     problems: { backup: "refused" },
     newest: { key: "backups/m1/a.db", takenAt: 1 },
