@@ -4,10 +4,11 @@ import { mkdirSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 
+import { agentCommands, computeAgentTimeout } from "../../../components/contract/api/agentApi.ts";
 import { loadUnder } from "./loadUnder.ts";
 
 const mockReportLimit = (seconds: number): Promise<never> =>
-  Promise.reject(new Error(`limit: ${seconds} s`));
+  Promise.reject(Object.assign(new Error("the time limit"), { seconds }));
 
 jest.mock("../../../scripts/agent/adapters/os/process.ts", () => ({
   ...jest.requireActual<object>("../../../scripts/agent/adapters/os/process.ts"),
@@ -54,21 +55,40 @@ afterAll(() => {
   rmSync(root, { recursive: true });
 });
 
-test.each<[string, number, number, () => Promise<unknown>]>([
-  ["etcd's restart", 120, 2520, () => load("adapters/os/systemd").restartEtcd()],
-  ["the command restart", 240, 2640, () => load("commands/handlers").commandHandlers.restart([])],
-  ["a restore", 600, 3000, () => load("adapters/etcd/snapshot").restoreSnapshot(restore)],
-  ["a drill", 300, 1900, () => load("adapters/etcd/restoredEtcd").inspectRestoredData(folders, 1)],
-  [
-    "a replay",
-    900,
-    3300,
-    () => load("adapters/etcd/replay").replayWalInSandbox({ ...folders, index: 1n }),
-  ],
-])("%s has %d s when empty, and %d s when full", async (_what, empty, full, run) => {
+/** Runs an operation on a database of this size, and returns the time limit that it sets. */
+async function readLimitSeconds(operation: () => Promise<unknown>, bytes: number) {
   mkdirSync(dirname(file), { recursive: true });
   writeFileSync(file, "");
-  await expect(run()).rejects.toThrow(`limit: ${empty} s`);
-  truncateSync(file, 8 * 2 ** 30);
-  await expect(run()).rejects.toThrow(`limit: ${full} s`);
+  truncateSync(file, bytes);
+  const thrown = await operation().catch((error: unknown) => error);
+  expect(thrown).toHaveProperty("seconds");
+  return (thrown as { seconds: number }).seconds;
+}
+
+const fullBytes = 8 * 2 ** 30;
+/** etcd reads an uncached database in pages of 4 KiB, and gp3 serves at most 3,000 a second. */
+const gp3PassSeconds = fullBytes / 4096 / 3000;
+
+const restartEtcd = () => load("adapters/os/systemd").restartEtcd();
+const runRestartCommand = () => load("commands/handlers").commandHandlers.restart([]);
+
+test.each<[string, number, () => Promise<unknown>]>([
+  ["etcd's restart", 3, restartEtcd],
+  ["the command restart", 3, runRestartCommand],
+  ["a restore", 3, () => load("adapters/etcd/snapshot").restoreSnapshot(restore)],
+  ["a drill", 2, () => load("adapters/etcd/restoredEtcd").inspectRestoredData(folders, 1)],
+  ["a replay", 3, () => load("adapters/etcd/replay").replayWalInSandbox({ ...folders, index: 1n })],
+])("%s gets the time to read a full database %d times from gp3", async (_what, passes, run) => {
+  const empty = await readLimitSeconds(run, 0);
+  expect(empty).toBeGreaterThan(0);
+  expect((await readLimitSeconds(run, fullBytes)) - empty).toBeGreaterThan(passes * gp3PassSeconds);
 });
+
+test.each([0, fullBytes])(
+  "with %d bytes, the command restart outlasts etcd's restart, and not its caller",
+  async (bytes) => {
+    const command = await readLimitSeconds(runRestartCommand, bytes);
+    expect(command).toBeGreaterThan(await readLimitSeconds(restartEtcd, bytes));
+    expect(computeAgentTimeout(agentCommands.restart, {})).toBeGreaterThanOrEqual(command);
+  },
+);

@@ -95,14 +95,15 @@ describe("revocation", () => {
 });
 
 describe("the rotation of the roots", () => {
+  const keysOf = (found: Awaited<ReturnType<typeof run>>) =>
+    found
+      .all("tls:index/privateKey:PrivateKey")
+      .map(({ name }) => name)
+      .filter((name) => name.startsWith("etcd-tls-"));
+
   test(
     "restarts etcd twice, and leaves no key of the first roots",
     async () => {
-      const keysOf = (found: Awaited<ReturnType<typeof run>>) =>
-        found
-          .all("tls:index/privateKey:PrivateKey")
-          .map(({ name }) => name)
-          .filter((name) => name.startsWith("etcd-tls-"));
       const [first, trusting, signing, last] = [
         await run({}),
         await run({ rootAuthorities: "1+2" }),
@@ -130,6 +131,16 @@ describe("the rotation of the roots", () => {
     },
     scaleDeadline(120_000),
   );
+
+  // Step 7 of docs/runbooks/someone-has-left.md relies on this.
+  test("a state that was copied during it has its final keys, and none of the next rotation's", async () => {
+    const copied = keysOf(await run({ rootAuthorities: "2+1" }));
+    const finished = keysOf(await run({ rootAuthorities: "2" }));
+    const rotatedAgain = keysOf(await run({ rootAuthorities: "3" }));
+    expect(finished.filter((name) => !copied.includes(name))).toEqual([]);
+    expect(rotatedAgain.filter((name) => copied.includes(name))).toEqual([]);
+    expect(rotatedAgain).toHaveLength(finished.length);
+  });
 
   test("a skipped step is refused, also in a cluster of an earlier release", () => {
     const before = { size: 3, certificateAuthorities: "1" };

@@ -37,10 +37,6 @@ test.each(calls.slice(0, 5))("nothing follows a failed %s", (failing) => {
   expect(pasteReplacement(failing)).toEqual(calls.slice(0, calls.indexOf(failing) + 1));
 });
 
-test("a rotation that is under way does not count", () => {
-  expect(readLeaverStep(7).text).toContain("finish it, then rotate the roots again");
-});
-
 test("the page has only the blocks that the lab's test pastes", () => {
   expect([1, 5, 8].map((step) => readLeaverStep(step).blocks.length)).toEqual([1, 1, 1]);
   expect(readPage(root, `docs/${leaverPage}`).blocks).toHaveLength(3);
