@@ -62,7 +62,7 @@ export type Example = {
   | { readonly refused: Value }
 );
 
-/** Another value for every setting. A new setting does not compile before it has one. */
+/** Another value for every setting. `make test` fails while a new setting has none. */
 export const examples: Readonly<Record<SettingPath, Example>> = {
   region: { refused: "eu-west-1" },
   clusterName: { refused: "another" },
