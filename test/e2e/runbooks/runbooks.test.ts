@@ -11,7 +11,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { chosen } from "../../../scripts/build/testRunner/chosen.ts";
-import { labEnvironment, make, repository, run } from "../lab/support.ts";
+import { labEnvironment, make, repository, run, uninterrupted } from "../lab/support.ts";
 import { rehearsals, scriptsOf } from "./rehearsals.ts";
 import { assertOnlyToleratedAlarms } from "../../support/toleratedAlarms.ts";
 
@@ -20,6 +20,7 @@ const tracked = readFileSync(config, "utf8");
 const scratch = mkdtempSync(join(tmpdir(), "etcd-runbooks-"));
 
 before(async () => {
+  Object.assign(process.env, uninterrupted);
   await make("down");
 });
 

@@ -111,6 +111,6 @@ describe("the rehearsals' scripts", () => {
   });
 
   test("a command that has to be refused fails the script if it succeeds", () => {
-    expect(scriptOf("after-a-volume-was-lost")).toContain("(! pulumi preview)");
+    expect(scriptOf("after-a-volume-was-lost")).toContain("(! pulumi preview --expect-no-changes)");
   });
 });
