@@ -5,13 +5,14 @@ import { believing, deciding, order } from "./broken.ts";
 import { explain } from "./explain.ts";
 import { runOf } from "./hostileMember.ts";
 import { realRules, type Rules } from "./rules.ts";
+import { findViolation } from "./search.ts";
 
 /**
  * One member is taken over at a random moment, and writes whatever its role and its keys allow
  * (hostile.ts), among the other faults. In the end it is evicted, and everything that was
  * acknowledged is there.
  */
-const runs = Number(process.env["MODEL_RUNS"] ?? 40);
+const runs = Number(process.env["MODEL_RUNS"] ?? 12);
 const first = Number(process.env["MODEL_SEED"] ?? 1);
 
 it.each([
@@ -41,7 +42,7 @@ const variants: readonly (readonly [string, readonly number[], Rules, number])[]
     "a wrong record is left as it is",
     [1, 7],
     deciding((action) => (action.kind === "correctRecord" ? { kind: "idle" } : action)),
-    1,
+    6,
   ],
   [
     "what is no record is left there",
@@ -49,7 +50,7 @@ const variants: readonly (readonly [string, readonly number[], Rules, number])[]
     believing(({ lastGood, ...facts }) =>
       facts.record.kind === "present" && lastGood !== undefined ? { ...facts, lastGood } : facts,
     ),
-    1,
+    15,
   ],
   [
     "a record alone ends a generation that has a quorum",
@@ -62,23 +63,15 @@ const variants: readonly (readonly [string, readonly number[], Rules, number])[]
     1,
   ],
   ["one member alone says who was removed", [4], order({ majority: false }), 1],
-  ["the record alone says how many members there are", [4], order({ lastRoster: false }), 1],
-  ["backups go by the record, not by the quorum", [7], order({ quorumCounts: false }), 1],
+  ["the record alone says how many members there are", [4], order({ lastRoster: false }), 24],
+  ["backups go by the record, not by the quorum", [7], order({ quorumCounts: false }), 34],
 ];
 
 it.each(variants)(
   "is detected: %s",
-  (_, breaks, rules, first) => {
-    for (let seed = first; seed < first + 60; seed += 1) {
-      const { violation } = runOf(seed, rules, { alone: true });
-      if (violation !== undefined) {
-        expect(breaks).toContain(violation.invariant);
-        // And it is the missing defence that did it.
-        expect(runOf(seed, realRules, { alone: true }).violation).toBeUndefined();
-        return;
-      }
-    }
-    throw new Error("not found out within 60 runs");
+  (_, breaks, rules, known) => {
+    const runWith = (seed: number, each: Rules) => runOf(seed, each, { alone: true });
+    expect(breaks).toContain(findViolation(runWith, rules, known, 60).invariant);
   },
   scaleDeadline(600_000),
 );

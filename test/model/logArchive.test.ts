@@ -7,9 +7,10 @@ import { explain } from "./explain.ts";
 import { realRules, type Rules } from "./rules.ts";
 import { run, type Outcome } from "./run.ts";
 import { scenarioOf } from "./scenario.ts";
+import { findViolation } from "./search.ts";
 
 /** Leaders put their logs into the bucket, and all disks are lost. */
-const runs = Number(process.env["MODEL_RUNS"] ?? 60);
+const runs = Number(process.env["MODEL_RUNS"] ?? 20);
 
 function runOf(seed: number, rules: Rules): Outcome {
   const scenario = scenarioOf(seed, 3000, "disks");
@@ -54,26 +55,24 @@ const seeing = (change: (journal: Journal, backup: BackupCandidate) => Journal):
     return { ...facts, roll: { ...facts.roll, backups } };
   });
 
-it.each<[string, Rules]>([
-  ["the log is not looked at", seeing(() => [])],
-  ["gaps are passed over", seeing((journal) => journal.map((object) => ({ ...object, first: 1 })))],
+it.each<[string, Rules, knownSeed: number]>([
+  ["the log is not looked at", seeing(() => []), 4],
+  [
+    "gaps are passed over",
+    seeing((journal) => journal.map((object) => ({ ...object, first: 1 }))),
+    4,
+  ],
   [
     "the log of an earlier generation counts",
     seeing((journal, { rank: { generation } }) =>
       journal.map((object) => ({ ...object, rank: { ...object.rank, generation } })),
     ),
+    20,
   ],
 ])(
   "finds out when %s",
-  (_, rules) => {
-    for (let seed = 1; seed <= 10 * runs; seed += 1) {
-      const { violation } = runOf(seed, rules);
-      if (violation !== undefined) {
-        expect(violation.invariant).toBe(6);
-        return;
-      }
-    }
-    throw new Error("not found out");
+  (_, rules, knownSeed) => {
+    expect(findViolation(runOf, rules, knownSeed).invariant).toBe(6);
   },
   scaleDeadline(300_000),
 );

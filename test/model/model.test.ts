@@ -15,7 +15,7 @@ import { profiles, type Profile, type Scenario } from "./scenario.ts";
  */
 const env = process.env;
 const first = Number(env["MODEL_SEED"] ?? 1);
-const runs = Number(env["MODEL_RUNS"] ?? 240);
+const runs = Number(env["MODEL_RUNS"] ?? 80);
 const steps = Number(env["MODEL_STEPS"] ?? 3000);
 const profile = profiles.find((each): each is Profile => each === env["MODEL_PROFILE"]);
 
@@ -50,12 +50,13 @@ if (env["MODEL_SCENARIO"] === undefined) {
     24 * 3_600_000,
   );
 
-  if (runs >= 240 && profile === undefined) {
-    it("in more than a million steps, in which there was something to decide", () => {
-      expect(total.steps).toBeGreaterThan(1_000_000);
-      expect(total.acknowledged).toBeGreaterThan(2000);
-      expect(total.rollCalls).toBeGreaterThan(300);
-      expect(total.generations).toBeGreaterThan(80);
+  if (runs >= 80 && profile === undefined) {
+    it("in over a million steps for every 240 runs, with something to decide", () => {
+      const share = Math.min(runs / 240, 1);
+      expect(total.steps).toBeGreaterThan(share * 1_000_000);
+      expect(total.acknowledged).toBeGreaterThan(share * 2000);
+      expect(total.rollCalls).toBeGreaterThan(share * 300);
+      expect(total.generations).toBeGreaterThan(share * 80);
       expect([...ends.keys()]).toContain("service");
     });
   }

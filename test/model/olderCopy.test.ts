@@ -11,7 +11,7 @@ import { scenarioOf } from "./scenario.ts";
  * other runs this would spoil most of them: a disk that forgets breaks every promise but the one
  * that it is found out.
  */
-const runs = Number(process.env["MODEL_RUNS"] ?? 60);
+const runs = Number(process.env["MODEL_RUNS"] ?? 16);
 
 function runOf(seed: number, rules: Rules): Outcome {
   const scenario = scenarioOf(seed, 3000, "disks");

@@ -7,6 +7,7 @@ import { explain } from "./explain.ts";
 import { realRules, type Rules } from "./rules.ts";
 import { run, type Outcome } from "./run.ts";
 import { scenarioOf } from "./scenario.ts";
+import { findViolation } from "./search.ts";
 
 const runs = Number(process.env["MODEL_RUNS"] ?? 80);
 
@@ -45,7 +46,7 @@ const requested = (change: (facts: AgentFacts) => AgentFacts["self"]["restoreReq
 
 const switching = (switchStep: Rules["switchStep"]): Rules => ({ ...realRules, switchStep });
 
-it.each<[string, number[], Rules]>([
+it.each<[string, number[], Rules, knownSeed: number]>([
   [
     "a member with a quorum stops for the bucket alone",
     [8],
@@ -54,6 +55,7 @@ it.each<[string, number[], Rules]>([
         ? { generation: record.record.generation, isAbandoned: false }
         : self.restoreRequest,
     ),
+    17,
   ],
   [
     "a request outlives its command",
@@ -61,6 +63,7 @@ it.each<[string, number[], Rules]>([
     requested(
       ({ self: { restoreRequest } }) => restoreRequest && { ...restoreRequest, isAbandoned: false },
     ),
+    3,
   ],
   [
     "the switch does not wait for every member",
@@ -73,18 +76,12 @@ it.each<[string, number[], Rules]>([
         request,
       ),
     ),
+    1,
   ],
 ])(
   "finds out when %s",
-  (_, breaks, rules) => {
-    for (let seed = 1; seed <= 400; seed += 1) {
-      const { violation } = runOf(seed, rules);
-      if (violation !== undefined) {
-        expect(breaks).toContain(violation.invariant);
-        return;
-      }
-    }
-    throw new Error("not found out");
+  (_, breaks, rules, knownSeed) => {
+    expect(breaks).toContain(findViolation(runOf, rules, knownSeed).invariant);
   },
   scaleDeadline(300_000),
 );

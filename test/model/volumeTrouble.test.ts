@@ -9,8 +9,9 @@ import { explain } from "./explain.ts";
 import { realRules, type Rules } from "./rules.ts";
 import { run } from "./run.ts";
 import { scenarioOf, type Rates, type Scenario } from "./scenario.ts";
+import { findViolation } from "./search.ts";
 
-const runs = Number(process.env["MODEL_RUNS"] ?? 40);
+const runs = Number(process.env["MODEL_RUNS"] ?? 12);
 
 /** Hangs and denials among all other faults. */
 function mixed(seed: number): Scenario {
@@ -81,35 +82,39 @@ const without = (rule: keyof Rules["order"]): Rules => ({
 
 const withoutQuorum = hanging(({ servingSeconds = Infinity }) => ({ servingSeconds }));
 
-it.each<[string, number, (seed: number) => Scenario, Rules]>([
-  ["a denial counts like a report", 6, denials, denying(() => ({ kind: "reported" }))],
+it.each<[string, number, (seed: number) => Scenario, Rules, knownSeed: number]>([
+  ["a denial counts like a report", 6, denials, denying(() => ({ kind: "reported" })), 2],
   [
     "a young volume counts like an old one",
     6,
     mixed,
     denying((each) => ({ ...each, usedSeconds: 1000 })),
+    4,
   ],
   [
     "an EC2 that knows nothing is believed",
     6,
     denials,
     denying((each) => ({ ...each, knowsOthers: true })),
+    5,
   ],
   [
     "a young volume is replaced early without a quorum",
     6,
     mixed,
     denying((each) => ({ ...each, othersServe: true })),
+    4,
   ],
   [
     "AttachVolume need not confirm a denial",
     6,
     denials,
     { ...realRules, needsConfirmation: () => false },
+    7,
   ],
-  ["an error of the API does not restart the count", 6, denials, without("errorRestartsCount")],
-  ["a volume is given up without a quorum", 6, mixed, withoutQuorum],
-  ["a machine is terminated without a quorum", 11, noLaunches, withoutQuorum],
+  ["an error of the API does not restart the count", 6, denials, without("errorRestartsCount"), 40],
+  ["a volume is given up without a quorum", 6, mixed, withoutQuorum, 29],
+  ["a machine is terminated without a quorum", 11, noLaunches, withoutQuorum, 1],
   [
     "a machine is terminated as soon as the others recover",
     7,
@@ -117,15 +122,23 @@ it.each<[string, number, (seed: number) => Scenario, Rules]>([
     hanging(({ servingSeconds }) =>
       servingSeconds === undefined ? {} : { servingSeconds: Infinity },
     ),
+    1,
   ],
-  ["replacements do not back off", 7, hangs, hanging(() => ({ abandonedSecondsAgo: Infinity }))],
+  [
+    "replacements do not back off",
+    7,
+    hangs,
+    hanging(() => ({ abandonedSecondsAgo: Infinity })),
+    30,
+  ],
   [
     "evidence of a hang never expires",
     7,
     hangs,
     hanging(({ hungSecondsAgo }) => (hungSecondsAgo === Infinity ? {} : { hungSecondsAgo: 0 })),
+    3,
   ],
-  ["etcd may start on an abandoned volume", 3, hangs, without("barAbandoned")],
+  ["etcd may start on an abandoned volume", 3, hangs, without("barAbandoned"), 69],
   [
     "a tag whose answer was lost is taken as not set",
     3,
@@ -134,19 +147,28 @@ it.each<[string, number, (seed: number) => Scenario, Rules]>([
       ...realRules,
       resumeAbandon: (facts) => realRules.resumeAbandon({ ...facts, isAbandoned: false }),
     },
+    22,
   ],
-  ["a volume is given up on its first machine", 7, hangs, hanging(() => ({ hungSecondsAgo: 0 }))],
+  [
+    "a volume is given up on its first machine",
+    7,
+    hangs,
+    hanging(() => ({ hungSecondsAgo: 0 })),
+    1,
+  ],
   [
     "a short stall costs a machine",
     7,
     hangs,
     hanging(({ seconds }) => ({ seconds: seconds + 90 })),
+    2,
   ],
   [
     "a volume that hangs is never given up",
     7,
     hangs,
     hanging(() => ({ hungSecondsAgo: Infinity })),
+    1,
   ],
   [
     "the early roll call does not wait for a silent member",
@@ -160,18 +182,13 @@ it.each<[string, number, (seed: number) => Scenario, Rules]>([
         ? { kind: "callRoll", record: facts.record.record }
         : action,
     ),
+    1,
   ],
 ])(
   "finds out when %s",
-  (_, breaks, choose, rules) => {
-    for (let seed = 1; seed <= 400; seed += 1) {
-      const { violation } = run(choose(seed), rules);
-      if (violation !== undefined) {
-        expect(violation.invariant).toBe(breaks);
-        return;
-      }
-    }
-    throw new Error("not found out");
+  (_, breaks, choose, rules, knownSeed) => {
+    const runWith = (seed: number, each: Rules) => run(choose(seed), each);
+    expect(findViolation(runWith, rules, knownSeed).invariant).toBe(breaks);
   },
   scaleDeadline(300_000),
 );

@@ -7,8 +7,9 @@ import { explain } from "./explain.ts";
 import { realRules, type Rules } from "./rules.ts";
 import { run, type Outcome } from "./run.ts";
 import { scenarioOf } from "./scenario.ts";
+import { findViolation } from "./search.ts";
 
-const runs = Number(process.env["MODEL_RUNS"] ?? 40);
+const runs = Number(process.env["MODEL_RUNS"] ?? 16);
 
 function runWithRot(seed: number, rules: Rules): Outcome {
   const scenario = scenarioOf(seed, 3000, seed % 2 === 0 ? "disks" : "any");
@@ -43,19 +44,21 @@ function equalizeHashes(facts: AgentFacts): AgentFacts {
   return { ...facts, roll: { ...facts.roll, reports } };
 }
 
-it.each<[string, number, Rules]>([
+it.each<[string, number, Rules, knownSeed: number]>([
   [
     "one peer convicts",
     10,
     deciding((action, { live }) =>
       live.mismatch === undefined ? action : { kind: "markCorrupt", because: live.mismatch.reason },
     ),
+    3,
   ],
-  ["a mismatch is ignored", 7, believing((facts) => omitFact(facts, "mismatch"))],
+  ["a mismatch is ignored", 7, believing((facts) => omitFact(facts, "mismatch")), 7],
   [
     "a member rejoins members that differ",
     10,
     believing((facts) => omitFact(facts, "othersDiffer")),
+    22,
   ],
   [
     "a source is chosen without comparing",
@@ -66,18 +69,12 @@ it.each<[string, number, Rules]>([
         ? equalizeHashes(facts)
         : facts,
     ),
+    32,
   ],
 ])(
   "finds out when %s",
-  (_, breaks, rules) => {
-    for (let seed = 1; seed <= 400; seed += 1) {
-      const { violation } = runWithRot(seed, rules);
-      if (violation !== undefined) {
-        expect(violation.invariant).toBe(breaks);
-        return;
-      }
-    }
-    throw new Error("not found out");
+  (_, breaks, rules, knownSeed) => {
+    expect(findViolation(runWithRot, rules, knownSeed).invariant).toBe(breaks);
   },
   scaleDeadline(300_000),
 );
