@@ -14,7 +14,9 @@ Object.assign(jest.requireActual<object>("@pulumi/pulumi/runtime/debuggable.js")
 });
 
 // It also takes one of every resource, for the engine, and Jest would source-map all of its frames.
-Object.assign(pulumi.Resource, { stackTrace: () => [] });
+Object.assign(jest.requireActual<object>("@pulumi/pulumi/runtime/stackTrace.js"), {
+  getStackTrace: () => [],
+});
 
 /** One registration. */
 export interface RecordedResource {

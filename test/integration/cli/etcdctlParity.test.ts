@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { closeSync, mkdirSync, openSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { constants } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
@@ -14,6 +14,7 @@ import { allocateAddress } from "../../support/etcd/addresses.ts";
 import { Ends, type Side } from "../../support/etcd/moveEnds.ts";
 import { buildStateWithOutputs, outputs } from "../../support/operatorStack.ts";
 import { until } from "../../support/poll.ts";
+import { shippedCommand } from "../../support/shippedCommand.ts";
 
 const addresses = { plain: allocateAddress(), ours: allocateAddress() };
 const ends = new Ends();
@@ -101,12 +102,12 @@ before(async () => {
     `--cert=${write("o.crt", operator.certificate)}`,
     `--key=${write("o.key", operator.key)}`,
   );
-  const [cwd, script] = [ends.folder, source("operator/etcdctl.ts")];
+  const cwd = ends.folder;
   plain = { side: sides[0], cwd: join(cwd, "plain"), command: ["etcdctl", ...access], ids: {} };
   ours = {
     side: sides[1],
     cwd: join(cwd, "ours"),
-    command: [process.execPath, script, "--"],
+    command: [process.execPath, shippedCommand, "etcdctl", "--"],
     ids: {},
   };
 });
@@ -129,7 +130,7 @@ async function run({ command, cwd, ids }: Runner, line: string, setup: Setup) {
   const args = (line.match(/'[^']*'|\S+/g) ?? []).map(
     (word) => ids[word] ?? word.replaceAll("'", ""),
   );
-  const stdin = openSync(write(`input-${command.length}`, setup.input ?? "unread\n"), "r");
+  const stdin = openSync(write(`input-${basename(cwd)}`, setup.input ?? "unread\n"), "r");
   const [file, ...words] = command;
   const child = execa(file, [...words, ...args], {
     cwd,
@@ -248,6 +249,18 @@ describe("etcdctl and ours", () => {
     });
   }
 
+  it("agree through the older script too, in input, output and exit code", async () => {
+    const command = [process.execPath, source("operator/etcdctl.ts"), "--"] as const;
+    for (const [line, code] of [
+      ["put older", 0],
+      ["watch -i", 3],
+    ] as const) {
+      const wanted = await run(plain, line, { input: "nonsense\n" });
+      assert.equal(wanted.code, code, wanted.stderr);
+      assert.deepEqual(await run({ ...ours, command }, line, { input: "nonsense\n" }), wanted);
+    }
+  });
+
   it("save a snapshot that etcdutl accepts", async () => {
     await execa("etcdutl", ["snapshot", "status", join(ours.cwd, "b.db")], { env });
   });
@@ -265,7 +278,7 @@ describe("etcdctl and ours", () => {
 
 describe("etcd-cluster", () => {
   const command = async (line: string) =>
-    execa(process.execPath, [source("cli/main/main.ts"), ...line.split(" ")], {
+    execa(process.execPath, [shippedCommand, ...line.split(" ")], {
       env,
       cwd: ours.cwd,
       reject: false,

@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { after, beforeEach, test } from "node:test";
 import { connect } from "node:tls";
 import { execa } from "execa";
@@ -15,6 +14,7 @@ import { description } from "../../support/operatorStack.ts";
 import { waitFor } from "../../support/poll.ts";
 import { reservePort } from "../../support/ports.ts";
 import { staging, startShell } from "../../unit/cli/twoAccounts.ts";
+import { shippedCommand } from "../../support/shippedCommand.ts";
 
 const shell = await startShell();
 const { file } = shell;
@@ -78,15 +78,18 @@ beforeEach(() => {
 const countSshCalls = (): number => readFileSync(file("ran"), "utf8").length;
 
 async function runAsAda(key: string, line: string, variables: Record<string, string> = {}) {
-  const main = join(import.meta.dirname, "../../../scripts/cli/main/main.ts");
   const words = `--cluster dev --region eu-central-1 --operator ada --ssh-key ${file(key)} ${line}`;
-  const { exitCode, stdout, stderr } = await execa(process.execPath, [main, ...words.split(" ")], {
-    env: { ...shell.variables, AWS_PROFILE: "staging", NODE_NO_WARNINGS: "1", ...variables },
-    extendEnv: false,
-    stdin: "ignore",
-    reject: false,
-    timeout: scaleDeadline(60_000),
-  });
+  const { exitCode, stdout, stderr } = await execa(
+    process.execPath,
+    [shippedCommand, ...words.split(" ")],
+    {
+      env: { ...shell.variables, AWS_PROFILE: "staging", NODE_NO_WARNINGS: "1", ...variables },
+      extendEnv: false,
+      stdin: "ignore",
+      reject: false,
+      timeout: scaleDeadline(60_000),
+    },
+  );
   return { exitCode, stdout, text: `${stdout} ${stderr}`.replace(/\s+/g, " ") };
 }
 

@@ -50,7 +50,7 @@ for (const sdk of sdks) {
       project = await createSdkProject(engine, sdk, program);
     });
     const up = (REFUSAL: string) =>
-      engine.pulumi(project, ["up", "--yes", "--skip-preview"], { REFUSAL });
+      engine.pulumi(project, ["up", "--yes", "--skip-preview"], { REFUSAL, STACK_TRACES: "1" });
 
     for (const when of ["at once", "later"]) {
       void test(`a refusal ${when} prints only its message, and runs no command`, async () => {

@@ -67,7 +67,6 @@ after(async () => {
 async function run(command: string): Promise<string> {
   const { failed, said } = await engine.pulumi(place, command.split(" "), {
     SETTINGS: JSON.stringify(settings),
-    PULUMI_SKIP_CHECKPOINTS: "true",
   });
   assert.ok(!failed, said);
   return said;

@@ -6,8 +6,7 @@ import { Etcd3 } from "etcd3";
 import { execa } from "execa";
 import { buildStateWithOutputs, outputs } from "../operatorStack.ts";
 import type { UpkeepCluster } from "./upkeepCluster.ts";
-
-const main = join(import.meta.dirname, "../../../scripts/cli/main/main.ts");
+import { shippedCommand } from "../shippedCommand.ts";
 
 /** A client of m1 that takes binary keys, and is faster than etcdctl. */
 export function connectToFirstMember(cluster: UpkeepCluster): Etcd3 {
@@ -39,7 +38,7 @@ words = [word.replace("$$", "$") for word in argv[argv.index("usage"):]]
 os.execv("${process.execPath}", ["node", "${cluster.agentProgram}", *words])
 `;
   writeFileSync(join(bin, "ssh"), ssh, { mode: 0o700 });
-  return execa(process.execPath, ["--no-warnings", main, "usage", ...args], {
+  return execa(process.execPath, ["--no-warnings", shippedCommand, "usage", ...args], {
     reject: false,
     stdin: "ignore",
     env: {

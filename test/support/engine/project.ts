@@ -7,6 +7,11 @@ import { buildSync } from "esbuild";
 
 import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
 
+/** The NODE_OPTIONS that spare a program ts-node, and the SDK's stack traces and serialiser. */
+export const quickStartOptions = ["../lab/noTsNode.cjs", "quickStart.cjs"]
+  .map((file) => `--require "${join(import.meta.dirname, file)}"`)
+  .join(" ");
+
 const program = `
 import { Topic } from "@pulumi/aws/sns/topic.js";
 import { runtime } from "@pulumi/pulumi";

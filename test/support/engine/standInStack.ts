@@ -20,9 +20,10 @@ import {
   repositoryRoot,
 } from "../../../lab/toolchain/engine.ts";
 import type { PulumiCheckpoint } from "../../../scripts/cli/stack/deployment.ts";
-import { buildProject } from "./project.ts";
+import { buildProject, quickStartOptions } from "./project.ts";
 import { createStandIn, type Operation, type Perform } from "./providers.ts";
 import type { World } from "./world.ts";
+import { shippedCommand } from "../shippedCommand.ts";
 
 export type Settings = Partial<EtcdClusterArgs>;
 
@@ -148,14 +149,17 @@ export class StandInStack {
 
   /** Runs `etcd-cluster` on the stack. Its calls to AWS go to `awsEndpoint`. */
   async runCli(awsEndpoint: string, ...args: string[]) {
-    const main = join(repositoryRoot, "scripts/cli/main/main.ts");
-    const { exitCode, stdout, stderr } = await this.spawn(process.execPath, [main, ...args], {
-      AWS_ENDPOINT_URL: awsEndpoint,
-      AWS_ACCESS_KEY_ID: "test",
-      AWS_SECRET_ACCESS_KEY: "test",
-      AWS_EC2_METADATA_DISABLED: "true",
-      NODE_OPTIONS: "",
-    });
+    const { exitCode, stdout, stderr } = await this.spawn(
+      process.execPath,
+      [shippedCommand, ...args],
+      {
+        AWS_ENDPOINT_URL: awsEndpoint,
+        AWS_ACCESS_KEY_ID: "test",
+        AWS_SECRET_ACCESS_KEY: "test",
+        AWS_EC2_METADATA_DISABLED: "true",
+        NODE_OPTIONS: "",
+      },
+    );
     return { exitCode, stdout, stderr };
   }
 
@@ -191,7 +195,6 @@ export class StandInStack {
     const { folder, product, projects } = this;
     const cwd = projects.get(product) ?? buildProject(product, join(folder, `${projects.size}`));
     projects.set(product, cwd);
-    const preloads = ["../lab/noTsNode.cjs", "quickStart.cjs"];
     return execa(program, args, {
       cwd,
       env: {
@@ -207,9 +210,7 @@ export class StandInStack {
         PULUMI_SKIP_CHECKPOINTS: "true",
         PULUMI_DIY_BACKEND_DISABLE_CHECKPOINT_BACKUPS: "true",
         NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"] ?? join(folder, "compiled"),
-        NODE_OPTIONS: preloads
-          .map((file) => `--require "${join(import.meta.dirname, file)}"`)
-          .join(" "),
+        NODE_OPTIONS: quickStartOptions,
         GOGC: "400",
         AWS_REGION: region,
         ...env,

@@ -36,8 +36,7 @@ import { allocateAddress, allocateRoster } from "./addresses.ts";
 import { EtcdProcesses } from "./etcdProcesses.ts";
 import { ensureDefaultEtcd, ensureEtcdVersion } from "./etcdPrograms.ts";
 import { prepareTlsListener } from "./tlsFlags.ts";
-
-const main = join(import.meta.dirname, "../../../scripts/cli/main/main.ts");
+import { shippedCommand } from "../shippedCommand.ts";
 
 /** Options that the agents of the first releases refuse. */
 const newerOptions = ["--since", "--until", "--encoding", "--plan"];
@@ -299,15 +298,19 @@ sys.exit(code)
     /** Runs `etcd-cluster`, after a module with the code `preload`. */
     async run(args: readonly (string | number)[], preload = "") {
       const before = `--import=data:text/javascript,${encodeURIComponent(preload)}`;
-      return execa(process.execPath, ["--no-warnings", before, main, ...args.map(String)], {
-        reject: false,
-        stdin: "ignore",
-        env: {
-          AWS_EC2_METADATA_DISABLED: "true",
-          AWS_ENDPOINT_URL: s3.endpoint,
-          PATH: `${folder}/bin:${process.env["PATH"] ?? ""}`,
+      return execa(
+        process.execPath,
+        ["--no-warnings", before, shippedCommand, ...args.map(String)],
+        {
+          reject: false,
+          stdin: "ignore",
+          env: {
+            AWS_EC2_METADATA_DISABLED: "true",
+            AWS_ENDPOINT_URL: s3.endpoint,
+            PATH: `${folder}/bin:${process.env["PATH"] ?? ""}`,
+          },
         },
-      });
+      );
     },
     async stop(): Promise<void> {
       await stopArchive();

@@ -21,6 +21,7 @@ import {
   repositoryRoot,
 } from "../../../lab/toolchain/engine.ts";
 import { region } from "./frontSupport.ts";
+import { quickStartOptions } from "../engine/project.ts";
 
 /**
  * The real engine with the lab's three providers as its plugins, and an empty backend of its own.
@@ -75,11 +76,14 @@ export class RealEngine {
   }
 }
 
+/** Speeds up the tests' own programs. A user's project, which needs ts-node, runs as it is. */
 function buildRuntimeVariables(project: string): Record<string, string> {
   const file = join(project, "Pulumi.yaml");
-  return existsSync(file) && /typescript"?: ?false/.test(readFileSync(file, "utf8"))
-    ? { NODE_OPTIONS: `--require "${join(import.meta.dirname, "noTsNode.cjs")}"` }
-    : {};
+  const isCheckout = project === repositoryRoot;
+  const isPlain = existsSync(file) && /typescript"?: ?false/.test(readFileSync(file, "utf8"));
+  if (!isCheckout && !isPlain) return {};
+  const conditions = isCheckout ? " --conditions=etcd-cluster-source" : "";
+  return { NODE_OPTIONS: quickStartOptions + conditions, PULUMI_SKIP_CHECKPOINTS: "true" };
 }
 
 async function installPlugins(plugins: string): Promise<void> {

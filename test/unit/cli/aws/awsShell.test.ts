@@ -19,10 +19,10 @@ import { description } from "../../../support/operatorStack.ts";
 import { poll } from "../../../support/poll.ts";
 import { needs } from "../../../support/programs.ts";
 import { production, staging, startShell, stateIn } from "../twoAccounts.ts";
+import { shippedCommand } from "../../../support/shippedCommand.ts";
 
 const shell = await startShell();
 const awsPort = Number(new URL(shell.variables.AWS_ENDPOINT_URL).port);
-const main = join(import.meta.dirname, "../../../../scripts/cli/main/main.ts");
 const dev = "--cluster dev --region eu-central-1";
 const device = `arn:aws:iam::${production}:mfa/ada`;
 const role = `role_arn=arn:aws:iam::${staging}:role/on-call`;
@@ -87,7 +87,7 @@ const inShell = (variables: object) =>
     reject: false,
   }) as const;
 const run = async (line: string, variables: object) =>
-  execa(process.execPath, [main, ...line.split(" ")], inShell(variables));
+  execa(process.execPath, [shippedCommand, ...line.split(" ")], inShell(variables));
 const keysOf = (account: string) => ({ AWS_ACCESS_KEY_ID: account, AWS_SECRET_ACCESS_KEY: "s" });
 const listChanges = () => shell.calls.filter((call) => /Update|Delete/.test(call));
 const unfencedBy = (accessKey: string) => [`${accessKey} eu-central-1 UpdateAutoScalingGroup`];
@@ -147,7 +147,7 @@ test("a proxy that refuses is named, without its password", async () => {
 
 /** Runs a command on a terminal, and answers its prompt later than the progress line is drawn. */
 async function answerMfaPrompt(line: string, AWS_PROFILE: string, keys: string) {
-  const command = `exec ${process.execPath} ${main} ${line}`;
+  const command = `exec ${process.execPath} ${shippedCommand} ${line}`;
   const child = execa("script", ["-qec", command, "/dev/null"], inShell({ AWS_PROFILE }));
   let shown = "";
   child.stdout.on("data", (chunk: Buffer) => (shown += chunk.toString()));

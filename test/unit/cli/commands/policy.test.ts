@@ -1,17 +1,16 @@
 /** Tests `etcd-cluster policy`, without a stack and without credentials. */
 
 import assert from "node:assert/strict";
-import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
 import {
   buildDeployPolicy,
   buildPreviewPolicy,
 } from "../../../../components/plan/policies/deployPolicies.ts";
+import { shippedCommand } from "../../../support/shippedCommand.ts";
 
-const main = join(import.meta.dirname, "../../../../scripts/cli/main/main.ts");
 const runCli = (line: string) =>
-  execa(process.execPath, ["--no-warnings", main, ...line.split(/\s+/)], {
+  execa(process.execPath, ["--no-warnings", shippedCommand, ...line.split(/\s+/)], {
     extendEnv: false,
     reject: false,
   });

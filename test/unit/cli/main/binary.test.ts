@@ -33,10 +33,10 @@ import { scaleDeadline } from "../../../support/deadline.ts";
 import { clusterResources } from "../../../support/operatorStack.ts";
 import { waitFor } from "../../../support/poll.ts";
 import { needs } from "../../../support/programs.ts";
+import { shippedCommand } from "../../../support/shippedCommand.ts";
 
 const folder = realpathSync(mkdtempSync(join(tmpdir(), "etcd-binary-")));
 const file = (name: string): string => join(folder, name);
-const binary = join(repositoryRoot, "components", "bin", "etcd-cluster.mjs");
 const place = {
   cwd: folder,
   env: { PATH: `${folder}:/usr/bin:/bin`, AWS_EC2_METADATA_DISABLED: "true" },
@@ -44,10 +44,9 @@ const place = {
   reject: false,
 } as const;
 const typed = async (...args: string[]) =>
-  execa(process.execPath, [binary, ...args], { ...place, stdin: "ignore" });
+  execa(process.execPath, [shippedCommand, ...args], { ...place, stdin: "ignore" });
 
-before(async () => {
-  await execa(process.execPath, [join(repositoryRoot, "scripts", "build", "cli.mjs")]);
+before(() => {
   writeFileSync(file("state"), JSON.stringify({ deployment: { resources: clusterResources() } }));
   const programs = {
     pulumi: `echo "$PULUMI_STACK in $PWD" > '${file("asked")}'; cat '${file("state")}'`,
@@ -179,7 +178,7 @@ test(
       return [(await run).exitCode, existsSync(file("restarted"))];
     };
     const onTerminal = async (keys: string) => {
-      const command = `${process.execPath} ${binary} restart m1`;
+      const command = `${process.execPath} ${shippedCommand} restart m1`;
       const child = execa("script", ["-qec", command, "/dev/null"], {
         ...place,
         timeout: scaleDeadline(60_000),
@@ -212,7 +211,10 @@ test(
 test("the keys are removed even after SIGKILL", async () => {
   rmSync(file("config"), { force: true });
   writeFileSync(file("slow"), "");
-  const child = execa(process.execPath, [binary, "logs", "m1"], { ...place, stdio: "ignore" });
+  const child = execa(process.execPath, [shippedCommand, "logs", "m1"], {
+    ...place,
+    stdio: "ignore",
+  });
   const { value: config } = await waitFor("ssh", 60, () =>
     Promise.resolve(readFileSync(file("config"), "utf8").trim() || undefined),
   );

@@ -13,6 +13,7 @@ import { description } from "../../../support/operatorStack.ts";
 import { findLeastPolicy, type AwsCall } from "../../../support/peopleAccess.ts";
 import { poll } from "../../../support/poll.ts";
 import { startShell } from "../twoAccounts.ts";
+import { shippedCommand } from "../../../support/shippedCommand.ts";
 
 const root = join(import.meta.dirname, "../../../..");
 const shell = await startShell();
@@ -102,17 +103,13 @@ const hasRunSsh = (): boolean => readFileSync(shell.file("ran"), "utf8").include
 
 async function runCommand(command: string, role: string) {
   const line = `--cluster dev --region eu-central-1 ${loginByRole[role] ?? ""} ${command} ${argumentsByCommand[command] ?? ""}`;
-  const child = execa(
-    process.execPath,
-    [join(root, "scripts/cli/main/main.ts"), ...line.trim().split(/ +/)],
-    {
-      env: { ...shell.variables, AWS_PROFILE: "staging", NODE_COMPILE_CACHE: shell.file("cache") },
-      extendEnv: false,
-      cwd: shell.file("."),
-      stdin: "ignore",
-      reject: false,
-    },
-  );
+  const child = execa(process.execPath, [shippedCommand, ...line.trim().split(/ +/)], {
+    env: { ...shell.variables, AWS_PROFILE: "staging" },
+    extendEnv: false,
+    cwd: shell.file("."),
+    stdin: "ignore",
+    reject: false,
+  });
   if (command.endsWith("--watch")) {
     const hasAsked = (name: string) => shell.requests.some(({ action }) => action === name);
     await poll(

@@ -8,11 +8,10 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { execa } from "execa";
 import { clusterResources } from "../../../support/operatorStack.ts";
+import { shippedCommand } from "../../../support/shippedCommand.ts";
 
-const main = fileURLToPath(new URL("../../../../scripts/cli/main/main.ts", import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), "etcd-restore-plan-"));
 const file = (name: string): string => join(folder, name);
 const aws = createServer((_, response) => {
@@ -54,7 +53,7 @@ const answer = {
 async function listWarnings(added: object, ...args: readonly string[]): Promise<string[]> {
   writeFileSync(file("m1"), JSON.stringify({ ...answer, ...added, canAttest: true }));
   writeFileSync(file("m2"), JSON.stringify({ ...answer, canAttest: false }));
-  const { stdout, stderr } = await execa(process.execPath, [main, "restore", ...args], {
+  const { stdout, stderr } = await execa(process.execPath, [shippedCommand, "restore", ...args], {
     env: {
       PATH: `${folder}:${process.env["PATH"]}`,
       AWS_ENDPOINT_URL: `http://127.0.0.1:${(aws.address() as AddressInfo).port}`,

@@ -21,6 +21,7 @@ import {
 import { getTargetCluster, deriveTargetCluster } from "../../../../scripts/cli/stack/target.ts";
 import { CommandRefusedError } from "../../../../scripts/cli/terminal/errors.ts";
 import { production, staging, startShell, stateIn } from "../twoAccounts.ts";
+import { shippedCommand } from "../../../support/shippedCommand.ts";
 
 const shell = await startShell();
 after(() => {
@@ -283,14 +284,15 @@ test("a command's outcome", () => {
 });
 
 test("a plan names its target, and the command leaves one event, with its outcome", async () => {
-  const main = join(import.meta.dirname, "../../../../scripts/cli/main/main.ts");
   for (const [line, outcome] of [
     ["restart m1", "notConfirmed"],
     ["replace m1 --confirm other", "refused"],
     ["unfence m1", "done"],
   ] as const) {
     enter(keys);
-    const { stderr } = await execa(process.execPath, [main, ...line.split(" ")], { reject: false });
+    const { stderr } = await execa(process.execPath, [shippedCommand, ...line.split(" ")], {
+      reject: false,
+    });
     assert.ok(stderr.includes(`target: cluster dev, stack dev, account ${staging}, eu-central-1`));
     const outcomes = [...shell.objects.values()].map((body) => /"outcome":"(\w+)"/.exec(body)?.[1]);
     assert.deepEqual(outcomes, [outcome], stderr);
