@@ -26,6 +26,7 @@ import {
   type PastCluster,
   type PastState,
 } from "../../fixtures/stateFixture.ts";
+import { isUpTo, listIntendedChanges } from "./intendedChanges.ts";
 
 let lab: TestLab;
 let engine: RealEngine;
@@ -57,191 +58,9 @@ interface State {
   readonly inputs?: Readonly<Record<string, unknown>>;
 }
 
-/** A change that is intended. */
-interface Intended {
-  readonly op: string;
-  readonly type: string;
-  /** Logical names; without them, all of the type. A replacement or deletion needs them. */
-  readonly names?: RegExp;
-  /** The only arguments that may differ; without them, any. */
-  readonly only?: readonly string[];
-  readonly reason: string;
-}
-
-/**
- * What this version may do to any cluster that runs. Everything else is an accident, or belongs in
- * these lists with its reason.
- */
-const expected: readonly Intended[] = [
-  {
-    op: "replace",
-    type: "aws:s3/bucketObjectv2:BucketObjectv2",
-    names: /^etcd-backup-expiry-/,
-    only: ["content"],
-    reason: "the same marker, now with the time of the expiry",
-  },
-  {
-    op: "replace",
-    type: "command:remote:Command",
-    names: /^etcd-resize$/,
-    reason: "nothing at AWS: the members are those that there are, so it does nothing",
-  },
-  {
-    op: "create",
-    type: "pulumi:index:Stash",
-    names: /^etcd-applied$/,
-    reason: "nothing at AWS: it tells whether a run has applied the settings",
-  },
-  {
-    op: "replace",
-    type: "command:remote:Command",
-    names: /^etcd-m[123]-(wait|repair|converge|back|bootstrap|verify)$/,
-    reason: "nothing at AWS: the command runs again on its member, which applies what is new",
-  },
-  {
-    op: "replace",
-    type: "command:local:Command",
-    names: /^etcd-reach$/,
-    reason: "nothing at AWS: it asks again whether the bastion answers",
-  },
-  {
-    op: "replace",
-    type: "aws:s3/bucketObjectv2:BucketObjectv2",
-    names: /^etcd-(backup-artifact-agent|m[123]-config)$/,
-    reason: "a new agent, and documents that name it; the old objects stay in the bucket",
-  },
-  {
-    op: "update",
-    type: "aws:s3/bucketObjectv2:BucketObjectv2",
-    names: /^etcd-m[123]-wanted$/,
-    reason: "it names the new document",
-  },
-  {
-    op: "create",
-    type: "aws:s3/bucketObjectv2:BucketObjectv2",
-    names: /^etcd-m[123]-logins$/,
-    reason: "it tells a member who may log in",
-  },
-  {
-    op: "create",
-    type: "command:remote:Command",
-    names: /^etcd-(bastion|m[123])-logins$/,
-    reason: "nothing at AWS, and without operators no account on the machine",
-  },
-  {
-    op: "update",
-    type: "command:remote:Command",
-    names: /^etcd-bastion-logins$/,
-    only: ["stdin"],
-    reason: "nothing at AWS: the bastion's sshd stops blocking an address after refused keys",
-  },
-  {
-    op: "update",
-    type: "aws:iam/role:Role",
-    only: ["forceDetachPolicies"],
-    reason: "nothing at AWS: the provider reads it when it deletes the role",
-  },
-  { op: "update", type: "aws:cloudwatch/metricAlarm:MetricAlarm", reason: "texts and thresholds" },
-  { op: "update", type: "aws:cloudwatch/dashboard:Dashboard", reason: "the same figures" },
-  { op: "create", type: "aws:cloudwatch/metricAlarm:MetricAlarm", reason: "new alarms" },
-  { op: "create", type: "etcd-cluster:index:Issued", reason: "nothing at AWS: for revocations" },
-  {
-    op: "replace",
-    type: "tls:index/locallySignedCert:LocallySignedCert",
-    names: /^etcd-tls-m[123]-(server|peer|agent)$/,
-    reason: "members' certificates last five years; their keys stay, and etcd does not restart",
-  },
-  {
-    op: "create",
-    type: "aws:s3/bucketObjectv2:BucketObjectv2",
-    names: /^etcd-backup-expiry-operator$/,
-    reason: "it tells the members when that certificate expires",
-  },
-  {
-    op: "create",
-    type: "aws:s3/bucketObjectv2:BucketObjectv2",
-    names: /^etcd-backup-description$/,
-    reason: "commands read it instead of the state",
-  },
-  {
-    op: "update",
-    type: "aws:s3/bucketLifecycleConfiguration:BucketLifecycleConfiguration",
-    reason: "events, replaced reports and unfinished uploads go",
-  },
-  {
-    op: "update",
-    type: "aws:s3/bucketServerSideEncryptionConfiguration:BucketServerSideEncryptionConfiguration",
-    reason: "the same KMS key without a Bucket Key, so that a viewer cannot decrypt backups",
-  },
-  {
-    op: "update",
-    type: "aws:s3/bucketPolicy:BucketPolicy",
-    only: ["policy"],
-    reason: "machines keep to their own places",
-  },
-  {
-    op: "update",
-    type: "aws:iam/rolePolicy:RolePolicy",
-    reason: "members write events, and mark a volume that hangs",
-  },
-];
-
-/** The recorded clusters that are older than 5541cc0. */
-const older: readonly string[] = ["a4414f4.json", "8a4a535.json"];
-
-/** What it may do to those as well. */
-const expectedOfOlder: readonly Intended[] = [
-  {
-    op: "create",
-    type: "command:local:Command",
-    reason: "nothing at AWS: it asks whether the bastion answers",
-  },
-  {
-    op: "replace",
-    type: "aws:ec2/instance:Instance",
-    names: /^etcd-bastion$/,
-    reason: "sshd's limits are in its boot script; its address and its host key stay",
-  },
-  {
-    op: "update",
-    type: "aws:s3/bucketObjectv2:BucketObjectv2",
-    names: /^etcd-backup-artifact-(etcd|node)$/,
-    reason: "the same files, now with the name of the key that encrypts them",
-  },
-  {
-    op: "create",
-    type: "etcd-cluster:index:Begun",
-    reason: "nothing at AWS: what a run leaves for the next one",
-  },
-  { op: "create", type: "etcd-cluster:index:Places", reason: "the same" },
-  {
-    op: "create",
-    type: "pulumi:index:Stash",
-    names: /^etcd-\S+-deletion-protection$/,
-    reason: "nothing at AWS: what keeps the cluster from being destroyed",
-  },
-  {
-    op: "create",
-    type: "aws:s3/bucketObjectv2:BucketObjectv2",
-    names: /^etcd-m[123]-wanted$/,
-    reason: "what a member follows until it has started once",
-  },
-  {
-    op: "update",
-    type: "aws:ec2/launchTemplate:LaunchTemplate",
-    reason: "another boot script, for the members' next machines",
-  },
-  { op: "update", type: "aws:autoscaling/group:Group", reason: "the same" },
-  {
-    op: "update",
-    type: "aws:lb/targetGroup:TargetGroup",
-    reason: "members that are about to stop keep the connections that they have",
-  },
-];
-
-function isExpected(file: string, { op, urn, detailedDiff }: Step): boolean {
+function isExpected(release: string, { op, urn, detailedDiff }: Step): boolean {
   const [type, name] = kindAndName(urn);
-  return [...expected, ...(older.includes(file) ? expectedOfOlder : [])].some(
+  return listIntendedChanges(release).some(
     (one) =>
       one.op === op &&
       one.type === type &&
@@ -299,17 +118,17 @@ function told({ op, urn, detailedDiff }: Step): string {
 
 void describe("a new version changes no cluster by accident", () => {
   for (const file of readdirSync(pastFolder)) {
-    void test(`one that ${file.replace(/\.json$/, "")} made`, async () => {
+    const release = file.replace(/\.json$/, "");
+    void test(`one that ${release} made`, async () => {
       // A preview does not know a document with new certificates. The test below has the default.
-      const hasYearlyCertificates = [...older, "5541cc0.json"].includes(file);
+      const hasYearlyCertificates = isUpTo(release, "5541cc0");
       const steps = await previewOver(
         readPast(file),
         hasYearlyCertificates ? { "etcd-cluster:certificateValidityDays": 365 } : {},
       );
-      assert.deepEqual(
-        steps.filter((step) => !isExpected(file, step) && !isBootScriptUpdate(step)).map(told),
-        [],
-      );
+      const isIntended = (step: Step) =>
+        isExpected(release, step) || (isUpTo(release, "61e7819") && isBootScriptUpdate(step));
+      assert.deepEqual(steps.filter((step) => !isIntended(step)).map(told), []);
       const documents = steps.filter(({ urn }) => /-m\d-config$/.test(urn));
       assert.equal(documents.length, 3);
       for (const { oldState, newState } of documents) {
@@ -320,13 +139,15 @@ void describe("a new version changes no cluster by accident", () => {
 });
 
 void test("another rootVolumeSizeGiB is for new machines: the bastion keeps its disk, which could not shrink", async () => {
-  const file = "5541cc0.json";
-  const steps = await previewOver(readPast(file), { "etcd-cluster:rootVolumeSizeGiB": 10 });
+  const release = "5541cc0";
+  const steps = await previewOver(readPast(`${release}.json`), {
+    "etcd-cluster:rootVolumeSizeGiB": 10,
+  });
   const templates = steps.filter(({ urn }) => urn.includes(":LaunchTemplate::"));
   assert.deepEqual(templates.map(isBootScriptUpdate), [false, false, false]);
   assert.deepEqual(
     steps
-      .filter((step) => !isExpected(file, step))
+      .filter((step) => !isExpected(release, step))
       .map(({ op, urn }) => [op, ...kindAndName(urn)].join(" "))
       .sort(),
     ["aws:autoscaling/group:Group", "aws:ec2/launchTemplate:LaunchTemplate"].flatMap((type) =>
@@ -343,8 +164,8 @@ async function previewOver(past: PastCluster, changed: object = {}): Promise<Ste
   const folder = join(engine.folder, "past");
   mkdirSync(folder);
   writeFileSync(join(folder, "Pulumi.yaml"), "name: etcd-cluster\nruntime: nodejs\n");
-  const run = async (cwd: string, args: string[], extra?: Record<string, string>) => {
-    const { failed, said, answer } = await engine.pulumi(cwd, [...args, "--stack", "dev"], extra);
+  const run = async (cwd: string, args: string[]) => {
+    const { failed, said, answer } = await engine.pulumi(cwd, [...args, "--stack", "dev"]);
     assert.ok(!failed, said);
     return answer;
   };
@@ -365,9 +186,7 @@ async function previewOver(past: PastCluster, changed: object = {}): Promise<Ste
   const tracked = stringify({ ...dev, config: { ...dev.config, ...past.settings, ...changed } });
   const config = join(folder, "config.yaml");
   writeFileSync(config, mergeStackConfig(tracked, "etcd-cluster", salt.encryptionsalt, artifacts));
-  const answer = await run(repositoryRoot, ["preview", "--json", "--config-file", config], {
-    NODE_OPTIONS: "--conditions=etcd-cluster-source",
-  });
+  const answer = await run(repositoryRoot, ["preview", "--json", "--config-file", config]);
   const { steps, changeSummary } = JSON.parse(answer) as {
     steps: Step[];
     changeSummary: Readonly<Record<string, number>>;
