@@ -58,22 +58,15 @@ export function makeVariables(known: readonly string[]): string[] {
 }
 
 /**
- * A script's path and the flags of its synopsis, which it has to accept in that form. Nothing for a
- * file that is no command.
+ * The scripts' paths and the flags of their synopses, which they have to accept in that form.
+ * Nothing for a file that is no command.
  */
-export function scriptFlags(script: string): string[] {
+export function scriptFlags(scripts: readonly string[]): string[] {
+  const args = [join(import.meta.dirname, "askScripts.ts"), ...scripts];
   // With an empty PATH, a script that overlooks --help finds neither Pulumi nor ssh.
-  const help = (...flags: string[]): SpawnSyncReturns<string> =>
-    run(process.execPath, [script, ...flags, "--help"], "/nonexistent");
-  const { stdout } = help();
-  if (stdout === "") return [];
-  const synopsis = stdout.split("\n", 1)[0] ?? "";
-  const flags = [...synopsis.matchAll(/(--[a-z][a-z-]*)( \w| \/)?/g)].map(([, flag = "", value]) =>
-    value === undefined ? [flag] : [flag, "VALUE"],
-  );
-  const { status, stderr } = help(...flags.flat());
-  if (status !== 0) throw new Error(`${script} refuses the flags of its own usage: ${stderr}`);
-  return [script, ...flags.map((words) => [script, ...words].join(" "))];
+  const { status, stdout, stderr } = run(process.execPath, args, "/nonexistent");
+  if (status !== 0) throw new Error(stderr);
+  return JSON.parse(stdout) as string[];
 }
 
 /**

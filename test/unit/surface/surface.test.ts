@@ -12,15 +12,11 @@ import { parseStackConfig } from "../../../config.ts";
 import { renderJsonReport } from "../../../scripts/accept/report.ts";
 import { acceptanceStepNames } from "../../../scripts/accept/stepList.ts";
 import { recordCluster } from "../../support/cluster.ts";
-import { scaleDeadline } from "../../support/deadline.ts";
 import { testWith } from "../../support/programs.ts";
 import { filesMatching, root } from "../docs/files.ts";
 import { jsonFields, makeTargets, makeVariables, printedJson, scriptFlags } from "./commandLine.ts";
 import { exportsOf } from "./exportedTypes.ts";
 import { assertOnlyGrows, linesOf } from "./goldenList.ts";
-
-// One test starts some forty processes, beside the lab.
-jest.setTimeout(scaleDeadline(600_000));
 
 const golden = (name: string): string => join(import.meta.dirname, "golden", `${name}.txt`);
 
@@ -57,7 +53,7 @@ testWith("make")("make's targets and variables", () => {
 
 test("the scripts' paths and flags", () => {
   const scripts = filesMatching(":(glob)scripts/operator/*.ts", "scripts/accept/accept.ts");
-  assertOnlyGrows(golden("scripts"), scripts.flatMap(scriptFlags));
+  assertOnlyGrows(golden("scripts"), scriptFlags(scripts));
 });
 
 test("the fields of JSON for programs", () => {
