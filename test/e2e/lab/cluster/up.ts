@@ -63,6 +63,56 @@ export function upTests(): void {
     await paste(others, 300);
   });
 
+  // This comes early, because the alarm that it creates again needs five minutes to be evaluated.
+  test("changes made in AWS's console are undone by refresh and up", async () => {
+    const options = {
+      region: "eu-central-1",
+      endpoint: labApiEndpoint,
+      credentials: labAdminCredentials,
+    };
+    const [ec2, cloudWatch] = [new EC2(options), new CloudWatch(options)];
+    const volume = memberNamed(members, "m1").volumeId;
+    const look = async () => {
+      const { SecurityGroupRules = [] } = await ec2.describeSecurityGroupRules({});
+      const { Tags = [] } = await ec2.describeTags({
+        Filters: [{ Name: "resource-id", Values: [volume] }],
+      });
+      const { MetricAlarms = [] } = await cloudWatch.describeAlarms({});
+      const rules = SecurityGroupRules.map((rule) =>
+        [rule.GroupId, rule.FromPort, rule.CidrIpv4, rule.ReferencedGroupInfo?.GroupId].join(" "),
+      );
+      return {
+        rules: rules.sort(),
+        tags: Tags.map(({ Key, Value }) => `${Key}=${Value}`).sort(),
+        alarms: MetricAlarms.map(({ AlarmName, Threshold }) => `${AlarmName} ${Threshold}`).sort(),
+      };
+    };
+    const was = await look();
+    const { SecurityGroupRules = [] } = await ec2.describeSecurityGroupRules({});
+    const peers = SecurityGroupRules.find(
+      ({ FromPort, IsEgress }) => FromPort === 2380 && IsEgress !== true,
+    );
+    assert.ok(peers?.GroupId !== undefined && peers.SecurityGroupRuleId !== undefined);
+    await ec2.revokeSecurityGroupIngress({
+      GroupId: peers.GroupId,
+      SecurityGroupRuleIds: [peers.SecurityGroupRuleId],
+    });
+    await ec2.createTags({ Resources: [volume], Tags: [{ Key: "Name", Value: "mine" }] });
+    await cloudWatch.deleteAlarms({ AlarmNames: ["etcd-dev-no-leader"] });
+    for (const command of ["refresh", "up"]) {
+      const done = await run("pulumi", [command, "--yes", "--skip-preview"], {
+        env: environment,
+        timeoutSeconds: 300,
+      });
+      assert.equal(done.code, 0, done.stdout);
+    }
+    assert.deepEqual(await look(), was);
+    await must("pulumi", ["preview", "--refresh", "--expect-no-changes"], {
+      env: environment,
+      timeoutSeconds: 300,
+    });
+  });
+
   test("a second up runs nothing again", async () => {
     const second = await run("pulumi", ["up", "--yes", "--json"], {
       env: environment,
@@ -121,56 +171,6 @@ export function upTests(): void {
     assert.deepEqual(await stateLines(environment), before_);
   });
 
-  test("changes made in AWS's console are undone by refresh and up", async () => {
-    const options = {
-      region: "eu-central-1",
-      endpoint: labApiEndpoint,
-      credentials: labAdminCredentials,
-    };
-    const [ec2, cloudWatch] = [new EC2(options), new CloudWatch(options)];
-    const volume = memberNamed(members, "m1").volumeId;
-    const look = async () => {
-      const { SecurityGroupRules = [] } = await ec2.describeSecurityGroupRules({});
-      const { Tags = [] } = await ec2.describeTags({
-        Filters: [{ Name: "resource-id", Values: [volume] }],
-      });
-      const { MetricAlarms = [] } = await cloudWatch.describeAlarms({});
-      const rules = SecurityGroupRules.map((rule) =>
-        [rule.GroupId, rule.FromPort, rule.CidrIpv4, rule.ReferencedGroupInfo?.GroupId].join(" "),
-      );
-      return {
-        rules: rules.sort(),
-        tags: Tags.map(({ Key, Value }) => `${Key}=${Value}`).sort(),
-        alarms: MetricAlarms.map(({ AlarmName, Threshold }) => `${AlarmName} ${Threshold}`).sort(),
-      };
-    };
-    const was = await look();
-    const { SecurityGroupRules = [] } = await ec2.describeSecurityGroupRules({});
-    const peers = SecurityGroupRules.find(
-      ({ FromPort, IsEgress }) => FromPort === 2380 && IsEgress !== true,
-    );
-    assert.ok(peers?.GroupId !== undefined && peers.SecurityGroupRuleId !== undefined);
-    await ec2.revokeSecurityGroupIngress({
-      GroupId: peers.GroupId,
-      SecurityGroupRuleIds: [peers.SecurityGroupRuleId],
-    });
-    await ec2.createTags({ Resources: [volume], Tags: [{ Key: "Name", Value: "mine" }] });
-    await cloudWatch.deleteAlarms({ AlarmNames: ["etcd-dev-no-leader"] });
-    // The update also ends the protection of the test before.
-    for (const command of ["refresh", "up"]) {
-      const done = await run("pulumi", [command, "--yes", "--skip-preview"], {
-        env: environment,
-        timeoutSeconds: 300,
-      });
-      assert.equal(done.code, 0, done.stdout);
-    }
-    assert.deepEqual(await look(), was);
-    await must("pulumi", ["preview", "--refresh", "--expect-no-changes"], {
-      env: environment,
-      timeoutSeconds: 300,
-    });
-  });
-
   test("the working tree is unchanged", async () => {
     const tracked = await must("git", [
       "status",
@@ -185,6 +185,7 @@ export function upTests(): void {
   });
 
   test("of two make up at once one works, the other says that one is running", async () => {
+    // The update also ends the deletion protection that an earlier test has turned on.
     const both = await Promise.all([make("up", {}, 600), make("up", {}, 600)]);
     const [worked, refused] = both.sort((one, other) => one.code - other.code);
     assert.equal(worked.code, 0, worked.stdout + worked.stderr);
