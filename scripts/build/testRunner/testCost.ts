@@ -27,8 +27,10 @@ export function readHostSeconds(): number {
 }
 
 export function recordFileCost(file: string, seconds: number): void {
-  const costFile = process.env["TEST_COST_FILE"];
-  if (costFile) appendFileSync(costFile, `${seconds.toFixed(1)}\t${relative(".", file)}\n`);
+  // The first list is the whole run's. The second is one step's, which shows its progress by it.
+  for (const list of [process.env["TEST_COST_FILE"], process.env["TEST_FINISHED_FILE"]]) {
+    if (list) appendFileSync(list, `${seconds.toFixed(1)}\t${relative(".", file)}\n`);
+  }
 }
 
 export function formatCostliestFiles(costFile: string, hostSeconds: number): string {

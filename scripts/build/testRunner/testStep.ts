@@ -27,6 +27,8 @@ export interface TestStep {
   readonly skip?: string | false;
   /** Prints the output when the step has ended, so that steps that run at once do not mix theirs. */
   readonly buffersOutput?: boolean;
+  /** Prints how many files have run, and the failures, instead of a line for every test. */
+  readonly isQuiet?: boolean;
 }
 
 export interface TestStepOutcome extends TestStepResults {
@@ -38,12 +40,14 @@ export function getStepFile(folder: string, { name }: TestStep): string {
   return join(folder, `${name.replaceAll("/", "_")}.report`);
 }
 
-function listReportFlags({ runner }: TestStep, report: string): string[] {
+function listReportFlags({ runner, isQuiet }: TestStep, report: string): string[] {
   if (runner === undefined) return [];
-  if (runner === "jest") return ["--ci", "--json", `--outputFile=${report}`];
+  // Jest's reporter `agent` prints only the files that fail. It has nothing to do with our agent.
+  const jestReporter = `--reporters=${isQuiet ? "agent" : "default"}`;
+  if (runner === "jest") return [jestReporter, "--ci", "--json", `--outputFile=${report}`];
   return [
     "--import=./scripts/build/testRunner/testCost.ts",
-    "--test-reporter=spec",
+    `--test-reporter=${isQuiet ? "./scripts/build/testRunner/quietReporter.ts" : "spec"}`,
     "--test-reporter-destination=stdout",
     "--test-reporter=tap",
     `--test-reporter-destination=${report}`,
@@ -52,6 +56,15 @@ function listReportFlags({ runner }: TestStep, report: string): string[] {
 
 const readIfWritten = (file: string): string =>
   existsSync(file) ? readFileSync(file, "utf8") : "";
+
+const progressIntervalMs = 20_000;
+
+/** Prints how many files a runner has listed as finished, until the returned timer is cleared. */
+function startProgress({ name }: TestStep, finishedList: string): NodeJS.Timeout {
+  return setInterval(() => {
+    console.log(`   ${name}: ${readIfWritten(finishedList).split("\n").length - 1} files done`);
+  }, progressIntervalMs);
+}
 
 /** @param folder takes the runner's report */
 export async function runTestStep(
@@ -63,8 +76,10 @@ export async function runTestStep(
   const [program, ...args] = step.command;
   const report = getStepFile(folder, step);
   const passedList = `${report}.passed`;
+  const finishedList = `${report}.finished`;
   const started = performance.now();
   console.log(`\n== ${name}`);
+  const progress = step.isQuiet ? startProgress(step, finishedList) : undefined;
   const result = await execa(program, [...args, ...listReportFlags(step, report), ...files], {
     cwd: repositoryRoot,
     preferLocal: true,
@@ -77,11 +92,13 @@ export async function runTestStep(
       TEST_RESULTS_DIR: undefined,
       TEST_COST_FILE: costFile,
       TEST_PASSED_FILE: passedList,
+      TEST_FINISHED_FILE: finishedList,
       ...step.env,
     },
     all: true,
     ...(step.buffersOutput ? {} : ({ stdout: "inherit", stderr: "inherit" } as const)),
   });
+  clearInterval(progress);
   if (result.all) console.log(result.all);
   const written = readIfWritten(report);
   const parse = runner && { jest: parseJestReport, node: parseTapReport }[runner];

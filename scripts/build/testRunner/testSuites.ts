@@ -29,6 +29,7 @@ const etcdVersionSensitiveTests = [
   "cli/pastRandom",
   "etcd/balancerCheck",
   "etcd/certificates",
+  "etcd/etcdMemory",
   "etcd/modelAgainstEtcd",
 ].map((name) => `test/integration/${name}.test.ts`);
 
@@ -36,6 +37,17 @@ const etcdVersionSensitiveTests = [
 const packageBuildTests = ["checkout", "package", "reference", "schema"].map(
   (name) => `test/integration/package/${name}.test.ts`,
 );
+
+/**
+ * Integration tests that run Pulumi, and no etcd. Nothing in them depends on timing, so they use the
+ * processor while the lab's tests wait.
+ */
+const engineTests = [
+  ...listTestFiles("test/integration/engine"),
+  ...["clientLedger", "componentParts", "incidents", "partsAlone", "pastStates"].map(
+    (name) => `test/integration/package/${name}.test.ts`,
+  ),
+];
 
 function listProjectFiles(...patterns: string[]): string[] {
   const args = ["ls-files", "-zco", "--exclude-standard", ...patterns];
@@ -63,12 +75,42 @@ function listTestFiles(folder: string): string[] {
 
 const typeCacheFlags = ["--incremental", "--tsBuildInfoFile", "node_modules/.cache/types.json"];
 
-/** The steps of `npm test`, which need no root. */
-const unitTestSteps: TestStep[] = [
-  { name: "types", command: ["npm", "run", "--silent", "typecheck", "--", ...typeCacheFlags] },
-  { name: "unit tests", command: ["jest"], runner: "jest" },
-  buildNodeTestStep("command tests", listTestFiles("test/unit/cli"), ["--test-concurrency=4"]),
+const cores = Math.min(availableParallelism(), 6);
+
+/** A large young generation spares programs that allocate much a good part of their collections. */
+const roomyNode = ["node", "--min-semi-space-size=64", "--max-semi-space-size=128"] as const;
+const jest = [...roomyNode, "node_modules/jest/bin/jest.js"] as const;
+
+const commandTestStep = buildNodeTestStep("command tests", listTestFiles("test/unit/cli"), [
+  `--test-concurrency=${cores}`,
+  // This builds the command once, instead of in each file that finds it stale.
+  "--test-global-setup=./test/support/shippedCommand.ts",
+]);
+
+/** The stages of `npm test`, which need no root. */
+const unitTestStages: TestStage[] = [
+  {
+    steps: [
+      { name: "types", command: ["npm", "run", "--silent", "typecheck", "--", ...typeCacheFlags] },
+    ],
+  },
+  {
+    steps: [
+      { name: "unit tests", command: jest, runner: "jest", isQuiet: true },
+      { ...commandTestStep, isQuiet: true },
+    ],
+    atOnce: 2,
+  },
 ];
+
+const isRoot = process.getuid?.() === 0;
+const skip = !isRoot && "need root, for mounts, namespaces and Debian packages";
+const ownNetwork = isRoot ? ["--import=./scripts/build/testNetwork.ts"] : [];
+
+function buildIntegrationStep(name: string, files: readonly string[], atOnce: number): TestStep {
+  const options = [...ownNetwork, `--test-concurrency=${atOnce}`];
+  return { ...buildNodeTestStep(name, files, options), skip };
+}
 
 /** A linter from Debian's packages, which only root can install. */
 function buildHostLintStep(program: string, ...patterns: string[]): TestStep {
@@ -79,10 +121,10 @@ function buildHostLintStep(program: string, ...patterns: string[]): TestStep {
   };
 }
 
-/** Everything that needs no lab machines, the cheapest first. */
-function buildQuickTestStages(): TestStage[] {
-  const isRoot = process.getuid?.() === 0;
-  const ownNetwork = isRoot ? ["--import=./scripts/build/testNetwork.ts"] : [];
+/** The stages of `make test`, the cheapest first; without `labSteps`, of `make test-quick`. */
+function buildMakeTestStages(
+  labSteps: readonly TestStep[] = buildLabTestSteps("test/e2e/lab"),
+): TestStage[] {
   const longSuiteFiles = listProjectFiles("test/e2e/*.ts", "test/bench/*.ts");
   const checks: TestStep[] = [
     {
@@ -99,27 +141,32 @@ function buildQuickTestStages(): TestStage[] {
     buildHostLintStep("flake8", "*.py"),
     { name: "structure", command: ["npm", "run", "--silent", "structure"] },
     { name: "knip", command: ["knip", "--no-config-hints"] },
-    { name: "prettier", command: ["prettier", "--check", "--cache", "--log-level=warn", "."] },
-    { name: "eslint", command: ["node", "scripts/build/testLint.ts"] },
+    {
+      name: "prettier",
+      command: [
+        ...roomyNode,
+        "node_modules/.bin/prettier",
+        "--check",
+        "--cache",
+        "--log-level=warn",
+        ".",
+      ],
+    },
+    { name: "eslint", command: [...roomyNode, "scripts/build/testLint.ts"] },
     buildNodeTestStep("package", packageBuildTests, ownNetwork),
   ];
   const files = ["test/integration", "test/e2e/clients"]
     .flatMap(listTestFiles)
-    .filter((file) => !packageBuildTests.includes(file));
-  const cores = Math.min(availableParallelism(), 6);
-  const skip = !isRoot && "need root, for mounts, namespaces and Debian packages";
+    .filter((file) => ![...packageBuildTests, ...engineTests].includes(file));
   const integration: TestStep = {
     // Integration tests wait for etcd and for timeouts half of the time.
-    ...buildNodeTestStep("integration tests", files, [
-      ...ownNetwork,
-      `--test-concurrency=${2 * cores}`,
-    ]),
+    ...buildIntegrationStep("integration tests", files, 2 * cores),
     // curl is the only client under test that needs no installation.
     env: { CLIENT: "curl" },
-    skip,
   };
+  const engine = buildIntegrationStep("engine tests", engineTests, cores);
   return [
-    { steps: unitTestSteps },
+    ...unitTestStages,
     { steps: checks.map((step) => ({ ...step, buffersOutput: true })), atOnce: cores },
     {
       steps: [
@@ -127,11 +174,15 @@ function buildQuickTestStages(): TestStage[] {
         integration,
       ],
     },
+    {
+      // Each file of test/e2e/lab has a lab of its own name, so two can run at once.
+      steps: [
+        { ...engine, command: ["nice", "-n", "5", ...engine.command], isQuiet: true },
+        ...labSteps,
+      ],
+      atOnce: 2,
+    },
   ];
-}
-
-function buildMakeTestStages(): TestStage[] {
-  return [...buildQuickTestStages(), { steps: buildLabTestSteps("test/e2e/lab") }];
 }
 
 /** Tests that share the host's lab run one file after another, each in its own process. */
@@ -188,7 +239,7 @@ function buildExampleTestSteps(scratchFolder: string): TestStep[] {
 /** Runs the simulation with many seeds that the unit tests do not use. */
 const longSimulationStep: TestStep = {
   name: "model",
-  command: ["jest"],
+  command: jest,
   runner: "jest",
   files: ["test/model/model.test.ts"],
   env: {
@@ -197,13 +248,30 @@ const longSimulationStep: TestStep = {
   },
 };
 
+/** Runs the simulation's special scenarios with more seeds than the unit tests do. */
+const moreScenariosStep: TestStep = {
+  name: "the model's scenarios",
+  command: jest,
+  runner: "jest",
+  files: listTestFiles("test/model").filter((file) => !longSimulationStep.files?.includes(file)),
+  env: { MODEL_RUNS: "80" },
+};
+
+function buildRepetitionSteps(): TestStep[] {
+  const search = ["grep", "--untracked", "-l", "support/repetitions.ts", "test/integration"];
+  const files = execaSync("git", search, { cwd: repositoryRoot }).stdout.split("\n");
+  // The files take turns on the host's network, where they can download what they need.
+  const step = buildNodeTestStep("repetitions", files, ["--test-concurrency=1"]);
+  return [{ ...step, env: { ALL_REPETITIONS: "1" } }];
+}
+
 /** The suites whose runner in test/suites.tsv is `special`: they need more than a list of files. */
 const specialSuiteBuilders: Readonly<Record<string, (scratchFolder: string) => TestStep[]>> = {
-  unit: () => unitTestSteps,
   failed: () => selectFailedSteps(failedFilesFolder, buildMakeTestStages()),
   journal: buildLogArchiveBenchSteps,
   examples: buildExampleTestSteps,
-  model: () => [longSimulationStep],
+  model: () => [longSimulationStep, moreScenariosStep],
+  repetitions: buildRepetitionSteps,
   etcd: () => [
     {
       // This suite needs no root, so its files take turns on the host's loopback addresses.
@@ -221,7 +289,8 @@ export async function buildSuiteStages(
   scratchFolder: string,
 ): Promise<TestStage[]> {
   if (selection === undefined) return buildMakeTestStages();
-  if (selection === "quick") return buildQuickTestStages();
+  if (selection === "quick") return buildMakeTestStages([]);
+  if (selection === "unit") return unitTestStages;
   const suites = readTestSuites(repositoryRoot);
   const { runner, path = "" } = suites.find(({ name }) => name === selection) ?? {};
   if (runner === "files") return [{ steps: buildLabTestSteps(path) }];

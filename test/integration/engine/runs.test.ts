@@ -18,6 +18,7 @@ import {
   type History,
 } from "./judge.ts";
 import { createDraw, drawChange, drawForbiddenChange, drawWay, type Way } from "./steps.ts";
+import { allRepetitions } from "../../support/repetitions.ts";
 
 const maxSequenceSteps = 10;
 
@@ -35,7 +36,14 @@ const initial: Config = { ...created, revokedClientKeys: { app: 1 } };
 
 function listSequences(): { seed: number; steps: number }[] {
   const { SEED, STEPS } = process.env;
-  if (!SEED && !STEPS) return [6, 59, 4015].map((seed) => ({ seed, steps: 2 }));
+  if (!SEED && !STEPS) {
+    if (allRepetitions) return [6, 59, 4015].map((seed) => ({ seed, steps: 2 }));
+    // What partialRuns.test.ts leaves out: --target-dependents, Ctrl-C and an earlier config.
+    return [
+      { seed: 6, steps: 1 },
+      { seed: 4015, steps: 2 },
+    ];
+  }
   const [first, total] = [Number(SEED || 1), Number(STEPS || maxSequenceSteps)];
   assert.ok(Number.isInteger(first) && total >= 1, "SEED and STEPS are numbers");
   return Array.from({ length: Math.ceil(total / maxSequenceSteps) }, (_, index) => ({

@@ -87,6 +87,32 @@ test("only the files that failed are repeated, until they pass", async (t) => {
   assert.deepEqual(selectFailedSteps(folder, stages), []);
 });
 
+test("a quiet step prints only what fails, with the output of that file", async (t) => {
+  const log = t.mock.method(console, "log", () => undefined);
+  const print = async (name: string, body: string) => {
+    log.mock.resetCalls();
+    const files = [writeTest("noisy", 'console.log("noise")'), writeTest(name, body)];
+    await runStep({ ...buildStep(files), isQuiet: true });
+    const printed = log.mock.calls
+      .slice(1, -1)
+      .map((call) => String(call.arguments[0]))
+      .join();
+    assert.doesNotMatch(printed, /noise/);
+    return printed;
+  };
+  assert.equal(await print("passes", ""), "");
+  assert.match(
+    await print("throws", 'console.error("a clue"); throw new Error("wrong")'),
+    /✖ it \(\S+throws.test.ts:1\)\nError: wrong\n +at [^]*throws.test.ts:\na clue$/m,
+  );
+  assert.match(await print("unparsed", "("), /unparsed.test.ts:\n[^]*SyntaxError/);
+  assert.match(await print("killed", "process.kill(process.pid, 9)"), /signal: 'SIGKILL'/);
+  assert.match(
+    await print("late", 'setTimeout(() => { throw new Error("too late"); }, 50)'),
+    /Error: too late/,
+  );
+});
+
 test("no step starts after a failure, except in a long suite", async (t) => {
   t.mock.method(console, "log", () => undefined);
   const stages = [["true", "false", "echo"], ["pwd"]].map((names) => ({

@@ -83,9 +83,13 @@ async function asked<Question, Answer>(
     const backup = { member: "m1", rank: rank(index), revision, takenAt: timeOf(index) };
     s3.objects.set(buildBackupKey({ ...backup, sha256: sha256Of(bytes) }), bytes);
   }
+  // The bucket finds an object by a binary search, which visits the same places again and again.
+  const made = new Map<number, readonly [string, Buffer]>();
   s3.series = {
     length: last - first + 1,
     at: (place) => {
+      const known = made.get(place);
+      if (known !== undefined) return known;
       const index = first + place;
       const bytes = encodeOnePut(term, index);
       const object = {
@@ -94,7 +98,9 @@ async function asked<Question, Answer>(
         first: index,
         committedAt: committed(index),
       };
-      return [buildArchiveKey({ ...object, sha256: sha256Of(bytes), isRecent: true }), bytes];
+      const key = buildArchiveKey({ ...object, sha256: sha256Of(bytes), isRecent: true });
+      made.set(place, [key, bytes]);
+      return [key, bytes];
     },
   };
   await s3.start();

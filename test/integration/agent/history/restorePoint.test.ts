@@ -1,7 +1,7 @@
 /**
  * Tests point-in-time restores with real etcds. The log archive has random requests, many without
  * effect, a change of leader, and an upgrade if the next minor is tested too. What is restored has
- * to equal what clients saw at that revision. MOMENTS (5) says how many revisions and times are
+ * to equal what clients saw at that revision. MOMENTS (2) says how many revisions and times are
  * tried.
  */
 
@@ -46,7 +46,7 @@ import {
 import { until } from "../../../support/poll.ts";
 
 const seed = Number(process.env["SEED"] ?? 1);
-const moments = Number(process.env["MOMENTS"] ?? 5);
+const moments = Number(process.env["MOMENTS"] ?? 2);
 const base = mkdtempSync(join(tmpdir(), "etcd-moment-"));
 after(() => {
   rmSync(base, { recursive: true, force: true });

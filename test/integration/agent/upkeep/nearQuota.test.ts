@@ -15,6 +15,7 @@ import { BootedAgent } from "../../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { connectToFirstMember } from "../../../support/agent/usageCommand.ts";
 import { eventually, until, waitFor } from "../../../support/poll.ts";
+import { repetition } from "../../../support/repetitions.ts";
 
 const quotaBytes = Number(process.env["QUOTA_MIB"] ?? 64) * 2 ** 20;
 const writeSeconds = Number(process.env["WRITE_SECONDS"] ?? 70);
@@ -113,38 +114,42 @@ describe("near the quota", { concurrency: true }, () => {
     [1, "a cluster of one"],
     [3, "a cluster with a dead member"],
   ] as const) {
-    it(`${what} refuses no overwrite, and keeps most of the history`, async (context) => {
-      const { cluster, client, readMetric, fillTo, startAgents } = await startStage(
-        context,
-        size,
-        "1h",
-      );
-      await fillTo(0.55);
-      await startAgents();
-      const began = performance.now();
-      let [longestMs, fewestKept] = [0, Infinity];
-      for (let at = 0; at < writeSeconds * putsPerSecond; at += 1) {
-        await sleep(Math.max(0, began + (1000 * at) / putsPerSecond - performance.now()));
-        const sent = performance.now();
-        const { header } = await client.put(`key-${at % 100}`).value(value);
-        longestMs = Math.max(longestMs, performance.now() - sent);
-        if (at % 16 !== 0) continue;
-        const [compacted = 0] = await readMetric(compactRevision);
-        if (compacted > 0) fewestKept = Math.min(fewestKept, Number(header.revision) - compacted);
-      }
-      const keptShare = (fewestKept * value.length) / quotaBytes;
-      const sizes = await readMetric("etcd_mvcc_db_total_size_in_bytes");
-      context.diagnostic(
-        `longest put: ${longestMs.toFixed(0)} ms; of the quota, least history: ${keptShare.toFixed(2)}, largest file: ${(Math.max(...sizes) / quotaBytes).toFixed(2)}`,
-      );
-      assert.ok(keptShare > 1 / 3 && keptShare < 1, `history took ${keptShare} of the quota`);
-      assert.deepEqual(
-        await readMetric(defragmentations),
-        sizes.map(() => 0),
-      );
-      assert.match(readEvents(cluster), /compacted before their retention ends/);
-      assert.doesNotMatch(readEvents(cluster), /NOSPACE/);
-    });
+    it(
+      `${what} refuses no overwrite, and keeps most of the history`,
+      size === 1 ? repetition : {},
+      async (context) => {
+        const { cluster, client, readMetric, fillTo, startAgents } = await startStage(
+          context,
+          size,
+          "1h",
+        );
+        await fillTo(0.55);
+        await startAgents();
+        const began = performance.now();
+        let [longestMs, fewestKept] = [0, Infinity];
+        for (let at = 0; at < writeSeconds * putsPerSecond; at += 1) {
+          await sleep(Math.max(0, began + (1000 * at) / putsPerSecond - performance.now()));
+          const sent = performance.now();
+          const { header } = await client.put(`key-${at % 100}`).value(value);
+          longestMs = Math.max(longestMs, performance.now() - sent);
+          if (at % 16 !== 0) continue;
+          const [compacted = 0] = await readMetric(compactRevision);
+          if (compacted > 0) fewestKept = Math.min(fewestKept, Number(header.revision) - compacted);
+        }
+        const keptShare = (fewestKept * value.length) / quotaBytes;
+        const sizes = await readMetric("etcd_mvcc_db_total_size_in_bytes");
+        context.diagnostic(
+          `longest put: ${longestMs.toFixed(0)} ms; of the quota, least history: ${keptShare.toFixed(2)}, largest file: ${(Math.max(...sizes) / quotaBytes).toFixed(2)}`,
+        );
+        assert.ok(keptShare > 1 / 3 && keptShare < 1, `history took ${keptShare} of the quota`);
+        assert.deepEqual(
+          await readMetric(defragmentations),
+          sizes.map(() => 0),
+        );
+        assert.match(readEvents(cluster), /compacted before their retention ends/);
+        assert.doesNotMatch(readEvents(cluster), /NOSPACE/);
+      },
+    );
   }
 
   it("full files are defragmented beside a dead member, as soon as no snapshot, lock or full volume prevents it", async (context) => {
