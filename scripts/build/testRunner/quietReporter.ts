@@ -15,6 +15,9 @@ export default async function* reportFailures(
       const file = relative(".", data.file ?? "");
       const end = type === "test:diagnostic" ? "\n" : "";
       outputByFile.set(file, (outputByFile.get(file) ?? "") + data.message + end);
+    } else if (type === "test:summary" && !data.success && data.file !== undefined) {
+      // A failure names the module that defines the test, which may not be the test file.
+      failedFiles.add(relative(".", data.file));
     } else if (type === "test:fail") {
       const file = relative(".", data.file ?? "");
       const { error } = data.details;

@@ -105,6 +105,14 @@ test("a quiet step prints only what fails, with the output of that file", async 
     await print("throws", 'console.error("a clue"); throw new Error("wrong")'),
     /✖ it \(\S+throws.test.ts:1\)\nError: wrong\n +at [^]*throws.test.ts:\na clue$/m,
   );
+  writeModule(
+    "cases.ts",
+    'import { test } from "node:test"; await test("shared", () => { throw 1; });',
+  );
+  assert.match(
+    await print("imports", 'console.log("a clue"); return import("./cases.ts")'),
+    /imports.test.ts:\na clue$/m,
+  );
   assert.match(await print("unparsed", "("), /unparsed.test.ts:\n[^]*SyntaxError/);
   assert.match(await print("killed", "process.kill(process.pid, 9)"), /signal: 'SIGKILL'/);
   assert.match(

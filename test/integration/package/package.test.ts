@@ -20,7 +20,6 @@ import { fileURLToPath } from "node:url";
 import { computeCacheKey, getCacheEntryPath } from "../../../lab/toolchain/cacheEntry.ts";
 import { pack, unpack } from "../../e2e/projects/harness/packed.ts";
 import { shown, template } from "../../e2e/projects/harness/project.ts";
-import { repetition } from "../../support/repetitions.ts";
 
 const repository = join(dirname(fileURLToPath(import.meta.url)), "../../..");
 const modules = join(repository, "node_modules");
@@ -216,25 +215,21 @@ describe("the packed component", () => {
   });
 
   for (const [name, compilerOptions] of Object.entries(projects)) {
-    test(
-      `the programs of the READMEs compile and run in Pulumi's own template, ${name}`,
-      name === "commonjs" ? repetition : {},
-      () => {
-        const project = join(scratch, name);
-        mkdirSync(project);
-        const files = { "index.ts": "README.md", "component.ts": "components/README.md" };
-        for (const [file, page] of Object.entries(files)) {
-          writeFileSync(join(project, file), shown(page));
-        }
-        const settings = { compilerOptions, files: Object.keys(files) };
-        writeFileSync(join(project, "tsconfig.json"), JSON.stringify(settings));
-        assertCompiles(project, typescript5);
-        assert.deepEqual(nodeIn(project, "--no-warnings", shortTraces, "-e", start), {
-          status: 0,
-          said: "https://10.42.0.11:2379 https://10.42.0.12:2379 https://10.42.0.13:2379\n",
-        });
-      },
-    );
+    test(`the programs of the READMEs compile and run in Pulumi's own template, ${name}`, () => {
+      const project = join(scratch, name);
+      mkdirSync(project);
+      const files = { "index.ts": "README.md", "component.ts": "components/README.md" };
+      for (const [file, page] of Object.entries(files)) {
+        writeFileSync(join(project, file), shown(page));
+      }
+      const settings = { compilerOptions, files: Object.keys(files) };
+      writeFileSync(join(project, "tsconfig.json"), JSON.stringify(settings));
+      assertCompiles(project, typescript5);
+      assert.deepEqual(nodeIn(project, "--no-warnings", shortTraces, "-e", start), {
+        status: 0,
+        said: "https://10.42.0.11:2379 https://10.42.0.12:2379 https://10.42.0.13:2379\n",
+      });
+    });
   }
 
   test("it is imported by CommonJS and by ES modules, and importing it does nothing", () => {

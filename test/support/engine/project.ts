@@ -7,10 +7,17 @@ import { buildSync } from "esbuild";
 
 import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
 
-/** The NODE_OPTIONS that spare a program ts-node, and the SDK's stack traces and serialiser. */
-export const quickStartOptions = ["../lab/noTsNode.cjs", "quickStart.cjs"]
-  .map((file) => `--require "${join(import.meta.dirname, file)}"`)
-  .join(" ");
+const preload = (file: string): string => `--require "${join(import.meta.dirname, file)}"`;
+
+export const noTsNodeVariables = { NODE_OPTIONS: preload("../lab/noTsNode.cjs") };
+
+/** These spare a run ts-node, the SDK's stack traces and serialiser, and most writes of its state. */
+export const quickRunVariables = {
+  NODE_OPTIONS: `${noTsNodeVariables.NODE_OPTIONS} ${preload("quickStart.cjs")}`,
+  STACK_TRACES: process.env["STACK_TRACES"] ?? "",
+  // The state is written once, at the end of a run, even of a failed or cancelled one.
+  PULUMI_SKIP_CHECKPOINTS: "true",
+};
 
 const program = `
 import { Topic } from "@pulumi/aws/sns/topic.js";

@@ -4,6 +4,6 @@ const load = Module.prototype.require;
 Module.prototype.require = function (name) {
   return name.startsWith("./closure/") ? {} : load.call(this, name);
 };
-if (process.env.STACK_TRACES === undefined) {
+if (!process.env.STACK_TRACES) {
   Object.defineProperty(Error, "stackTraceLimit", { get: () => 0, set: () => undefined });
 }

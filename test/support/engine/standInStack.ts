@@ -20,7 +20,7 @@ import {
   repositoryRoot,
 } from "../../../lab/toolchain/engine.ts";
 import type { PulumiCheckpoint } from "../../../scripts/cli/stack/deployment.ts";
-import { buildProject, quickStartOptions } from "./project.ts";
+import { buildProject, quickRunVariables } from "./project.ts";
 import { createStandIn, type Operation, type Perform } from "./providers.ts";
 import type { World } from "./world.ts";
 import { shippedCommand } from "../shippedCommand.ts";
@@ -206,11 +206,9 @@ export class StandInStack {
         PULUMI_CONFIG_PASSPHRASE: "test",
         PULUMI_DISABLE_AUTOMATIC_PLUGIN_ACQUISITION: "true",
         PULUMI_SKIP_UPDATE_CHECK: "true",
-        // The state is written once, at the end of a run, even of a failed or cancelled one.
-        PULUMI_SKIP_CHECKPOINTS: "true",
         PULUMI_DIY_BACKEND_DISABLE_CHECKPOINT_BACKUPS: "true",
         NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"] ?? join(folder, "compiled"),
-        NODE_OPTIONS: quickStartOptions,
+        ...quickRunVariables,
         GOGC: "400",
         AWS_REGION: region,
         ...env,

@@ -21,7 +21,7 @@ import {
   repositoryRoot,
 } from "../../../lab/toolchain/engine.ts";
 import { region } from "./frontSupport.ts";
-import { quickStartOptions } from "../engine/project.ts";
+import { noTsNodeVariables, quickRunVariables } from "../engine/project.ts";
 
 /**
  * The real engine with the lab's three providers as its plugins, and an empty backend of its own.
@@ -29,6 +29,8 @@ import { quickStartOptions } from "../engine/project.ts";
 export class RealEngine {
   readonly folder: string;
   readonly env: Readonly<Record<string, string>>;
+  /** A user's project gets the whole SDK, without the shortcuts of the tests' own programs. */
+  runsUsersProjects = false;
 
   private constructor(folder: string, env: Readonly<Record<string, string>>) {
     this.folder = folder;
@@ -63,7 +65,7 @@ export class RealEngine {
   async pulumi(cwd: string, args: readonly string[], extra: Readonly<Record<string, string>> = {}) {
     const result = await execa("pulumi", [...args, "--non-interactive"], {
       cwd,
-      env: { ...this.env, ...buildRuntimeVariables(cwd), ...extra },
+      env: { ...this.env, ...buildRuntimeVariables(cwd, this.runsUsersProjects), ...extra },
       extendEnv: false,
       all: true,
       reject: false,
@@ -76,14 +78,14 @@ export class RealEngine {
   }
 }
 
-/** Speeds up the tests' own programs. A user's project, which needs ts-node, runs as it is. */
-function buildRuntimeVariables(project: string): Record<string, string> {
+function buildRuntimeVariables(project: string, isUsers: boolean): Record<string, string> {
+  if (project === repositoryRoot) {
+    const NODE_OPTIONS = `${quickRunVariables.NODE_OPTIONS} --conditions=etcd-cluster-source`;
+    return { ...quickRunVariables, NODE_OPTIONS };
+  }
   const file = join(project, "Pulumi.yaml");
-  const isCheckout = project === repositoryRoot;
-  const isPlain = existsSync(file) && /typescript"?: ?false/.test(readFileSync(file, "utf8"));
-  if (!isCheckout && !isPlain) return {};
-  const conditions = isCheckout ? " --conditions=etcd-cluster-source" : "";
-  return { NODE_OPTIONS: quickStartOptions + conditions, PULUMI_SKIP_CHECKPOINTS: "true" };
+  if (!existsSync(file) || !/typescript"?: ?false/.test(readFileSync(file, "utf8"))) return {};
+  return isUsers ? noTsNodeVariables : quickRunVariables;
 }
 
 async function installPlugins(plugins: string): Promise<void> {

@@ -32,6 +32,7 @@ export class Workshop {
   static async create(tarball: string): Promise<Workshop> {
     const lab = await startTestLab();
     const engine = await RealEngine.create(lab.lab.endpoint);
+    engine.runsUsersProjects = true;
     const { folder } = engine;
     return new Workshop(lab, engine, installer(await withStandIns(tarball, folder), folder));
   }
