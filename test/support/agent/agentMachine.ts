@@ -4,7 +4,7 @@
  */
 
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, statSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, statSync, writeFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import type { S3 } from "@aws-sdk/client-s3";
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
@@ -130,13 +130,12 @@ export class AgentMachine {
     }
     for (const program of ["etcd", "etcdctl", "etcdutl"]) {
       const store = this.at(`opt/etcd-cluster/store/${artifacts.etcd.sha256}/${program}`);
-      execFileSync("ln", ["-s", join(this.#etcdFolder, program), store]);
+      symlinkSync(join(this.#etcdFolder, program), store);
     }
-    execFileSync("ln", [
-      "-s",
+    symlinkSync(
       this.at(`opt/etcd-cluster/store/${artifacts.etcd.sha256}`),
       this.at("opt/etcd-cluster/etcd/current"),
-    ]);
+    );
     fakeMountedVolume(this.root, this.volumeId);
   }
 

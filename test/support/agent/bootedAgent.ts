@@ -92,6 +92,13 @@ export class BootedAgent {
     return (await execa(process.execPath, [this.#program, "status"], options)).stdout;
   }
 
+  /** The same from the running agent, as the launcher asks for it, which loads no second agent. */
+  async askStatus(): Promise<string> {
+    const socket = this.at("run/etcd-cluster/status.sock");
+    return (await execa("curl", ["-qsSf", "--noproxy", "*", "--unix-socket", socket, "localhost"]))
+      .stdout;
+  }
+
   /** A file of the machine. */
   at(path: string): string {
     return join(this.#root, path);

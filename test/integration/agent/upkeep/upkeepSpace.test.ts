@@ -87,7 +87,7 @@ async function upkeepOf(name: string): Promise<{
   failedCures?: number;
   defragmentation?: { said: string };
 }> {
-  const text = (await agents.get(name)?.status()) ?? "";
+  const text = (await agents.get(name)?.askStatus()) ?? "";
   return (JSON.parse(text) as { upkeep?: object }).upkeep ?? {};
 }
 
