@@ -1,6 +1,7 @@
 /** Tests the way of a notice of possible data loss through the bucket, to the alarm and `status`. */
 
 import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
 import { after, before, beforeEach, test } from "node:test";
 import {
   buildLossNoticeKey,
@@ -16,6 +17,7 @@ import {
 import { readClusterEvents } from "../../../../scripts/cli/aws/events.ts";
 import { readPossibleDataLoss } from "../../../../scripts/cli/status/dataLoss.ts";
 import { FakeS3 } from "../../../support/agent/fakeS3.ts";
+import { pastLosses, readPastBucket } from "../../../fixtures/stateFixture.ts";
 
 const s3 = new FakeS3();
 before(async () => s3.start());
@@ -142,3 +144,17 @@ test("a recovery from the bucket names the log's end, a lost generation and a re
     },
   );
 });
+
+for (const file of readdirSync(pastLosses)) {
+  test(`${file}: the notice of the recovery that took place is shown whole`, async () => {
+    for (const [key, bytes] of readPastBucket(file, pastLosses)) s3.put(key, bytes);
+    const past = s3.json("control/cluster.json") as ClusterRecord & { source: { sha256: string } };
+    const keys = [...s3.objects.keys()];
+    const key = keys.find((each) => each.endsWith(`-g2-${past.source.sha256}.json`)) ?? "";
+    const [, member, , name = ""] = key.split("/");
+    const at = parseInt(name, 10);
+    assert.deepEqual(await readPossibleDataLoss(s3.client, "bucket", past, at + hourMs), [
+      { at, cause: "recovery", member, generation: 2, ...(s3.json(key) as object) },
+    ]);
+  });
+}
