@@ -193,9 +193,7 @@ export class Sequence {
     const words = `${kind} ${asked}${each.does === "change" ? "" : ` at ${url}`} through ${through}`;
     const real = await this.#real.change(through, kind, id.real, url);
     this.#now();
-    // A member that removes itself may end before it can answer.
-    const isDone = kind === "remove" && real.refused === "etcdserver: server stopped";
-    this.#same(words, isDone ? "" : real.refused, this.#model.change(through, kind, asked, url));
+    this.#same(words, real.refused, this.#model.change(through, kind, asked, url));
     if (real.id !== undefined) this.#ids.push({ model: asked, real: real.id });
   }
 

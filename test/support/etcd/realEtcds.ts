@@ -50,6 +50,8 @@ export class RealEtcds {
   readonly #begins = new Map<string, number>();
   readonly #statuses = new Map<string, Status>();
   readonly #added = new Map<string, number>();
+  /** Members that were removed while they ran. Until it exits, such an etcd may panic at `status`. */
+  readonly #removed = new Set<string>();
 
   constructor(folder: string, programs: string) {
     this.#etcd = new EtcdProcesses(folder, programs);
@@ -73,6 +75,7 @@ export class RealEtcds {
 
   start(name: string, startAs: "new" | "existing", initial: readonly string[]): void {
     const cluster = initial.map((url) => `${url.slice(0, 2)}=${this.#url(url)}`).join(",");
+    this.#removed.delete(name);
     this.#begins.set(name, this.#etcd.readLog(this.#member(name)).length);
     this.#etcd.start(this.#member(name), [], startAs, [
       "--initial-cluster",
@@ -110,7 +113,13 @@ export class RealEtcds {
       return { refused: answer.refused, ...(added === undefined ? {} : { id: added }) };
     }
     const body = { ID: id, ...(kind === "update" ? { peerURLs } : {}) };
-    return this.#ask(through, `cluster/member/${kind}`, body);
+    const answer = await this.#ask(through, `cluster/member/${kind}`, body);
+    // A member that removes itself may end before it can answer.
+    if (kind !== "remove" || !["", "etcdserver: server stopped"].includes(answer.refused))
+      return answer;
+    for (const [name, { header }] of this.#statuses)
+      if (header.member_id === id) this.#removed.add(name);
+    return { refused: "" };
   }
 
   async alarm(
@@ -165,6 +174,7 @@ export class RealEtcds {
     this.#statuses.clear();
     await Promise.all(
       running.map(async (name) => {
+        if (this.#removed.has(name)) return;
         const signal = AbortSignal.timeout(timeoutMs.look);
         const member = this.#member(name);
         const status = this.#etcd.call(member, "maintenance/status", {}, signal) as Promise<Status>;
