@@ -1,9 +1,9 @@
 /** Reads and writes small files, durably. */
 
-import { createHash } from "node:crypto";
-import { createReadStream } from "node:fs";
+import { createHash, randomBytes } from "node:crypto";
+import { createReadStream, existsSync } from "node:fs";
 import { mkdir, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 
 /** Content of a file, or undefined when there is none. */
@@ -38,12 +38,28 @@ export async function writeFileDurably(
   }
   const folder = dirname(path);
   await mkdir(folder, { recursive: true });
-  const tempPath = `${path}.new`;
-  await rm(tempPath, { force: true });
-  await writeNewFile(tempPath, content, { mode });
-  await rename(tempPath, path);
+  await removeLeftoverFiles(path);
+  // Each writer has its own file, or one would rename what another has only begun to write.
+  const tempPath = `${path}.${process.pid}-${randomBytes(4).toString("hex")}.new`;
+  try {
+    await writeNewFile(tempPath, content, { mode });
+    await rename(tempPath, path);
+  } catch (error) {
+    await rm(tempPath, { force: true }).catch(() => undefined);
+    throw error;
+  }
   await syncFolder(folder);
   return true;
+}
+
+/** Removes a file's temporary copies whose writers have died. */
+async function removeLeftoverFiles(path: string): Promise<void> {
+  for (const name of await readdir(dirname(path))) {
+    const [, target, pid = ""] = /^(.+)\.(\d+)-[0-9a-f]{8}\.new$/.exec(name) ?? [];
+    if (target === basename(path) && !existsSync(`/proc/${pid}`)) {
+      await rm(join(dirname(path), name), { force: true });
+    }
+  }
 }
 
 /**
