@@ -54,7 +54,7 @@ export default {
         "/adapters/aws/|/backup/store\\.ts$|/snapshotFromWal\\.ts$": `${simulated}/bucket.ts`,
         "(^\\.|/archive)/download\\.ts$|/survivorCheck\\.ts$|/backup/readings\\.ts$": `${simulated}/logArchive.ts`,
         "/adapters/etcd/client\\.ts$": `${simulated}/etcd.ts`,
-        "/adapters/os/(failpoint|lock|log|process|systemd)\\.ts$": `${simulated}/machine.ts`,
+        "/adapters/os/(failpoint|lock|log|process|systemd|timeout)\\.ts$": `${simulated}/machine.ts`,
         "/adapters/machine/(?!etcdEnvironment\\.ts$)|/adapters/volume/grow\\.ts$": `${simulated}/machine.ts`,
         "/sharedHashes\\.ts$": `${simulated}/machine.ts`,
         "/adapters/(volume|datadir)/|/adapters/os/files\\.ts$|/adapters/etcd/snapshot\\.ts$": `${simulated}/disk.ts`,

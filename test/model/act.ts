@@ -35,7 +35,7 @@ function mayGiveUp({ world, machine: { member, etcd } }: Agent, because: string)
  */
 export function* act(agent: Agent, decision: Decision): Steps<void> {
   const { facts, action } = decision;
-  const { machine, processState } = agent;
+  const { machine } = agent;
   if (action.kind === "correctRecord" && agent.world.hostile === undefined) {
     throw new Violation(9, `${machine.member.name} takes back a change: ${action.because}`);
   }
@@ -43,9 +43,17 @@ export function* act(agent: Agent, decision: Decision): Steps<void> {
   if (action.kind === "setAside") {
     mayGiveUp(agent, action.because);
   }
+  const context = buildActionContext(agent, facts);
+  yield* perform(agent, decision, () => runAction(action, context));
+}
+
+export function buildActionContext(
+  { machine, processState }: Agent,
+  facts: Decision["facts"],
+): ActionContext {
   const { etcd } = machine;
   const { name: member, address } = machine.member;
-  const context = {
+  return {
     facts,
     processState,
     machine: { bucket: { upload, head, hashOf } },
@@ -62,5 +70,4 @@ export function* act(agent: Agent, decision: Decision): Steps<void> {
       raftIndex: BigInt(positionAt(etcd.wal, etcd.commit).index),
     },
   } as unknown as ActionContext;
-  yield* perform(agent, decision, () => runAction(action, context));
 }

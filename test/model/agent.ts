@@ -17,6 +17,7 @@ import { positionAt, writesOf } from "./log.ts";
 import { listBackups } from "./simulated/bucket.ts";
 import { mayUpload, put, read } from "./store.ts";
 import type { Machine, ProcessState, Process, Program, World } from "./world.ts";
+import { tryStartFromDisks } from "./diskStart.ts";
 
 /** Rounds after which a bootstrap gives up. */
 const bootstrapRounds = 12;
@@ -94,6 +95,7 @@ function dropIntent({ world, machine }: Agent): void {
 function* oneRound(agent: Agent): Program {
   const { world, machine } = agent;
   dropIntent(agent);
+  if (yield* tryStartFromDisks(agent)) return;
   const { facts, etag } = yield* gather(agent);
   const action = world.rules.nextAction(facts);
   machine.decision = action;

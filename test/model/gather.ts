@@ -59,11 +59,21 @@ export function* gather(agent: Agent): Steps<{ facts: AgentFacts; etag: string |
   const restoreRequest = world.requestOn(machine);
   const view = yield* readRecord(world, member);
   yield "looks at the volume";
-  noteOlderCopy(agent, view);
+  if (view.kind === "present") noteOlderCopy(agent);
   const disk = findVolume(world, machine, agent.processState);
   yield "asks etcd";
   const live = ask(agent, view, disk);
-  const self = {
+  const self = { ...describeSelf(agent), restoreRequest };
+  const roll = yield* perform(agent, undefined, () => agent.rolls.observe(self, view, live, disk));
+  return {
+    etag: view.kind === "absent" ? undefined : view.etag,
+    facts: { self, disk, record: view, live, roll, ...keepGoodRecord(agent, view, disk, live) },
+  };
+}
+
+export function describeSelf({ world, machine }: Agent): AgentFacts["self"] {
+  const { member } = machine;
+  return {
     member: member.name,
     volumeId: member.volumeId,
     instanceId: machine.instanceId,
@@ -71,12 +81,6 @@ export function* gather(agent: Agent): Steps<{ facts: AgentFacts; etag: string |
     recovery: world.scenario.recovery,
     quorumLossSeconds: 180,
     reportsEarly: world.scenario.byEvidence === true,
-    restoreRequest,
-  };
-  const roll = yield* perform(agent, undefined, () => agent.rolls.observe(self, view, live));
-  return {
-    etag: view.kind === "absent" ? undefined : view.etag,
-    facts: { self, disk, record: view, live, roll, ...keepGoodRecord(agent, view, disk, live) },
   };
 }
 
@@ -98,13 +102,12 @@ function keepGoodRecord(
  * A volume that is older than the member's report in the bucket counts as damaged, because entries
  * are missing.
  */
-function noteOlderCopy({ world, machine }: Agent, view: RecordReadResult): void {
+export function noteOlderCopy({ world, machine }: Agent): void {
   const { name } = machine.member;
   const volume = world.volumeOf(machine.member);
   const { data } = volume;
   if (
     world.rules.order.reached &&
-    view.kind === "present" &&
     volume.exists &&
     machine.service === "stopped" &&
     data?.wal !== undefined &&
@@ -205,7 +208,7 @@ function listRosters({ world, machine }: Agent, view: RecordReadResult): Cluster
   return majority ? [roster, last?.roster ?? []] : [];
 }
 
-function ask(agent: Agent, view: RecordReadResult, disk: VolumeContents): LiveEtcdFacts {
+export function ask(agent: Agent, view: RecordReadResult, disk: VolumeContents): LiveEtcdFacts {
   const { world, machine, processState } = agent;
   examineCrashes(agent);
   const local = observeLocally(agent, view, disk);

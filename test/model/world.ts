@@ -38,6 +38,8 @@ export interface Process {
 
 /** What etcd's unit starts with, on the machine's own disk. */
 export interface Settings {
+  /** The file as the agent wrote it. */
+  readonly text?: string;
   readonly startAs: "new" | "existing";
   readonly token: string;
   /** Peer addresses of `--initial-cluster`. */

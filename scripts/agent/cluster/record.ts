@@ -92,10 +92,23 @@ export type RecordReadResult =
   | { readonly kind: "absent" }
   | { readonly kind: "unreachable"; readonly reason: string; readonly etag?: string };
 
+/** Stands for the record before it is read, and when the bucket has not answered in time. */
+export const unreadRecord: RecordReadResult = { kind: "unreachable", reason: "it was not read" };
+
 /** A member about to start, and the volume that it starts on. */
 export interface StartingMember {
   readonly name: string;
   readonly volumeId: string;
+}
+
+/** Whether the record says that this member has started in its generation, on this volume. */
+export function hasMemberJoined(record: ClusterRecord, member: StartingMember): boolean {
+  const entry = record.roster.find(({ name }) => name === member.name);
+  return (
+    record.joined.includes(member.name) &&
+    entry?.volumeId === member.volumeId &&
+    entry.used === true
+  );
 }
 
 export interface RosterMember {

@@ -32,6 +32,7 @@ import { FactGatherer, type GatheredFacts } from "./observe.ts";
 import { runAction } from "./runAction.ts";
 import { createTaskRunner, type SetTaskCondition } from "./taskRunner.ts";
 import { recordActionEvent, recordObservedEvents } from "./roundEvents.ts";
+import { startFromDisks } from "./startFromDisks.ts";
 
 /**
  * Seconds to wait for the lock: `bootstrap` may hold it for as long as etcd takes to stop and
@@ -135,6 +136,15 @@ class MemberAgent {
       await drainAndTerminate(this.#machine, config, because);
       return "waiting";
     }
+    // Most tasks await etcd's first start: a machine that was never a member must not raise alarms.
+    this.#hasEtcdStarted ||= (await readFileIfExists(paths.applied)) !== undefined;
+    this.#setTaskCondition("etcdStarted", this.#hasEtcdStarted);
+    const local = await this.#gatherer.gatherFromDisks();
+    if (local !== undefined && (await startFromDisks(local, nextAction))) {
+      this.#gatherer.recordDiskStart(local.desired);
+      this.#hasActed = true;
+      return "soon";
+    }
     const basis = await this.#gatherer.readStartState();
     // Replace a machine of the wrong architecture at once only if etcd is down. A serving member
     // waits for its turn in the rolling update.
@@ -144,9 +154,6 @@ class MemberAgent {
       );
       return "soon";
     }
-    // Most tasks await etcd's first start: a machine that was never a member must not raise alarms.
-    this.#hasEtcdStarted ||= (await readFileIfExists(paths.applied)) !== undefined;
-    this.#setTaskCondition("etcdStarted", this.#hasEtcdStarted);
     await this.#openSshOnce();
     this.#journal.config = basis.desired.config;
     const hasArchive = basis.desired.config.backup.journalSeconds !== undefined;

@@ -1,5 +1,7 @@
 /** Gathers the facts for the agent's decisions. */
 
+import { existsSync } from "node:fs";
+
 import { scaleTimeoutSeconds } from "../../../components/contract/limits/dataTimeout.ts";
 import { toCanonicalJson } from "../../../components/contract/util/canonicalJson.ts";
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
@@ -8,12 +10,14 @@ import { readInstanceId as askInstanceId } from "../adapters/aws/imds.ts";
 import { readClusterRecord } from "../adapters/aws/recordStore.ts";
 import {
   loadApprovedState,
+  loadCachedApprovedState,
+  matchesLocalArchitecture,
   type DesiredState,
   type Machine,
 } from "../adapters/machine/desiredState.ts";
 import { readRestoreRequest } from "../adapters/machine/restoreRequest.ts";
 import { fetchRevokedClients } from "../adapters/machine/revokedClients.ts";
-import { installPki } from "../adapters/machine/tlsFiles.ts";
+import { installPrivateKeys, loadPrivateKeys } from "../adapters/machine/tlsFiles.ts";
 import { readFileIfExists, writeFileDurably, readFileSize } from "../adapters/os/files.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { memoizeAsync } from "../adapters/os/memoize.ts";
@@ -36,16 +40,17 @@ import { mountAndInspectVolume, readVolumeIdInUse } from "../adapters/volume/dev
 import { attachArchivedLog } from "../archive/list.ts";
 import { listBackupFacts } from "../backup/store.ts";
 import type { ReachedLogIndex } from "../cluster/memberReports.ts";
-import { getRoster, type RecordReadResult } from "../cluster/record.ts";
+import { getRoster, unreadRecord, type RecordReadResult } from "../cluster/record.ts";
 import type { VolumeContents } from "../cluster/volumeMarker.ts";
 import type { AgentFacts, OwnMemberFacts } from "../decisions/facts.ts";
 import { isEtcdRunning } from "../decisions/member/liveFacts.ts";
 import { RecoveryCache } from "../recovery/context.ts";
-import { RollCallObserver } from "../recovery/observe.ts";
+import { RollCallObserver, unreadRollCall } from "../recovery/observe.ts";
 import { readOwnReport } from "../recovery/rollCall.ts";
 import { LastGoodRecordKeeper } from "./goodRecord.ts";
 import { EtcdObserver, type EtcdObservation } from "./observeEtcd.ts";
 import { canPeersCommit } from "./peersCanCommit.ts";
+import type { DiskStartContext } from "./startFromDisks.ts";
 
 /** How long the cluster record is cached while etcd runs with a quorum. */
 const recordCacheTtlMs = 10_000;
@@ -96,6 +101,8 @@ export class FactGatherer {
    */
   #keysOf: string | undefined;
   #record: { readonly view: RecordReadResult; readonly at: number } | undefined;
+  /** Hash of the approved state at the last start from the disks. */
+  #startedFor: string | undefined;
   #hadQuorum = false;
   /** Whether the last inspection of the volume failed or did not finish. */
   #unreadable = false;
@@ -122,9 +129,7 @@ export class FactGatherer {
    * other state has been approved here.
    */
   async readStartState(): Promise<RoundStartState> {
-    const service = await this.#service.look();
-    const permitted = (await readFileIfExists(paths.permit)) !== undefined;
-    const alive = permitted && ["active", "activating", "deactivating"].includes(service.state);
+    const { service, alive } = await this.#readUnit();
     const approved = (await readFileIfExists(paths.approved))?.trim();
     const isKnown = approved === this.#desired?.sha256 || approved === this.#asked;
     if (!alive || this.#desired === undefined || !isKnown) {
@@ -132,6 +137,55 @@ export class FactGatherer {
       this.#asked = approved;
     }
     return { desired: this.#desired, service, alive };
+  }
+
+  async #readUnit(): Promise<Omit<RoundStartState, "desired">> {
+    const service = await this.#service.look();
+    const permitted = (await readFileIfExists(paths.permit)) !== undefined;
+    const isUp = ["active", "activating", "deactivating"].includes(service.state);
+    return { service, alive: permitted && isUp };
+  }
+
+  /**
+   * Gathers the facts for `startFromDisks`, without the bucket. Undefined unless etcd is stopped on
+   * a machine that has run it, and the volume is here with data that nothing casts doubt on.
+   */
+  async gatherFromDisks(): Promise<DiskStartContext | undefined> {
+    const { service, alive } = await this.#readUnit();
+    if (alive || this.#unreadable || this.#observer.hasMismatch) return undefined;
+    const volumeId = await readVolumeIdInUse();
+    const hasSettings = existsSync(paths.applied) && existsSync(paths.etcdEnvironment);
+    if (!hasSettings || !volumeId || !(await this.#volumes.isUsableHere(volumeId)))
+      return undefined;
+    const desired = await loadCachedApprovedState(this.#machine);
+    const { config } = desired;
+    if (!matchesLocalArchitecture(config)) return undefined;
+    const isCrashLooping = this.#restarts.recent(service) >= crashesBeforeDataCheck;
+    const disk = await this.#inspectVolume(volumeId, isCrashLooping);
+    if (disk?.kind !== "data" || disk.damage !== undefined) return undefined;
+    const record = unreadRecord;
+    const query = { config, volumeId, disk, record, service, unreadable: [], log: this.#log };
+    const live = (await this.#observer.observe({ ...query, running: false })).facts;
+    const self = await this.#self(config, volumeId, false);
+    return {
+      machine: this.#machine,
+      processState: this.processState,
+      status: undefined,
+      desired,
+      facts: { self, disk, record, live, roll: unreadRollCall },
+      inspectData: async (report) => {
+        const damage = await findWalDamage(this.#log, report?.reached);
+        if (damage === undefined) return disk;
+        await recordDataDamage(damage);
+        return { ...disk, damage };
+      },
+    };
+  }
+
+  /** Keeps later rounds from restarting a starting etcd for settings that could not be installed. */
+  recordDiskStart({ sha256 }: DesiredState): void {
+    this.#startedFor = sha256;
+    this.dropCachedRecord();
   }
 
   async gather({ desired, service, alive }: RoundStartState): Promise<GatheredFacts> {
@@ -167,7 +221,7 @@ export class FactGatherer {
       return this.gather(await this.readStartState());
     }
     const self = { ...(await this.#self(config, volumeId, running && !isReady)), restoreRequest };
-    const roll = await this.#rolls.observe(self, record, live.facts);
+    const roll = await this.#rolls.observe(self, record, live.facts, disk);
     const good = await this.#good.update(disk, record, live.facts);
     return {
       facts: { self, disk, record, live: live.facts, roll, ...good },
@@ -178,7 +232,7 @@ export class FactGatherer {
   }
 
   async #isApplied({ sha256 }: DesiredState): Promise<boolean> {
-    return (await readFileIfExists(paths.applied))?.trim() === sha256;
+    return [this.#startedFor, (await readFileIfExists(paths.applied))?.trim()].includes(sha256);
   }
 
   async #keys({ config, sha256 }: DesiredState): Promise<void> {
@@ -187,7 +241,7 @@ export class FactGatherer {
     }
     await fetchRevokedClients(this.#machine);
     try {
-      await installPki(this.#machine.clients, config);
+      await installPrivateKeys(config, await loadPrivateKeys(this.#machine.clients, config));
       this.#keysOf = sha256;
     } catch (error) {
       // etcd has started here before, so the TLS files that are already installed will do.
@@ -225,13 +279,18 @@ export class FactGatherer {
         return [record, { volumeId, disk: { kind: "notAttachable", reason: volume.reason } }];
       case "attached": {
         await writeFileDurably(paths.volume, `${volumeId}\n`, { mode: 0o644 });
-        this.#unreadable = true;
-        const found = await mountAndInspectVolume(volumeId, doubtful);
-        this.#unreadable = false;
+        const found = await this.#inspectVolume(volumeId, doubtful);
         const disk = found ?? (await this.#volumes.withoutFileSystem(volumeId, config));
         return [record, { volumeId, disk }];
       }
     }
+  }
+
+  async #inspectVolume(volumeId: string, doubtful: boolean): Promise<VolumeContents | undefined> {
+    this.#unreadable = true;
+    const found = await mountAndInspectVolume(volumeId, doubtful);
+    this.#unreadable = false;
+    return found;
   }
 
   /** Reads the cluster record, from the cache only while etcd runs with a quorum. */

@@ -65,6 +65,11 @@ export class EtcdObserver {
     this.#mismatch.recordFailedCheck(performance.now() / 1000);
   }
 
+  /** Whether this member's keys were found to differ from another member's. */
+  get hasMismatch(): boolean {
+    return this.#mismatch.hasMismatch;
+  }
+
   async observe(context: EtcdQueryContext): Promise<EtcdObservation> {
     const { config, volumeId, unreadable, record, service, running, disk } = context;
     const { member } = config;

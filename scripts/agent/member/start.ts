@@ -8,8 +8,12 @@ import { markMemberJoined } from "../adapters/aws/recordStore.ts";
 import { readAgentTls } from "../adapters/etcd/client.ts";
 import { publishAgentState } from "../adapters/machine/agentState.ts";
 import { installArtifacts } from "../adapters/machine/artifacts.ts";
-import { approveDesiredState } from "../adapters/machine/desiredState.ts";
-import { renderEtcdEnvironment, type EtcdStartMode } from "../adapters/machine/etcdEnvironment.ts";
+import { approveDesiredState, type DesiredState } from "../adapters/machine/desiredState.ts";
+import {
+  areSettingsEqualWithData,
+  renderEtcdEnvironment,
+  type EtcdStartMode,
+} from "../adapters/machine/etcdEnvironment.ts";
 import { withFailpoints } from "../adapters/os/failpoint.ts";
 import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
@@ -68,19 +72,32 @@ export async function installAndStartEtcd(
 ): Promise<void> {
   const { config } = context.desired;
   await withFailpoints("start:artifacts", () => installArtifacts(context.machine, config));
-  await withFailpoints("start:settings", async () => {
-    await writeFileDurably(paths.etcdEnvironment, renderEtcdEnvironment(config, record, startAs));
-    await writeFileDurably(paths.applied, `${context.desired.sha256}\n`);
-  });
-  await tryGrowFileSystem(config);
   if (context.desired.follows === true) {
     // Pin the desired state: after its first start a member changes only in a rolling update.
     await withFailpoints("start:approve", () =>
       approveDesiredState(context.machine, context.desired),
     );
   }
+  await installEtcdSettings(context.desired, record, startAs);
+  await tryGrowFileSystem(config);
   await publishAgentState({ state: "starting", reason: `etcd, generation ${record.generation}` });
   await withFailpoints("start:etcd", startEtcd);
+}
+
+/** Writes etcd's settings. Those of a first start stay, since etcd with data ignores their state. */
+export async function installEtcdSettings(
+  { config, sha256 }: DesiredState,
+  record: ClusterRecord,
+  startAs: EtcdStartMode,
+): Promise<void> {
+  await withFailpoints("start:settings", async () => {
+    const text = renderEtcdEnvironment(config, record, startAs);
+    const installed = await readFileIfExists(paths.etcdEnvironment);
+    if (startAs !== "existing" || !areSettingsEqualWithData(text, installed ?? "")) {
+      await writeFileDurably(paths.etcdEnvironment, text);
+    }
+    await writeFileDurably(paths.applied, `${sha256}\n`);
+  });
 }
 
 /**

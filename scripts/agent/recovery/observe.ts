@@ -4,6 +4,7 @@ import type { ObjectStore } from "../adapters/aws/objectStore.ts";
 import { readAttestations, readMemberReports } from "../adapters/aws/reportStore.ts";
 import type { MemberReport } from "../cluster/memberReports.ts";
 import type { ClusterRecord, RecordReadResult } from "../cluster/record.ts";
+import type { VolumeContents } from "../cluster/volumeMarker.ts";
 import type {
   BackupCandidate,
   LiveEtcdFacts,
@@ -14,6 +15,12 @@ import type { RecoveryCache } from "./context.ts";
 import { readOwnReport } from "./rollCall.ts";
 
 const emptyRollCall = { reports: [], attestations: [], previous: [], backups: [] } as const;
+
+export const unreadRollCall: RollCallFacts = {
+  ...emptyRollCall,
+  unreadable: [],
+  stalledSeconds: 0,
+};
 
 /**
  * Reads the members' reports from the bucket when a decision needs them, and detects a stalled roll
@@ -44,9 +51,15 @@ export class RollCallObserver {
     self: OwnMemberFacts,
     view: RecordReadResult,
     live: LiveEtcdFacts,
+    disk?: VolumeContents,
   ): Promise<RollCallFacts> {
+    // The start on intact data depends on no report, so a failure to read one must not prevent it.
+    const isAboutToStart =
+      disk?.kind === "data" && disk.damage === undefined && !live.running && !live.mismatch;
     const found =
-      view.kind === "present" ? await this.#read(self, view.record, live) : emptyRollCall;
+      view.kind === "present" && !(isAboutToStart && view.record.phase === "open")
+        ? await this.#read(self, view.record, live)
+        : emptyRollCall;
     const epoch = view.kind === "present" ? view.record.epoch : 0;
     const notRecoverable = this.#processState.notRecoverable.get(epoch);
     return {

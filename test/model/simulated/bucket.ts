@@ -19,7 +19,7 @@ import { acting, done, gone, pause } from "../coroutines.ts";
 import { Abandoned } from "../etcd.ts";
 import { configurationAt, positionAt, writesOf } from "../log.ts";
 import { withLog } from "../logArchive.ts";
-import { join as joined, put, putRecord, read } from "../store.ts";
+import { join as joined, put, putRecord, read, readRecord } from "../store.ts";
 import { folderAt } from "./disk.ts";
 
 export class BadObjectError extends Error {}
@@ -42,6 +42,8 @@ export async function createClusterRecord(): Promise<void> {
   >[0]);
   await gone(putRecord(world, machine.member, { ...first, ...firstIds }, undefined));
 }
+
+export const readClusterRecord = () => gone(readRecord(acting().world, acting().machine.member));
 
 export async function writeClusterRecord(
   _store: Unused,

@@ -48,7 +48,7 @@ const textOf = (value: unknown): string | undefined =>
 export function readFileIfExists(path: string): Promise<string | undefined> {
   const { world, machine } = acting();
   if (path === paths.etcdEnvironment) {
-    return done(world.rules.order.secondGuards ? textOf(machine.settings) : "");
+    return done(world.rules.order.secondGuards ? machine.settings?.text : "");
   }
   const folder = folderAt(dirname(path));
   switch (basename(path)) {
@@ -96,6 +96,7 @@ function settingsIn(text: string): Settings {
   const value = (name: string): string =>
     new RegExp(`^ETCD_${name}=(.*)$`, "m").exec(text)?.[1] ?? "";
   return {
+    text,
     startAs: value("INITIAL_CLUSTER_STATE") === "new" ? "new" : "existing",
     token: value("INITIAL_CLUSTER_TOKEN"),
     initial: peersIn(value("INITIAL_CLUSTER")),

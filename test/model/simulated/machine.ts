@@ -13,6 +13,13 @@ export const approveDesiredState = nothing;
 export const installArtifacts = nothing;
 export const growFileSystem = nothing;
 export const runOrThrow = nothing;
+export const fetchRevokedClients = nothing;
+export const refreshRevocationList = nothing;
+export const installPrivateKeys = nothing;
+export const loadPrivateKeys = (): Promise<object> => done({});
+
+/** A call that misses its deadline is one of the bucket's failed calls, whose puts may land late. */
+export const startDeadline = () => (call: unknown) => call;
 
 export function logLine(message: string): void {
   const { world, machine } = acting();

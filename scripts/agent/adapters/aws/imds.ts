@@ -1,5 +1,6 @@
 /** The instance metadata service, version 2 only. */
 
+import { readFile } from "node:fs/promises";
 import type { RequestOptions } from "node:http";
 import { text as readText } from "node:stream/consumers";
 
@@ -7,6 +8,8 @@ import { z } from "zod";
 
 import type { InstanceNotices } from "../../cluster/notices.ts";
 import { sendHttpRequest } from "../os/http.ts";
+import { describeError } from "../os/log.ts";
+import { paths } from "../os/paths.ts";
 
 const imdsEndpoint =
   process.env["AWS_EC2_METADATA_SERVICE_ENDPOINT"]?.replace(/\/$/, "") ?? "http://169.254.169.254";
@@ -35,6 +38,8 @@ async function requestImds(path: string, init: RequestOptions): Promise<string> 
   const response = await sendHttpRequest(`${imdsEndpoint}/latest/${path}`, {
     ...init,
     signal: AbortSignal.timeout(5000),
+  }).catch((cause: unknown) => {
+    throw new Error(`the metadata service does not answer: ${describeError(cause)}`, { cause });
   });
   const { statusCode = 0 } = response;
   const body = await readText(response);
@@ -115,7 +120,13 @@ export async function readAmiAndInstanceType(): Promise<{
   return { imageId: imageId.trim(), instanceType: instanceType.trim() };
 }
 
+/**
+ * Nitro machines show their id in the hardware's asset tag, which needs no service. No file on a
+ * disk would do, because it would travel with a copy of that disk.
+ */
 export async function readInstanceId(): Promise<string> {
+  const tag = await readFile(paths.assetTag, "utf8").catch(() => "");
+  if (instanceIdSchema.safeParse(tag.trim()).success) return tag.trim();
   return instanceIdSchema.parse((await readInstanceMetadata("instance-id")).trim());
 }
 

@@ -7,6 +7,7 @@ import type { MemberConfig } from "../../../../components/contract/stored/member
 import { bucketKeys } from "../../../../components/contract/names/storage.ts";
 import {
   clusterRecordSchema,
+  hasMemberJoined,
   type ClusterRecord,
   type ClusterRecordContent,
   type RecordReadResult,
@@ -17,7 +18,10 @@ import { describeError } from "../os/log.ts";
 import { BadObjectError, type ObjectStore, type PutCondition } from "./objectStore.ts";
 
 /** Reads the record. Never throws: the caller decides what a failure means. */
-export async function readClusterRecord(store: ObjectStore): Promise<RecordReadResult> {
+export async function readClusterRecord(
+  store: ObjectStore,
+  onError?: (error: unknown) => void,
+): Promise<RecordReadResult> {
   let etag: string | undefined;
   try {
     const object = await store.get(bucketKeys.record);
@@ -33,6 +37,7 @@ export async function readClusterRecord(store: ObjectStore): Promise<RecordReadR
         }
       : { kind: "absent" };
   } catch (error) {
+    onError?.(error);
     etag ??= error instanceof BadObjectError ? error.etag : undefined;
     return {
       kind: "unreachable",
@@ -46,9 +51,10 @@ export async function readClusterRecord(store: ObjectStore): Promise<RecordReadR
 export async function requireClusterRecord(
   store: ObjectStore,
 ): Promise<Extract<RecordReadResult, { kind: "present" }>> {
-  const view = await readClusterRecord(store);
+  let cause: unknown;
+  const view = await readClusterRecord(store, (error) => (cause = error));
   if (view.kind !== "present") {
-    throw new Error(view.kind === "absent" ? "there is no cluster record" : view.reason);
+    throw new Error(view.kind === "absent" ? "there is no cluster record" : view.reason, { cause });
   }
   return view;
 }
@@ -121,11 +127,6 @@ export async function markMemberJoined(
         `the cluster record is now at generation ${record.generation}, ${record.phase}`,
       );
     }
-    const entry = record.roster.find(({ name }) => name === member.name);
-    return record.joined.includes(member.name) &&
-      entry?.volumeId === member.volumeId &&
-      entry.used === true
-      ? undefined
-      : withMemberJoined(record, member);
+    return hasMemberJoined(record, member) ? undefined : withMemberJoined(record, member);
   });
 }

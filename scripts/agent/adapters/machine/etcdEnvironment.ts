@@ -46,6 +46,15 @@ export function renderEtcdEnvironment(
   return ["# Written by etcd-agent; changes here are lost.\n", ...lines].join("");
 }
 
+/** Whether two files differ only in what means nothing once etcd has data. */
+export function areSettingsEqualWithData(one: string, other: string): boolean {
+  const normalize = (text: string): string =>
+    text
+      .replace(/^ETCD_INITIAL_CLUSTER_STATE=.*$/m, "")
+      .replace(/(?<=^ETCD_INITIAL_CLUSTER=).*$/m, (peers) => peers.split(",").sort().join());
+  return normalize(one) === normalize(other);
+}
+
 /**
  * The derived values are not part of the desired state, so a release that changes them restarts
  * nothing. They apply at etcd's next start, whether the agent or systemd makes it.

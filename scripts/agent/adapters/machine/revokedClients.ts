@@ -7,6 +7,7 @@
 import { X509Certificate } from "node:crypto";
 import { z } from "zod";
 
+import type { MemberConfig } from "../../../../components/contract/stored/memberConfig.ts";
 import { readFileIfExists, writeFileDurably } from "../os/files.ts";
 import { withLock } from "../os/lock.ts";
 import { describeError, logLine } from "../os/log.ts";
@@ -16,7 +17,7 @@ import { recordEvent } from "./eventSpool.ts";
 import {
   buildMemberRevocationList,
   isRevocationListOutdated,
-  replaceRevocationList,
+  refreshRevocationList,
 } from "./tlsFiles.ts";
 import { fetchWantedStateJson } from "./wantedState.ts";
 
@@ -47,13 +48,14 @@ export async function fetchRevokedClients(machine: Machine): Promise<void> {
 /** Makes etcd reject the revoked clients from its next handshake on. It never throws. */
 export async function applyRevokedClients(machine: Machine): Promise<void> {
   await fetchRevokedClients(machine);
-  const buildList = async (): Promise<Buffer> =>
-    buildMemberRevocationList((await loadCachedApprovedState(machine)).config);
+  const loadConfig = async (): Promise<MemberConfig> =>
+    (await loadCachedApprovedState(machine)).config;
   try {
     if ((await readFileIfExists(paths.revokedClients)) === undefined) return;
-    if (!(await isRevocationListOutdated(await buildList()))) return;
+    if (!(await isRevocationListOutdated(await buildMemberRevocationList(await loadConfig()))))
+      return;
     // Build the list again under the lock, whose last holder may have approved another state.
-    if (await withLock(async () => replaceRevocationList(await buildList()))) {
+    if (await withLock(async () => refreshRevocationList(await loadConfig()))) {
       recordEvent("change", "updated the list of revoked client certificates");
     }
   } catch (error) {

@@ -76,8 +76,9 @@ export async function isRevocationListOutdated(content: Buffer): Promise<boolean
   return (await readFileIfExists(path)) !== undefined && !(await fileHasContent({ path, content }));
 }
 
-/** Installs a revocation list beside the present keys. Returns whether it has changed. */
-export async function replaceRevocationList(revoked: Buffer): Promise<boolean> {
+/** Installs the current revocation list beside the present keys. Returns whether it has changed. */
+export async function refreshRevocationList(config: MemberConfig): Promise<boolean> {
+  const revoked = await buildMemberRevocationList(config);
   const files = await Promise.all(
     Object.entries(paths.pkiFiles).map(async ([what, path]) => [what, await readFile(path)]),
   );
@@ -221,12 +222,40 @@ async function switchPkiSymlink(folder: string): Promise<void> {
  * changed.
  */
 export async function installPki(clients: AwsClients, config: MemberConfig): Promise<boolean> {
-  const { gid, uid } = await lookUpEtcdUser();
+  return installPrivateKeys(config, await fetchPrivateKeys(clients, config));
+}
+
+/** Installs these keys with the desired state's certificates; returns whether anything changed. */
+export async function installPrivateKeys(
+  config: MemberConfig,
+  keys: PrivateKeys,
+): Promise<boolean> {
+  return installTlsFiles(await buildPkiContents(config, keys), await lookUpEtcdUser());
+}
+
+async function fetchPrivateKeys(clients: AwsClients, config: MemberConfig): Promise<PrivateKeys> {
   const [serverKey, peerKey, agentKey] = await Promise.all([
     readPrivateKeyParameter(clients, config.parameters.serverKey),
     readPrivateKeyParameter(clients, config.parameters.peerKey),
     readPrivateKeyParameter(clients, config.parameters.agentKey),
   ]);
-  const contents = await buildPkiContents(config, { serverKey, peerKey, agentKey });
-  return installTlsFiles(contents, { uid, gid });
+  return { serverKey, peerKey, agentKey };
+}
+
+/** The installed keys, if they fit the desired state's certificates; otherwise Parameter Store's. */
+export async function loadPrivateKeys(
+  clients: AwsClients,
+  config: MemberConfig,
+): Promise<PrivateKeys> {
+  try {
+    const keys = {
+      serverKey: await readFile(paths.pkiFiles.serverKey, "utf8"),
+      peerKey: await readFile(paths.pkiFiles.peerKey, "utf8"),
+      agentKey: await readFile(paths.pkiFiles.agentKey, "utf8"),
+    };
+    await buildPkiContents(config, keys);
+    return keys;
+  } catch {
+    return fetchPrivateKeys(clients, config);
+  }
 }

@@ -33,7 +33,7 @@ export async function fetchWantedStateJson(machine: Machine): Promise<string | u
   const sha256 = (await machine.bucket.get(bucketKeys.wanted(machine.member)))?.text.trim();
   if (sha256 === undefined) return undefined;
   const text = await fetchDesiredStateJson(machine, sha256);
-  // Two processes may write the pointer at once, which must not delay a revocation.
+  // A failure to write the pointer must not delay a revocation.
   await writeFileDurably(paths.wanted, `${sha256}\n`).catch((error: unknown) => {
     logLine(`cannot record the newest desired state: ${describeError(error)}`);
   });

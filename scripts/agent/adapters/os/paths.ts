@@ -100,6 +100,8 @@ export const paths = {
   eventsPaid: `${agentRootFolder}/run/etcd-cluster/events/paid`,
   /** The recent peak of the memory in use, in percent. */
   memoryPeak: `${agentRootFolder}/run/etcd-cluster/memory-peak`,
+  /** The instance id, as the firmware of a Nitro machine shows it. */
+  assetTag: `${agentRootFolder}/sys/class/dmi/id/board_asset_tag`,
   /** systemd creates this file if the machine is a container. */
   container: `${agentRootFolder}/run/systemd/container`,
   /** Debian's packages create this file when they need a reboot. */

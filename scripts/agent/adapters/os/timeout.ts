@@ -23,3 +23,13 @@ export async function withTimeout<T>(
     late.abort();
   }
 }
+
+/**
+ * Starts one deadline for several calls. A call that is late goes on, so it must be harmless at any
+ * time: a read, or a conditional put.
+ */
+export function startDeadline(seconds: number): <T>(call: Promise<T>) => Promise<T> {
+  const end = sleep(1000 * seconds, undefined, { ref: false });
+  return async (call) =>
+    Promise.race([call, end.then(() => Promise.reject(new Error(`no answer in ${seconds} s`)))]);
+}

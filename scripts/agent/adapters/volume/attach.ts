@@ -131,6 +131,12 @@ export class VolumeFinder {
     }
   }
 
+  /** Whether a volume is attached, and neither known to have failed nor being abandoned. */
+  async isUsableHere(volumeId: string): Promise<boolean> {
+    const isAbandoning = (await readFileIfExists(paths.abandoning)) !== undefined;
+    return !isAbandoning && volumeId !== this.#failed && isVolumeAttached(volumeId);
+  }
+
   async #find(volumeId: string, search: VolumeSearch): Promise<VolumeAttachResult> {
     const isHere = await isVolumeAttached(volumeId);
     if (isHere && volumeId !== this.#failed) {

@@ -49,6 +49,10 @@ export class KeyMismatchTracker {
     return this.#found !== undefined;
   }
 
+  get hasMismatch(): boolean {
+    return this.#found !== undefined;
+  }
+
   /** Call at the end of every round. Returns the key mismatch, if any, for the round's facts. */
   endRound(
     { running, othersAgree }: Pick<LiveEtcdFacts, "running" | "othersAgree">,
