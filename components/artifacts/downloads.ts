@@ -9,11 +9,16 @@ import { pipeline } from "node:stream/promises";
 
 import { errorMessage } from "../contract/util/errorMessage.ts";
 import type { SettingProblem } from "../contract/util/problems.ts";
-import { describeFailures, NonRetryableError, withRetries } from "../contract/util/retry.ts";
+import {
+  describeFailures,
+  NonRetryableError,
+  isOperationalError,
+  withRetries,
+} from "../contract/util/retry.ts";
 import { redactUrl, type ArtifactSource } from "../plan/machine/artifacts.ts";
 import { getCachePath, hashFile } from "./fileHash.ts";
 
-const retryPolicy = { pausesMs: [1000, 3000] };
+const retryPolicy = { pausesMs: [1000, 3000], isTransient: isOperationalError };
 
 /** Downloads in progress in this process, by destination path. */
 const pendingDownloads = new Map<string, ReturnType<typeof download>>();

@@ -10,14 +10,20 @@ type RetryLimit =
   | { readonly timeoutSeconds: number; readonly pauseMs?: number }
   | { readonly pausesMs: readonly number[] };
 
-export type RetryPolicy<T = unknown> = RetryLimit & {
-  /** Which errors are retried; by default all, or none with `isPending`. */
-  readonly isTransient?: (error: unknown) => boolean;
+interface RetryConditions<T> {
+  /** Which errors are retried; by default none. */
+  readonly isTransient: (error: unknown) => boolean;
   /** Which results are retried; by default none. At the limit, the last one is returned. */
-  readonly isPending?: (result: T) => boolean;
-  readonly onRetry?: (error: unknown) => void;
-  readonly signal?: AbortSignal;
-};
+  readonly isPending: (result: T) => boolean;
+}
+
+/** A policy has to say what it retries: errors, results, or both. */
+export type RetryPolicy<T = unknown> = RetryLimit &
+  Partial<RetryConditions<T>> &
+  (Pick<RetryConditions<T>, "isTransient"> | Pick<RetryConditions<T>, "isPending">) & {
+    readonly onRetry?: (error: unknown) => void;
+    readonly signal?: AbortSignal;
+  };
 
 /** Kept beside the thrown error, because callers branch on that error's class and fields. */
 const firstErrorByLast = new WeakMap<object, unknown>();
@@ -38,8 +44,7 @@ export async function withRetries<T>(
       const result = await attempt(retries);
       if (policy.isPending?.(result) !== true || isOver(retries)) return result;
     } catch (error) {
-      const isTransient = policy.isTransient?.(error) ?? policy.isPending === undefined;
-      if (!isTransient || error instanceof NonRetryableError) throw error;
+      if (policy.isTransient?.(error) !== true || error instanceof NonRetryableError) throw error;
       if (isOver(retries)) {
         if (first !== undefined) firstErrorByLast.set(Object(error) as object, first);
         throw error;
@@ -50,6 +55,12 @@ export async function withRetries<T>(
     const pauseMs = "pausesMs" in policy ? policy.pausesMs[retries] : policy.pauseMs;
     await sleep(pauseMs ?? 500, undefined, { signal: policy.signal });
   }
+}
+
+/** Whether an error is anything but a bug. `fetch` reports a network error as a TypeError's cause. */
+export function isOperationalError(error: unknown): boolean {
+  if (error instanceof TypeError) return error.cause !== undefined;
+  return !(error instanceof ReferenceError || error instanceof RangeError);
 }
 
 export const wasRetried = (error: unknown): boolean => firstErrorByLast.has(error as object);

@@ -9,10 +9,10 @@ import { scaleTimeoutSeconds } from "../../../components/contract/limits/dataTim
 import { withRetries } from "../../../components/contract/util/retry.ts";
 import { smallDatabaseBytes } from "../adapters/datadir/preload.ts";
 import { withEtcdClient, type ClientTls, type EtcdEndpoint } from "../adapters/etcd/client.ts";
+import { EtcdLock } from "../adapters/etcd/lock.ts";
 
 const hashLockKey = "etcd-cluster/hashing";
 const hashLockTtlSeconds = 30;
-const renewIntervalMs = 10_000;
 const etcdCallTimeoutMs = 5000;
 
 /** Long enough to hash page by page from gp3. Giving up sooner would not stop etcd's hashing. */
@@ -30,32 +30,25 @@ export async function withHashLock<T>(
   action: () => Promise<T>,
 ): Promise<T> {
   if (dbBytes <= smallDatabaseBytes) return action();
-  const token = randomUUID();
-  const claimLock = (): Promise<string | undefined> =>
-    callFirstAnswering(addresses, tls, (etcd) =>
-      etcd.claim(hashLockKey, token, hashLockTtlSeconds),
-    );
+  const lock = new EtcdLock({
+    key: hashLockKey,
+    value: randomUUID(),
+    ttlSeconds: hashLockTtlSeconds,
+    connect: (calls) => callFirstAnswering(addresses, tls, calls),
+  });
   const timeoutSeconds = (addresses.length * computeHashTimeoutMs(dbBytes)) / 1000;
-  await withRetries({ timeoutSeconds, isPending: (holder = token) => holder !== token }, claimLock);
-  let renewed: Promise<unknown> = Promise.resolve();
-  const renewal = setInterval(() => {
-    renewed = renewed.then(claimLock);
-  }, renewIntervalMs);
-  try {
-    return await action();
-  } finally {
-    clearInterval(renewal);
-    await renewed;
-    await callFirstAnswering(addresses, tls, (etcd) => etcd.giveBack(hashLockKey, token));
-  }
+  await withRetries({ timeoutSeconds, isPending: (holder) => holder !== undefined }, () =>
+    lock.tryAcquire().catch(() => undefined),
+  );
+  return lock.keepDuring(action).finally(() => lock.release());
 }
 
 async function callFirstAnswering<T>(
   [address, ...others]: readonly string[],
   tls: ClientTls,
   call: (etcd: EtcdEndpoint) => Promise<T>,
-): Promise<T | undefined> {
-  if (address === undefined) return undefined;
+): Promise<T> {
+  if (address === undefined) throw new Error("no member answers");
   return withEtcdClient(address, etcdCallTimeoutMs, call, tls).catch(() =>
     callFirstAnswering(others, tls, call),
   );

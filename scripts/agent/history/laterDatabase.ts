@@ -7,7 +7,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { verboseLinePrefix } from "../../../components/contract/stored/events.ts";
-import { withRetries } from "../../../components/contract/util/retry.ts";
+import { isOperationalError, withRetries } from "../../../components/contract/util/retry.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { BboltReader } from "../adapters/datadir/bbolt.ts";
 import { readCompaction, readDatabase } from "../adapters/datadir/database.ts";
@@ -108,7 +108,10 @@ export async function fetchLaterDatabase(
       if (findGaplessLog(backup.rank, listed.backup.journal).end.index >= last) return listed;
       throw new Error(`the log archive does not reach its entry ${last}`);
     };
-    const window = await withRetries({ timeoutSeconds: live?.uploadSeconds ?? 0 }, listWholeLog);
+    const window = await withRetries(
+      { timeoutSeconds: live?.uploadSeconds ?? 0, isTransient: isOperationalError },
+      listWholeLog,
+    );
     return { file, revision: Number(revision), compactRevision, window };
   } catch (error) {
     await discardLaterDatabase(file, workDir, error);

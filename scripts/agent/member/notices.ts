@@ -11,7 +11,7 @@ import { paths } from "../adapters/os/paths.ts";
 import { runOrThrow } from "../adapters/os/process.ts";
 import { memoizeAsync } from "../adapters/os/memoize.ts";
 import { chooseNoticeReaction } from "../decisions/member/notices.ts";
-import { acquireUpdateLock } from "../rollout/updateLock.ts";
+import { takeLockForNextMachine } from "../rollout/updateLock.ts";
 import { transferLeadership } from "../rollout/moveLeader.ts";
 import { requestMachineReplacement, readReplacementRequest } from "../rollout/replaceMachine.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
@@ -58,13 +58,15 @@ export class InstanceNoticeHandler {
       }
     }
     if (kind === "endsSoon") {
-      await acquireUpdateLock((await loadApprovedState(this.#machine)).config);
+      await takeLockForNextMachine((await loadApprovedState(this.#machine)).config);
     }
     if (kind === "replace") {
       await this.#replace();
     }
     if (kind === "leave") {
       await requestMachineReplacement(because);
+      // The main loop hands over only after its wait for the lock, which the machine may not outlive.
+      await this.#handOver();
     }
   }
 

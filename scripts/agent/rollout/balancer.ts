@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { unhealthyDetectionSeconds } from "../../../components/contract/limits/balancerCheck.ts";
 import { logLine } from "../adapters/os/log.ts";
 import { runProgram } from "../adapters/os/process.ts";
-import type { ClusterRecord } from "../cluster/record.ts";
+import type { RosterMember } from "../cluster/record.ts";
 
 const leavingUnitName = "etcd-leaving.service";
 
@@ -16,7 +16,11 @@ const leavingUnitName = "etcd-leaving.service";
  * Returns once the load balancer sends clients to the other members, if there are any. A failure is
  * only logged.
  */
-export async function leaveLoadBalancer({ roster }: Pick<ClusterRecord, "roster">): Promise<void> {
+export async function leaveLoadBalancer({
+  roster,
+}: {
+  readonly roster: readonly RosterMember[];
+}): Promise<void> {
   if (roster.length === 1) {
     return;
   }

@@ -37,10 +37,9 @@ import {
   type MemberChange,
   type MemberUpdateDecision,
 } from "../decisions/rollout/rollingUpdate.ts";
-import { leaveLoadBalancer, rejoinLoadBalancer } from "./balancer.ts";
 import { refuseBadCaRotation, checkDroppedCaUnused } from "./caRotation.ts";
-import { acquireUpdateLock, withUpdateLock, type UpdateBlocked } from "./updateLock.ts";
-import { transferLeadership } from "./moveLeader.ts";
+import { withUpdateLock, type UpdateBlocked } from "./updateLock.ts";
+import { takeOutOfService } from "./outOfService.ts";
 import { gatherUpdateFacts } from "./observe.ts";
 import {
   requestMachineReplacement,
@@ -50,6 +49,7 @@ import {
 } from "./replaceMachine.ts";
 import { snapshotPastV2Requests } from "./v2Requests.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
+import { rejoinLoadBalancer } from "./balancer.ts";
 
 /** The result of one attempt to apply a desired state. */
 export type ConvergeOutcome =
@@ -141,15 +141,10 @@ export async function convergeMember(
       desired.config,
       decideMemberUpdate(await gatherUpdateFacts(desired.config, record, change, running)),
     );
-  const act = async (): Promise<ConvergeOutcome> => {
-    const outcome = await applyDesiredState(machine, desired, {
-      record,
-      change,
-      running,
-      look,
-    }).finally(async () => {
-      if ((await readReplacementRequest()) === undefined) await rejoinLoadBalancer();
-    });
+  const update = { machine, desired, record, change };
+  const act = async (apply: () => Promise<ConvergeOutcome>): Promise<ConvergeOutcome> => {
+    await prepareUpdate(update, running);
+    const outcome = await apply();
     if (outcome.kind === "done") {
       await removeOldArtifacts(desired.config, old);
     }
@@ -159,7 +154,27 @@ export async function convergeMember(
   if (first.kind === "wait") {
     return first;
   }
-  return running && requiresEtcdStop(change) ? withUpdateLock(desired.config, act) : act();
+  if (!running || !requiresEtcdStop(change)) {
+    return act(async () => {
+      // An interrupted update may have left the load balancer.
+      await rejoinLoadBalancer();
+      await installUpdate(update);
+      return activateUpdate(update, running);
+    });
+  }
+  return withUpdateLock(
+    desired.config,
+    (renewLock) => act(() => updateServingMember(update, look, renewLock)),
+    { inherits: mode === "bootstrap" },
+  );
+}
+
+/** A change of this member that has been decided. */
+interface MemberUpdate {
+  readonly machine: Machine;
+  readonly desired: DesiredState;
+  readonly record: ClusterRecord;
+  readonly change: MemberChange;
 }
 
 /** The decision that the member may be updated now. */
@@ -211,18 +226,11 @@ export function diffDesiredStates(
   };
 }
 
-async function applyDesiredState(
-  machine: Machine,
-  desired: DesiredState,
-  update: {
-    readonly record: ClusterRecord;
-    readonly change: MemberChange;
-    readonly running: boolean;
-    readonly look: () => Promise<UpdateBlocked | UpdateApproval>;
-  },
-): Promise<ConvergeOutcome> {
-  const { record, change, running, look } = update;
-  const { config, sha256 } = desired;
+/** Does the slow part of an update, while the member serves as before. */
+async function prepareUpdate(
+  { machine, desired: { config }, change }: MemberUpdate,
+  running: boolean,
+): Promise<void> {
   if (change.machine !== undefined) {
     await requireTerminatePermission(machine);
   }
@@ -249,18 +257,42 @@ async function applyDesiredState(
     await withFailpoints("converge:backup", () => takeBackup(machine, "planned"));
     if (change.version.to.startsWith("3.7.")) await snapshotPastV2Requests(config.address);
   }
-  if (running && requiresEtcdStop(change)) {
-    await leaveLoadBalancer(record);
-    // Check again: the preparation may have taken minutes, and another member may have failed.
-    await acquireUpdateLock(config);
+}
+
+async function updateServingMember(
+  update: MemberUpdate,
+  look: () => Promise<UpdateBlocked | UpdateApproval>,
+  renewLock: () => Promise<void>,
+): Promise<ConvergeOutcome> {
+  const { record, change } = update;
+  const { config } = update.desired;
+  const installBetweenChecks = async (): Promise<string | undefined> => {
     const still = await look();
-    if (still.kind === "wait") {
-      return still;
-    }
-    if (still.outage) {
-      logLine("this is the only member: etcd is unavailable while it restarts");
-    }
-  }
+    if (still.kind === "wait") return still.needs;
+    if (still.outage) logLine("this is the only member: etcd is unavailable while it restarts");
+    await installUpdate(update);
+    // Before a machine is replaced, the main loop makes the last check.
+    if (change.machine !== undefined) return undefined;
+    // Check once more, as the calls to AWS may have been slow.
+    const version = { from: change.version.to, to: change.version.to };
+    const last = decideMemberUpdate(
+      await gatherUpdateFacts(config, record, { ...change, version }, true),
+    );
+    if (last.kind === "apply") return undefined;
+    return last.kind === "wait" ? last.needs : last.reason;
+  };
+  return takeOutOfService({
+    config,
+    roster: record.roster,
+    renewLock,
+    findBlocker: installBetweenChecks,
+    stop: () => activateUpdate(update, true),
+  });
+}
+
+/** Approves the desired state and, unless the machine is replaced, installs its files. */
+async function installUpdate({ machine, desired, record, change }: MemberUpdate): Promise<void> {
+  const { config } = desired;
   await installAgent(config);
   await withFailpoints("converge:approve", () => approveStateIfNew(machine, desired));
   if ((await readAppliedStateHash()) === undefined) {
@@ -268,10 +300,7 @@ async function applyDesiredState(
       `${machine.member}: the desired state is approved, and the agent is applying it`,
     );
   }
-  if (change.machine !== undefined) {
-    await requestMachineReplacement(change.machine);
-    return { kind: "leaves", because: change.machine };
-  }
+  if (change.machine !== undefined) return;
   await withFailpoints("converge:install", async () => {
     await installArtifacts(machine, config);
     await installPki(machine.clients, config);
@@ -280,18 +309,18 @@ async function applyDesiredState(
       renderEtcdEnvironment(config, record, "existing"),
     );
   });
-  if (change.restart && running) {
-    // Check once more, as the calls to AWS may have been slow. None follows before the restart.
-    const version = { from: change.version.to, to: change.version.to };
-    const last = await gatherUpdateFacts(config, record, { ...change, version }, true).then(
-      decideMemberUpdate,
-    );
-    if (last.kind !== "apply") {
-      return { kind: "wait", needs: last.kind === "wait" ? last.needs : last.reason };
-    }
+}
+
+async function activateUpdate(
+  { desired: { config, sha256 }, change }: MemberUpdate,
+  running: boolean,
+): Promise<ConvergeOutcome> {
+  if (change.machine !== undefined) {
+    await requestMachineReplacement(change.machine);
+    return { kind: "leaves", because: change.machine };
   }
   if (change.restart) {
-    await restartWithNewSettings(config, record, running);
+    await restartWithNewSettings(config, running);
   }
   await withFailpoints("converge:applied", () => writeFileDurably(paths.applied, `${sha256}\n`));
   const parts = [
@@ -302,13 +331,8 @@ async function applyDesiredState(
   return { kind: "done", changed: true };
 }
 
-async function restartWithNewSettings(
-  config: MemberConfig,
-  record: ClusterRecord,
-  running: boolean,
-): Promise<void> {
+async function restartWithNewSettings(config: MemberConfig, running: boolean): Promise<void> {
   if (running) {
-    await withFailpoints("converge:handOver", () => transferLeadership(config, record));
     await runOrRefuse(`${config.member}: etcd fails to start with the desired state`, () =>
       withFailpoints("converge:restart", restartEtcd),
     );

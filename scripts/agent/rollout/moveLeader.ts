@@ -8,7 +8,7 @@ import {
   type EtcdEndpoint,
 } from "../adapters/etcd/client.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
-import type { ClusterRecord } from "../cluster/record.ts";
+import type { RosterMember } from "../cluster/record.ts";
 import { chooseNextLeader } from "../decisions/rollout/nextLeader.ts";
 
 /** Timeout for asking each member which leader it follows. */
@@ -22,7 +22,7 @@ const peerStatusTimeoutMs = 1000;
  */
 export async function transferLeadership(
   config: MemberConfig,
-  record: ClusterRecord,
+  record: { readonly roster: readonly RosterMember[] },
 ): Promise<boolean> {
   const tls = await readAgentTls();
   const transfer = async (endpoint: EtcdEndpoint): Promise<boolean> => {

@@ -19,9 +19,8 @@ import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import { type MemberList, findMemberByPeerUrl } from "../cluster/memberList.ts";
 import { getRoster, type RosterMember } from "../cluster/record.ts";
 import { planEtcdRestart } from "../decisions/rollout/requestedRestart.ts";
-import { leaveLoadBalancer, rejoinLoadBalancer } from "./balancer.ts";
-import { acquireUpdateLock, withUpdateLock } from "./updateLock.ts";
-import { transferLeadership } from "./moveLeader.ts";
+import { withUpdateLock } from "./updateLock.ts";
+import { takeOutOfService } from "./outOfService.ts";
 import { findRestartBlocker } from "./reboot.ts";
 import { readReplacementRequest } from "./replaceMachine.ts";
 import { countVoters } from "../decisions/rollout/rollingUpdate.ts";
@@ -99,19 +98,15 @@ async function restartUnderUpdateLock(
   const { record } = await requireClusterRecord(bucket);
   const first = (await readReplacementRequest()) ?? (await findRestartBlocker(config, record));
   if (first !== undefined) return first;
-  const { needs } = await withUpdateLock(config, async () => {
-    try {
-      await leaveLoadBalancer(record);
-      await acquireUpdateLock(config);
-      const still = await findRestartBlocker(config, record);
-      if (still !== undefined) return { kind: "wait", needs: still };
-      await transferLeadership(config, record);
-      await restartEtcd();
-      return { kind: "done", needs: undefined };
-    } finally {
-      await rejoinLoadBalancer();
-    }
-  });
+  const { needs } = await withUpdateLock(config, (renewLock) =>
+    takeOutOfService({
+      config,
+      roster: record.roster,
+      renewLock,
+      findBlocker: () => findRestartBlocker(config, record),
+      stop: () => restartEtcd().then(() => ({ kind: "done", needs: undefined })),
+    }),
+  );
   return needs;
 }
 

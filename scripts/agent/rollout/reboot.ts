@@ -6,11 +6,7 @@ import type { MemberConfig } from "../../../components/contract/stored/memberCon
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { withEtcdClient } from "../adapters/etcd/client.ts";
 import { findBootScriptBlocker } from "../adapters/machine/bootScript.ts";
-import {
-  loadApprovedState,
-  loadMachineIdentity,
-  type Machine,
-} from "../adapters/machine/desiredState.ts";
+import { loadApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import { withLock } from "../adapters/os/lock.ts";
 import { paths } from "../adapters/os/paths.ts";
@@ -19,10 +15,9 @@ import type { ClusterRecord } from "../cluster/record.ts";
 import { findWindowStart } from "../decisions/rollout/maintenanceWindow.ts";
 import { findRebootBlocker } from "../decisions/rollout/reboot.ts";
 import { decideMemberUpdate } from "../decisions/rollout/rollingUpdate.ts";
-import { leaveLoadBalancer, rejoinLoadBalancer } from "./balancer.ts";
 import { diffDesiredStates } from "./converge.ts";
-import { acquireUpdateLock, withUpdateLock, type UpdateBlocked } from "./updateLock.ts";
-import { transferLeadership } from "./moveLeader.ts";
+import { withUpdateLock, type UpdateBlocked } from "./updateLock.ts";
+import { takeOutOfService } from "./outOfService.ts";
 import { gatherUpdateFacts } from "./observe.ts";
 import { readReplacementRequest } from "./replaceMachine.ts";
 
@@ -53,7 +48,15 @@ export async function rebootIfAllowed(): Promise<RebootOutcome> {
       (await queueForReboot(config, record, seconds)) ??
       (await findRestartBlocker(config, record));
     if (needs !== undefined) return { kind: "wait", needs };
-    return withUpdateLock(config, async () => drainAndReboot(machine, config, record));
+    return withUpdateLock(config, (renewLock) =>
+      takeOutOfService({
+        config,
+        roster: record.roster,
+        renewLock,
+        findBlocker: () => findRestartBlocker(config, record),
+        stop: () => rebootMachine(config),
+      }),
+    );
   });
 }
 
@@ -88,26 +91,11 @@ export async function findRestartBlocker(
   return decision.kind === "wait" ? decision.needs : decision.reason;
 }
 
-async function drainAndReboot(
-  { member }: Machine,
-  config: MemberConfig,
-  record: ClusterRecord,
-): Promise<RebootOutcome> {
-  let isRebooting = false;
-  try {
-    await leaveLoadBalancer(record);
-    await acquireUpdateLock(config);
-    const needs = await findRestartBlocker(config, record);
-    if (needs !== undefined) return { kind: "wait", needs };
-    await transferLeadership(config, record);
-    await withEtcdClient(config.address, 3000, (etcd) =>
-      etcd.giveBack(rebootRequestKey.keyOf(member), member),
-    );
-    recordEvent("machine", "reboots, because an update asks for that");
-    await runOrThrow("systemctl", ["reboot"]);
-    isRebooting = true;
-    return { kind: "leaves" };
-  } finally {
-    if (!isRebooting) await rejoinLoadBalancer();
-  }
+async function rebootMachine({ address, member }: MemberConfig): Promise<RebootOutcome> {
+  await withEtcdClient(address, 3000, (etcd) =>
+    etcd.giveBack(rebootRequestKey.keyOf(member), member),
+  );
+  recordEvent("machine", "reboots, because an update asks for that");
+  await runOrThrow("systemctl", ["reboot"]);
+  return { kind: "leaves" };
 }

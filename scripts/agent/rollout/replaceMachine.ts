@@ -4,9 +4,12 @@
  */
 
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
-import { NonRetryableError, withRetries } from "../../../components/contract/util/retry.ts";
+import {
+  isOperationalError,
+  NonRetryableError,
+  withRetries,
+} from "../../../components/contract/util/retry.ts";
 import { readInstanceId, readAmiAndInstanceType } from "../adapters/aws/imds.ts";
-import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { collectMemberAnswers, withEtcdClient } from "../adapters/etcd/client.ts";
 import { publishAgentState } from "../adapters/machine/agentState.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
@@ -20,9 +23,10 @@ import { queryEtcdServiceState, stopEtcd } from "../adapters/os/systemd.ts";
 import { readVolumeIdInUse } from "../adapters/volume/device.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import { isNeededForQuorum } from "../decisions/rollout/rollingUpdate.ts";
-import { hasLeftLoadBalancer, leaveLoadBalancer, rejoinLoadBalancer } from "./balancer.ts";
-import { acquireUpdateLock } from "./updateLock.ts";
-import { transferLeadership } from "./moveLeader.ts";
+import { hasLeftLoadBalancer, rejoinLoadBalancer } from "./balancer.ts";
+import { takeLockForNextMachine, type UpdateBlocked } from "./updateLock.ts";
+import { takeOutOfService } from "./outOfService.ts";
+import type { RosterMember } from "../cluster/record.ts";
 import { flushEvents } from "../adapters/machine/eventUpload.ts";
 
 /**
@@ -92,9 +96,6 @@ export async function readReplacementRequest(): Promise<string | undefined> {
   return (await readFileIfExists(paths.leave))?.trim();
 }
 
-/** How long to retry reading the cluster record; a spot interruption leaves little time. */
-const recordReadTimeoutSeconds = 5;
-
 /**
  * Hands leadership over, stops etcd, detaches the volume and terminates the machine. Every step can
  * be repeated.
@@ -105,47 +106,53 @@ export async function drainAndTerminate(
   because: string,
 ): Promise<void> {
   const isActive = (await queryEtcdServiceState()) === "active";
-  if (isActive && (await postponeIfQuorumAtRisk(config))) return;
+  const marker = isActive ? await readVolumeMarker() : undefined;
+  const roster = (marker && (await readLastGoodRecord(marker)))?.roster ?? config.initialMembers;
+  const findBlocker = async (): Promise<string | undefined> =>
+    isActive ? findQuorumRisk(config.member, roster) : undefined;
+  const first = await findBlocker();
+  if (first !== undefined) return postponeTermination(first);
   await publishAgentState({
     state: "waiting",
     wait: "nextMachine",
     reason: `terminating this machine, so that its group launches a replacement: ${because}`,
   });
-  if (isActive) {
-    const view = await withRetries({ timeoutSeconds: recordReadTimeoutSeconds }, () =>
-      requireClusterRecord(machine.bucket),
-    ).catch((error: unknown) => {
-      logLine(`stopping etcd without handing over: ${describeError(error)}`);
-    });
-    if (view !== undefined) {
-      // A rolling update has left the load balancer already, before its last health check.
-      if (!(await hasLeftLoadBalancer())) await leaveLoadBalancer(view.record);
-      await transferLeadership(config, view.record);
-    }
-    // Take the lock again, as it may have expired. Continue without it if that fails: there is no
-    // lock without a quorum, and the cluster may need this machine's replacement to regain one.
-    await withRetries({ timeoutSeconds: updateLockWaitSeconds }, () =>
-      acquireUpdateLock(config),
-    ).catch((error: unknown) => {
-      logLine(`stopping etcd without the lock: ${describeError(error)}`);
-    });
-  }
-  await runProgram("systemctl", ["stop", "etcd-upkeep.service"]);
-  // Check the quorum again, as the steps above may have been slow. No AWS call follows before etcd
-  // stops.
-  if (isActive && (await postponeIfQuorumAtRisk(config))) return;
-  await withFailpoints("leave:stop", stopEtcd);
+  const stop = async (): Promise<{ readonly kind: "leaves" } | UpdateBlocked> => {
+    await runProgram("systemctl", ["stop", "etcd-upkeep.service"]);
+    // Upkeep may take seconds to stop, and this member will be gone for minutes.
+    const needs = await findBlocker();
+    if (needs !== undefined) return { kind: "wait", needs };
+    await withFailpoints("leave:stop", stopEtcd);
+    return { kind: "leaves" };
+  };
+  // A rolling update has left the load balancer already, before its last health check.
+  const isDrained = await hasLeftLoadBalancer();
+  const renewLock = (): Promise<void> => tryTakeLock(config);
+  const outcome = isActive
+    ? await takeOutOfService({ config, roster, isDrained, renewLock, findBlocker, stop })
+    : await stop();
+  if (outcome.kind === "wait") return postponeTermination(outcome.needs);
   await withFailpoints("leave:unmount", unmountDataVolume);
   await detachDataVolume(machine, config);
   await withFailpoints("leave:terminate", () => terminateThisMachine(machine));
 }
 
 /**
- * Whether stopping etcd now would cost the quorum. If so, the member keeps serving, and says why.
+ * Continues without the lock if it cannot be had: there is none without a quorum, and the cluster
+ * may need this machine's replacement to regain one.
  */
-async function postponeIfQuorumAtRisk({ member, initialMembers }: MemberConfig): Promise<boolean> {
-  const marker = await readVolumeMarker();
-  const roster = (marker && (await readLastGoodRecord(marker)))?.roster ?? initialMembers;
+async function tryTakeLock(config: MemberConfig): Promise<void> {
+  const policy = { timeoutSeconds: updateLockWaitSeconds, isTransient: isOperationalError };
+  await withRetries(policy, () => takeLockForNextMachine(config)).catch((error: unknown) => {
+    logLine(`stopping etcd without the lock: ${describeError(error)}`);
+  });
+}
+
+/** What must happen before etcd can stop here without costing the quorum, if anything. */
+async function findQuorumRisk(
+  member: string,
+  roster: readonly RosterMember[],
+): Promise<string | undefined> {
   // Listing the alarms commits an entry, so a member whose disk hangs does not answer.
   const answers = await collectMemberAnswers(
     roster
@@ -153,11 +160,14 @@ async function postponeIfQuorumAtRisk({ member, initialMembers }: MemberConfig):
       .map(({ name, address }) => [name, withEtcdClient(address, 3000, (etcd) => etcd.alarms())]),
   );
   const down = [...answers].flatMap(([name, answer]) => ("failure" in answer ? [name] : []));
-  if (!isNeededForQuorum(answers.size - down.length, roster.length)) return false;
+  if (!isNeededForQuorum(answers.size - down.length, roster.length)) return undefined;
+  return `${down.join(", ")} to serve again, or replacing this machine would cost the quorum`;
+}
+
+async function postponeTermination(needs: string): Promise<void> {
   await rejoinLoadBalancer();
-  const reason = `needs ${down.join(", ")} to serve again, or replacing this machine would cost the quorum; see \`etcd-cluster status\``;
+  const reason = `needs ${needs}; see \`etcd-cluster status\``;
   await publishAgentState({ state: "waiting", wait: "nextMachine", reason });
-  return true;
 }
 
 async function unmountDataVolume(): Promise<void> {

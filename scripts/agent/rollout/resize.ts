@@ -34,6 +34,7 @@ import {
 } from "../decisions/rollout/resize.ts";
 import { withUpdateLock } from "./updateLock.ts";
 import { readReplacementRequest } from "./replaceMachine.ts";
+import { createTransientCheck } from "../adapters/aws/throttling.ts";
 
 const etcdCallTimeoutMs = 3000;
 
@@ -77,14 +78,17 @@ export async function resizeCluster(
   const end = performance.now() + timeoutSeconds * 1000;
   const run = new ResizeRun(machine, desired);
   const log = createDedupingLogger();
-  return withRetries({ timeoutSeconds, pauseMs: 1000, onRetry: log }, async () => {
-    for (;;) {
-      const done = await run.next(timeoutSeconds);
-      if (typeof done !== "string") return done;
-      if (performance.now() > end) throw new Error(done);
-      log(done);
-    }
-  }).catch((error: unknown) => {
+  return withRetries(
+    { timeoutSeconds, pauseMs: 1000, onRetry: log, isTransient: createTransientCheck() },
+    async () => {
+      for (;;) {
+        const done = await run.next(timeoutSeconds);
+        if (typeof done !== "string") return done;
+        if (performance.now() > end) throw new Error(done);
+        log(done);
+      }
+    },
+  ).catch((error: unknown) => {
     if (error instanceof NonRetryableError) throw error;
     const reason = describeError(error);
     throw new Error(`the cluster was not resized within ${timeoutSeconds} s: ${reason}`);

@@ -1,13 +1,14 @@
 /**
  * A lock in etcd that lets only one member at a time leave the quorum. Pulumi updates members in
  * order, but a machine that AWS is about to terminate acts by itself, so two members could both
- * find all others healthy. The lock is a key with a lease.
+ * find all others healthy. The key's value is the member's name.
  */
 
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { allMemberNames } from "../../../components/contract/names/storage.ts";
 import { withEtcdClient } from "../adapters/etcd/client.ts";
 import { describeError } from "../adapters/os/log.ts";
+import { EtcdLock } from "../adapters/etcd/lock.ts";
 
 type LocalMember = Pick<MemberConfig, "address" | "member">;
 
@@ -16,20 +17,36 @@ const updateLockKey = "etcd-cluster/turn";
 /** Seconds until the lock expires without a renewal: longer than a machine takes to shut down. */
 const updateLockTtlSeconds = 45;
 
-const lockRenewIntervalMs = 10_000;
-
 const etcdCallTimeoutMs = 3000;
 
-/** Takes or renews the lock. Throws while another member holds it, or when etcd does not answer. */
-export async function acquireUpdateLock({ address, member }: LocalMember): Promise<void> {
+function createUpdateLock({ address, member }: LocalMember, inherits: boolean): EtcdLock {
+  return new EtcdLock({
+    key: updateLockKey,
+    value: member,
+    ttlSeconds: updateLockTtlSeconds,
+    inherits,
+    connect: (calls) => withEtcdClient(address, etcdCallTimeoutMs, calls),
+  });
+}
+
+/**
+ * Takes or renews the lock for a machine that is about to end, whichever job has it in this member's
+ * name. The lock then has no owner: no job frees it, and the member's next machine inherits it.
+ */
+export async function takeLockForNextMachine({ address, member }: LocalMember): Promise<void> {
   const claim = withEtcdClient(address, etcdCallTimeoutMs, (etcd) =>
     etcd.claim(updateLockKey, member, updateLockTtlSeconds),
   );
-  const holder = await claim.catch((error: unknown) => {
+  await requireLock(claim.then((holder) => (holder === member ? undefined : holder)));
+}
+
+/** Throws if an attempt to take the lock names another holder, or etcd does not answer. */
+async function requireLock(attempt: Promise<string | undefined>): Promise<void> {
+  const holder = await attempt.catch((error: unknown) => {
     // Under a NOSPACE alarm etcd grants no lease, but the larger quota that clears the alarm must
     // still be rolled out.
     if (describeError(error).includes("database space exceeded")) {
-      return member;
+      return undefined;
     }
     throw new Error(
       `cannot read from etcd which member is being changed: ${describeError(error)}`,
@@ -38,18 +55,22 @@ export async function acquireUpdateLock({ address, member }: LocalMember): Promi
       },
     );
   });
-  if (holder !== member) {
+  if (holder !== undefined) {
     throw new UpdateLockHeldError(holder);
   }
 }
 
 /** Whether any member holds the lock, this one included. */
 export async function isUpdateLockHeld(address: string): Promise<boolean> {
-  const holder = withEtcdClient(address, etcdCallTimeoutMs, (etcd) => etcd.read(updateLockKey));
-  return (await holder) !== undefined;
+  return (await readUpdateLockHolder(address)) !== undefined;
 }
 
-/** Another member holds the lock, or some other client of etcd has written its key. */
+/** The member in whose name the lock is held, if any. */
+export async function readUpdateLockHolder(address: string): Promise<string | undefined> {
+  return withEtcdClient(address, etcdCallTimeoutMs, (etcd) => etcd.read(updateLockKey));
+}
+
+/** Another job holds the lock, or some other client of etcd has written its key. */
 class UpdateLockHeldError extends Error {
   constructor(holder: string) {
     super(
@@ -60,32 +81,33 @@ class UpdateLockHeldError extends Error {
   }
 }
 
-/** Releases the lock if this member holds it. If that fails, the lock expires. */
-export async function releaseUpdateLock({ address, member }: LocalMember): Promise<void> {
-  await withEtcdClient(address, etcdCallTimeoutMs, (etcd) =>
-    etcd.giveBack(updateLockKey, member),
-  ).catch(() => undefined);
+/** Releases the lock that the member's previous machine has left, if it is still there. */
+export async function releaseInheritedLock(config: LocalMember): Promise<void> {
+  await createUpdateLock(config, true).release();
 }
 
 /** Says that an update cannot start yet, and what it waits for. */
 export interface UpdateBlocked {
   readonly kind: "wait";
   readonly needs: string;
-  /** Set if another member holds the lock; that wait has no time limit. */
+  /** Set if another job holds the lock; that wait has no time limit. */
   readonly others?: true;
 }
 
 /**
  * Runs an action that takes this member out of the quorum under the cluster-wide lock, or returns
  * what it waits for. A machine that shuts down keeps the lock until it has stopped etcd, which the
- * other members notice.
+ * other members notice. `inherits`: the action may continue under the previous machine's lock.
  */
 export async function withUpdateLock<T extends { readonly kind: string }>(
   config: LocalMember,
-  action: () => Promise<T>,
+  action: (renewLock: () => Promise<void>) => Promise<T>,
+  { inherits = false } = {},
 ): Promise<T | UpdateBlocked> {
+  const lock = createUpdateLock(config, inherits);
+  const acquire = (): Promise<void> => requireLock(lock.tryAcquire());
   try {
-    await acquireUpdateLock(config);
+    await acquire();
   } catch (error) {
     const needs = `its turn: ${describeError(error)}`;
     return {
@@ -94,21 +116,11 @@ export async function withUpdateLock<T extends { readonly kind: string }>(
       ...(error instanceof UpdateLockHeldError ? { others: true } : {}),
     };
   }
-  let renewed: Promise<unknown> = Promise.resolve();
-  const renewal = setInterval(() => {
-    // Renewing the lock fails while etcd restarts, so errors are ignored.
-    renewed = renewed.then(() => acquireUpdateLock(config)).catch(() => undefined);
-  }, lockRenewIntervalMs);
-  let leaves = false;
+  let outcome: T | undefined;
   try {
-    const outcome = await action();
-    leaves = outcome.kind === "leaves";
+    outcome = await lock.keepDuring(() => action(acquire));
     return outcome;
   } finally {
-    clearInterval(renewal);
-    if (!leaves) {
-      await renewed;
-      await releaseUpdateLock(config);
-    }
+    if (outcome?.kind !== "leaves") await lock.release();
   }
 }

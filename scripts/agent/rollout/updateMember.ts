@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { NonRetryableError, withRetries } from "../../../components/contract/util/retry.ts";
 import { readInstanceId } from "../adapters/aws/imds.ts";
 import { readClusterRecord } from "../adapters/aws/recordStore.ts";
-import { retryWhileBooting } from "../adapters/aws/throttling.ts";
+import { createTransientCheck, retryWhileBooting } from "../adapters/aws/throttling.ts";
 import {
   readAgentState,
   describeAgentState,
@@ -27,7 +27,7 @@ import { paths } from "../adapters/os/paths.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
 import { getRoster, type RosterMember } from "../cluster/record.ts";
 import { convergeMember, type ConvergeMode, type ConvergeOutcome } from "./converge.ts";
-import { releaseUpdateLock } from "./updateLock.ts";
+import { releaseInheritedLock } from "./updateLock.ts";
 import { MemberReadinessCheck } from "./readiness.ts";
 import { readReplacementRequest } from "./replaceMachine.ts";
 
@@ -114,7 +114,11 @@ export async function updateMember(
     return member.check(await readCurrentRoster(machine, desired));
   };
   const status = await withRetries(
-    { timeoutSeconds: left(), onRetry: createDedupingLogger() },
+    {
+      timeoutSeconds: left(),
+      onRetry: createDedupingLogger(),
+      isTransient: createTransientCheck(),
+    },
     checkReady,
   );
   if (mode === "bootstrap") {
@@ -123,7 +127,7 @@ export async function updateMember(
     await withLock(
       async () => {
         if ((await readReplacementRequest()) === undefined) {
-          await releaseUpdateLock(desired.config);
+          await releaseInheritedLock(desired.config);
         }
       },
       Math.max(lockTimeoutSeconds, Math.ceil(left())),
@@ -180,7 +184,14 @@ async function repairIfDown(
     }
   };
   try {
-    await withRetries({ timeoutSeconds: seconds, onRetry: createDedupingLogger() }, attempt);
+    await withRetries(
+      {
+        timeoutSeconds: seconds,
+        onRetry: createDedupingLogger(),
+        isTransient: createTransientCheck(),
+      },
+      attempt,
+    );
   } catch (error) {
     if ((await readAgentState())?.state === "refused" && !(await isMemberInService(machine))) {
       throw error;
@@ -215,7 +226,10 @@ async function convergeWhenAllowed(
   };
   let deadline: number | undefined;
   for (;;) {
-    const outcome = await withRetries({ timeoutSeconds: left(), onRetry: logProgress }, attempt);
+    const outcome = await withRetries(
+      { timeoutSeconds: left(), onRetry: logProgress, isTransient: createTransientCheck() },
+      attempt,
+    );
     if (outcome.kind !== "wait") {
       return outcome;
     }

@@ -4,7 +4,7 @@
  */
 
 import { maxSnapshotCount } from "../../../components/contract/limits/memory.ts";
-import { withRetries } from "../../../components/contract/util/retry.ts";
+import { isOperationalError, withRetries } from "../../../components/contract/util/retry.ts";
 import {
   parseRaftEntry,
   parseSnapshotRecord,
@@ -41,7 +41,7 @@ export async function snapshotPastV2Requests(address: string): Promise<void> {
       await Promise.all(Array.from({ length: concurrentRequests }, () => etcd.alarms()));
     }
   });
-  await withRetries({ timeoutSeconds: 30 }, async () => {
+  await withRetries({ timeoutSeconds: 30, isTransient: isOperationalError }, async () => {
     if (await wouldReplayV2Requests(paths.writeAheadLog)) {
       throw new Error("etcd has taken no snapshot, and 3.7 could not replay its log");
     }

@@ -31,6 +31,7 @@ import {
 import { smallDatabaseBytes } from "../adapters/datadir/preload.ts";
 import type { MemberKeyHash } from "../decisions/consistency/keyHashes.ts";
 import { hashVoters } from "../consistency/hashVoters.ts";
+import { createTransientCheck } from "../adapters/aws/throttling.ts";
 
 export interface VerifyTarget {
   readonly member: string;
@@ -166,5 +167,8 @@ export async function verifyMember(timeoutSeconds: number): Promise<VerifyResult
       access: access.enabled,
     });
   };
-  return withRetries({ timeoutSeconds, pauseMs: 1000 }, attempt);
+  return withRetries(
+    { timeoutSeconds, pauseMs: 1000, isTransient: createTransientCheck() },
+    attempt,
+  );
 }

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { scaleTimeoutSeconds } from "../../../components/contract/limits/dataTimeout.ts";
 import { tcpPorts } from "../../../components/contract/names/ports.ts";
-import { withRetries } from "../../../components/contract/util/retry.ts";
+import { isOperationalError, withRetries } from "../../../components/contract/util/retry.ts";
 import type { DefragAction } from "../decisions/space/defragment.ts";
 import { hasNoSpaceAlarm } from "../decisions/space/noSpace.ts";
 import {
@@ -131,10 +131,13 @@ export async function defragmentMember(
       tls,
       etcd.defragment(computeScanTimeoutMs(target.dbBytes)),
     );
-    return withRetries({ timeoutSeconds: postDefragHealthTimeoutSeconds }, async () => {
-      await etcd.linearizableRead();
-      return etcd.status();
-    });
+    return withRetries(
+      { timeoutSeconds: postDefragHealthTimeoutSeconds, isTransient: isOperationalError },
+      async () => {
+        await etcd.linearizableRead();
+        return etcd.status();
+      },
+    );
   });
   const seconds = ((performance.now() - started) / 1000).toFixed(1);
   const said = `defragmented ${target.name} in ${seconds} s: ${target.dbBytes} bytes became ${after.dbSizeBytes}`;

@@ -4,7 +4,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { connect, createServer, Socket, type AddressInfo } from "node:net";
 import { tcpPorts } from "../../../components/contract/names/ports.ts";
-import { withRetries } from "../../../components/contract/util/retry.ts";
+import { isOperationalError, withRetries } from "../../../components/contract/util/retry.ts";
 import {
   requireClientTls,
   type ClientTlsCredentials,
@@ -79,7 +79,7 @@ async function openMemberTunnels(
 }
 
 async function waitForLocalPort(port: number): Promise<void> {
-  await withRetries({ timeoutSeconds: 20, pauseMs: 25 }, () => {
+  await withRetries({ timeoutSeconds: 20, pauseMs: 25, isTransient: isOperationalError }, () => {
     const socket = connect(port, "127.0.0.1");
     return once(socket, "connect").finally(() => socket.destroy());
   }).catch(() => {

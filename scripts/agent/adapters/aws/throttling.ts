@@ -2,8 +2,13 @@
 
 import { z } from "zod";
 
-import { wasRetried, withRetries } from "../../../../components/contract/util/retry.ts";
+import {
+  isOperationalError,
+  wasRetried,
+  withRetries,
+} from "../../../../components/contract/util/retry.ts";
 import { BadObjectError } from "./objectStore.ts";
+import { isErrno } from "../os/files.ts";
 
 const iamPropagationMs = 120_000;
 
@@ -23,14 +28,32 @@ export function retryWhileThrottled<T>(request: () => Promise<T>, timeoutSeconds
  * may end once IAM has propagated a new policy. Wrong content is final.
  */
 export function retryWhileBooting<T>(timeoutSeconds: number, read: () => Promise<T>): Promise<T> {
+  return withRetries({ timeoutSeconds, isTransient: createTransientCheck() }, read);
+}
+
+/**
+ * Creates the check of which errors may pass during one command. A bug, wrong content and a full
+ * disk do not, and a denial only for as long as IAM takes to propagate a new policy.
+ */
+export function createTransientCheck(): (error: unknown) => boolean {
   let deniedAt: number | undefined;
-  const isTransient = (error: unknown): boolean => {
+  return (error) => {
     if (error instanceof BadObjectError) return getHttpStatus(error.cause) === 404;
-    if (getHttpStatus(error) !== 403) return !(error instanceof z.ZodError);
+    if (error instanceof z.ZodError || isErrno(error, "ENOSPC")) return false;
+    if (!isDeniedByAws(error)) return isOperationalError(error);
     deniedAt ??= performance.now();
     return performance.now() - deniedAt < iamPropagationMs;
   };
-  return withRetries({ timeoutSeconds, isTransient }, read);
+}
+
+/** Parameter Store and KMS answer a denial with status 400. */
+function isDeniedByAws(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  return (
+    getHttpStatus(error) === 403 ||
+    error.name === "AccessDeniedException" ||
+    isDeniedByAws(error.cause)
+  );
 }
 
 /** HTTP status of a failed call, if there was an answer. */

@@ -13,6 +13,7 @@ import {
   EtcdPermissionDeniedError,
   EtcdUserNotFoundError,
   type ICallable,
+  type ICompare,
   type IHashKVResponse,
 } from "etcd3";
 
@@ -109,6 +110,10 @@ const allKeysBound = Buffer.of(0);
 
 const toHexId = (id: string): string => BigInt(id).toString(16);
 const toDecimalId = (id: string): string => BigInt(`0x${id}`).toString();
+
+function buildLeaseComparison(key: string, lease: string): ICompare {
+  return { key: Buffer.from(key), target: "Lease", result: "Equal", lease };
+}
 
 /** A client of one etcd member. */
 export class EtcdEndpoint {
@@ -272,10 +277,10 @@ export class EtcdEndpoint {
    */
   async claim(key: string, value: string, seconds: number): Promise<string> {
     const [name, own] = [Buffer.from(key), Buffer.from(value)];
-    const lease = await this.#client.leaseClient.leaseGrant({ TTL: seconds }, this.#bounded());
-    const nothing = { key: name, target: "Lease", result: "Equal", lease: 0 } as const;
+    const lease = await this.grantLease(seconds);
+    const nothing = buildLeaseComparison(key, "0");
     const ownValue = { key: name, target: "Value", result: "Equal", value: own } as const;
-    const put = { request_put: { key: name, value: own, lease: lease.ID } };
+    const put = { request_put: { key: name, value: own, lease } };
     for (const before of [nothing, ownValue]) {
       const transaction = { compare: [before], success: [put] };
       const { succeeded } = await this.#client.kv.txn(transaction, this.#bounded());
@@ -284,6 +289,38 @@ export class EtcdEndpoint {
       }
     }
     return (await this.read(key)) ?? "another";
+  }
+
+  async grantLease(seconds: number): Promise<string> {
+    return (await this.#client.leaseClient.leaseGrant({ TTL: seconds }, this.#bounded())).ID;
+  }
+
+  /** Reads keys at one revision, through a quorum. */
+  async readWithLeases(keys: string[]): Promise<({ value: string; lease: string } | undefined)[]> {
+    const success = keys.map((key) => ({ request_range: { key: Buffer.from(key) } }));
+    const { responses } = await this.#client.kv.txn({ success }, this.#bounded());
+    const found = responses.map((each) => each.response_range.kvs[0]);
+    return found.map((kv) => kv && { value: kv.value.toString(), lease: kv.lease });
+  }
+
+  /** Puts values on a lease, if the key `guard` is on the lease `expected`; "0" stands for none. */
+  async putIfOnLease(
+    guard: string,
+    expected: string,
+    values: Record<string, string>,
+    lease: string,
+  ): Promise<boolean> {
+    const success = Object.entries(values).map(([key, value]) => ({
+      request_put: { key: Buffer.from(key), value: Buffer.from(value), lease },
+    }));
+    const compare = [buildLeaseComparison(guard, expected)];
+    return (await this.#client.kv.txn({ compare, success }, this.#bounded())).succeeded;
+  }
+
+  async deleteIfOnLease(guard: string, expected: string, keys: string[]): Promise<void> {
+    const success = keys.map((key) => ({ request_delete_range: { key: Buffer.from(key) } }));
+    const compare = [buildLeaseComparison(guard, expected)];
+    await this.#client.kv.txn({ compare, success }, this.#bounded());
   }
 
   /** Deletes a key if it still has the given value. */

@@ -5,7 +5,7 @@
 
 import { stat } from "node:fs/promises";
 
-import { withRetries } from "../../../../components/contract/util/retry.ts";
+import { isOperationalError, withRetries } from "../../../../components/contract/util/retry.ts";
 import { ensureDatabaseCached, smallDatabaseBytes } from "../datadir/preload.ts";
 import { describeError, logLine } from "../os/log.ts";
 import { paths } from "../os/paths.ts";
@@ -37,11 +37,14 @@ export async function requestPreload(
   const request = async (etcd: EtcdEndpoint): Promise<void> => {
     // The key outlives the wait, so that its expiry is not taken for the answer.
     await etcd.claim(key, "requested", timeoutSeconds + 10);
-    await withRetries({ timeoutSeconds, pauseMs: 200 }, async () => {
-      if ((await etcd.read(key)) !== undefined) {
-        throw new Error(`its agent has not confirmed that within ${timeoutSeconds} s`);
-      }
-    });
+    await withRetries(
+      { timeoutSeconds, pauseMs: 200, isTransient: isOperationalError },
+      async () => {
+        if ((await etcd.read(key)) !== undefined) {
+          throw new Error(`its agent has not confirmed that within ${timeoutSeconds} s`);
+        }
+      },
+    );
   };
   try {
     await withEtcdClient(address, etcdCallTimeoutMs, request, tls);

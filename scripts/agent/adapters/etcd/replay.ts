@@ -10,7 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { readFileSize } from "../os/files.ts";
 import { scaleTimeoutSeconds } from "../../../../components/contract/limits/dataTimeout.ts";
-import { withRetries } from "../../../../components/contract/util/retry.ts";
+import { isOperationalError, withRetries } from "../../../../components/contract/util/retry.ts";
 import { readDatabase } from "../datadir/database.ts";
 import { withSandboxedEtcd, type SandboxFolders } from "./sandbox.ts";
 
@@ -48,7 +48,7 @@ export async function replayWalInSandbox(options: WalReplayOptions): Promise<voi
   const dbBytes = await readFileSize(join(options.dataDirectory, "member", "snap", "db"));
   const timeoutSeconds = scaleTimeoutSeconds(walReplayTimeoutSeconds, dbBytes, 3);
   await withSandboxedEtcd({ ...options, name: "survivor", flags, env }, async (signal) => {
-    const policy = { timeoutSeconds, pauseMs: 100, signal };
+    const policy = { timeoutSeconds, pauseMs: 100, signal, isTransient: isOperationalError };
     await withRetries(policy, async () => {
       const index = await queryMetric(options.folder, "etcd_server_proposals_applied_total");
       if (index < options.index) {
@@ -78,13 +78,19 @@ async function waitUntilEntriesSaved(
     const { revision = 1n } = await readDatabase(database);
     if (revision < applied) throw new Error(`etcd has saved ${revision} of ${applied} revisions`);
   };
-  await withRetries({ timeoutSeconds: 60, pauseMs: 50, signal }, hasRevision);
+  await withRetries(
+    { timeoutSeconds: 60, pauseMs: 50, signal, isTransient: isOperationalError },
+    hasRevision,
+  );
   const isSaved = async (): Promise<void> => {
     const { consistentIndex } = await readDatabase(database);
     if (consistentIndex < index) throw new Error("not saved yet");
   };
   const timeoutSeconds = isForced === true ? 60 : 1;
-  await withRetries({ timeoutSeconds, pauseMs: 50, signal }, isSaved).catch(() => undefined);
+  await withRetries(
+    { timeoutSeconds, pauseMs: 50, signal, isTransient: isOperationalError },
+    isSaved,
+  ).catch(() => undefined);
 }
 
 /** Flags that make the replaying etcd the cluster's only member. */

@@ -6,7 +6,7 @@ import { z } from "zod";
 
 import { readFileSize } from "../os/files.ts";
 import { scaleTimeoutSeconds } from "../../../../components/contract/limits/dataTimeout.ts";
-import { withRetries } from "../../../../components/contract/util/retry.ts";
+import { isOperationalError, withRetries } from "../../../../components/contract/util/retry.ts";
 import type { KeyCountAndHash } from "../../cluster/memberList.ts";
 import { paths } from "../os/paths.ts";
 import { BadObjectError } from "../aws/objectStore.ts";
@@ -86,8 +86,9 @@ async function queryKeyCountAndHash(
       ],
       { timeoutSeconds: etcdctlTimeoutSeconds + 10, signal },
     );
-  await withRetries({ timeoutSeconds: etcdStartTimeoutSeconds, signal }, async () =>
-    etcdctl("json", "endpoint", "status"),
+  await withRetries(
+    { timeoutSeconds: etcdStartTimeoutSeconds, signal, isTransient: isOperationalError },
+    async () => etcdctl("json", "endpoint", "status"),
   );
   // Snapshots contain alarms, and CORRUPT would make etcd refuse every read.
   await etcdctl("json", "alarm", "disarm");

@@ -1,7 +1,7 @@
 /** Grows the data volume's file system after EC2 has grown the volume. */
 
 import type { MemberConfig } from "../../../../components/contract/stored/memberConfig.ts";
-import { withRetries } from "../../../../components/contract/util/retry.ts";
+import { isOperationalError, withRetries } from "../../../../components/contract/util/retry.ts";
 import { getDevicePath, isVolumeMounted, readVolumeIdInUse } from "./device.ts";
 import { runOrThrow } from "../os/process.ts";
 import { logLine } from "../os/log.ts";
@@ -36,7 +36,14 @@ export async function growToDesiredSize(config: MemberConfig): Promise<void> {
         throw new Error(`${volumeId} has ${gib} GiB here, but should have ${volume.sizeGiB}`);
       }
     };
-    await withRetries({ timeoutSeconds: deviceResizeTimeoutSeconds, pauseMs: 1000 }, seen);
+    await withRetries(
+      {
+        timeoutSeconds: deviceResizeTimeoutSeconds,
+        pauseMs: 1000,
+        isTransient: isOperationalError,
+      },
+      seen,
+    );
   } else {
     logLine(`${volumeId} is used instead of ${volume.id}, and keeps its size`);
   }
