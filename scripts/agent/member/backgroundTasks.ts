@@ -16,6 +16,7 @@ import type { BackgroundTask } from "./taskRunner.ts";
 import { tickUpkeep, upkeepIntervalMs } from "./upkeepTimer.ts";
 import { probeVolumeOnce } from "./volumeWatch.ts";
 import { memoizeAsync } from "../adapters/os/memoize.ts";
+import { createArchiveWatchTick } from "./archiveWatch.ts";
 
 export function listBackgroundTasks(
   machine: Machine,
@@ -39,11 +40,19 @@ export function listBackgroundTasks(
     ["check for a frozen etcd", "etcdStarted", probeMs, probeMs, createFrozenEtcdTick(machine)],
     ["preload the database", "etcdStarted", 0, 1000, createPreloadTick(readSelf), "logOnce"],
     ["watch the memory", "etcdStarted", 0, 3000, createMemoryTick(machine), "logOnce"],
-    ["revoke clients", "etcdStarted", 60_000, 60_000, () => applyRevokedClients(machine)],
+    ["revoke clients", "etcdStarted", 10_000, 60_000, () => applyRevokedClients(machine)],
     ["do upkeep", "etcdStarted", 5000, upkeepIntervalMs, (pause) => tickUpkeep(machine, pause)],
     ["follow AWS's notices", "etcdStarted", 0, 60_000, (pause) => notices.tick(pause), "logOnce"],
     ["update and reboot the OS", "etcdStarted", 0, 60_000, createOsUpdateTick(machine)],
     ["save the status", "etcdStarted", 60_000, 60_000, saveStatus, "logOnce"],
     ["archive the log", "archiveOn", 0, 1000, () => archiver.tick(), "logOnce"],
+    [
+      "watch the log archive",
+      "archiveOn",
+      5000,
+      30_000,
+      createArchiveWatchTick(machine),
+      "logOnce",
+    ],
   ];
 }

@@ -1,0 +1,93 @@
+/**
+ * Moves leadership here if the leader uploads no log, and this member could. The followers watch,
+ * because only they know whether they reach S3, and the leader's agent may be stopped.
+ */
+
+import { existsSync } from "node:fs";
+
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
+import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
+import { withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
+import { loadCachedApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
+import { recordEvent } from "../adapters/machine/eventSpool.ts";
+import { readLastGoodRecord } from "../adapters/machine/goodRecord.ts";
+import { logLine } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
+import { confirmLeaderAndTerm } from "../archive/logArchiver.ts";
+import { buildArchiveStartKey } from "../cluster/archiveKey.ts";
+import { buildLeaderReportKey } from "../cluster/leaderReports.ts";
+import type { LogPosition } from "../cluster/logPosition.ts";
+import { findMemberByPeerUrl } from "../cluster/memberList.ts";
+import { ArchiveStallTracker, type ArchiveLookResult } from "../decisions/member/archiveStall.ts";
+import { readUpdateLockHolder } from "../rollout/updateLock.ts";
+
+const etcdCallTimeoutMs = 3000;
+
+/** The pause between looks while an entry is missing. */
+const recheckMs = 5000;
+
+const readClockSeconds = (): number => performance.now() / 1000;
+
+export function createArchiveWatchTick(
+  machine: Machine,
+): (setPauseMs: (ms: number) => void) => Promise<void> {
+  const tracker = new ArchiveStallTracker();
+  return async (setPauseMs) => {
+    const { address, backup, member } = (await loadCachedApprovedState(machine)).config;
+    const watch = async (etcd: EtcdEndpoint): Promise<void> => {
+      // The main loop reports an etcd that does not answer.
+      const status = await etcd.status().catch(() => undefined);
+      if (status?.leader === undefined || status.isLearner) return;
+      if (status.leader === status.id && !tracker.hasTakenOver) return;
+      const marker = await readVolumeMarker();
+      const record = marker && (await readLastGoodRecord(marker));
+      if (record === undefined || !(await confirmLeaderAndTerm(etcd, status))) return;
+      const listed = (await etcd.members()).find(({ id }) => id === status.leader);
+      const leader = listed && findMemberByPeerUrl(listed, record.roster);
+      const [term, index] = [Number(status.raftTerm), Number(status.raftAppliedIndex)];
+      const applied = { generation: record.generation, term, index };
+      const entry = tracker.chooseEntry(applied, readClockSeconds());
+      if (leader === undefined || entry === undefined) return;
+      const result = await lookForEntry(machine, leader.name, entry);
+      tracker.recordLook(result, applied, readClockSeconds());
+      if (result !== "missing" || tracker.hasTakenOver) return;
+      // Listing the alarms commits an entry, so even an idle leader has something to upload.
+      const isFit =
+        (await etcd.alarms()).length === 0 &&
+        (await readUpdateLockHolder(address)) !== member &&
+        record.roster.some(({ name, leaving }) => name === member && leaving !== true) &&
+        ![paths.hang, paths.leave].some((path) => existsSync(path));
+      if (!isFit) return;
+      setPauseMs(recheckMs);
+      if (!tracker.shouldTakeOver(backup.journalSeconds ?? Infinity, readClockSeconds())) return;
+      // This fails if another follower was quicker, because only the leader can hand over.
+      await withEtcdClient(leader.address, etcdCallTimeoutMs, (from) => from.moveLeader(status.id));
+      tracker.recordTakeover();
+      const text = `took over from ${leader.name}, which has uploaded no log for a minute`;
+      logLine(text);
+      recordEvent("election", text);
+    };
+    await withEtcdClient(address, etcdCallTimeoutMs, watch);
+  };
+}
+
+async function lookForEntry(
+  { bucket, member }: Machine,
+  leader: string,
+  entry: LogPosition,
+): Promise<ArchiveLookResult> {
+  try {
+    const range = { after: buildArchiveStartKey(leader, entry, true), isPast: () => true };
+    const { objects, hasMore } = await bucket.list(bucketKeys.recentArchive(leader), range);
+    if (objects.length > 0 || hasMore) return "archived";
+    // A listing needs neither the KMS key nor the permission to put, so try a get and a put too.
+    const { emptyObjectSha256 } = await import("../archive/list.ts");
+    await requireClusterRecord(bucket);
+    const report = buildLeaderReportKey({ ...entry, member, leader });
+    await bucket.create(report, Buffer.alloc(0), emptyObjectSha256);
+    return "missing";
+  } catch {
+    return "unreachable";
+  }
+}
