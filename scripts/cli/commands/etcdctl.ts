@@ -23,6 +23,8 @@ import { encodeRemoteCommand } from "../../../components/contract/api/agentWire.
 import { readRemoteProgram } from "../terminal/installation.ts";
 import { openCluster } from "../remote/openCluster.ts";
 
+const formatEndpoint = (address: string): string => `https://${address}:${tcpPorts.client}`;
+
 /**
  * Returns the endpoint and TLS flags that the user did not give. They cannot be ETCDCTL_ variables,
  * because etcdctl refuses a setting given both ways, and cannot always be added, because a repeated
@@ -33,7 +35,7 @@ export function buildDefaultEtcdctlFlags(
   addresses: readonly string[],
 ): string[] {
   const defaults = {
-    "--endpoints=": addresses.map((address) => `https://${address}:${tcpPorts.client}`).join(","),
+    "--endpoints=": addresses.map(formatEndpoint).join(","),
     "--cacert=": pkiFiles.clientCa,
     "--cert=": pkiFiles.agentCertificate,
     "--key=": pkiFiles.agentKey,
@@ -63,6 +65,26 @@ export function buildSnapshotCommand(
     volume,
     ...runEtcdctlCommand,
   ];
+}
+
+/** Wraps `etcdctl defrag` so that it waits for each member, and only then goes on to the next. */
+export function buildDefragCommand(
+  etcdctl: readonly string[],
+  defaults: readonly string[],
+  { flags: typed, readsInput }: EtcdctlInvocation,
+  allEndpoints: readonly string[],
+): string[] {
+  const hasTimeout = [...etcdctl, ...typed].some((word) =>
+    /^(--command-timeout|ETCDCTL_COMMAND_TIMEOUT)=/.test(word),
+  );
+  const flags = [...defaults, ...typed, ...(hasTimeout ? [] : ["--command-timeout=1h"])];
+  // A password from the input can be read only once.
+  if (readsInput) return [...etcdctl, ...flags, "defrag"];
+  const named = flags.flatMap((flag) => /^--endpoints=(.*)/s.exec(flag)?.[1] ?? []);
+  const isForAll = flags.some((flag) => /^--cluster(=(true|t|1))?$/i.test(flag));
+  const others = flags.filter((flag) => !/^--(endpoints|cluster)(=|$)/.test(flag));
+  const endpoints = (isForAll ? allEndpoints : named).join(",");
+  return ["sh", "-c", readRemoteProgram("defragment.sh"), "sh", endpoints, ...etcdctl, ...others];
 }
 
 /** The environment variable that carries client certificates and keys to run-etcdctl.py. */
@@ -124,21 +146,26 @@ async function runEtcdctlOnMember(
 ): Promise<number | undefined> {
   const { snapshotFile, program } = call;
   const members = snapshotFile === undefined ? stack.members : [requireMember(stack, host)];
-  const command = [
-    "python3",
-    "-c",
-    readRemoteProgram("run-etcdctl.py"),
-    call.readsInput ? "input" : "control",
+  const etcdctl = [
     "env",
     ...Object.entries(process.env).flatMap((pair) =>
       forwardedEnvPattern.test(pair[0]) ? pair.join("=") : [],
     ),
     `${getEtcdInstallDir("current")}/etcdctl`,
-    ...buildDefaultEtcdctlFlags(
-      call,
-      members.map(({ address }) => address),
-    ),
-    ...call.args,
+  ];
+  const defaults = buildDefaultEtcdctlFlags(
+    call,
+    members.map(({ address }) => address),
+  );
+  const all = stack.members.map(({ address }) => formatEndpoint(address));
+  const command = [
+    "python3",
+    "-c",
+    readRemoteProgram("run-etcdctl.py"),
+    call.readsInput ? "input" : "control",
+    ...(call.defragments
+      ? buildDefragCommand(etcdctl, defaults, call, all)
+      : [...etcdctl, ...defaults, ...call.args]),
     ...(program.length > 0 ? ["python3", "-c", readRemoteProgram("ask-program.py")] : []),
   ];
   const variables = {

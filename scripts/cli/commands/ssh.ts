@@ -6,6 +6,16 @@ import { UsageError } from "../terminal/errors.ts";
 import { encodeRemoteCommand } from "../../../components/contract/api/agentWire.ts";
 import { openCluster } from "../remote/openCluster.ts";
 
+/**
+ * One word is a shell's command line, as for ssh; several are literal arguments. In both cases a
+ * shell reports a missing program, and exits with 127.
+ */
+export function buildShellArgv(words: readonly string[]): string[] {
+  const script =
+    words.length === 1 ? '[ -f "$1" ] && exec -- "$1"; exec bash -c "$1"' : 'exec -- "$@"';
+  return ["bash", "--norc", "-c", script, "bash", ...words];
+}
+
 export async function runSshCommand(member: string, words: readonly string[]): Promise<number> {
   const rest = words[0] === "--" ? words.slice(1) : words;
   if (rest[0]?.startsWith("-") === true) {
@@ -17,7 +27,7 @@ export async function runSshCommand(member: string, words: readonly string[]): P
   const host = member === bastionHostAlias ? bastionHostAlias : requireMember(stack, member).name;
   return session.interactive(
     host,
-    rest.length === 0 ? undefined : encodeRemoteCommand(rest),
+    rest.length === 0 ? undefined : encodeRemoteCommand(buildShellArgv(rest)),
     "raw",
   );
 }

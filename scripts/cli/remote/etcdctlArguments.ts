@@ -19,9 +19,11 @@ export interface EtcdctlInvocation {
   /** The output file of `etcdctl snapshot save`. */
   readonly snapshotFile: string | undefined;
   /**
-   * The path that etcdctl 3.5 reads for `snapshot status`, `snapshot restore`, `defrag --data-dir`.
+   * The path that etcdctl 3.5 reads for `snapshot status` and `defrag --data-dir`.
    */
   readonly offlinePath: string | undefined;
+  /** Whether this is a `defrag` of running members. */
+  readonly defragments: boolean;
   /** The program that `etcdctl lock` or `watch` runs. If there is one, `args` keeps its `--`. */
   readonly program: readonly string[];
 }
@@ -57,6 +59,12 @@ export function parseEtcdctlArguments(typed: readonly string[]): EtcdctlInvocati
       `${misplaced} is not an option of etcdctl: put it before etcdctl's arguments`,
     );
   }
+  const wantsHelp = has(/^(-h|--help)$/);
+  if (is("snapshot", "restore") && !wantsHelp) {
+    throw new UsageError(
+      "`snapshot restore` would not restore this cluster: use `etcd-cluster restore` for one of its backups, or `etcd-cluster migrate in` for a snapshot file. For a data directory on this machine, run etcdutl here",
+    );
+  }
   const asksPassword = ["--", "--dest-"].some(
     (prefix) =>
       /^[^:]+$/.test(getFlagValue(`${prefix}user`) ?? "") && !getFlagValue(`${prefix}password`),
@@ -80,8 +88,7 @@ export function parseEtcdctlArguments(typed: readonly string[]): EtcdctlInvocati
       "etcdctl cannot both read input and run a program here: use `etcd-cluster connect -- etcdctl ...`",
     );
   }
-  const file =
-    is("snapshot", "save") && names.length === 3 && !has(/^(-h|--help)$/) ? operands[2] : undefined;
+  const file = is("snapshot", "save") && names.length === 3 && !wantsHelp ? operands[2] : undefined;
   const args = words.filter((_, at) => at !== file && !program.includes(at));
   const isOffline = is("snapshot") && !is("snapshot", "save");
   return {
@@ -91,6 +98,8 @@ export function parseEtcdctlArguments(typed: readonly string[]): EtcdctlInvocati
     handlesSignals: is("lock") || is("elect"),
     snapshotFile: file === undefined ? undefined : words[file],
     offlinePath: isOffline ? names[2] : getFlagValue("--data-dir"),
+    defragments:
+      is("defrag") && !is("del") && names.length === 1 && !wantsHelp && !has(/^--data-dir=/),
     program: program.map((at) => words[at] ?? ""),
   };
 }
