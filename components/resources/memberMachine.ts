@@ -63,6 +63,8 @@ export interface MemberMachineArgs extends SharedMachineArgs {
 export class MemberMachine extends pulumi.ComponentResource {
   /** Name of the auto scaling group. */
   readonly groupName: pulumi.Output<string>;
+  /** The image of the launch template, which may be older than the newest one. */
+  readonly imageId: pulumi.Output<string>;
   /** SHA-256 of the member's desired state. */
   readonly configSha256: pulumi.Output<string>;
   /** The S3 objects of the desired state, its two pointers, and the logins. */
@@ -80,6 +82,7 @@ export class MemberMachine extends pulumi.ComponentResource {
       names.launchTemplate(identity.member) + kind,
       userData,
     );
+    this.imageId = template.imageId.apply((id) => id ?? "");
     const rendered = buildDesiredState(args, template, userData).apply(renderMemberConfig);
     this.configSha256 = rendered.sha256;
     this.documents = [

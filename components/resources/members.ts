@@ -24,6 +24,8 @@ import { waitForResources, waitForSuccess } from "../engine/order.ts";
 import { buildPhysicalNames } from "../contract/names/names.ts";
 import { requireResizeBeforeDeletion } from "../guards/leavingMembers.ts";
 import { refuseVolumeReplacements } from "../guards/replacements.ts";
+import { LaunchGuard } from "../guards/launches.ts";
+import { ownerTagKeys } from "../contract/names/tags.ts";
 
 /** How Pulumi's remote commands connect to the members. */
 export interface SshAccess {
@@ -164,13 +166,22 @@ export class ClusterMembers {
       const wait = this.createWaitCommand("wait", identity, machine, args.ssh, [machine, ...reach]);
       return this.createRolloutCommand("repair", identity, machine, args.ssh, [wait]);
     });
+    const launches = new LaunchGuard(this.parent, this.region);
     const bootstraps: command.remote.Command[] = [];
     const resizes: command.remote.Command[] = [];
     for (const { identity, machine } of machines) {
       // Wait for all repairs, because a member refuses to update while another is down, and for
       // the previous member, because members update one at a time.
       const earlier = [...repairs, ...resizes, ...bootstraps.slice(-1)];
-      const turn = this.createRolloutCommand("converge", identity, machine, args.ssh, earlier);
+      const check = guardLaunch(launches, identity, machine, args);
+      const turn = this.createRolloutCommand(
+        "converge",
+        identity,
+        machine,
+        args.ssh,
+        earlier,
+        check,
+      );
       const back = this.createWaitCommand("back", identity, machine, args.ssh, [turn]);
       const bootstrap = this.createRolloutCommand("bootstrap", identity, machine, args.ssh, [back]);
       bootstraps.push(bootstrap);
@@ -291,7 +302,12 @@ export class ClusterMembers {
     machine: MemberMachine,
     ssh: SshAccess,
     earlier: pulumi.Resource[],
+    check?: () => Promise<void>,
   ): command.remote.Command {
+    const dependsOn = waitForSuccess(earlier).then(async (failed) => {
+      if (failed.length === 0) await check?.();
+      return failed;
+    });
     return new command.remote.Command(
       `${this.namePrefix}-${identity.member}-${how}`,
       {
@@ -302,7 +318,7 @@ export class ClusterMembers {
         addPreviousOutputInEnv: false,
         triggers: [machine.configSha256, this.attempt],
       },
-      { parent: this.parent, dependsOn: waitForSuccess(earlier) },
+      { parent: this.parent, dependsOn },
     );
   }
 
@@ -344,6 +360,23 @@ export class ClusterMembers {
       { parent: this.parent, dependsOn: waitForSuccess(earlier) },
     );
   }
+}
+
+/** Checks the member's image at once, and returns the check that precedes its turn. */
+function guardLaunch(
+  launches: LaunchGuard,
+  { member }: MemberIdentity,
+  { groupName, imageId }: MemberMachine,
+  { machines: { options, kmsKeyArn: keyArn } }: ClusterMembersArgs,
+): () => Promise<void> {
+  imageId.apply((id) => launches.warnOfMissingImage(id));
+  const { instanceType, clusterName } = options;
+  const ownerTags: Record<string, string> = {
+    [ownerTagKeys.cluster]: clusterName,
+    [ownerTagKeys.member]: member,
+  };
+  const planned = pulumi.output({ member, groupName, imageId, instanceType, keyArn, ownerTags });
+  return () => launches.requireSuccessor(planned);
 }
 
 function getMemberPlacement(identity: MemberIdentity): pulumi.Output<InitialClusterMember> {

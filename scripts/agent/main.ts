@@ -16,6 +16,7 @@ import { formatAgentUsage, UsageError } from "./commands/options.ts";
 import { replayV8Flags } from "./adapters/os/heap.ts";
 import { enableEventSpool } from "./adapters/machine/eventSpool.ts";
 import { findAgentCommand } from "../../components/contract/api/agentApi.ts";
+import { fullRootDiskMessage, isRootDiskFull } from "./adapters/os/rootDisk.ts";
 
 async function runAgentCommand(
   name: string | undefined,
@@ -70,7 +71,8 @@ async function main(): Promise<number> {
     await new Promise((resolve) => process.stdout.write(`${JSON.stringify(answer)}\n`, resolve));
     return 0;
   } catch (error) {
-    logLine(describeError(error));
+    const cause = (await isRootDiskFull()) ? `; ${fullRootDiskMessage}` : "";
+    logLine(describeError(error) + cause);
     if (error instanceof UsageError) {
       process.stderr.write(formatAgentUsage());
       return 2;

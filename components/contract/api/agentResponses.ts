@@ -67,6 +67,9 @@ export const statusResponseSchema = z.object({
   isCertificateExpired: z.boolean().optional(),
   /** Memory was nearly used up within the last minute, or since etcd was last up. */
   isMemoryLow: z.boolean().optional(),
+  isRootDiskFull: z.boolean().optional(),
+  /** The agent's unit does not run, so `agent` is its state from before that. */
+  isAgentStopped: z.boolean().optional(),
   /** `healthy`, or the reason why the member is unhealthy; null in a saved status. */
   health: z.string().nullish(),
   /** etcd may or may not serve, and `health` says why the agent cannot tell. */

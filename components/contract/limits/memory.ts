@@ -70,7 +70,7 @@ export function deriveEtcdMemorySettings(
 export function describeOversizedDatabase(dbBytes: number, machineMiB: number): string | undefined {
   const dbMiB = Math.round(dbBytes / 2 ** 20);
   return dbMiB > computeEtcdBudgetMiB(machineMiB)
-    ? `its database of ${dbMiB} MiB does not fit in memory, so etcd takes minutes to start. Remedy: a larger instanceType`
+    ? `its database of ${dbMiB} MiB does not fit in memory, so etcd takes minutes to start. Remedy: if \`etcd-cluster usage\` shows few LIVE bytes, compact and defragment, and shorten compaction; otherwise a larger instanceType`
     : undefined;
 }
 

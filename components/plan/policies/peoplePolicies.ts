@@ -76,6 +76,7 @@ export function buildViewerPolicy(scope: PeoplePolicyScope): PolicyDocument {
       Resource: `${bucketArn}/${bucketKeys.events(cliEventWriter)}*`,
     },
     allowKeyViaS3(scope, "DecryptObjects", "kms:Decrypt", readable),
+    { Sid: "SeeKeyState", Effect: "Allow", Action: "kms:DescribeKey", Resource: scope.keyArn },
     {
       // These actions have no resource-level permissions, or, for alarms, none for a name prefix.
       Sid: "SeeMachinesAndMetrics",
@@ -88,8 +89,10 @@ export function buildViewerPolicy(scope: PeoplePolicyScope): PolicyDocument {
         "cloudwatch:GetMetricStatistics",
         "cloudwatch:ListDashboards",
         "cloudwatch:ListMetrics",
+        "ec2:DescribeImages",
         "ec2:DescribeInstances",
         "ec2:DescribeInstanceTypes",
+        "ec2:DescribeLaunchTemplateVersions",
         "ec2:DescribeVolumeStatus",
         "elasticloadbalancing:DescribeTargetGroups",
         "elasticloadbalancing:DescribeTargetHealth",

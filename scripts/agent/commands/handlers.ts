@@ -204,8 +204,8 @@ export const commandHandlers: Readonly<Record<AgentCommandName, CommandHandler>>
     return importAsBackup(uid, key);
   }),
   status: defineHandler("status", async () => {
-    const { collectMachineStatus } = await import("./status.ts");
-    return collectMachineStatus();
+    const { collectStatusWithoutAgent } = await import("./status.ts");
+    return collectStatusWithoutAgent();
   }),
   backup: defineHandler("backup", async ({ reason }) => {
     const { takeBackup } = await import("../backup/take.ts");

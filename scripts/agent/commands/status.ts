@@ -26,6 +26,8 @@ import { EtcdServiceWatch, type ServiceState } from "../adapters/os/systemd.ts";
 import { hasDefragmentationFile } from "../upkeep/defragment.ts";
 import { readNoSpaceState, readUpkeepState, type UpkeepState } from "../upkeep/upkeepState.ts";
 import { queryEtcdStatus } from "./etcdStatus.ts";
+import { getDnsFailure } from "../adapters/aws/dns.ts";
+import { fullRootDiskMessage, isRootDiskFull } from "../adapters/os/rootDisk.ts";
 
 type StatusAnswer = AgentResponse<"status">;
 
@@ -113,7 +115,10 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
     config.rebootForUpdates === true
       ? `an update asks for a reboot, which follows in ${turn}, when all members are healthy`
       : "an update asks for a reboot: set rebootForUpdates, and run `pulumi up`";
+  const isRootFull = (await settle("rootDisk", isRootDiskFull())) === true;
   const notices = [
+    isRootFull ? fullRootDiskMessage : [],
+    getDnsFailure() ?? [],
     notice?.trim() ?? [],
     existsSync(paths.rebootRequired) ? reboot : [],
     updateFailure === undefined ? [] : `Debian's last updates failed: ${updateFailure}`,
@@ -135,6 +140,7 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
     ...(upkeep === undefined ? {} : { upkeep }),
     quotaBytes: getQuotaBytes(config),
     isCertificateExpired: expiry === undefined ? undefined : expiry < Date.now(),
+    ...(isRootFull && { isRootDiskFull: true }),
     ...(isMemoryLow && { isMemoryLow }),
     ...volume?.facts,
     ...etcd,
@@ -142,6 +148,19 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
     ...(isHanging ? { health: "its volume hangs" } : {}),
     ...(Object.keys(unknown).length === 0 ? {} : { unknown }),
   };
+}
+
+/** The status from a process of its own, which the launcher starts if no agent answers. */
+export async function collectStatusWithoutAgent(): Promise<MachineStatus> {
+  const signal = AbortSignal.timeout(1000 * factTimeoutSeconds);
+  const [status, unit] = await Promise.all([
+    collectMachineStatus(),
+    runProgram("systemctl", ["is-active", "agent-boot.service"], { signal }).catch(() => undefined),
+  ]);
+  const isAgentStopped = ["inactive", "failed"].includes(unit?.stdout.trim() ?? "");
+  if (!isAgentStopped) return status;
+  const notices = ["its agent is stopped, so it repairs and uploads nothing", status.notice ?? []];
+  return { ...status, isAgentStopped, notice: notices.flat().join("; ") };
 }
 
 /** Runs the program, because systemd shows a failed start only until the next one, 0.3 s later. */

@@ -79,6 +79,8 @@ export async function searchPoint(
       ? searchByTime(search, backup, request.at)
       : searchByRevision(search, backup, request.beforeRevision - 1),
   );
+  if (search.backups.length === 0)
+    throw new NonRetryableError(describeMissingFirstBackup(search.cluster.generation));
   if (found === undefined)
     throw new NonRetryableError("the bucket has no usable backup from before that");
   return found;
@@ -170,6 +172,12 @@ async function searchByRevision(
     const mismatch = findPointMismatch(history, point);
     if (state !== undefined) return { ...state, point, history, mismatch };
     if (mismatch !== undefined) throw new NonRetryableError(describePointMismatch(mismatch));
+    const isAwaitingBackup = !backups.some(({ rank }) => rank.generation === cluster.generation);
+    if (isAwaitingBackup && !isPartial && !hasNewerBackup(end, backups)) {
+      throw new NonRetryableError(
+        `generation ${generation} ends with revision ${lastRevision}, and ${describeMissingFirstBackup(cluster.generation)}`,
+      );
+    }
     throw new NonRetryableError(
       isPartial || hasNewerBackup(end, backups)
         ? `the bucket lacks the log after revision ${lastRevision} of generation ${generation}: choose an earlier revision, or a backup`
@@ -280,6 +288,10 @@ export function findLastEntryAtTime(
   const isWhole = gap === undefined && !isTruncated && !hasNewerBackup(end, later);
   if (index === end.index && !isWhole) throw createMissingLogError(end, at);
   return index;
+}
+
+function describeMissingFirstBackup(generation: number): string {
+  return `generation ${generation} has no backup yet, from which its log could be read: wait a minute or two, or run \`etcd-cluster backup create\``;
 }
 
 function createMissingLogError(end: LogPosition, at: number): NonRetryableError {

@@ -328,6 +328,6 @@ export function computeMetricValues(
     ),
     ...(earlier.dataLoss && { possibleDataLoss: hasRecentDataLoss(earlier.dataLoss, now) }),
     ...(view.memoryUsedPercent !== undefined && { memoryUsedPercent: view.memoryUsedPercent }),
-    wait: getAgentWaitName(view.agent),
+    wait: getAgentWaitName(view.agent) ?? (view.isRootDiskFull === true ? "rootDisk" : undefined),
   };
 }

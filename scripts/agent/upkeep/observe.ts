@@ -25,6 +25,7 @@ import type { ClusterRecord, RosterMember } from "../cluster/record.ts";
 import type { VolumeMarker } from "../cluster/volumeMarker.ts";
 import type { ObservedMember, UpkeepFacts } from "../decisions/upkeep/upkeepPlan.ts";
 import { readClientCertificateExpiry } from "./clientCertificates.ts";
+import { isRootDiskFull } from "../adapters/os/rootDisk.ts";
 
 const etcdCallTimeoutMs = 3000;
 
@@ -44,6 +45,7 @@ export interface UpkeepObservation extends UpkeepFacts {
   readonly agent: AgentState | undefined;
   readonly certificateDaysLeft: number | undefined;
   readonly memoryUsedPercent: number | undefined;
+  readonly isRootDiskFull?: boolean;
 }
 
 /** Gathers the facts for an upkeep run. A member or service that does not answer is no error. */
@@ -88,6 +90,7 @@ export async function observeForUpkeep(
     memberCount,
     certificateDaysLeft: await certificateDaysLeft(machine, Date.now()),
     memoryUsedPercent: await readMemoryPeak().catch(() => undefined),
+    isRootDiskFull: await isRootDiskFull(),
     archivedAt: (await stat(paths.journal).catch(() => undefined))?.mtimeMs,
     archiveGapSince: (await stat(paths.archiveGap).catch(() => undefined))?.mtimeMs,
     now: Date.now(),

@@ -8,6 +8,7 @@ import { describeMemberCondition } from "../status/advice.ts";
 import {
   chooseReplacementMethod,
   diagnoseCluster,
+  isHealthUnknown,
   isInQuorum,
   type MemberDiagnosis,
 } from "../status/diagnosis.ts";
@@ -22,6 +23,7 @@ import { formatCliCommand } from "../stack/pulumi.ts";
 import { AgentCallError, callAgent } from "../remote/agentCalls.ts";
 import { openCluster } from "../remote/openCluster.ts";
 import { withRetries } from "../../../components/contract/util/retry.ts";
+import { formatLaunchBlockers } from "../../../components/contract/limits/launchBlockers.ts";
 
 /** How long the agent waits for its turn to take the member down. */
 const turnTimeoutSeconds = 90;
@@ -126,6 +128,20 @@ function requireReplacementMethod(
   );
 }
 
+/** Refuses to give up a machine that may be serving, if no other could launch. */
+async function requireSuccessor(member: StackMember, found: MemberDiagnosis): Promise<void> {
+  const { readLaunchBlockers } = await import("../aws/launches.ts");
+  const blockers = (await readLaunchBlockers([member]))[member.name];
+  if (blockers === undefined) return;
+  const why = formatLaunchBlockers(blockers);
+  if (isInQuorum(found) || isHealthUnknown(found)) {
+    throw new CommandRefusedError(
+      `${member.name} keeps its machine, because no other could launch: ${why}. To terminate it anyway: \`${formatCliCommand("fence", member.name)}\``,
+    );
+  }
+  printProgress(`${member.name} will get no other machine for now: ${why}`);
+}
+
 export async function runReplaceCommand(
   wanted: string,
   seconds: number,
@@ -139,11 +155,15 @@ export async function runReplaceCommand(
     requireReplacementMethod(found) === "agent"
       ? "hands leadership over, stops etcd and terminates its machine"
       : `is not healthy (${describeMemberCondition(found)}), so this command terminates its machine`;
+  await requireSuccessor(member, found);
   printProgress(`${member.name} ${action}; the next machine takes over its volume and address`);
   printProgress(found.rest);
   if (!(await confirmation.ask(cluster, "replace it"))) return exitCodes.notConfirmed;
   // Check again: the member's health may have changed while the prompt was open.
-  if (confirmation.isInteractive) found = await selected.examine();
+  if (confirmation.isInteractive) {
+    found = await selected.examine();
+    await requireSuccessor(member, found);
+  }
   const old =
     requireReplacementMethod(found) === "agent"
       ? await requestReplacement(selected)

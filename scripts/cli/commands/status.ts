@@ -19,12 +19,19 @@ export async function runStatusCommand(json: boolean, verbose: boolean): Promise
   const stack = await readStackOutputs();
   await signInEarlyForMfa();
   const cluster = getClusterName(stack);
-  const [members, alarms, bucket] = await Promise.all([
+  const [members, alarms, bucket, launchBlockers] = await Promise.all([
     gatherStatusesBySshOrMetrics(stack),
     import("../aws/alarms.ts").then(async ({ readRaisedAlarms }) => readRaisedAlarms(cluster)),
     import("../status/bucket.ts").then(async ({ readBucketStatus }) => readBucketStatus(stack)),
+    import("../aws/launches.ts").then(async (aws) => aws.readLaunchBlockers(stack.members)),
   ]);
-  const findings = { members, alarms, bucket, expiry: findNextCertificateExpiry(stack.issued) };
+  const findings = {
+    members,
+    alarms,
+    bucket,
+    launchBlockers,
+    expiry: findNextCertificateExpiry(stack.issued),
+  };
   const diagnosis = diagnoseCluster(findings);
   const { healthy, verdict, isAllWell } = diagnosis;
   const summary = summarizeClusterHealth(cluster, diagnosis, findings);
@@ -43,6 +50,7 @@ export async function runStatusCommand(json: boolean, verbose: boolean): Promise
       quorum: summarizeQuorum(diagnosis),
       alarms,
       bucket,
+      launchBlockers,
       deletionProtection,
       nextExpiry: findings.expiry,
     };

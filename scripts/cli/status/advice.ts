@@ -5,6 +5,7 @@ import { formatAwsCommand } from "../aws/credentials.ts";
 import { getTargetCluster } from "../stack/target.ts";
 import { countDaysUntilExpiry } from "./certificates.ts";
 import {
+  isEtcdStopped,
   type MemberCondition,
   type ClusterDiagnosis,
   type ClusterStatusFacts,
@@ -92,9 +93,11 @@ const agentWaitLabels = new Map<string, readonly [words: string, endsBy?: "itsel
 /** A member's state in a few words. */
 export function describeMemberCondition({
   cause,
-  row: { agent, machineState },
+  row: { agent, machineState, isAgentStopped, isRootDiskFull },
 }: MemberDiagnosis): string {
   const wait = agent?.wait ?? "";
+  if (cause === "healthy" && isAgentStopped === true) return "its agent is stopped";
+  if (cause === "healthy" && isRootDiskFull === true) return "root disk is full";
   if (cause === "waiting") return agentWaitLabels.get(wait)?.[0] ?? `waiting (${wait})`;
   if (cause !== "noSsh" || machineState === undefined) return memberConditionLabels[cause];
   return `no SSH, ${machineState === "shutting-down" ? "terminating" : `machine ${machineState}`}`;
@@ -105,6 +108,7 @@ export function explainMemberCondition({ cause, row }: MemberDiagnosis): string 
   if (cause === "booting") return `its boot is waiting: ${row.boot ?? ""}`;
   if (cause === "noMachine" || cause === "agentSlow" || cause === "unknown") return row.health;
   if (row.etcdFailure !== undefined) return `etcd cannot be executed: ${row.etcdFailure}`;
+  if (row.isAgentStopped === true) return undefined;
   if (cause === "agentFails") return row.agent?.reason ?? row.health;
   // In these states the agent reports only a missing quorum, which would mislead the operator.
   const isMisleading = ["healthy", "frozen", "defragmenting", "etcdDown", "outOfMemory"].includes(
@@ -217,6 +221,24 @@ function suggestWarningFix(warning: ClusterWarning): {
         words: "etcd has a member that is not in the stack",
         next: suggestCommand("runbook members-unexpected", "how to remove it, or finish a resize"),
       };
+    case "agentStopped":
+      return {
+        words: `the agent of ${warning.member} is stopped`,
+        next: suggestCommand(
+          `ssh ${warning.member} -- sudo systemctl start agent-boot`,
+          "starts its agent",
+        ),
+      };
+    case "rootDiskFull":
+      return {
+        words: `the root disk of ${warning.member} is full`,
+        next: suggestCommand("runbook the-root-disk-is-full", "how to make room"),
+      };
+    case "cannotLaunch":
+      return {
+        words: `${warning.members.join(", ")} could not be replaced`,
+        next: suggestCommand("runbook no-machine-starts", "how to let machines launch again"),
+      };
     case "drillFailed":
       return {
         words: "its last restore drill failed",
@@ -244,6 +266,15 @@ export function listSuggestedCommands(
   const isMemorySuspect =
     sick.some(({ row }) => row.contact !== "answers") &&
     (alarms?.raised ?? []).some(({ runbook }) => runbook === "memory-low");
+  // A recovery needs every member's report, which one that gets no machine will never make.
+  const isRecoveryStuck =
+    verdict === "down" &&
+    sick.some(
+      ({ cause, row }) =>
+        cause === "fenced" ||
+        (cause === "noMachine" &&
+          (row.isLaunchSuspended === true || row.name in (findings.launchBlockers ?? {}))),
+    );
   const steps = [
     ...(verdict === "split"
       ? [suggestCommand("runbook cluster-id-mismatch", "stop the clients first")]
@@ -260,6 +291,9 @@ export function listSuggestedCommands(
         ]
       : sick.flatMap(suggestMemberCommands)),
     ...warnings.map((each) => suggestWarningFix(each).next),
+    ...(isRecoveryStuck
+      ? [suggestCommand("restore", "if members are gone for good: shows the plan, and asks")]
+      : []),
     ...raised.map(({ runbook }) =>
       suggestCommand(
         runbook === undefined ? "alarms" : `runbook ${runbook}`,
@@ -303,7 +337,11 @@ export function summarizeClusterHealth(
     databaseFull: "accepts no writes: its database is full",
     corrupt: "accepts no writes: etcd has raised its CORRUPT alarm",
     split: "has members in different etcd clusters",
-    down: areAll("etcdDown") ? "is down: etcd does not run" : "is down: it has no quorum",
+    down:
+      areAll("etcdDown") ||
+      members.every(({ cause, row }) => cause !== "waiting" && isEtcdStopped(row))
+        ? "is down: etcd does not run"
+        : "is down: it has no quorum",
     maybeDown: "may be down: no member that answers has a quorum",
     unknown: `${areAll("noSsh") ? "cannot be reached by SSH" : silence}, so it is not known whether it serves`,
   };

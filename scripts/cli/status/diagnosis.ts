@@ -1,6 +1,7 @@
 /** Decides what is wrong with a cluster, as typed values. `advice.ts` turns them into text. */
 
 import type { RaisedAlarms } from "../aws/alarms.ts";
+import type { LaunchBlockersByMember } from "../aws/launches.ts";
 import type { BackupBucketStatus } from "./bucket.ts";
 import type { CertificateExpiry } from "./certificates.ts";
 import { pickNewest, type MemberInstanceStatus, type MemberStatusRow } from "./members.ts";
@@ -14,6 +15,7 @@ export interface ClusterStatusFacts {
   readonly members: readonly MemberStatusWithInstance[];
   readonly alarms?: RaisedAlarms | undefined;
   readonly bucket?: BackupBucketStatus | undefined;
+  readonly launchBlockers?: LaunchBlockersByMember | undefined;
   /** The certificate that expires next. */
   readonly expiry?: CertificateExpiry | undefined;
 }
@@ -64,6 +66,8 @@ export type ClusterHealthVerdict =
 export type ClusterWarning =
   | { readonly kind: "certificateExpired"; readonly name: string }
   | { readonly kind: "membersUnexpected" }
+  | { readonly kind: "agentStopped" | "rootDiskFull"; readonly member: string }
+  | { readonly kind: "cannotLaunch"; readonly members: readonly string[] }
   | { readonly kind: "drillFailed" }
   | { readonly kind: "upkeepFailed"; readonly member: string; readonly task: string };
 
@@ -91,8 +95,18 @@ export const isInQuorum = ({ row }: { readonly row: MemberStatusWithInstance }):
   row.isWithoutQuorum !== true &&
   ["healthy", "databaseFull", "corrupt"].includes(classifyMemberCondition(row));
 
+export const isEtcdStopped = ({ contact, service }: MemberStatusRow): boolean =>
+  contact === "answers" && (service === "inactive" || service === "failed");
+
+/** An agent whose main loop fails still reports that etcd is stopped, starting or without quorum. */
+const hasReportedEtcdState = (row: MemberStatusRow): boolean =>
+  row.contact === "answers" &&
+  row.isHealthUnknown !== true &&
+  (row.service ?? "unknown") !== "unknown";
+
 /** Whether the member's etcd may or may not be serving. */
-const isHealthUnknown = ({ row }: { readonly row: MemberStatusWithInstance }): boolean =>
+export const isHealthUnknown = ({ row }: { readonly row: MemberStatusWithInstance }): boolean =>
+  !hasReportedEtcdState(row) &&
   ["noSsh", "agentSlow", "agentFails", "noMetrics", "unknown"].includes(
     classifyMemberCondition(row),
   );
@@ -110,10 +124,8 @@ export function countVotes(
   };
 }
 
-export function diagnoseCluster(
-  { members: rows, alarms, expiry }: ClusterStatusFacts,
-  now = Date.now(),
-): ClusterDiagnosis {
+export function diagnoseCluster(facts: ClusterStatusFacts, now = Date.now()): ClusterDiagnosis {
+  const { members: rows, alarms } = facts;
   const membership = findClusterMembership(
     rows,
     rows.filter((row) => isInQuorum({ row })),
@@ -136,7 +148,7 @@ export function diagnoseCluster(
         memberConditionsByPriority.indexOf(a.cause) - memberConditionsByPriority.indexOf(b.cause),
     );
   const verdict = classifyClusterHealth(members, membership);
-  const warnings = listClusterWarnings(rows, membership, expiry, now);
+  const warnings = listClusterWarnings(facts, membership, now);
   const isHealthy = verdict === "healthy" && warnings.length === 0;
   const isAllWell = isHealthy && (alarms?.raised ?? []).length === 0;
   return { verdict, members, membership, sick, warnings, healthy: isHealthy, isAllWell };
@@ -215,9 +227,8 @@ function classifyClusterHealth(
 }
 
 function listClusterWarnings(
-  rows: readonly MemberStatusWithInstance[],
+  { members: rows, expiry, launchBlockers = {} }: ClusterStatusFacts,
   { unexpected }: ClusterMembership,
-  expiry: CertificateExpiry | undefined,
   now: number,
 ): ClusterWarning[] {
   const [drill] = pickNewest(
@@ -227,9 +238,15 @@ function listClusterWarnings(
   const isExpired = expiry !== undefined && expiry.endsAt < now;
   const hasMoreMembers =
     unexpected.length > 0 || rows.some(({ memberCount = 0 }) => memberCount > rows.length);
+  const blocked = Object.keys(launchBlockers);
   return [
     ...(hasMoreMembers ? [{ kind: "membersUnexpected" } as const] : []),
     ...(isExpired ? [{ kind: "certificateExpired", name: expiry.name } as const] : []),
+    ...rows.flatMap(({ name: member, isAgentStopped, isRootDiskFull }) => [
+      ...(isAgentStopped === true ? [{ kind: "agentStopped", member } as const] : []),
+      ...(isRootDiskFull === true ? [{ kind: "rootDiskFull", member } as const] : []),
+    ]),
+    ...(blocked.length > 0 ? [{ kind: "cannotLaunch", members: blocked } as const] : []),
     ...(drill?.ok === false ? [{ kind: "drillFailed" } as const] : []),
     ...rows.flatMap(({ name: member, upkeep }) =>
       Object.keys(upkeep?.problems ?? {}).map(

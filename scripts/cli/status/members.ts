@@ -62,6 +62,8 @@ export interface MemberStatusRow {
   readonly isCertificateExpired: boolean;
   /** Memory was nearly used up within the last minute, or since etcd was last up. */
   readonly isMemoryLow?: boolean;
+  readonly isRootDiskFull?: boolean;
+  readonly isAgentStopped?: boolean;
   /** `healthy`, or the reason why the member is not. */
   readonly health: string;
   /** The agent's last report of what it is doing, with the name of what it waits for. */
@@ -138,6 +140,8 @@ export function buildMemberStatusRow(
     isDefragmenting: known.isDefragmenting ?? false,
     isCertificateExpired: known.isCertificateExpired ?? false,
     ...(known.isMemoryLow === true && { isMemoryLow: true }),
+    ...(known.isRootDiskFull === true && { isRootDiskFull: true }),
+    ...(known.isAgentStopped === true && { isAgentStopped: true }),
     health: typeof facts === "string" ? `${silent}${facts}` : (facts.health ?? "unknown"),
     agent: known.agent ?? null,
     notice: known.notice ?? null,

@@ -17,6 +17,7 @@ import { pickNewest, listDivergedCopyNotes, listFactNotes, listStatusNotes } fro
 import { describeQuorum, listMembershipNotes } from "./quorum.ts";
 import { addStackFlagsToCommands } from "../stack/pulumi.ts";
 import { getTargetCluster } from "../stack/target.ts";
+import { formatLaunchBlockers } from "../../../components/contract/limits/launchBlockers.ts";
 
 export interface ClusterStatusReport {
   readonly findings: ClusterStatusFacts;
@@ -133,6 +134,15 @@ function describeMetricsAge(members: readonly MemberStatusWithInstance[], now: n
   return [`not live: the members' facts are from CloudWatch, and up to ${seconds} s old`];
 }
 
+function describeLaunchBlockers({ launchBlockers = {} }: ClusterStatusFacts): string[] {
+  const names = new Map<string, string[]>();
+  for (const [name, blockers] of Object.entries(launchBlockers)) {
+    const why = formatLaunchBlockers(blockers);
+    names.set(why, [...(names.get(why) ?? []), name]);
+  }
+  return [...names].map(([why, members]) => `${members.join(", ")} could not be replaced: ${why}`);
+}
+
 function describeRaisedAlarms({ alarms }: ClusterStatusFacts): string[] {
   if (alarms === undefined) return [];
   if (alarms.raised === undefined) return [`alarms: not known: ${alarms.problem ?? ""}`];
@@ -190,6 +200,7 @@ export function formatStatusDetails(
     ...causes.map(fillCommandPlaceholders),
     ...(!verbose && first && isCutOff ? [first.health.replace("unreachable", "SSH says")] : []),
     ...(verbose ? [] : listFactNotes(members).map(fillCommandPlaceholders)),
+    ...describeLaunchBlockers(findings).map(fillCommandPlaceholders),
     describeQuorum(diagnosis),
     ...listMembershipNotes(diagnosis),
     ...describeUnmanagedUsers(members),

@@ -13,12 +13,14 @@ import type { SSMClient } from "@aws-sdk/client-ssm";
 import { memoizeAsync } from "../os/memoize.ts";
 import { fetchInstanceCredentials } from "./imds.ts";
 import { retryWhileThrottled } from "./throttling.ts";
+import { createDnsLookup } from "./dns.ts";
 
 const awsClientDefaults = {
   credentials: fetchInstanceCredentials,
   maxAttempts: 3,
   requestHandler: {
-    connectionTimeout: 2000,
+    httpsAgent: { lookup: createDnsLookup(2000) },
+    connectionTimeout: 2200,
     requestTimeout: 8000,
     throwOnRequestTimeout: true,
     // Catches a download that stalls half-way.

@@ -10,7 +10,6 @@ const remediesByWait: Partial<Record<AgentWaitName, string>> = {
   etcdWithoutRecord: restoreRecordHint,
   roster: "`pulumi up` adds or removes the member",
   leaving: "`pulumi up` finishes the removal",
-  quorum: "If members are gone for good, run `etcd-cluster restore`",
   survivor: "Choose a copy with `etcd-cluster restore`",
 };
 

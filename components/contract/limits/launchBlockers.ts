@@ -1,0 +1,69 @@
+/** Decides whether a member's next machine is known not to launch. */
+
+/** What AWS says about a member's group and its launch template. An unknown fact is left out. */
+export interface LaunchFacts {
+  readonly groupName: string;
+  readonly suspendedProcesses?: readonly string[] | undefined;
+  readonly imageId?: string | undefined;
+  readonly isImageAvailable?: boolean | undefined;
+  readonly keyArn?: string | undefined;
+  readonly keyState?: string | undefined;
+}
+
+export interface LaunchBlocker {
+  readonly kind: "suspended" | "image" | "key";
+  readonly reason: string;
+  readonly remedy: string;
+}
+
+/** A group needs all of these to notice a terminated instance, and to launch another. */
+const replacingProcesses = ["HealthCheck", "Launch", "ReplaceUnhealthy", "Terminate"];
+
+/** The KMS commands that make a key usable again, by its state. */
+const keyRepairsByState: Readonly<Record<string, readonly string[]>> = {
+  Disabled: ["enable-key"],
+  PendingDeletion: ["cancel-key-deletion", "enable-key"],
+  PendingImport: [],
+  Unavailable: [],
+};
+
+/** @param formatAws renders the words after `aws` as a command for the cluster's region */
+export function listLaunchBlockers(
+  { groupName, suspendedProcesses = [], keyArn = "", keyState = "", ...image }: LaunchFacts,
+  formatAws: (...words: readonly string[]) => string,
+): LaunchBlocker[] {
+  const blockers: LaunchBlocker[] = [];
+  const suspended = replacingProcesses.filter((name) => suspendedProcesses.includes(name));
+  if (suspended.length > 0) {
+    const flags = ["--scaling-processes", ...suspended, "--auto-scaling-group-name", groupName];
+    blockers.push({
+      kind: "suspended",
+      reason: `its group has suspended ${suspended.join(", ")}`,
+      remedy: `run \`${formatAws("autoscaling", "resume-processes", ...flags)}\``,
+    });
+  }
+  if (image.isImageAvailable === false) blockers.push(buildImageBlocker(image.imageId ?? ""));
+  const repairs = keyRepairsByState[keyState]?.map(
+    (verb) => `run \`${formatAws("kms", verb, "--key-id", keyArn)}\``,
+  );
+  if (repairs !== undefined) {
+    blockers.push({
+      kind: "key",
+      reason: `its KMS key is in the state ${keyState}`,
+      remedy: repairs.join(", then ") || `restore the material or the key store of ${keyArn}`,
+    });
+  }
+  return blockers;
+}
+
+export function buildImageBlocker(imageId: string): LaunchBlocker {
+  return {
+    kind: "image",
+    reason: `the image ${imageId} is not available`,
+    remedy: "set amiId to a current image of Debian 13, and run `pulumi up`",
+  };
+}
+
+export function formatLaunchBlockers(blockers: readonly LaunchBlocker[]): string {
+  return blockers.map(({ reason, remedy }) => `${reason}. Remedy: ${remedy}`).join(". Also, ");
+}
