@@ -115,6 +115,10 @@ export async function handleControlRequest(
       deps.uploads.stallUploads(undefined);
       return buildJsonResponse(200, { cut });
     }
+    case "POST /_lab/outage/listings":
+    case "POST /_lab/outage/hang":
+      deps.refusals.partialOutage = route.endsWith("/hang") ? "hang" : "listings";
+      return buildJsonResponse(200, { outage: deps.refusals.partialOutage });
     case "POST /_lab/launches/refuse":
     case "POST /_lab/launches/allow":
       deps.weather.refusesLaunches = route.endsWith("/refuse");

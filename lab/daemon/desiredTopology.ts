@@ -46,7 +46,7 @@ export function computeDesiredTopology(
       return {
         id,
         cidr: vpc.CidrBlock ?? "",
-        subnets: buildDesiredSubnets(snapshot, id),
+        subnets: buildDesiredSubnets(snapshot, id, options.cutZones),
         securityGroups: buildDesiredSecurityGroups(snapshot, id),
         interfaces: buildDesiredInterfaces(snapshot, id),
         zones: buildDesiredHostedZones(snapshot, id),
@@ -71,7 +71,11 @@ function findRouteTable(snapshot: MotoResourceSnapshot, subnet: Ec2Subnet): Rout
   );
 }
 
-function buildDesiredSubnets(snapshot: MotoResourceSnapshot, vpcId: string): LabSubnet[] {
+function buildDesiredSubnets(
+  snapshot: MotoResourceSnapshot,
+  vpcId: string,
+  cutZones: ReadonlySet<string>,
+): LabSubnet[] {
   const { subnets, endpoints, natGateways } = snapshot.ec2;
   const live = endpoints.filter(
     (one) => one.VpcId === vpcId && one.State?.toLowerCase() !== "deleted",
@@ -85,10 +89,13 @@ function buildDesiredSubnets(snapshot: MotoResourceSnapshot, vpcId: string): Lab
       .filter((subnet) => findDefaultRoute(subnet)?.GatewayId?.startsWith("igw-") === true)
       .map(({ SubnetId = "" }) => SubnetId),
   );
-  // A NAT gateway's traffic follows the routes of its own subnet.
+  const isCut = (id: string | undefined): boolean =>
+    subnets.some((each) => each.SubnetId === id && cutZones.has(each.AvailabilityZone ?? ""));
+  // A NAT gateway's traffic follows the routes of its own subnet, and ends with its zone.
   const liveNats = new Set(
     natGateways
       .filter(({ State, SubnetId = "" }) => State === "available" && publicSubnets.has(SubnetId))
+      .filter(({ SubnetId }) => !isCut(SubnetId))
       .map((one) => one.NatGatewayId),
   );
   return subnets

@@ -8,14 +8,22 @@ import { parseSigV4Fields } from "../front/signature.ts";
 export class S3OutageInjector {
   #addresses: ReadonlySet<string> | "all" = new Set();
 
+  /** `listings`: S3 refuses only those. `hang`: no service of AWS answers, though all accept. */
+  partialOutage: "listings" | "hang" | undefined;
+
   /** Makes S3 refuse calls from these addresses, or from all; an empty list clears the fault. */
   set(addresses: readonly string[] | "all"): void {
     this.#addresses = addresses === "all" ? "all" : new Set(addresses);
+    this.partialOutage = undefined;
   }
 
   /** Returns S3's 503 response if the request is to be refused. */
-  tryRefuse(request: RawHttpRequest): HttpResponse | undefined {
-    if (!request.fromMachine || !this.#isRefused(request.sourceAddress)) return undefined;
+  tryRefuse(request: RawHttpRequest): HttpResponse | Promise<never> | undefined {
+    if (!request.fromMachine) return undefined;
+    if (this.partialOutage === "hang") return new Promise(() => undefined);
+    const isListing =
+      this.partialOutage === "listings" && /[?&](list-type|versions)\b/.test(request.target);
+    if (!isListing && !this.#isRefused(request.sourceAddress)) return undefined;
     if (parseSigV4Fields(request)?.service !== "s3") return undefined;
     return renderAwsError(
       "s3",

@@ -26,6 +26,21 @@ export interface OverlayLayerOptions {
 }
 
 /**
+ * Shows the instance id where Nitro's firmware does. sysfs takes no new files, so /sys/class is
+ * covered by a folder with the two classes that a machine uses. That also hides the host's own tag.
+ */
+const assetTagUnit = `[Unit]
+DefaultDependencies=no
+Before=sysinit.target
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+PassEnvironment=INSTANCE_ID
+ExecStart=sh -ec 'mkdir -p /run/class/dmi/id; cd /run/class; printenv INSTANCE_ID > dmi/id/board_asset_tag; for each in block net; do mkdir $$each; mount --bind /sys/class/$$each $$each; done; mount --rbind . /sys/class'
+`;
+
+/**
  * Builds a read-only overlay layer with this lab's CA certificate and resolv.conf. The layer's
  * folder is named by its content's hash, because a layer must not change while machines use it.
  */
@@ -39,6 +54,8 @@ export async function ensureOverlayLayer(options: OverlayLayerOptions): Promise<
     "usr/local/share/ca-certificates/etcd-cluster-lab.crt": certificate,
     "etc/ssl/certs/etcd-cluster-lab.pem": certificate,
     "etc/ssl/certs/ca-certificates.crt": bundle + certificate,
+    "etc/systemd/system/lab-asset-tag.service": assetTagUnit,
+    "etc/systemd/system/sysinit.target.d/lab.conf": "[Unit]\nWants=lab-asset-tag.service\n",
     "etc/resolv.conf": `search ${getEc2InternalDomain(region)}\nnameserver ${labServiceAddresses.resolver}\noptions timeout:1 attempts:5\n`,
   };
   const key = createHash("sha256").update(JSON.stringify(files)).digest("hex").slice(0, 16);

@@ -4,7 +4,8 @@
 # next daemon reads what this script wrote.
 #
 # Environment: FOLDER (the machine's), LOWER (overlay layers), ROOT_MIB (free space on a new root
-# disk), NAMESPACE, LINKS (network interfaces), NAME, HOST, GUARD_GROUPS and MACHINE_GROUPS (cgroups)
+# disk), NAMESPACE, LINKS (network interfaces), NAME, INSTANCE_ID, HOST, GUARD_GROUPS and
+# MACHINE_GROUPS (cgroups)
 set -u
 
 join() {
@@ -50,6 +51,7 @@ while :; do
     export SYSTEMD_NSPAWN_API_VFS_WRITABLE=network
     exec systemd-nspawn --quiet --directory="$FOLDER/root" --boot --register=no --keep-unit \
       --network-namespace-path="/run/netns/$NAMESPACE" --machine="$NAME" --hostname="$HOST" \
+      --setenv="INSTANCE_ID=$INSTANCE_ID" \
       --capability=CAP_NET_ADMIN --resolv-conf=off --timezone=off --link-journal=no --console=pipe
   )
   code=$?

@@ -106,6 +106,7 @@ export class ContainerManager {
           NAMESPACE: getMachineNamespace(id),
           LINKS: machine.interfaceIds.map((_, index) => getGuestLinkName(index)).join(" "),
           NAME: getMachineNamespace(id),
+          INSTANCE_ID: id,
           HOST: machine.hostname,
           GUARD_GROUPS: getCgroupFolders(supervisorCgroup).join(" "),
           MACHINE_GROUPS: getCgroupFolders(id).join(" "),

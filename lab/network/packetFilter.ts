@@ -89,15 +89,16 @@ function renderInputRules(vpc: LabVpc): string[] {
   const { metadata, resolver, awsApi, s3, debian } = labServiceAddresses;
   return [
     'iifname "lo" accept',
+    // A lost route ends established connections too.
+    `ip daddr ${awsApi} ip saddr != @reaches_api drop`,
+    `ip daddr ${s3} ip saddr != @reaches_s3 drop`,
+    `ip daddr ${debian} ip saddr != @reaches_internet drop`,
     "ct state established,related accept",
     "ct state invalid drop",
     // Security groups do not apply to Amazon's resolver and to the metadata service.
     ...(vpc.ownDns === true ? [`ip daddr ${resolver} jump egress`] : []),
     `ip daddr ${resolver} meta l4proto { tcp, udp } th dport 53 accept`,
     `ip daddr ${metadata} tcp dport 80 accept`,
-    `ip daddr ${awsApi} ip saddr != @reaches_api drop`,
-    `ip daddr ${s3} ip saddr != @reaches_s3 drop`,
-    `ip daddr ${debian} ip saddr != @reaches_internet drop`,
     "jump egress",
     `ip daddr { ${awsApi}, ${s3} } tcp dport 443 accept`,
     `ip daddr ${debian} tcp dport { 80, 443 } accept`,

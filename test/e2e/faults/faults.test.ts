@@ -5,6 +5,7 @@
 
 import { faults } from "./harness/scenario.ts";
 import { announcementScenarios } from "./scenarios/announcements.ts";
+import { archiveScenarios } from "./scenarios/archive.ts";
 import { damageScenarios } from "./scenarios/damage.ts";
 import { everythingScenarios } from "./scenarios/everything.ts";
 import { formationScenarios } from "./scenarios/formation.ts";
@@ -16,6 +17,7 @@ import { menu } from "./scenarios/menu.ts";
 import { olderCopy } from "./scenarios/olderCopy.ts";
 import { partitionScenarios } from "./scenarios/partitions.ts";
 import { processScenarios } from "./scenarios/processes.ts";
+import { rebootScenarios } from "./scenarios/reboots.ts";
 import { resizeScenarios } from "./scenarios/resize.ts";
 import { rollCallScenarios } from "./scenarios/rollCall.ts";
 import { storageScenarios } from "./scenarios/storage.ts";
@@ -27,9 +29,11 @@ import { volumeScenarios } from "./scenarios/volumes.ts";
 menu();
 processScenarios();
 machineScenarios();
+rebootScenarios();
 partitionScenarios();
 announcementScenarios();
 storageScenarios();
+archiveScenarios();
 kindScenarios();
 timeScenarios();
 volumeScenarios();

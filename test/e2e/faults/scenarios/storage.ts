@@ -52,7 +52,7 @@ function s3Scenario(name: string, what: string, how: "cut" | "refuse"): Scenario
     then: "etcd does not notice; backups grow older, and the next one follows when S3 is back",
     withinSeconds: 60,
     act: async ({ cluster, writer, note }) => {
-      const members = await cluster.members();
+      const { all: members, leader } = await cluster.roles();
       const at = now();
       await (how === "cut" ? partitionFromS3("s3", members) : refuseS3Requests("all"));
       // An upload that S3 had already received may still be stored.
@@ -79,6 +79,7 @@ function s3Scenario(name: string, what: string, how: "cut" | "refuse"): Scenario
         note("next backup after, s", ((now() - healedAt) / 1000).toFixed(0));
         note("backup", next.key);
       }
+      assert.equal((await cluster.roles()).leader.name, leader.name, "an outage moved the leader");
       return { at, inEffectAt: at };
     },
     check: (_, { result }) => {
