@@ -15,7 +15,7 @@ function runOf(seed: number, rules: Rules): Outcome {
   const scenario = scenarioOf(seed, 3000, seed % 2 === 0 ? "restore" : "agents");
   const rates = {
     ...scenario.rates,
-    goBack: 15,
+    goBack: 20,
     backup: 10,
     operator: 200,
     time: 3,

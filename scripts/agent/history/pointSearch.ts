@@ -79,8 +79,7 @@ export async function searchPoint(
       ? searchByTime(search, backup, request.at)
       : searchByRevision(search, backup, request.beforeRevision - 1),
   );
-  if (search.backups.length === 0)
-    throw new NonRetryableError(describeMissingFirstBackup(search.cluster.generation));
+  if (search.backups.length === 0) throw new NonRetryableError(describeFirstBackup(search));
   if (found === undefined)
     throw new NonRetryableError("the bucket has no usable backup from before that");
   return found;
@@ -172,10 +171,9 @@ async function searchByRevision(
     const mismatch = findPointMismatch(history, point);
     if (state !== undefined) return { ...state, point, history, mismatch };
     if (mismatch !== undefined) throw new NonRetryableError(describePointMismatch(mismatch));
-    const isAwaitingBackup = !backups.some(({ rank }) => rank.generation === cluster.generation);
-    if (isAwaitingBackup && !isPartial && !hasNewerBackup(end, backups)) {
+    if (generation < cluster.generation && !isPartial && !hasNewerBackup(end, backups)) {
       throw new NonRetryableError(
-        `generation ${generation} ends with revision ${lastRevision}, and ${describeMissingFirstBackup(cluster.generation)}`,
+        `generation ${generation} ends with revision ${lastRevision}, and ${describeFirstBackup(search)}`,
       );
     }
     throw new NonRetryableError(
@@ -290,8 +288,14 @@ export function findLastEntryAtTime(
   return index;
 }
 
-function describeMissingFirstBackup(generation: number): string {
-  return `generation ${generation} has no backup yet, from which its log could be read: wait a minute or two, or run \`etcd-cluster backup create\``;
+/** Says what can be read of the present generation, whose log is useless before a backup. */
+function describeFirstBackup({ backups, cluster: { generation } }: PointSearch): string {
+  const first = backups.findLast(({ rank }) => rank.generation === generation);
+  const when =
+    first === undefined
+      ? "which is not taken yet: wait a minute, or run `etcd-cluster backup create`"
+      : `at revision ${first.revision}`;
+  return `generation ${generation} can be read only from its first backup on, ${when}. For a revision before that backup, try \`etcd-cluster etcdctl -- get --rev=N KEY\``;
 }
 
 function createMissingLogError(end: LogPosition, at: number): NonRetryableError {

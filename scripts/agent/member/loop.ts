@@ -15,7 +15,7 @@ import { readInstalledRelease } from "../adapters/machine/selfUpdate.ts";
 import { startSshServer, logToConsole } from "../adapters/machine/sshd.ts";
 import { readFileIfExists } from "../adapters/os/files.ts";
 import { withLock } from "../adapters/os/lock.ts";
-import { describeError, logLine } from "../adapters/os/log.ts";
+import { createDedupingLogger, describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { removeJoinIntent } from "../adapters/volume/filesystem.ts";
 import type { AgentAction } from "../decisions/facts.ts";
@@ -110,6 +110,7 @@ class MemberAgent {
   readonly #reach: CommitIndexReporter;
   readonly #journal: LogArchiver;
   readonly #setTaskCondition: SetTaskCondition;
+  readonly #logFailure = createDedupingLogger();
   #sshIsOpen = false;
   #hasEtcdStarted = false;
   #hasActed = false;
@@ -136,15 +137,10 @@ class MemberAgent {
       await drainAndTerminate(this.#machine, config, because);
       return "waiting";
     }
+    if (await this.#tryStartFromDisks()) return "soon";
     // Most tasks await etcd's first start: a machine that was never a member must not raise alarms.
     this.#hasEtcdStarted ||= (await readFileIfExists(paths.applied)) !== undefined;
     this.#setTaskCondition("etcdStarted", this.#hasEtcdStarted);
-    const local = await this.#gatherer.gatherFromDisks();
-    if (local !== undefined && (await startFromDisks(local, nextAction))) {
-      this.#gatherer.recordDiskStart(local.desired);
-      this.#hasActed = true;
-      return "soon";
-    }
     const basis = await this.#gatherer.readStartState();
     // Replace a machine of the wrong architecture at once only if etcd is down. A serving member
     // waits for its turn in the rolling update.
@@ -177,6 +173,20 @@ class MemberAgent {
     });
     await recordActionEvent(action, gathered);
     return this.#after(action, gathered);
+  }
+
+  /** After a failure the round goes on, because the bucket may have what the disks lack. */
+  async #tryStartFromDisks(): Promise<boolean> {
+    try {
+      const local = await this.#gatherer.gatherFromDisks();
+      if (local === undefined || !(await startFromDisks(local, nextAction))) return false;
+      this.#gatherer.recordDiskStart(local.desired);
+      this.#hasActed = true;
+      return true;
+    } catch (error) {
+      this.#logFailure(`cannot start etcd from the disks alone: ${describeError(error)}`);
+      return false;
+    }
   }
 
   /** While etcd runs, drops the intent and saves the commit index. Returns the saved index. */

@@ -165,7 +165,8 @@ export async function convergeMember(
   return withUpdateLock(
     desired.config,
     (renewLock) => act(() => updateServingMember(update, look, renewLock)),
-    { inherits: mode === "bootstrap" },
+    // In an upgrade, a lock without an owner may be that of an older agent's job on this machine.
+    { inherits: mode !== "converge" },
   );
 }
 

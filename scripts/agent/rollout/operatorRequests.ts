@@ -98,14 +98,17 @@ async function restartUnderUpdateLock(
   const { record } = await requireClusterRecord(bucket);
   const first = (await readReplacementRequest()) ?? (await findRestartBlocker(config, record));
   if (first !== undefined) return first;
-  const { needs } = await withUpdateLock(config, (renewLock) =>
-    takeOutOfService({
-      config,
-      roster: record.roster,
-      renewLock,
-      findBlocker: () => findRestartBlocker(config, record),
-      stop: () => restartEtcd().then(() => ({ kind: "done", needs: undefined })),
-    }),
+  const { needs } = await withUpdateLock(
+    config,
+    (renewLock) =>
+      takeOutOfService({
+        config,
+        roster: record.roster,
+        renewLock,
+        findBlocker: () => findRestartBlocker(config, record),
+        stop: () => restartEtcd().then(() => ({ kind: "done", needs: undefined })),
+      }),
+    { inherits: true },
   );
   return needs;
 }

@@ -8,6 +8,7 @@ import { flagRolls } from "./rolls/flags.ts";
 import { interruptedRolls } from "./rolls/interrupted.ts";
 import { leafRolls } from "./rolls/leafRotation.ts";
 import { machineRolls } from "./rolls/machines.ts";
+import { noSuccessorRolls } from "./rolls/noSuccessor.ts";
 import { quotaRolls } from "./rolls/quota.ts";
 import { refusedRolls } from "./rolls/refused.ts";
 import { releaseRolls } from "./rolls/releases.ts";
@@ -29,4 +30,6 @@ releaseRolls();
 sizeRolls();
 quotaRolls();
 bootScriptRolls();
+// This one withdraws the default image.
+noSuccessorRolls();
 rolls.run();

@@ -40,8 +40,47 @@ describe("the end of a machine", { timeout: scaleDeadline(600_000) }, () => {
     assert.deepEqual(await other(m2, done("done")), { kind: "done" });
     assert.deepEqual(await one(m1, done("leaves")), { kind: "leaves" });
     assert.deepEqual(await other(m2, done("done")), refused);
-    assert.deepEqual(await one(m1, done("done")), { kind: "done" }, "it may ask again");
+    await loadAgentAtRoot(cluster.root("m1")).takeLockForNextMachine(m1);
+    assert.deepEqual(await other(m2, done("done")), refused);
+    assert.deepEqual(await one(m1, done("done"), { inherits: true }), { kind: "done" });
     assert.deepEqual(await other(m2, done("done")), { kind: "done" });
+  });
+
+  const lockAsM2 = () => {
+    const [rooted, address] = [loadAgentAtRoot(cluster.root("m2")), cluster.addressOf("m2")];
+    return {
+      ...rooted,
+      m2: { member: "m2", address },
+      /** How earlier releases take the lock; returns its holder. */
+      claim: (name: string) =>
+        rooted.withEtcdClient(address, 9000, (etcd) => etcd.claim("etcd-cluster/turn", name, 45)),
+    };
+  };
+
+  it("lets no second job in one member's name enter, or free the lock", async () => {
+    const { withUpdateLock, releaseInheritedLock, m2, claim } = lockAsM2();
+    const first = await withUpdateLock(m2, async (renewLock) => {
+      for (const inherits of [false, true])
+        await withUpdateLock(m2, () => assert.fail("it entered"), { inherits });
+      await releaseInheritedLock(m2);
+      assert.equal(await claim("m3"), "m2");
+      await renewLock();
+      return { kind: "done" };
+    });
+    assert.equal(first.kind, "done");
+    assert.equal(await cluster.etcdctl("m1", "get", "--prefix", "etcd-cluster/turn"), "");
+  });
+
+  it("leaves the lock to an older agent's job, until the next machine frees it", async () => {
+    const { withUpdateLock, releaseInheritedLock, m2, claim } = lockAsM2();
+    await withUpdateLock(m2, async (renewLock) => {
+      await claim("m2");
+      await assert.rejects(renewLock(), /m2 is being changed/);
+      return { kind: "done" };
+    });
+    await withUpdateLock(m2, () => assert.fail("it entered"));
+    await releaseInheritedLock(m2);
+    assert.equal(await cluster.etcdctl("m1", "get", "--prefix", "etcd-cluster/turn"), "");
   });
 
   it("ignores a client's permanent key in place of the agents' lock, and reports one with a lease", async () => {

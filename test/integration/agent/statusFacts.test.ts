@@ -100,6 +100,6 @@ test("a database that exceeds the memory is named, although etcd does not answer
   truncateSync(onM1("var/lib/etcd/data/member/snap/db"), 2 ** 42);
   assert.equal(
     (await runStatus()).notice,
-    "its database of 4194304 MiB does not fit in memory, so etcd takes minutes to start. Remedy: a larger instanceType",
+    "its database of 4194304 MiB does not fit in memory, so etcd takes minutes to start. Remedy: if `etcd-cluster usage` shows few LIVE bytes, compact and defragment, and shorten compaction; otherwise a larger instanceType",
   );
 });

@@ -110,6 +110,26 @@ describe("the world that the records declare", () => {
     assert.deepEqual(cutZones, ["a", "b"]);
   });
 
+  test("a NAT gateway is cut off with its zone", () => {
+    const findWay = (AvailabilityZone: string) =>
+      vpc({
+        subnets: [
+          { SubnetId: "private", VpcId: "vpc-1", AvailabilityZone: "c" },
+          { SubnetId: "public", VpcId: "vpc-1", AvailabilityZone },
+        ],
+        natGateways: [{ NatGatewayId: "nat-1", State: "available", SubnetId: "public" }],
+        routeTables: Object.entries({
+          private: { NatGatewayId: "nat-1" },
+          public: { GatewayId: "igw-1" },
+        }).map(([SubnetId, to]) => ({
+          VpcId: "vpc-1",
+          Associations: [{ SubnetId }],
+          Routes: [{ DestinationCidrBlock: "0.0.0.0/0", ...to }],
+        })),
+      }).subnets[0]?.way;
+    assert.deepEqual([findWay("a"), findWay("c")], ["none", "nat"]);
+  });
+
   test("security group rules, one per peer; an unknown protocol is an error", () => {
     const group = (IpProtocol: string) =>
       vpc({

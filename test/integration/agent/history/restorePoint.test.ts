@@ -267,6 +267,14 @@ await forEachMinor((version, programs) => {
     assert.equal((await ask(newest)).keys.length, Object.keys(seen.get(newest)?.keys ?? {}).length);
   });
 
+  it("says to take a backup if the present generation has none", async () => {
+    const request = { prefix: "", moment: { beforeRevision: 6e12 } };
+    await assert.rejects(
+      readPastKeys(bucket, { ...cluster, generation: 2 }, request, workshop),
+      /generation 2 can be read only from its first backup on.*`etcd-cluster backup create`/,
+    );
+  });
+
   it("goes back to a time, exact to one object of the log", async (t) => {
     const [first] = backups;
     assert.ok(first !== undefined && overtaken !== undefined);

@@ -36,6 +36,8 @@ jest.mock("../../../../scripts/agent/adapters/etcd/client.ts", () => ({
       ask(
         mockModule({
           claim: () => Promise.resolve("m1"),
+          readWithLeases: () => [],
+          putIfOnLease: () => true,
           members: () => members,
           status: () => status,
           alarms: () => [],

@@ -209,3 +209,9 @@ test("notices of possible data loss that cannot be listed count as an unknown va
   };
   expect(countUnknown(undefined) - countUnknown("this generation")).toBe(1);
 });
+
+test("a full root disk counts as a wait, which raises the alarm `waiting`", () => {
+  const view = { machine: {}, config: config(), members: [], own: {}, isRootDiskFull: true };
+  const earlier = { since: 0, counters: undefined, newestAt: 0, ownAt: 0 };
+  expect(computeMetricValues(view as never, earlier, undefined).wait).toBe("rootDisk");
+});

@@ -8,6 +8,7 @@ import { describe, test } from "node:test";
 import { execa } from "execa";
 import {
   buildDefaultEtcdctlFlags,
+  buildDefragCommand,
   buildSnapshotCommand,
 } from "../../../../scripts/cli/commands/etcdctl.ts";
 import { parseEtcdctlArguments } from "../../../../scripts/cli/remote/etcdctlArguments.ts";
@@ -136,4 +137,39 @@ describe("etcdctl's arguments", () => {
     for (const [args, expected] of cases)
       assert.deepEqual(splitScriptArguments(args, ["--member"]), expected);
   });
+});
+
+describe("defrag", needs("timeout"), () => {
+  /** Lists the defragmentations of an etcdctl whose calls fail if they end in `failing`. */
+  async function defragment(line: string, failing = "nothing") {
+    const etcdctl = ["sh", "-c", `echo "$*"; case "$*" in *"${failing}") exit 1; esac`, "etcdctl"];
+    const call = parseEtcdctlArguments(line.split(" "));
+    assert.ok(call.defragments);
+    const defaults = line.includes("--endpoints") ? [] : ["--endpoints=a,b,c"];
+    const [file = "", ...args] = buildDefragCommand(etcdctl, defaults, call, ["a", "b", "c"]);
+    const { stdout, exitCode } = await execa(file, args, { reject: false });
+    return [exitCode, ...stdout.split("\n")];
+  }
+  const listCalls = (timeout: string, ...endpoints: string[]) =>
+    endpoints.map((each) => `--command-timeout=${timeout} --endpoints=${each} defrag`);
+
+  test("waits for one member at a time", async () => {
+    for (const line of ["defrag", "def --cluster --endpoints b"])
+      assert.deepEqual(await defragment(line), [0, ...listCalls("1h", "a", "b", "c")]);
+    assert.deepEqual(await defragment("--endpoints c,a defrag"), [0, ...listCalls("1h", "c", "a")]);
+  });
+  test("stops at a member that times out, or does not answer", async () => {
+    assert.deepEqual(await defragment("defrag --command-timeout 5s", "b defrag"), [
+      1,
+      ...listCalls("5s", "a", "b"),
+    ]);
+    assert.deepEqual(await defragment("defrag", "b endpoint status"), [1, ...listCalls("1h", "a")]);
+  });
+});
+
+test("snapshot restore names the commands that restore a cluster", () => {
+  assert.throws(
+    () => parseEtcdctlArguments(["snapshot", "restore", "backups/m1/a.db"]),
+    /`etcd-cluster restore`.*`etcd-cluster migrate in`/,
+  );
 });

@@ -152,6 +152,17 @@ const clusters: [string, State[], string][] = [
     "runbook cluster-id-mismatch",
   ],
   ["serves (1 of 1 members is up), but backup failed on m1", [failedBackup], "status --verbose"],
+  ["is down: etcd does not run", [{ ...stopped, agent: { state: "failing" } }], "logs m1"],
+  [
+    "serves (1 of 1 members is up), but the agent of m1 is stopped",
+    [{ ...healthy, isAgentStopped: true }],
+    "ssh m1 -- sudo systemctl start agent-boot",
+  ],
+  [
+    "serves (1 of 1 members is up), but the root disk of m1 is full",
+    [{ ...healthy, isRootDiskFull: true }],
+    "runbook the-root-disk-is-full",
+  ],
 ];
 
 for (const [summary, states, command] of clusters) {
@@ -280,4 +291,30 @@ test("status says how many users that were made by hand it leaves out", () => {
   assert.deepEqual(formatStatusDetails(report, 0, false).match(/^made by hand.*/gm), [
     "made by hand: 2 more; `etcd-cluster etcdctl -- user list` names all users",
   ]);
+});
+
+test("a restore is suggested only if a recovery would wait for ever", () => {
+  const suggestsRestore = (...states: State[]) =>
+    examine(states).next.some(({ command }) => shorten(command) === "restore");
+  const [fenced, launching] = [silent({ isFenced: true }), silent({ hasNoMachine: true })];
+  assert.deepEqual(
+    [
+      suggestsRestore(healthy, healthy, noQuorum),
+      suggestsRestore(healthy, healthy, fenced),
+      suggestsRestore(noQuorum, launching, launching),
+      suggestsRestore(noQuorum, launching, fenced),
+    ],
+    [false, false, false, true],
+  );
+});
+
+test("members that could not be replaced are named once, with the remedy", () => {
+  const blockers = [{ kind: "image", reason: "it is gone", remedy: "set amiId" }] as const;
+  const findings = { ...examine(well).findings, launchBlockers: { m1: blockers, m3: blockers } };
+  const diagnosis = diagnoseCluster(findings);
+  assert.equal(diagnosis.healthy, false);
+  assert.deepEqual(
+    formatStatusDetails({ findings, diagnosis, next: [] }, 0, false).match(/.*replaced.*/g),
+    ["m1, m3 could not be replaced: it is gone. Remedy: set amiId"],
+  );
 });

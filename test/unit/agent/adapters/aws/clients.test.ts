@@ -1,5 +1,6 @@
 /** Tests the time limits of AWS calls. */
 
+import dns from "node:dns";
 import type { S3Client } from "@aws-sdk/client-s3";
 
 import { createAwsClients } from "../../../../../scripts/agent/adapters/aws/clients.ts";
@@ -21,4 +22,13 @@ it("S3 may take minutes to complete an upload, and seconds for anything else", a
   const clients = createAwsClients("eu-central-1");
   expect(await timeoutOf(await clients.s3())).toBe(8000);
   expect(await timeoutOf(await clients.uploads())).toBe(600_000);
+});
+
+it("a silent DNS is named", async () => {
+  jest.spyOn(dns, "lookup").mockImplementation(() => undefined);
+  const { config } = await createAwsClients("eu-central-1").s3();
+  const request = { protocol: "https:", hostname: "localhost", port: 1, headers: {}, path: "/" };
+  await expect((config.requestHandler as unknown as Handler).handle(request)).rejects.toThrow(
+    "DNS does not resolve localhost (ETIMEDOUT)",
+  );
 });

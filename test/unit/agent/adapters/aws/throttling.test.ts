@@ -22,6 +22,10 @@ it("an outer retry ends with the inner one, and the first failure is named", asy
 it.each([
   ["a missing object", 900, new BadObjectError("missing", { cause: failWith(404) })],
   ["a denial", 120, failWith(403)],
+  ["a denied read of the record", 120, new Error("unreadable", { cause: failWith(403) })],
+  ["a failed fetch", 900, new TypeError("fetch failed", { cause: new Error("reset") })],
+  ["a bug", 0, new TypeError("undefined is not a function")],
+  ["a full disk", 0, Object.assign(new Error("no space"), { code: "ENOSPC" })],
   ["a wrong hash", 0, new BadObjectError("wrong hash")],
   ["an invalid document", 0, new z.ZodRealError([])],
 ])("a booting machine retries %s for %i s", async (_, seconds, error) => {

@@ -7,7 +7,6 @@ it.each([
   ["etcdWithoutRecord", "etcd-cluster runbook put-the-cluster-record-back"],
   ["roster", "pulumi up"],
   ["leaving", "pulumi up"],
-  ["quorum", "etcd-cluster restore"],
   ["survivor", "etcd-cluster restore"],
 ] as const)("%s names %s", (name, command) => {
   expect(describeWait({ kind: "wait", name, needs: "x" })).toMatch(
@@ -15,6 +14,9 @@ it.each([
   );
 });
 
-it("a wait that ends by itself has only its reason", () => {
-  expect(describeWait({ kind: "wait", name: "starting", needs: "x" })).toBe("needs x");
-});
+it.each(["starting", "quorum"] as const)(
+  "%s, which ends by itself, has only its reason",
+  (name) => {
+    expect(describeWait({ kind: "wait", name, needs: "x" })).toBe("needs x");
+  },
+);
