@@ -133,6 +133,14 @@ export const agentCommands = {
     },
     answer: answers.prepareResponseSchema,
   },
+  "cut-log": {
+    timeoutSeconds: replayCommandSpec.timeoutSeconds,
+    showsMessages: true,
+    retriesS3: true,
+    label: "searching its log for the entry that crashes etcd",
+    optional: { upload: /^yes$/ },
+    answer: answers.cutLogResponseSchema,
+  },
   "move-in": {
     ...replayCommandSpec,
     label: "preparing the data",

@@ -45,6 +45,17 @@ export const unmanagedUsersSchema = z.object({
   omittedUserCount: z.number().optional(),
 });
 
+const etcdCrashLoopSchema = z.object({
+  /** Crashes since etcd last stayed up for a minute. */
+  count: z.int(),
+  /** Text for people: etcd's fatal line without clients' data, or how its process ended. */
+  cause: z.string(),
+  /** Whether etcd was applying an entry of its log. */
+  isApplying: z.boolean(),
+});
+
+export type EtcdCrashLoop = z.infer<typeof etcdCrashLoopSchema>;
+
 /** The `status` response. Every field is optional, because the agent reports only what it knows. */
 export const statusResponseSchema = z.object({
   /** Age of these facts, if the agent was too busy to collect new ones. */
@@ -76,6 +87,7 @@ export const statusResponseSchema = z.object({
   isHealthUnknown: z.boolean().optional(),
   /** Why etcd's program cannot be executed. */
   etcdFailure: z.string().optional(),
+  crashLoop: etcdCrashLoopSchema.optional(),
   /** etcd's member list: confirmed by a quorum if the member has one, and otherwise its own. */
   etcdMembers: z
     .array(
@@ -189,6 +201,11 @@ export const surveyResponseSchema = z.object({
   canAttest: z.boolean(),
   /** The ids of etcd's members that the roster lacks, such as one that was added with etcdctl. */
   unexpected: z.array(shellSafeWordSchema).optional(),
+  /** The last entry on this member's volume, and the index of the last one that it has applied. */
+  log: logPositionSchema.extend({ applied: z.int() }).optional(),
+  /** Whether etcd keeps crashing here, or a recovery has failed to replay this member's log. */
+  isCrashing: z.boolean().optional(),
+  etcdVersion: shellSafeWordSchema.optional(),
 });
 
 /**
@@ -201,6 +218,11 @@ export const prepareResponseSchema = z.object({
     .optional(),
   /** Says how the source differs from what the cluster had, if it is known to. */
   replayMismatch: z.string().optional(),
+});
+
+/** The `cut-log` response. It is empty if etcd can apply the member's whole log. */
+export const cutLogResponseSchema = prepareResponseSchema.extend({
+  badEntry: z.object({ index: z.int(), lastIndex: z.int(), cause: z.string() }).optional(),
 });
 
 /**

@@ -11,6 +11,7 @@ export type ClusterEventKind =
   | "election"
   | "state"
   | "machine"
+  | "crash"
   | "volume"
   | "rollCall"
   | "restore"

@@ -32,7 +32,9 @@ export interface LossNoticeId {
   /** The generation that the recovery begins, or in which the member diverged. */
   readonly generation: number;
   /** The key of a recovery's source snapshot; absent for a diverged member. */
-  readonly source?: string;
+  readonly source?: string | undefined;
+  /** Set if etcd has found that a compaction deleted live keys. */
+  readonly hasVanishedKeys?: boolean | undefined;
 }
 
 /** The fields of the cluster record that show which proposed recoveries took place. */
@@ -47,20 +49,29 @@ export function buildLossNoticePrefix(member: string, at: number): string {
   return `${bucketKeys.lossNotices(member)}${String(at).padStart(14, "0")}`;
 }
 
-export function buildLossNoticeKey({ member, at, generation, source }: LossNoticeId): string {
-  const step = source?.slice(bucketKeys.source("").length) ?? "diverged";
+export function buildLossNoticeKey(id: LossNoticeId): string {
+  const { member, at, generation, source, hasVanishedKeys } = id;
+  const step =
+    source?.slice(bucketKeys.source("").length) ??
+    (hasVanishedKeys === true ? "vanished" : "diverged");
   return `${buildLossNoticePrefix(member, at)}-g${generation}-${step}.json`;
 }
 
 const lossNoticeKeyPattern = new RegExp(
-  String.raw`^events/(${memberNamePattern})/\.losses/(\d{14})-g([1-9]\d{0,8})-(?:diverged|([0-9a-f]{64}))\.json$`,
+  String.raw`^events/(${memberNamePattern})/\.losses/(\d{14})-g([1-9]\d{0,8})-(?:diverged|(vanished)|([0-9a-f]{64}))\.json$`,
 );
 
 function parseLossNoticeKey(key: string): LossNoticeId | undefined {
-  const [, member, at, generation, digits] = lossNoticeKeyPattern.exec(key) ?? [];
+  const [, member, at, generation, vanished, digits] = lossNoticeKeyPattern.exec(key) ?? [];
   if (member === undefined) return undefined;
   const source = digits === undefined ? {} : { source: bucketKeys.source(digits) };
-  return { member, at: Number(at), generation: Number(generation), ...source };
+  return {
+    member,
+    at: Number(at),
+    generation: Number(generation),
+    ...source,
+    ...(vanished !== undefined && { hasVanishedKeys: true }),
+  };
 }
 
 /** Whether a notice is younger than `lifetimeMs`. Its writer's clock may be up to an hour ahead. */

@@ -64,6 +64,8 @@ export interface SurvivorRecoveryOptions {
    * moved, not copied.
    */
   readonly isCopy?: boolean;
+  /** Leaves out the entries after this index, which the database must not have applied. */
+  readonly upTo?: bigint;
   /** May read or rewrite the finished database, before it is checked and hashed. */
   readonly afterReplay?: (database: string) => Promise<void>;
 }
@@ -74,8 +76,8 @@ export type SurvivorFailureReason =
 
 export class SurvivorRecoveryError extends Error {
   readonly reason: SurvivorFailureReason;
-  constructor(reason: SurvivorFailureReason, message: string) {
-    super(message);
+  constructor(reason: SurvivorFailureReason, message: string, options?: ErrorOptions) {
+    super(message, options);
     this.reason = reason;
   }
 }
@@ -93,7 +95,29 @@ export class SurvivorRecoveryError extends Error {
 export async function snapshotSurvivorData(
   options: SurvivorRecoveryOptions,
 ): Promise<RecoveredSnapshot> {
-  const { dataDirectory, workFolder, etcdFolder, log } = options;
+  const { workFolder, etcdFolder, log } = options;
+  return withReplayedDatabase(options, async (database, last) => {
+    await options.afterReplay?.(database);
+    const found = await verifyReplayedDatabase(database, last, etcdFolder);
+    const sha256 = await appendSnapshotHash(database);
+    const file = `${workFolder}.db`;
+    await rename(database, file);
+    await syncFolder(dirname(file));
+    log(`${verboseLinePrefix}${basename(file)} holds revision ${found.revision}`);
+    return { file, sha256, ...last, revision: found.revision };
+  });
+}
+
+/** Replays a survivor's log as `snapshotSurvivorData` does, and discards the result. */
+export async function rehearseWalReplay(options: SurvivorRecoveryOptions): Promise<void> {
+  await withReplayedDatabase(options, () => Promise.resolve());
+}
+
+async function withReplayedDatabase<T>(
+  options: SurvivorRecoveryOptions,
+  use: (database: string, last: RaftEntryId) => Promise<T>,
+): Promise<T> {
+  const { dataDirectory, workFolder, upTo } = options;
   const facts = await readWalOrEmpty(dataDirectory);
   const last = findLastEntryId(facts, await readLastApplied(dataDirectory));
   assertRecoverableWal(facts, last, options.acceptDamage === true);
@@ -104,27 +128,22 @@ export async function snapshotSurvivorData(
   await mkdir(workFolder, { recursive: true, mode: 0o700 });
   try {
     await assertSpaceForReplay(dataDirectory, workFolder);
-    const database = await replayWalIntoDatabase(options, facts);
-    await options.afterReplay?.(database);
-    const found = await verifyReplayedDatabase(database, last, etcdFolder);
-    const sha256 = await appendSnapshotHash(database);
-    const file = `${workFolder}.db`;
-    await rename(database, file);
-    await syncFolder(dirname(file));
-    log(`${verboseLinePrefix}${basename(file)} holds revision ${found.revision}`);
-    return { file, sha256, ...last, revision: found.revision };
+    const { database, term } = await replayWalIntoDatabase(options, facts);
+    return await use(database, upTo === undefined ? last : { term, index: upTo });
   } finally {
     await rm(workFolder, { recursive: true, force: true });
   }
 }
 
 /**
- * Writes all entries of the log into the database; returns the database's path in the work folder.
+ * Writes the entries of the log into the database. Returns the database's path in the work folder,
+ * and the term of its last entry.
  */
 async function replayWalIntoDatabase(
-  { dataDirectory, workFolder, etcdFolder, log, isCopy }: SurvivorRecoveryOptions,
+  { dataDirectory, workFolder, etcdFolder, log, isCopy, upTo }: SurvivorRecoveryOptions,
   facts: WalFacts,
-): Promise<string> {
+): Promise<{ database: string; term: bigint }> {
+  const index = upTo ?? facts.index;
   const copy = join(workFolder, "data");
   await copySnapshots(dataDirectory, copy, isCopy === true ? rename : copyFile);
   const database = join(copy, "member", "snap", "db");
@@ -141,18 +160,16 @@ async function replayWalIntoDatabase(
     log(
       `${verboseLinePrefix}the log adds nothing to the database, which has the entries up to ${applied.index}`,
     );
-    return database;
+    return { database, term: applied.term };
   }
-  log(
-    `${verboseLinePrefix}copying ${dataDirectory}, up to entry ${facts.index} of term ${facts.term}`,
-  );
-  await copyWalAsCommitted(dataDirectory, copy, generateUnusedMemberId(facts));
+  log(`${verboseLinePrefix}copying ${dataDirectory}, up to entry ${index}`);
+  const term = await copyWalAsCommitted(dataDirectory, copy, generateUnusedMemberId(facts), upTo);
   if (applied.index > 0n) await downgradeDatabaseVersions(database, etcdFolder);
   log(`${verboseLinePrefix}replaying the log in a copy of the data, with a separate etcd`);
-  const how = { dataDirectory: copy, folder: workFolder, etcdFolder, index: facts.index };
-  if (facts.index > facts.snapshotIndex) await applyCopiedWal(how);
+  const how = { dataDirectory: copy, folder: workFolder, etcdFolder, index };
+  if (index > facts.snapshotIndex) await applyCopiedWal(how);
   await applyCopiedWal({ ...how, isForced: true });
-  return database;
+  return { database, term: term ?? applied.term };
 }
 
 /** Applies a copied WAL with a sandboxed etcd. */
@@ -160,7 +177,9 @@ export async function applyCopiedWal(options: WalReplayOptions): Promise<void> {
   try {
     await replayWalInSandbox(options);
   } catch (error) {
-    throw new SurvivorRecoveryError("survivorDoesNotReplay", describeError(error));
+    throw new SurvivorRecoveryError("survivorDoesNotReplay", describeError(error), {
+      cause: error,
+    });
   }
 }
 

@@ -154,6 +154,10 @@ export const commandHandlers: Readonly<Record<AgentCommandName, CommandHandler>>
     if (copy === undefined) throw new UsageError("--copy or --uid is missing");
     return prepareRestoreSource({ copy, cut: parseLogCutoff(options), again });
   }),
+  "cut-log": defineHandler("cut-log", async ({ upload }) => {
+    const { cutLogAtBadEntry } = await import("./cutLog.ts");
+    return cutLogAtBadEntry(upload === "yes");
+  }),
   "move-in": defineHandler("move-in", async ({ file, above }) => {
     if ((file === undefined) === (above === undefined)) {
       throw new UsageError("one of --file and --above is needed");

@@ -28,6 +28,8 @@ import { readNoSpaceState, readUpkeepState, type UpkeepState } from "../upkeep/u
 import { queryEtcdStatus } from "./etcdStatus.ts";
 import { getDnsFailure } from "../adapters/aws/dns.ts";
 import { fullRootDiskMessage, isRootDiskFull } from "../adapters/os/rootDisk.ts";
+import { readCrashHistory } from "../adapters/machine/crashes.ts";
+import { findCrashLoop } from "../decisions/member/crashes.ts";
 
 type StatusAnswer = AgentResponse<"status">;
 
@@ -107,6 +109,9 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
   const service = await settle("service", watch.look());
   const isRestarting = service?.state === "activating" && service.restarts > 0;
   const etcdFailure = isRestarting ? await settle("etcdFailure", readEtcdFailure()) : undefined;
+  // An etcd that serves since a requested start, as after a restore, has left its crash loop.
+  const isCured = service?.state === "active" && service.restarts === 0;
+  const crashes = isCured ? undefined : await settle("crashLoop", readCrashHistory());
   const memoryPercent = (await settle("memory", readMemoryPeak())) ?? 0;
   const isMemoryLow = memoryPercent > lowMemoryPercent;
   const updateFailure = await settle("osUpdate", readFileIfExists(paths.osUpdateFailure));
@@ -136,6 +141,7 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
     ...(notices.length === 0 ? {} : { notice: notices.join("; ") }),
     service: service?.state ?? "unknown",
     etcdFailure,
+    crashLoop: crashes && findCrashLoop(crashes),
     configSha256: applied?.trim(),
     ...(upkeep === undefined ? {} : { upkeep }),
     quotaBytes: getQuotaBytes(config),

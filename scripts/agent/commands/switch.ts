@@ -33,10 +33,16 @@ import { queryPeerMemberLists, isAnyEtcdListening } from "../consistency/peers.t
 import { addRevisionBump } from "../recovery/source.ts";
 import { readPreparedSource } from "./prepare.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
+import { readCrashHistory } from "../adapters/machine/crashes.ts";
+import { findCrashLoop } from "../decisions/member/crashes.ts";
+import { readOwnLogEnd } from "../recovery/ownLog.ts";
+import { startDeadline } from "../adapters/os/timeout.ts";
 
 /** Reports the cluster's state as this machine sees it before a restore. Changes nothing. */
 export async function surveyCluster(): Promise<AgentResponse<"survey">> {
-  const { bucket, cluster } = await loadMachineIdentity();
+  const machine = await loadMachineIdentity();
+  const { bucket, cluster } = machine;
+  const config = (await loadCachedApprovedState(machine).catch(() => undefined))?.config;
   const { record } = await requireClusterRecord(bucket);
   const { generation, roster, phase, formed, source } = record;
   const addresses = roster.map(({ address }) => address);
@@ -47,6 +53,12 @@ export async function surveyCluster(): Promise<AgentResponse<"survey">> {
     readAgentState(),
   ]);
   const names = roster.map(({ name }) => name);
+  const canAttest =
+    volume !== undefined &&
+    (await isVolumeAttached(volume)) &&
+    agent?.state !== "refused" &&
+    agent?.wait !== "volumeHangs";
+  const log = canAttest && config ? startDeadline(18)(readOwnLogEnd(config.address)) : undefined;
   return {
     cluster,
     generation,
@@ -60,11 +72,10 @@ export async function surveyCluster(): Promise<AgentResponse<"survey">> {
           !peerUrls.some((url) => addresses.includes(URL.parse(url)?.hostname ?? "")),
       )
       .map(({ id }) => id),
-    canAttest:
-      volume !== undefined &&
-      (await isVolumeAttached(volume)) &&
-      agent?.state !== "refused" &&
-      agent?.wait !== "volumeHangs",
+    canAttest,
+    log: await log?.catch(() => undefined),
+    isCrashing: findCrashLoop(await readCrashHistory()) !== undefined || agent?.wait === "survivor",
+    etcdVersion: config?.artifacts.etcd.version,
   };
 }
 

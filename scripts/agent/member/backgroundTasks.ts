@@ -17,6 +17,8 @@ import { tickUpkeep, upkeepIntervalMs } from "./upkeepTimer.ts";
 import { probeVolumeOnce } from "./volumeWatch.ts";
 import { memoizeAsync } from "../adapters/os/memoize.ts";
 import { createArchiveWatchTick } from "./archiveWatch.ts";
+import { createCrashTick } from "./crashWatch.ts";
+import { EtcdServiceWatch } from "../adapters/os/systemd.ts";
 
 export function listBackgroundTasks(
   machine: Machine,
@@ -25,6 +27,7 @@ export function listBackgroundTasks(
 ): BackgroundTask[] {
   const noSpace = new NoSpaceClearer(machine);
   const notices = new InstanceNoticeHandler(machine);
+  const service = new EtcdServiceWatch();
   const probeMs = 1000 * frozenEtcdProbePolicy.everySeconds;
   const readSelf = memoizeAsync(async () => ({
     name: machine.member,
@@ -39,7 +42,8 @@ export function listBackgroundTasks(
     ["clear NOSPACE", "etcdStarted", 0, 5000, (pause) => noSpace.tick(pause)],
     ["check for a frozen etcd", "etcdStarted", probeMs, probeMs, createFrozenEtcdTick(machine)],
     ["preload the database", "etcdStarted", 0, 1000, createPreloadTick(readSelf), "logOnce"],
-    ["watch the memory", "etcdStarted", 0, 3000, createMemoryTick(machine), "logOnce"],
+    ["watch the memory", "etcdStarted", 0, 3000, createMemoryTick(machine, service), "logOnce"],
+    ["record crashes", "etcdStarted", 0, 3000, createCrashTick(machine, service), "logOnce"],
     ["revoke clients", "etcdStarted", 10_000, 60_000, () => applyRevokedClients(machine)],
     ["do upkeep", "etcdStarted", 5000, upkeepIntervalMs, (pause) => tickUpkeep(machine, pause)],
     ["follow AWS's notices", "etcdStarted", 0, 60_000, (pause) => notices.tick(pause), "logOnce"],

@@ -10,8 +10,7 @@ import { loadCachedApprovedState, type Machine } from "../adapters/machine/desir
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import { logLine } from "../adapters/os/log.ts";
 import { memoizeAsync } from "../adapters/os/memoize.ts";
-import { runOrThrow } from "../adapters/os/process.ts";
-import { EtcdServiceWatch } from "../adapters/os/systemd.ts";
+import { EtcdServiceWatch, killEtcd } from "../adapters/os/systemd.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import {
   frozenEtcdProbePolicy,
@@ -65,7 +64,7 @@ async function probeEtcd(
   logLine(message);
   recordEvent("machine", message);
   // systemd restarts the killed etcd, which needs no call to AWS.
-  await runOrThrow("systemctl", ["kill", "--signal=KILL", "--kill-whom=main", "etcd.service"]);
+  await killEtcd();
   return [];
 }
 

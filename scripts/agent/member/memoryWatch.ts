@@ -12,11 +12,10 @@ import {
 import { writeFileDurably } from "../adapters/os/files.ts";
 import { cacheAsync } from "../adapters/os/memoize.ts";
 import { paths } from "../adapters/os/paths.ts";
-import { EtcdServiceWatch } from "../adapters/os/systemd.ts";
+import type { EtcdServiceWatch } from "../adapters/os/systemd.ts";
 import { chooseMemoryPeak, type MemorySample } from "../decisions/member/memoryPeak.ts";
 
-export function createMemoryTick(machine: Machine): () => Promise<void> {
-  const service = new EtcdServiceWatch();
+export function createMemoryTick(machine: Machine, service: EtcdServiceWatch): () => Promise<void> {
   const readMachineMiB = cacheAsync(
     async () => readMachineMemoryMiB((await loadCachedApprovedState(machine)).config),
     60_000,

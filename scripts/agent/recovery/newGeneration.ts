@@ -5,7 +5,7 @@
 
 import { join } from "node:path";
 
-import { putLossNotice } from "../adapters/aws/lossNoticeStore.ts";
+import { keepLossNotice, putLossNotice } from "../adapters/aws/lossNoticeStore.ts";
 import { BadObjectError } from "../adapters/aws/objectStore.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import { withFailpoints } from "../adapters/os/failpoint.ts";
@@ -69,6 +69,7 @@ export async function recoverAutomatically(
   const id = { member, at: Date.now(), generation: record.generation + 1, source: named.key };
   const notice = describeRecoveryLoss(member, record.generation, source, named);
   // The notice comes first, because this machine may die as soon as the record has changed.
+  await keepLossNotice(id, notice);
   const isStored = await putLossNotice(bucket, id, notice);
   if ((await writeNextGeneration(context, record, source, named)) === "lost") return;
   recordEvent("restore", `may be missing in generation ${id.generation}: ${notice.missing}`);

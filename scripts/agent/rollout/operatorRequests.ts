@@ -13,8 +13,7 @@ import {
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import { readLastGoodRecord } from "../adapters/machine/goodRecord.ts";
 import { withLock } from "../adapters/os/lock.ts";
-import { runOrThrow } from "../adapters/os/process.ts";
-import { restartEtcd, EtcdServiceWatch } from "../adapters/os/systemd.ts";
+import { restartEtcd, EtcdServiceWatch, killEtcd } from "../adapters/os/systemd.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import { type MemberList, findMemberByPeerUrl } from "../cluster/memberList.ts";
 import { getRoster, type RosterMember } from "../cluster/record.ts";
@@ -84,7 +83,7 @@ export async function restartMember(): Promise<AgentResponse<"restart">> {
   } else {
     // Kill etcd without the machine's lock, whose holder may be waiting for it. systemd restarts
     // it.
-    await runOrThrow("systemctl", ["kill", "--signal=KILL", "--kill-whom=main", "etcd.service"]);
+    await killEtcd();
   }
   recordEvent("machine", "restarted etcd at an operator's request");
   return {};

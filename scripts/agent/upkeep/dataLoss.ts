@@ -3,11 +3,16 @@
 import { z } from "zod";
 
 import {
+  buildLossNoticeKey,
   isLossRecent,
   lossNoticeLifetimeMs,
   selectLossNotices,
 } from "../../../components/contract/stored/lossNotices.ts";
-import { listLossNoticeKeys } from "../adapters/aws/lossNoticeStore.ts";
+import {
+  listKeptLossNotices,
+  listLossNoticeKeys,
+  putLossNotice,
+} from "../adapters/aws/lossNoticeStore.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import type { DivergedCopy } from "../adapters/volume/divergedCopies.ts";
@@ -32,18 +37,23 @@ interface DataLossFacts {
 
 /**
  * Stores the notices that this member still owes, and lists all members'. Every step with a notice
- * ends in another generation or member id, so a cluster in which neither changes makes no request.
- * Never throws.
+ * ends in another generation or member id, or is this member's own, so a cluster in which none of
+ * these changes makes no request. Never throws.
  */
 export async function trackDataLoss(
   before: DataLossState | undefined,
   { machine, record, members, now }: DataLossFacts,
   copies: readonly DivergedCopy[],
 ): Promise<DataLossState> {
-  const own = copies.map(({ at }) => at);
+  const kept = await listKeptLossNotices();
+  const keptKeys = kept.map(({ id }) => buildLossNoticeKey(id));
+  const valid = record ? selectLossNotices(keptKeys, record, now, lossNoticeLifetimeMs.status) : [];
+  const own = [...copies, ...valid].map(({ at }) => at);
   const state = JSON.stringify([record?.generation, members.map(({ status }) => status?.id), own]);
   if (before?.listedFor === state) return before;
-  const isStored = await publishDivergenceNotices(machine, copies);
+  const puts = kept.map(({ id, notice }) => putLossNotice(machine.bucket, id, notice));
+  const stored = await Promise.all([publishDivergenceNotices(machine, copies), ...puts]);
+  const isStored = !stored.includes(false);
   const { alarm } = lossNoticeLifetimeMs;
   const outdated = { times: [...new Set([...(before?.times ?? []), ...own])] };
   if (record === undefined) return outdated;

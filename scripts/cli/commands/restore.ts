@@ -12,6 +12,7 @@ import {
   findRestoreSource,
   isSourceChosenAfterStop,
   hasRestoreSource,
+  type RestoreSourceChoice,
   type RestoreSourceOptions,
 } from "../recovery/source.ts";
 import { queryRestoreReports } from "../recovery/survey.ts";
@@ -30,6 +31,12 @@ import { confirmByClusterName, type OperatorConfirmation } from "../stack/confir
 import { exitCodes, printResult, printJson, printProgress } from "../terminal/output.ts";
 import { formatCliCommand, addStackFlagsToCommands } from "../stack/pulumi.ts";
 import { callAgent } from "../remote/agentCalls.ts";
+import {
+  describeLogCut,
+  listAppliedBeyondCut,
+  prepareLogCut,
+  type LogCut,
+} from "../recovery/badEntry.ts";
 
 export interface RestoreCommandOptions extends RestoreSourceOptions {
   readonly fence?: readonly string[] | undefined;
@@ -71,21 +78,57 @@ export async function runRestoreCommand(options: RestoreCommandOptions): Promise
     printProgress("\ninterrupted. Run the same command again to continue");
     process.exit(130);
   });
-  return executeRestorePlan(run, plan);
+  return executeRestorePlan(run, plan, members);
 }
 
-async function executeRestorePlan(run: RestoreContext, plan: ClusterRestorePlan): Promise<number> {
-  const { stack, session, options, confirmation } = run;
-  const cluster = getClusterName(stack);
-  const show = options.json === true ? printProgress : printResult;
+/** Chooses the data, and the member that prepares it. */
+async function chooseRestoreData(
+  { stack, session, options, confirmation }: RestoreContext,
+  plan: ClusterRestorePlan,
+  members: readonly MemberRestoreReport[],
+): Promise<RestoreSourceChoice & { readonly worker: string; readonly cut?: LogCut }> {
+  const wanted = { copy: options.copy, uploads: confirmation.isPossible };
+  const found = isSourceChosenAfterStop(options)
+    ? await prepareLogCut(session, members, plan, wanted)
+    : undefined;
+  if (found !== undefined) {
+    const { cut } = found;
+    const description = describeLogCut(members, cut);
+    return { cut, worker: cut.holder, description, prepare: () => Promise.resolve(found) };
+  }
   const { present } = plan;
   const worker = await pickFollowerOrAny(session, resolveMemberNames(stack, present));
   printProgress(`finding the data, on ${worker}`);
-  const { description, prepare, ...found } = await findRestoreSource(
-    session,
-    stack,
-    { worker, present },
-    options,
+  return {
+    worker,
+    ...(await findRestoreSource(session, stack, { worker, present, members }, options)),
+  };
+}
+
+/** Throws if a member has applied more of what the cut leaves out than the plan said. */
+async function assertCutStillHolds(
+  run: RestoreContext,
+  shown: readonly MemberRestoreReport[],
+  cut: LogCut,
+): Promise<void> {
+  const known = listAppliedBeyondCut(shown, cut);
+  const now = listAppliedBeyondCut(await queryRestoreReports(run), cut);
+  const change = now.find((each) => !known.includes(each));
+  if (change !== undefined) throw new Error(`nothing was restored, because meanwhile ${change}`);
+}
+
+async function executeRestorePlan(
+  run: RestoreContext,
+  plan: ClusterRestorePlan,
+  members: readonly MemberRestoreReport[],
+): Promise<number> {
+  const { stack, session, options, confirmation } = run;
+  const cluster = getClusterName(stack);
+  const show = options.json === true ? printProgress : printResult;
+  const { description, prepare, worker, cut, ...found } = await chooseRestoreData(
+    run,
+    plan,
+    members,
   );
   const isPrepared = prepare !== undefined && confirmation.isPossible;
   if (isPrepared) printProgress("preparing the data; the cluster is not disturbed");
@@ -113,7 +156,8 @@ async function executeRestorePlan(run: RestoreContext, plan: ClusterRestorePlan)
     throw new Error(`nothing was changed, because meanwhile ${change}. Run this again`);
   }
   await fenceForRestore(run, plan, worker);
-  const request = { cluster, plan, worker, source, copy: options.copy };
+  const checkStopped = cut && (() => assertCutStillHolds(run, members, cut));
+  const request = { cluster, plan, worker, source, copy: options.copy, checkStopped };
   const generation = await switchGeneration(session, request);
   printProgress(`generation ${generation} has begun; the members restore its data`);
   return unfenceAndVerify(run, plan, generation);

@@ -70,13 +70,22 @@ export function describeRestoreBoundary(
   ];
 }
 
-/** Describes a restore point and what restoring it loses. `at` is the requested time, if any. */
-export function describeRestorePoint(restorePoint: RestorePointAnswer, at?: string): string {
+/**
+ * Describes a restore point and what restoring it loses.
+ *
+ * @param at the requested time, if any
+ * @param beyondBucket lines about what only the volumes hold, or may hold
+ */
+export function describeRestorePoint(
+  restorePoint: RestorePointAnswer,
+  at?: string,
+  beyondBucket: readonly string[] = [],
+): string {
   const { copy, upTo, revision, generation, lost, boundary } = restorePoint;
   const since =
     lost.since === undefined ? "" : `, the first at ${new Date(lost.since).toISOString()}`;
   const last = generation + lost.generations;
-  const atLeast = lost.isMore ? "at least " : "";
+  const atLeast = lost.isMore || beyondBucket.length > 0 ? "at least " : "";
   return [
     `goes back to revision ${revision} of generation ${generation}`,
     ...(progressReporter.isVerbose
@@ -89,6 +98,7 @@ export function describeRestorePoint(restorePoint: RestorePointAnswer, at?: stri
           `not all of the later log was read: it has ${lost.entries} entries, each one revision at most`,
         ]
       : []),
+    ...beyondBucket,
     ...(lost.generations === 0 ? [] : [`lost: everything since, up to generation ${last}`]),
   ].join("\n");
 }

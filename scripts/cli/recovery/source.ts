@@ -18,6 +18,8 @@ import { describeRestorePoint, parseRestorePointOptions } from "./restorePoint.t
 import { copyImportObjects, describeImportObjects, findImportObjects } from "./otherCluster.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";
 import { encodeRemoteCommand } from "../../../components/contract/api/agentWire.ts";
+import { describeLogBeyondBucket } from "./volumes.ts";
+import type { MemberRestoreReport } from "./plan.ts";
 
 /** The options of `restore` that select the data. */
 export interface RestoreSourceOptions {
@@ -65,7 +67,15 @@ export function isSourceChosenAfterStop(options: RestoreSourceOptions): boolean 
 export async function findRestoreSource(
   session: SshSession,
   stack: ClusterStackOutputs,
-  { worker, present }: { readonly worker: string; readonly present: readonly string[] },
+  {
+    worker,
+    present,
+    members,
+  }: {
+    readonly worker: string;
+    readonly present: readonly string[];
+    readonly members: readonly MemberRestoreReport[];
+  },
   options: RestoreSourceOptions,
 ): Promise<RestoreSourceChoice> {
   const { copy, from } = options;
@@ -76,8 +86,9 @@ export async function findRestoreSource(
   if (wanted !== undefined) {
     const restorePoint = await callAgent(session, worker, "moment", wanted);
     const { upTo, revision, mismatch } = restorePoint;
+    const beyond = describeLogBeyondBucket(members, restorePoint);
     return {
-      description: `${describeRestorePoint(restorePoint, wanted.at)}\nlost: everything that is written until the switch`,
+      description: `${describeRestorePoint(restorePoint, wanted.at, beyond)}\nlost: everything that is written until the switch`,
       replayMismatch: mismatch && describeReplayMismatch(mismatch),
       prepare: prepare({ copy: restorePoint.copy, "up-to": upTo, revision }),
     };
@@ -90,7 +101,7 @@ export async function findRestoreSource(
       key: copy,
     });
     return {
-      description: `takes the data of cluster ${found.uid} from ${found.from}: ${describeImportObjects(found)}\nlost: every key that this cluster has now`,
+      description: `takes the data of cluster ${found.uid} from ${found.from}: ${describeImportObjects(found)}\nlost: every key that this cluster has now\nnot known: how much more that cluster's volumes hold than its bucket`,
       prepare: async () => {
         await progressReporter.during("copying", async () => copyImportObjects(client, found));
         return prepare({ uid: found.uid, copy })();

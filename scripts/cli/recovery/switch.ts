@@ -29,6 +29,8 @@ export interface GenerationSwitchRequest {
    * For a migration: the last raft index in the source data. Any later write cancels the switch.
    */
   readonly unchangedSince?: number | undefined;
+  /** Runs once all members have stopped. If it throws, they start again as they were. */
+  readonly checkStopped?: (() => Promise<void>) | undefined;
 }
 
 /**
@@ -72,6 +74,7 @@ export async function switchGeneration(
         },
       );
     }
+    if (request.checkStopped !== undefined) await callSwitch(worker).then(request.checkStopped);
     const answer = await callSwitch(worker, source?.sha256);
     return answer.begun ?? (await restoreFromRollCall(session, request, fenced));
   } finally {

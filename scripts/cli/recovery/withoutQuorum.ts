@@ -15,6 +15,7 @@ import { formatTable } from "../terminal/table.ts";
 import { describeRestorePoint, parseRestorePointOptions } from "./restorePoint.ts";
 import { openCluster } from "../remote/openCluster.ts";
 import { commandContext } from "../stack/context.ts";
+import { describeLogBeyondBucket } from "./volumes.ts";
 
 export type RollCallReport = AgentResponse<"restore">;
 
@@ -88,7 +89,8 @@ export async function restoreWithoutQuorum(
   if (wanted !== undefined) {
     const worker = await pickFollowerOrAny(session, members);
     const restorePoint = await callAgent(session, worker, "moment", wanted);
-    process.stdout.write(`${describeRestorePoint(restorePoint, wanted.at)}\n`);
+    const beyond = describeLogBeyondBucket([], restorePoint);
+    process.stdout.write(`${describeRestorePoint(restorePoint, wanted.at, beyond)}\n`);
     if (confirm === undefined) {
       const how = `stop the clients, fence all members but one, and add --confirm ${restorePoint.cluster}`;
       process.stdout.write(`\nnothing was changed; to restore: ${how}\n`);

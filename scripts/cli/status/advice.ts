@@ -40,6 +40,9 @@ const suggestCertificateRenewal = (): SuggestedCommand => ({
 const suggestMemoryRunbook = (): SuggestedCommand =>
   suggestCommand("runbook out-of-memory", "how to get more memory, and keep the data");
 
+const suggestCrashRunbook = (): SuggestedCommand =>
+  suggestCommand("runbook etcd-keeps-crashing", "the way back for each cause");
+
 /** `status` suggests a renewal when a certificate expires within this many days. */
 const certificateWarningDays = 10;
 
@@ -53,6 +56,8 @@ const memberConditionLabels: Readonly<Record<MemberCondition, string>> = {
   diskFull: "its volume is full",
   refuses: "refuses to start",
   outOfMemory: "out of memory",
+  badEntry: "crashes on an entry",
+  crashing: "etcd keeps crashing",
   frozen: "etcd is frozen",
   defragmenting: "defragmenting",
   booting: "booting",
@@ -108,6 +113,8 @@ export function explainMemberCondition({ cause, row }: MemberDiagnosis): string 
   if (cause === "booting") return `its boot is waiting: ${row.boot ?? ""}`;
   if (cause === "noMachine" || cause === "agentSlow" || cause === "unknown") return row.health;
   if (row.etcdFailure !== undefined) return `etcd cannot be executed: ${row.etcdFailure}`;
+  if (row.crashLoop !== undefined && cause !== "waiting" && cause !== "refuses")
+    return `etcd keeps crashing: ${row.crashLoop.cause}`;
   if (row.isAgentStopped === true) return undefined;
   if (cause === "agentFails") return row.agent?.reason ?? row.health;
   // In these states the agent reports only a missing quorum, which would mislead the operator.
@@ -162,6 +169,8 @@ function suggestMemberCommands({ cause, row, isDispensable }: MemberDiagnosis): 
     diskFull: [suggestCommand("runbook a-volume-is-full", "how to make room"), logs],
     refuses: [suggestCommand("runbook what-a-refusal-needs", "the remedy for each reason")],
     outOfMemory: [suggestMemoryRunbook()],
+    badEntry: [suggestCrashRunbook()],
+    crashing: [suggestCrashRunbook(), logs],
     // An agent that reports no quota is from an earlier release, which has no `restart` command.
     frozen: row.quotaBytes === null ? [...replace, logs] : [restart, ...replace],
     defragmenting: [suggestWaiting("it answers again when it has finished")],
@@ -221,6 +230,8 @@ function suggestWarningFix(warning: ClusterWarning): {
         words: "etcd has a member that is not in the stack",
         next: suggestCommand("runbook members-unexpected", "how to remove it, or finish a resize"),
       };
+    case "crashing":
+      return { words: `etcd keeps crashing on ${warning.member}`, next: suggestCrashRunbook() };
     case "agentStopped":
       return {
         words: `the agent of ${warning.member} is stopped`,
@@ -275,6 +286,9 @@ export function listSuggestedCommands(
         (cause === "noMachine" &&
           (row.isLaunchSuspended === true || row.name in (findings.launchBlockers ?? {}))),
     );
+  const hasBadEntry = sick.some(({ cause }) => cause === "badEntry");
+  const isOwnCause = ({ cause }: MemberDiagnosis): boolean =>
+    !hasBadEntry || !["noQuorum", "starting", "etcdDown"].includes(cause);
   const steps = [
     ...(verdict === "split"
       ? [suggestCommand("runbook cluster-id-mismatch", "stop the clients first")]
@@ -289,7 +303,7 @@ export function listSuggestedCommands(
               "if your address has changed, or the bastion is down",
           ),
         ]
-      : sick.flatMap(suggestMemberCommands)),
+      : sick.filter(isOwnCause).flatMap(suggestMemberCommands)),
     ...warnings.map((each) => suggestWarningFix(each).next),
     ...(isRecoveryStuck
       ? [suggestCommand("restore", "if members are gone for good: shows the plan, and asks")]
@@ -307,6 +321,16 @@ export function listSuggestedCommands(
   return steps.filter(
     ({ command }, at) => steps.findIndex((each) => each.command === command) === at,
   );
+}
+
+function explainOutage(members: readonly MemberDiagnosis[]): string {
+  const causes = members.map(({ cause }) => cause);
+  if (causes.includes("badEntry")) return "etcd crashes on an entry of its log";
+  if (causes.includes("crashing")) return "etcd keeps crashing";
+  return causes.every((cause) => cause === "etcdDown") ||
+    members.every(({ cause, row }) => cause !== "waiting" && isEtcdStopped(row))
+    ? "etcd does not run"
+    : "it has no quorum";
 }
 
 /** Summarizes the cluster's health in one sentence that begins with its name. */
@@ -337,11 +361,7 @@ export function summarizeClusterHealth(
     databaseFull: "accepts no writes: its database is full",
     corrupt: "accepts no writes: etcd has raised its CORRUPT alarm",
     split: "has members in different etcd clusters",
-    down:
-      areAll("etcdDown") ||
-      members.every(({ cause, row }) => cause !== "waiting" && isEtcdStopped(row))
-        ? "is down: etcd does not run"
-        : "is down: it has no quorum",
+    down: `is down: ${explainOutage(members)}`,
     maybeDown: "may be down: no member that answers has a quorum",
     unknown: `${areAll("noSsh") ? "cannot be reached by SSH" : silence}, so it is not known whether it serves`,
   };

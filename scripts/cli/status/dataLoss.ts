@@ -18,7 +18,7 @@ import { listBucketObjects, readJsonObject } from "../aws/backups.ts";
 export interface PossibleDataLoss {
   /** In epoch milliseconds. */
   readonly at: number;
-  readonly cause: "recovery" | "divergence";
+  readonly cause: "recovery" | "divergence" | "vanishedKeys";
   /** The member that proposed the recovery, or that diverged. */
   readonly member: string;
   /** The generation that the recovery began, or in which the member diverged. */
@@ -62,7 +62,8 @@ async function readLossNotice(
   id: LossNoticeId,
 ): Promise<PossibleDataLoss> {
   const { at, member, generation, source } = id;
-  const cause = source === undefined ? "divergence" : "recovery";
+  const ownCause = id.hasVanishedKeys === true ? "vanishedKeys" : "divergence";
+  const cause = source === undefined ? ownCause : "recovery";
   const key = buildLossNoticeKey(id);
   const notice =
     (await readJsonObject(client, bucket, key, lossNoticeSchema).catch(errorMessage)) ??
@@ -71,6 +72,7 @@ async function readLossNotice(
   const what = {
     divergence: `the data of ${member} differed from the majority's`,
     recovery: `the cluster recovered as generation ${generation}`,
+    vanishedKeys: "a compaction of etcd deleted live keys",
   }[cause];
   return { at, cause, member, generation, what, copy: null, missing: `not known: ${notice}` };
 }

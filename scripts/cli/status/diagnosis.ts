@@ -31,6 +31,8 @@ const memberConditionsByPriority = [
   "diskFull",
   "refuses",
   "outOfMemory",
+  "badEntry",
+  "crashing",
   "frozen",
   "defragmenting",
   "booting",
@@ -66,7 +68,7 @@ export type ClusterHealthVerdict =
 export type ClusterWarning =
   | { readonly kind: "certificateExpired"; readonly name: string }
   | { readonly kind: "membersUnexpected" }
-  | { readonly kind: "agentStopped" | "rootDiskFull"; readonly member: string }
+  | { readonly kind: "crashing" | "agentStopped" | "rootDiskFull"; readonly member: string }
   | { readonly kind: "cannotLaunch"; readonly members: readonly string[] }
   | { readonly kind: "drillFailed" }
   | { readonly kind: "upkeepFailed"; readonly member: string; readonly task: string };
@@ -196,6 +198,8 @@ function classifyMemberCondition(
   // Waiting for quorum may be a symptom: the agent also reports it when its own etcd hangs.
   const isSymptom = service !== "inactive" && ["quorum", "network"].includes(agent?.wait ?? "");
   if (agent?.state === "waiting" && !isSymptom) return "waiting";
+  if (row.crashLoop !== undefined && role === null)
+    return row.crashLoop.isApplying && !doOthersServe ? "badEntry" : "crashing";
   if (role === null && service === "active")
     return row.isDefragmenting ? "defragmenting" : "frozen";
   if (agent?.state === "failing") return "agentFails";
@@ -242,7 +246,8 @@ function listClusterWarnings(
   return [
     ...(hasMoreMembers ? [{ kind: "membersUnexpected" } as const] : []),
     ...(isExpired ? [{ kind: "certificateExpired", name: expiry.name } as const] : []),
-    ...rows.flatMap(({ name: member, isAgentStopped, isRootDiskFull }) => [
+    ...rows.flatMap(({ name: member, isAgentStopped, isRootDiskFull, crashLoop }) => [
+      ...(crashLoop === undefined ? [] : [{ kind: "crashing", member } as const]),
       ...(isAgentStopped === true ? [{ kind: "agentStopped", member } as const] : []),
       ...(isRootDiskFull === true ? [{ kind: "rootDiskFull", member } as const] : []),
     ]),

@@ -54,6 +54,7 @@ export interface MemberStatusRow {
   readonly etcdMembers?: AgentStatusAnswer["etcdMembers"];
   /** Why etcd's program cannot be executed. */
   readonly etcdFailure?: string | undefined;
+  readonly crashLoop?: AgentStatusAnswer["crashLoop"];
   /** etcd may or may not serve, and `health` says why that is not known. */
   readonly isHealthUnknown?: boolean | undefined;
   /** systemd's state of etcd.service. */
@@ -102,6 +103,7 @@ function withdrawOutdatedFacts(row: MemberStatusRow): MemberStatusRow {
     agent: null,
     etcdMembers: undefined,
     etcdFailure: undefined,
+    crashLoop: undefined,
   };
 }
 
@@ -151,6 +153,7 @@ export function buildMemberStatusRow(
     unknown: known.unknown,
     etcdMembers: known.etcdMembers,
     etcdFailure: known.etcdFailure,
+    crashLoop: known.crashLoop,
     isHealthUnknown: known.isHealthUnknown,
   };
   const { ageMs, health } = known;
@@ -250,6 +253,9 @@ export function listStatusNotes(rows: readonly MemberStatusRow[], now: number): 
   );
   return [
     ...listFactNotes(rows),
+    ...rows.flatMap(({ name, crashLoop }) =>
+      crashLoop ? `${name}: etcd has crashed ${crashLoop.count} times: ${crashLoop.cause}` : [],
+    ),
     ...waits,
     ...notices,
     ...listDivergedCopyNotes(rows),

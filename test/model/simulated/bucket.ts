@@ -129,6 +129,7 @@ export async function putAttestation(
 }
 
 /** No decision depends on a notice. */
+export const keepLossNotice = (): Promise<void> => done(undefined);
 export const putLossNotice = (): Promise<boolean> => done(true);
 
 // Sources and backups.

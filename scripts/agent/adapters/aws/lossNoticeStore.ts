@@ -1,8 +1,13 @@
-/** Stores and lists the notices of possible data loss in the bucket. */
+/** Stores and lists the notices of possible data loss, in the bucket and on this machine. */
+
+import { z } from "zod";
 
 import {
   buildLossNoticeKey,
   buildLossNoticePrefix,
+  isLossRecent,
+  lossNoticeLifetimeMs,
+  lossNoticeSchema,
   type LossNotice,
   type LossNoticeId,
 } from "../../../../components/contract/stored/lossNotices.ts";
@@ -10,6 +15,8 @@ import { allMemberNames, bucketKeys } from "../../../../components/contract/name
 import { describeError, logLine } from "../os/log.ts";
 import type { ObjectStore } from "./objectStore.ts";
 import type { Bucket } from "./s3.ts";
+import { readFileIfExists, writeFileDurably } from "../os/files.ts";
+import { paths } from "../os/paths.ts";
 
 /**
  * Stores a notice, unless it is there already. Returns false instead of throwing, because a notice
@@ -41,4 +48,31 @@ export async function listLossNoticeKeys(bucket: Bucket, since: number): Promise
     ),
   );
   return listings.flatMap(({ objects }) => objects.map(({ key }) => key));
+}
+
+const keptNoticeSchema = z.object({
+  id: z.object({
+    member: z.string(),
+    at: z.number(),
+    generation: z.int(),
+    source: z.string().optional(),
+    hasVanishedKeys: z.boolean().optional(),
+  }),
+  notice: lossNoticeSchema,
+});
+
+/** The last week's notices that this machine has kept. Never throws. */
+export async function listKeptLossNotices(): Promise<z.infer<typeof keptNoticeSchema>[]> {
+  const kept = await readFileIfExists(paths.lossNotices)
+    .then((text = "[]") => keptNoticeSchema.array().parse(JSON.parse(text)))
+    .catch(() => []);
+  return kept.filter(({ id }) => isLossRecent(id.at, Date.now(), lossNoticeLifetimeMs.status));
+}
+
+/** Keeps a notice on this machine, which raises the alarm even if S3 refuses it. Never throws. */
+export async function keepLossNotice(id: LossNoticeId, notice: LossNotice): Promise<void> {
+  const kept = [...(await listKeptLossNotices()), { id, notice }];
+  await writeFileDurably(paths.lossNotices, JSON.stringify(kept)).catch((error: unknown) => {
+    logLine(`cannot keep the notice that ${notice.what}: ${describeError(error)}`);
+  });
 }

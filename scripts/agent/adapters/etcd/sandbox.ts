@@ -9,9 +9,13 @@ import { totalmem } from "node:os";
 import { join } from "node:path";
 
 import { lowPriorityPrefix, type ProgramResult } from "../os/process.ts";
+import { findFatalLine, type FatalLine } from "../../cluster/fatalLine.ts";
 
 /** Advertised URLs need ports, but nothing listens on them. */
 export const sandboxPeerUrl = "http://127.0.0.1:2380";
+
+/** Enough for a fatal line that quotes the largest request. */
+const keptOutputLength = 2 ** 22;
 
 const isolationPrefix = ["unshare", "--net", "--", "setpriv", "--pdeathsig", "KILL", "--"];
 
@@ -40,13 +44,18 @@ interface SandboxOptions extends SandboxFolders {
 /** etcd exited by itself. Quotes its error, or the first line of a panic without the stack. */
 export class SandboxExitError extends Error {
   readonly ran: Pick<ProgramResult, "code" | "stderr">;
+  readonly fatal: FatalLine | undefined;
 
   constructor(code: number | null, signal: string | null, stderr: string) {
     const lines = stderr.trim().split("\n");
-    const errors = lines.filter((line) => /^panic: |"level":"(error|panic|fatal)"/.test(line));
-    const reason = (errors.length > 0 ? errors : lines).slice(-2).join("; ").slice(0, 1000);
+    const fatal = findFatalLine(lines);
+    // etcd's other log lines may quote clients' data, and this message reaches viewers.
+    const plain = lines.filter((line) => !line.includes('":'));
+    const reason = fatal?.text ?? plain.slice(-2).join("; ").slice(0, 1000);
     super(`etcd ended with ${code ?? signal ?? "?"}: ${reason}`);
-    this.ran = { code: code ?? -1, stderr };
+    this.fatal = fatal;
+    // Lines before the fatal one may say "permission denied" of a client's request.
+    this.ran = { code: code ?? -1, stderr: fatal?.unredacted ?? stderr };
   }
 }
 
@@ -77,15 +86,16 @@ export async function withSandboxedEtcd<T>(
     env: { PATH: process.env["PATH"], GOMEMLIMIT: computeGoMemoryLimit(), ...options.env },
     stdio: ["ignore", "ignore", "pipe"],
   });
-  const output: Buffer[] = [];
-  child.stderr.on("data", (chunk: Buffer) => {
+  let output = "";
+  child.stderr.setEncoding("utf8").on("data", (text: string) => {
+    output += text;
     // Keep only the last lines, which say why etcd exited.
-    if (output.push(chunk) > 50) output.shift();
+    if (output.length > 2 * keptOutputLength) output = output.slice(-keptOutputLength);
   });
   const exit = new AbortController();
   const abort = exit.abort.bind(exit);
-  const ended = once(child, "exit").then(() => {
-    abort(new SandboxExitError(child.exitCode, child.signalCode, Buffer.concat(output).toString()));
+  const ended = once(child, "close").then(() => {
+    abort(new SandboxExitError(child.exitCode, child.signalCode, output));
   }, abort);
   try {
     return await use(exit.signal);

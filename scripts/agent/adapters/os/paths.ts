@@ -98,6 +98,11 @@ export const paths = {
   /** The last event on each topic, and the state of the upload rate limit. */
   lastEvent: (topic: string) => `${agentRootFolder}/run/etcd-cluster/events/${topic}`,
   eventsPaid: `${agentRootFolder}/run/etcd-cluster/events/paid`,
+  /** etcd's latest crashes, and systemd's ids of the runs that the agent has killed. */
+  crashes: `${agentRootFolder}/run/etcd-cluster/crashes.json`,
+  killedRuns: `${agentRootFolder}/run/etcd-cluster/killed-runs`,
+  /** This machine's recent notices of possible data loss, whether or not the bucket has them. */
+  lossNotices: `${agentRootFolder}/var/cache/etcd-cluster/loss-notices.json`,
   /** The recent peak of the memory in use, in percent. */
   memoryPeak: `${agentRootFolder}/run/etcd-cluster/memory-peak`,
   /** The instance id, as the firmware of a Nitro machine shows it. */

@@ -3,7 +3,7 @@
  * reboot removes.
  */
 
-import { readFile, rm } from "node:fs/promises";
+import { appendFile, readFile, rm } from "node:fs/promises";
 
 import { scaleTimeoutSeconds } from "../../../../components/contract/limits/dataTimeout.ts";
 import { writeFileDurably, readFileSize } from "./files.ts";
@@ -145,6 +145,8 @@ export async function restartEtcd(): Promise<void> {
   await runOrThrow("systemctl", ["restart", "etcd.service"], { timeoutSeconds });
 }
 
+const killArguments = ["kill", "--signal=KILL", "--kill-whom=main", "etcd.service"];
+
 /**
  * Removes the permit and stops etcd. Returns when the process is gone; throws if that is not
  * certain.
@@ -153,9 +155,8 @@ export async function restartEtcd(): Promise<void> {
  */
 export async function stopEtcd(graceMs = 60_000): Promise<void> {
   await rm(paths.permit, { force: true });
-  const kill = ["kill", "--signal=KILL", "--kill-whom=main", "etcd.service"];
   const timer = setTimeout(
-    () => void runProgram("systemctl", kill).catch(() => undefined),
+    () => void runProgram("systemctl", killArguments).catch(() => undefined),
     graceMs,
   );
   try {
@@ -167,6 +168,13 @@ export async function stopEtcd(graceMs = 60_000): Promise<void> {
   if ((state !== "inactive" && state !== "failed") || pid !== 0) {
     throw new Error(`etcd was stopped, but systemd reports it as ${state}, process ${pid}`);
   }
+}
+
+/** Kills etcd, which systemd then restarts. That end of etcd does not count as a crash. */
+export async function killEtcd(): Promise<void> {
+  const { stdout } = await runProgram("systemctl", ["show", "-P", "InvocationID", "etcd.service"]);
+  await appendFile(paths.killedRuns, stdout).catch(() => undefined);
+  await runOrThrow("systemctl", killArguments);
 }
 
 /** Ids of etcd's user and group. */

@@ -116,11 +116,13 @@ const damageLogPatterns: readonly RegExp[] = [
 
 /**
  * Finds the newest line of etcd's output that shows damaged data. Stack traces count; warnings do
- * not, because etcd repaired those problems.
+ * not, because etcd repaired those problems, nor do bbolt's errors, which quote clients' text.
  */
 export function findDamageLogLine(lines: readonly string[]): string | undefined {
   return lines
-    .filter((line) => !/"level":"(debug|info|warn)"/.test(line))
+    .filter(
+      (line) => !/"level":"(debug|info|warn)"|"level":"error".{0,60}"logger":"bbolt"/.test(line),
+    )
     .find((line) => damageLogPatterns.some((pattern) => pattern.test(line)));
 }
 

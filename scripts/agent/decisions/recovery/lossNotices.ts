@@ -76,3 +76,11 @@ export function describeDivergenceLoss(member: string, volumeId: string): LossNo
     missing: `writes that only ${member} had applied; its old copy was kept on ${volumeId}`,
   };
 }
+
+export function describeVanishedKeys(revision: number): LossNotice {
+  return {
+    what: "a compaction of etcd deleted live keys",
+    copy: "the backups and the log archive",
+    missing: `keys that revision ${revision} wrote; \`etcd-cluster runbook keys-have-vanished\` brings them back`,
+  };
+}

@@ -9,12 +9,16 @@ import { etcdctl, memberNow, on } from "../harness/machine.ts";
 import { scenario } from "../harness/scenario.ts";
 import { now } from "../writer/clock.ts";
 
-/** A shutdown frees a little space, so the disk is filled again early in the next boot. */
+/**
+ * ext4 refuses large writes while small ones still fit, so the pieces shrink. A shutdown frees a
+ * little space, so the disk is filled again early in the next boot.
+ */
 const fillRootDisk = `mkdir -p /etc/systemd/system/agent-boot.service.d
-printf '[Service]\\nExecStartPre=-sh -c "cat /dev/zero >> /filler2"\\n' > /etc/systemd/system/agent-boot.service.d/filler.conf
-fallocate -l $(($(stat -f -c "%f * %S - 50000000" /))) /filler
-cat /dev/zero > /filler2; sync; cat /dev/zero > /filler3
-! head -c 65536 /dev/zero > /filler4`;
+printf '[Service]\\nExecStartPre=-sh /filler.sh\\n' > /etc/systemd/system/agent-boot.service.d/filler.conf
+echo 'for size in 1M 64K 4K 4K; do sync -f /; dd if=/dev/zero bs=$size oflag=sync >> /filler2; done' > /filler.sh
+fallocate -l $(($(stat -f -c "%a * %S - 10000000" /))) /filler
+sh /filler.sh
+! head -c 4096 /dev/zero > /filler3`;
 
 const emptyRootDisk =
   "rm -f /filler* /etc/systemd/system/agent-boot.service.d/filler.conf; systemctl daemon-reload";
@@ -79,9 +83,9 @@ export function rebootScenarios(): void {
       withinSeconds: 120,
       act: async ({ cluster, note }) => {
         usual ??= await rebootAll(cluster);
-        await begin(await cluster.members());
         const at = now();
         try {
+          await begin(await cluster.members());
           const times = await rebootAll(cluster);
           for (const step of ["cloudInit", "start"] as const)
             note(

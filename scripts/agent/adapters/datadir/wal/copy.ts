@@ -50,14 +50,14 @@ class WalSegmentWriter {
   }
 }
 
-/** The hard state that commits everything in a log. */
-function encodeCommittedHardState(state: WalSummary): Buffer {
+/** The hard state that commits a log up to an index. */
+function encodeCommittedHardState(state: WalSummary, commit: bigint): Buffer {
   const { term, vote } = state.hard;
   const grown = state.term > term;
   return encodeHardState({
     term: grown ? state.term : term,
     vote: grown ? 0n : vote,
-    commit: state.index,
+    commit,
   });
 }
 
@@ -65,12 +65,16 @@ function encodeCommittedHardState(state: WalSummary): Buffer {
  * Copies a write-ahead log into another data directory, with two changes: everything is committed,
  * and the log belongs to another member of the same cluster. The entries stay the same. A torn
  * tail, and anything after damage, is left out.
+ *
+ * @param upTo commits only the entries up to this index, so that etcd applies no later one
+ * @returns the term of the last committed entry
  */
 export async function copyWalAsCommitted(
   from: string,
   to: string,
   memberId: bigint,
-): Promise<void> {
+  upTo?: bigint,
+): Promise<bigint | undefined> {
   const source = getWalFolder(from);
   const target = getWalFolder(to);
   await mkdir(target, { recursive: true, mode: 0o700 });
@@ -92,7 +96,7 @@ export async function copyWalAsCommitted(
     });
     const last = encodeWalFrame(
       walRecordTypes.state,
-      encodeCommittedHardState(state),
+      encodeCommittedHardState(state, upTo ?? state.index),
       crc ?? end.crc,
     );
     await writer.write(end.segment, last.bytes);
@@ -100,4 +104,5 @@ export async function copyWalAsCommitted(
     await writer.close();
   }
   await syncFolder(target);
+  return state.termAt(upTo ?? state.index);
 }
