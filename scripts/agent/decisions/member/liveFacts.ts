@@ -86,7 +86,8 @@ export function seesQuorum(local: LocalObservation, peerLists: readonly MemberLi
  * The member list that a majority of the other members return; data is set aside on nothing less.
  *
  * @param rosters the cluster record's roster and the last good record's. The larger counts, because
- * a compromised member could write a record in which it is the only other member.
+ * a compromised member could write a record in which it is the only other member. Members marked
+ * as `leaving` count too, because a record with forged marks is saved as a good one.
  */
 export function findPeerMajorityList(
   member: string,
@@ -158,6 +159,7 @@ export function judgeMembership(
 ): Pick<LiveEtcdFacts, "removed" | "ownCluster" | "listed"> {
   const removed = mayBeRemoved(local) && isMemberRemoved(wal, majorityList);
   if (local.ownList !== undefined && isInOwnList(local)) {
+    // Learners count: a promotion may be under way, and only members of the roster may vote.
     const listed = local.ownList.members.flatMap(({ peerUrls }) => peerUrls);
     return { removed, ownCluster: "alive", listed };
   }
