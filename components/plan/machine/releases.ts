@@ -4,6 +4,11 @@
  * noted. A wrong hash can only make machines refuse the archive.
  */
 export const publishedArchiveHashes: Readonly<Record<string, string>> = {
+  "etcd-v3.7.4-linux-amd64.tar.gz":
+    "a0d47d07d081c12611fe69dc81a16ae8dd758401c0fe3a83d508823a1dac558e",
+  // This hash was found in only one source.
+  "etcd-v3.7.4-linux-arm64.tar.gz":
+    "3f5d12a3b4119141bd5bc80a0a895100d049d6c85a2c76b1bb767204a899024a",
   "etcd-v3.7.3-linux-amd64.tar.gz":
     "5dfa9cc3b3ce3b4b491fbcc2057d3daa166bcc6676f743fcd20f8e5760cb9775",
   "etcd-v3.7.3-linux-arm64.tar.gz":
