@@ -141,6 +141,7 @@ export function startSafetyCheck(
       tagNames: Object.keys(options.tags),
       operators: options.operators,
       bootScript: options.machines.bootScript ?? "",
+      hasAccessControl: options.accessControl.enabled,
       ownZone: options.hostedZone === undefined,
       checkLedger: async (isExpected) => ledger?.checkPrevious(isExpected),
       hostProblems: (version) => checkDeployHost(options, version),

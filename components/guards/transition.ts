@@ -85,6 +85,7 @@ export interface PreflightInputs {
   tagNames: readonly string[];
   operators: Readonly<Record<string, OperatorOptions>>;
   bootScript: string;
+  hasAccessControl: boolean;
   /** Whether the cluster creates its hosted zone. */
   ownZone: boolean;
   /** Whether the component has an explicit AWS provider, whose region must be looked up. */
@@ -201,7 +202,8 @@ export class ChangeGuard {
           members: existing.members,
           lastCompletedVolumes: found.volumes,
         });
-        for (const warning of listEtcdVersionWarnings(etcdVersion)) await pulumi.log.warn(warning);
+        const warnings = listEtcdVersionWarnings(shape, preflight.hasAccessControl);
+        for (const warning of warnings) await pulumi.log.warn(warning);
         const previousMembers = [...existing.members];
         return { ...allowed, ...volumes, previousMembers, places, accountId };
       }),

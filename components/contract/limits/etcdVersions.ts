@@ -10,12 +10,17 @@ interface MinimumPatch {
 interface MinorVersionRules {
   /** Oldest supported patch. Never raise it: that would force running clusters to upgrade. */
   readonly oldest: MinimumPatch;
-  /** Oldest recommended patch. Older patches get a warning, in new and running clusters. */
+  /**
+   * Oldest recommended patch, whose hashes the package must have. Older patches get a warning, in
+   * new and running clusters.
+   */
   readonly floor: MinimumPatch;
   /** Oldest version of the previous minor that can be upgraded to this minor, and why. */
   readonly from?: { readonly version: string; readonly reason: string };
   /** A flaw of every patch that can lose data, and the version to upgrade to next. */
   readonly flaw?: { readonly consequence: string; readonly next: string };
+  /** First version in which a user cannot read beyond its prefixes; absent if none has that leak. */
+  readonly prefixLeakFixedIn?: string;
 }
 
 const divergenceConsequence =
@@ -32,6 +37,7 @@ const supportedEtcdMinors: Readonly<Record<string, MinorVersionRules>> = {
     },
     floor: { patch: 36, reason: forceNewClusterBugReason },
     flaw: { consequence: divergenceConsequence, next: "3.6.17" },
+    prefixLeakFixedIn: "3.5.37",
   },
   "3.6": {
     oldest: { patch: 14, reason: tlsFlawReason },
@@ -41,6 +47,7 @@ const supportedEtcdMinors: Readonly<Record<string, MinorVersionRules>> = {
       reason: "with older ones, 3.6 can bring back removed members, or turn voters into learners",
     },
     flaw: { consequence: divergenceConsequence, next: "3.7.3" },
+    prefixLeakFixedIn: "3.6.18",
   },
   "3.7": {
     oldest: { patch: 1, reason: tlsFlawReason },
@@ -62,7 +69,7 @@ export const defaultEtcdVersion = "3.7.3";
 
 export type EtcdMinorVersion = "3.5" | "3.6" | "3.7";
 
-interface EtcdVersionProblem {
+export interface EtcdVersionProblem {
   readonly rule: string;
   readonly remedy: string;
 }
@@ -123,6 +130,16 @@ export function checkEtcdMinorFlaw(version: string): EtcdVersionProblem | undefi
     rule: `on etcd ${minor}, ${flaw.consequence}`,
     remedy: `to upgrade, set etcdVersion to ${steps}, and replace or remove artifacts.etcd if it is set (docs/runbooks/changes.md#upgrade)`,
   };
+}
+
+/**
+ * Returns the patch that stops a user from reading other prefixes, if this version allows that.
+ * etcd authorizes a get with a present but empty `range_end` for one key, and returns all keys from
+ * there on. 3.7 decodes that field as absent, so none of its patches leaks.
+ */
+export function findPrefixLeakFix(version: string): string | undefined {
+  const fixed = supportedEtcdMinors[getEtcdMinorVersion(version)]?.prefixLeakFixedIn;
+  return fixed !== undefined && compareEtcdVersions(version, fixed) < 0 ? fixed : undefined;
 }
 
 /** Returns the minor, such as `3.6`, of a validated etcd version. */

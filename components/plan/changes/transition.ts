@@ -14,8 +14,14 @@ import {
   checkEtcdMinorFlaw,
   checkEtcdVersionRecommended,
   classifyVersionChange,
+  findPrefixLeakFix,
+  type EtcdVersionProblem,
 } from "../../contract/limits/etcdVersions.ts";
-import { getInstanceArchitecture } from "../machine/artifacts.ts";
+import {
+  getInstanceArchitecture,
+  locateMachineArchives,
+  resolveArtifactSource,
+} from "../machine/artifacts.ts";
 import { validClusterSizes } from "../network/layout.ts";
 import type { SettingProblem } from "../../contract/util/problems.ts";
 
@@ -85,9 +91,33 @@ export function shouldSendAgentMetrics(
   return monitoring.agentMetrics ?? (monitoring.enabled || metricsFollowMonitoring !== true);
 }
 
-/** Warns of a minor that can lose data, and of a patch older than the recommended one. */
-export function listEtcdVersionWarnings(version: string): string[] {
-  return [checkEtcdMinorFlaw(version), checkEtcdVersionRecommended(version)]
+function checkPrefixLeak(version: string, instanceType: string): EtcdVersionProblem | undefined {
+  const fixed = findPrefixLeakFix(version);
+  if (fixed === undefined) return undefined;
+  const { etcd } = locateMachineArchives(getInstanceArchitecture(instanceType), fixed);
+  const hashStep =
+    resolveArtifactSource(etcd).sha256 === undefined
+      ? ` and artifacts.etcd.sha256 to the hash of ${etcd.file} that the publisher lists at ${etcd.sumsUrl}`
+      : "";
+  return {
+    rule: "a user that accessControl limits to some prefixes can read the keys and values of other prefixes",
+    remedy: `upgrade to 3.7, or set etcdVersion to ${fixed}${hashStep}`,
+  };
+}
+
+/**
+ * Warns of a minor that can lose data, of a patch older than the recommended one, and of reads that
+ * get past access control.
+ */
+export function listEtcdVersionWarnings(
+  { etcdVersion: version, instanceType }: GuardedClusterSettings,
+  hasAccessControl: boolean,
+): string[] {
+  return [
+    checkEtcdMinorFlaw(version),
+    checkEtcdVersionRecommended(version),
+    hasAccessControl ? checkPrefixLeak(version, instanceType) : undefined,
+  ]
     .filter((problem) => problem !== undefined)
     .map(({ rule, remedy }) => `etcdVersion is ${version}: ${rule}. It is accepted; ${remedy}`);
 }

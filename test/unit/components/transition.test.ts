@@ -264,6 +264,14 @@ describe("etcd's version", () => {
     ]);
   });
 
+  test("with access control, it is warned that the version it keeps leaks", async () => {
+    const { refusal, warnings } = await asked(runs.last, {
+      accessControl: { enabled: true, users: { app: [{ prefix: "/app/", access: "read" }] } },
+    });
+    expect(refusal).toBe("");
+    expect(warnings).toContainEqual(expect.stringMatching(/is 3\.6\.14: .* other prefixes/));
+  });
+
   test("it gets another one when that is asked for", async () => {
     const { installed, warnings } = await asked(runs.last, { etcdVersion: "3.6.17" });
     expect([installed, warnings]).toEqual([["3.6.17"], [divergenceWarning]]);

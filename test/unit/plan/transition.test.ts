@@ -6,6 +6,7 @@ import fc from "fast-check";
 import {
   compareEtcdVersions,
   classifyVersionChange,
+  defaultEtcdVersion,
 } from "../../../components/contract/limits/etcdVersions.ts";
 import {
   resolveEtcdVersion,
@@ -50,7 +51,9 @@ describe("the version of etcd", () => {
     expect(checkClusterTransition({}, { ...shape, etcdVersion: below })).toEqual([]);
     expect(problems({ etcdVersion: below }, { etcdVersion: below })).toEqual([]);
     const ofPatch = (version: string) =>
-      listEtcdVersionWarnings(version).filter((text) => text.includes("recommended patch"));
+      listEtcdVersionWarnings({ ...shape, etcdVersion: version }, false).filter((text) =>
+        text.includes("recommended patch"),
+      );
     expect(ofPatch(below)).toEqual([
       expect.stringMatching(`is ${floor}: .*; set etcdVersion to ${floor} or newer$`),
     ]);
@@ -64,9 +67,45 @@ describe("the version of etcd", () => {
     ["3.6.17", "3.6", "3.7.3"],
     ["3.6.99", "3.6", "3.7.3"],
   ])("%s gets a warning with the consequence and the remedy", (version, minor, steps) => {
-    expect(listEtcdVersionWarnings(version)).toEqual([
+    expect(listEtcdVersionWarnings({ ...shape, etcdVersion: version }, false)).toEqual([
       `etcdVersion is ${version}: on etcd ${minor}, one transaction that etcd refuses can make the members diverge, and lose acknowledged writes in the cluster or in a restore; 3.7 does not have this bug. It is accepted; to upgrade, set etcdVersion to ${steps}, and replace or remove artifacts.etcd if it is set (docs/runbooks/changes.md#upgrade)`,
     ]);
+  });
+
+  const listLeakWarnings = (
+    etcdVersion: string,
+    hasAccessControl: boolean,
+    instanceType = "t3.small",
+  ) =>
+    listEtcdVersionWarnings({ ...shape, etcdVersion, instanceType }, hasAccessControl).filter(
+      (text) => text.includes("other prefixes"),
+    );
+
+  test.each([
+    ["3.5.33", "3.5.37", "t3.small", "amd64"],
+    ["3.5.36", "3.5.37", "t4g.small", "arm64"],
+    ["3.6.14", "3.6.18", "t4g.small", "arm64"],
+    ["3.6.17", "3.6.18", "t3.small", "amd64"],
+  ])(
+    "%s leaks under access control; the remedy is %s and its hash",
+    (version, fixed, type, cpu) => {
+      expect(listLeakWarnings(version, true, type)).toEqual([
+        expect.stringContaining(
+          `set etcdVersion to ${fixed} and artifacts.etcd.sha256 to the hash of etcd-v${fixed}-linux-${cpu}.tar.gz that the publisher lists at https://github.com/etcd-io/etcd/releases/download/v${fixed}/SHA256SUMS`,
+        ),
+      ]);
+      expect(listLeakWarnings(version, false, type)).toEqual([]);
+    },
+  );
+
+  test.each(["3.5.37", "3.6.18", "3.6.100", "3.7.1"])("%s does not leak", (version) => {
+    expect(listLeakWarnings(version, true)).toEqual([]);
+  });
+
+  test("the default gets no warning, even under access control", () => {
+    expect(listEtcdVersionWarnings({ ...shape, etcdVersion: defaultEtcdVersion }, true)).toEqual(
+      [],
+    );
   });
 });
 
