@@ -11,17 +11,17 @@ import type { LineLogger } from "./progress.ts";
 export const etcdGoModules = {
   "3.5.36": "etcd-3.5",
   "3.6.17": "etcd-3.6",
-  "3.7.3": "etcd-3.7",
+  "3.7.4": "etcd-3.7",
 } as const;
 
 /** One buildable etcd version for each supported minor release. */
 export type EtcdVersion = keyof typeof etcdGoModules;
 
 /**
- * An earlier default etcd version, which clusters in the lab may still run. Do not edit its Go
- * module: a different build gives a different archive, which restarts etcd.
+ * Earlier default etcd versions, which clusters in the lab may still run. Do not edit their Go
+ * modules: a different build gives a different archive, which restarts etcd.
  */
-const olderPatchGoModules = { "3.6.14": "etcd-3.6-other" } as const;
+const olderPatchGoModules = { "3.6.14": "etcd-3.6-other", "3.7.3": "etcd-3.7-other" } as const;
 
 export type BuildableEtcdVersion = EtcdVersion | keyof typeof olderPatchGoModules;
 
@@ -31,7 +31,7 @@ export const goModuleByEtcdVersion: Readonly<Record<BuildableEtcdVersion, string
 };
 
 /** The etcd version for a stack that sets none. It matches the Pulumi program's default. */
-export const defaultLabEtcdVersion: EtcdVersion = "3.7.3";
+export const defaultLabEtcdVersion: EtcdVersion = "3.7.4";
 
 export function isBuildableEtcdVersion(version: string): version is BuildableEtcdVersion {
   return Object.hasOwn(goModuleByEtcdVersion, version);

@@ -29,7 +29,7 @@ export const acceptanceInstanceTypes = { member: "t3.small", bastion: "t3.micro"
 export const acceptanceClusterSizes = { first: 3, last: 5 } as const;
 
 /** The etcd versions before and after the upgrade step: one minor release apart. */
-export const acceptanceEtcdVersions = { first: "3.6.17", next: "3.7.3" } as const;
+export const acceptanceEtcdVersions = { first: "3.6.17", next: "3.7.4" } as const;
 
 const runNamePrefix = "accept-";
 

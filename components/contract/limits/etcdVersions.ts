@@ -46,7 +46,7 @@ const supportedEtcdMinors: Readonly<Record<string, MinorVersionRules>> = {
       version: "3.5.32",
       reason: "with older ones, 3.6 can bring back removed members, or turn voters into learners",
     },
-    flaw: { consequence: divergenceConsequence, next: "3.7.3" },
+    flaw: { consequence: divergenceConsequence, next: "3.7.4" },
     prefixLeakFixedIn: "3.6.18",
   },
   "3.7": {
@@ -65,7 +65,7 @@ const supportedEtcdMinors: Readonly<Record<string, MinorVersionRules>> = {
 };
 
 /** The etcd version of a new cluster; existing clusters keep theirs. */
-export const defaultEtcdVersion = "3.7.3";
+export const defaultEtcdVersion = "3.7.4";
 
 export type EtcdMinorVersion = "3.5" | "3.6" | "3.7";
 

@@ -183,7 +183,7 @@ export async function stopsNoHealthyMember(stack: RollStack, context: TestContex
     await eventually(async () => etcdctl(leader, "member", "remove", id));
     await untilHealthy(cluster);
     await disturbUntil(9);
-    stack.set({ "etcd-cluster:etcdVersion": "3.7.3" });
+    stack.set({ "etcd-cluster:etcdVersion": "3.7.4" });
     await stack.apply();
     await disturbUntil(15);
     context.diagnostic(formatWriteRate(writer, since));

@@ -13,7 +13,7 @@ import { until } from "../../support/poll.ts";
 
 const seed = Number(process.env["SEED"] ?? 1);
 /** The first version that refuses a transaction in a replay too. */
-const cluster = await startArchivedCluster("3.7.3");
+const cluster = await startArchivedCluster("3.7.4");
 after(async () => cluster.stop());
 
 const utf8 = (text: string) => Buffer.from(text).toString("latin1");

@@ -141,7 +141,7 @@ describe("etcd 3.6, whose replay applies the transaction", async () => {
 });
 
 describe("etcd 3.7, after a compaction in the log", async () => {
-  const cluster = await startArchivedCluster("3.7.3");
+  const cluster = await startArchivedCluster("3.7.4");
   after(async () => cluster.stop());
   const since = now();
   await cluster.put("/a", "1");

@@ -62,6 +62,6 @@ for (const version of Object.keys(etcdGoModules) as EtcdVersion[]) {
 }
 
 test("another minor version's settings are detected", async () => {
-  const text = await output("3.7.3", rendered("3.5.36"));
+  const text = await output("3.7.4", rendered("3.5.36"));
   assert.match(text, /unrecognized environment variable.*ETCD_EXPERIMENTAL/);
 });

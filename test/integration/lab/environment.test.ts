@@ -90,7 +90,7 @@ describe("the config that pulumi sees", () => {
   mkdirSync(dirname(salt), { recursive: true });
   writeFileSync(salt, "v1:s");
   const node = { path: "/n" };
-  const etcds: Readonly<Record<string, string>> = { "3.6.17": "/e6", "3.7.3": "/e7" };
+  const etcds: Readonly<Record<string, string>> = { "3.6.17": "/e6", "3.7.4": "/e7" };
 
   async function seen(args: readonly string[], folder: string, stack?: string): Promise<unknown> {
     const file = await refreshMergedConfig(args, folder, stack, (version) => {
@@ -170,7 +170,7 @@ describe("the config that pulumi sees", () => {
       outputs: { etcdVersion },
     });
     for (const resources of [
-      [of("Transition", "3.6.17"), of("Begun", "3.7.3")],
+      [of("Transition", "3.6.17"), of("Begun", "3.7.4")],
       [of("Transition"), of("Begun", "3.6.17")],
     ]) {
       writeFileSync(state, JSON.stringify({ checkpoint: { latest: { resources } } }));

@@ -105,7 +105,7 @@ describe("bucket", () => {
       .sort();
     expect(keys).toEqual([
       `etcd-backup-artifact-agent artifacts/${"a".repeat(64)}`,
-      `etcd-backup-artifact-etcd artifacts/${publishedArchiveHashes["etcd-v3.7.3-linux-amd64.tar.gz"]}`,
+      `etcd-backup-artifact-etcd artifacts/${publishedArchiveHashes["etcd-v3.7.4-linux-amd64.tar.gz"]}`,
       `etcd-backup-artifact-node artifacts/${publishedArchiveHashes["node-v24.22.3-linux-x64.tar.gz"]}`,
     ]);
   });

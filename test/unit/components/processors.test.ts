@@ -30,7 +30,7 @@ test("members with Graviton have its image, its programs, and templates of their
   expect(machine).toMatchObject({ architecture: "arm64", instanceType: "m7g.large" });
   expect([artifacts.node.sha256, artifacts.etcd.sha256]).toEqual([
     publishedArchiveHashes["node-v24.22.3-linux-arm64.tar.gz"],
-    publishedArchiveHashes["etcd-v3.7.3-linux-arm64.tar.gz"],
+    publishedArchiveHashes["etcd-v3.7.4-linux-arm64.tar.gz"],
   ]);
   const bastion = recording.find("aws:ec2/instance:Instance", "etcd-bastion");
   expect(bastion.inputs["ami"]).toBe("ami-0debian13amd64000");

@@ -298,7 +298,7 @@ describe("etcd's version", () => {
   );
 
   test("a new cluster has the default; with the default of an earlier release it gets the warning", async () => {
-    expect(await asked({})).toEqual({ refusal: "", installed: ["3.7.3"], warnings: [] });
+    expect(await asked({})).toEqual({ refusal: "", installed: ["3.7.4"], warnings: [] });
     expect(await asked({}, { etcdVersion: "3.6.14" })).toEqual(await asked(runs.last));
   });
 

@@ -8,12 +8,12 @@ const hash = "0".repeat(64);
 const sum = (archive: string): string => publishedArchiveHashes[`${archive}.tar.gz`] ?? "";
 
 refuses([
-  [{ etcdVersion: "3.6.13" }, /oldest supported patch of 3\.6 is 3\.6\.14/, /^choose 3\.7\.3, /],
+  [{ etcdVersion: "3.6.13" }, /oldest supported patch of 3\.6 is 3\.6\.14/, /^choose 3\.7\.4, /],
   [{ etcdVersion: "3.5.26" }, /oldest supported patch of 3\.5 is 3\.5\.33.*3\.5\.32/, /3\.5\.36/],
-  [{ etcdVersion: "3.8.0" }, /no stable release/, /^choose 3\.7\.3, /],
-  [{ etcdVersion: "3.4.45" }, /not supported/, /^choose 3\.7\.3, /],
-  [{ etcdVersion: "3.6" }, /three numbers/, /^choose 3\.7\.3, /],
-  [{ etcdVersion: "latest" }, /three numbers/, /^choose 3\.7\.3, /],
+  [{ etcdVersion: "3.8.0" }, /no stable release/, /^choose 3\.7\.4, /],
+  [{ etcdVersion: "3.4.45" }, /not supported/, /^choose 3\.7\.4, /],
+  [{ etcdVersion: "3.6" }, /three numbers/, /^choose 3\.7\.4, /],
+  [{ etcdVersion: "latest" }, /three numbers/, /^choose 3\.7\.4, /],
   [
     { etcdVersion: "3.6.99" },
     /known SHA-256.*none for https:\/\/github\.com\/etcd-io\/.*\/etcd-v3\.6\.99-linux-amd64\.tar\.gz$/,

@@ -8,8 +8,8 @@ const mirror = "https://mirror.example";
 const sha256 = "0".repeat(64);
 
 test.each<[string, ArtifactSource | undefined, string, string]>([
-  ["no archive", undefined, "", "3.7.3"],
-  ["an empty source", { url: undefined }, "", "3.7.3"],
+  ["no archive", undefined, "", "3.7.4"],
+  ["an empty source", { url: undefined }, "", "3.7.4"],
   [
     "a published hash, whatever the name",
     {

@@ -43,8 +43,8 @@ test("without artifacts, Node and etcd are the publishers' releases, with their 
       sha256: "061ec3e3062115705b56b51fa9cc330ab50d34b6969387d4e4b1a50c6809acc2",
     },
     etcd: {
-      url: "https://github.com/etcd-io/etcd/releases/download/v3.7.3/etcd-v3.7.3-linux-amd64.tar.gz",
-      sha256: "5dfa9cc3b3ce3b4b491fbcc2057d3daa166bcc6676f743fcd20f8e5760cb9775",
+      url: "https://github.com/etcd-io/etcd/releases/download/v3.7.4/etcd-v3.7.4-linux-amd64.tar.gz",
+      sha256: "a0d47d07d081c12611fe69dc81a16ae8dd758401c0fe3a83d508823a1dac558e",
     },
   };
   expect(sourcesOf()).toEqual(published);
@@ -60,11 +60,11 @@ test("machines with Graviton get the same releases for arm64", () => {
   const { node, etcd } = sourcesOf({}, "arm64");
   expect([node.url, etcd.url]).toEqual([
     "https://nodejs.org/dist/v24.22.3/node-v24.22.3-linux-arm64.tar.gz",
-    "https://github.com/etcd-io/etcd/releases/download/v3.7.3/etcd-v3.7.3-linux-arm64.tar.gz",
+    "https://github.com/etcd-io/etcd/releases/download/v3.7.4/etcd-v3.7.4-linux-arm64.tar.gz",
   ]);
   expect([node.sha256, etcd.sha256]).toEqual([
     "261af2af250dfd7e9f25cf151d1b2713a0adf8f10a9ad116c4947f68627affe8",
-    "ce4c08f5f43d99f0d1993552ce2906829c0366077a97e5e52529337f151a29fb",
+    "3f5d12a3b4119141bd5bc80a0a895100d049d6c85a2c76b1bb767204a899024a",
   ]);
 });
 
@@ -73,7 +73,7 @@ test("given artifacts take precedence: a hash, a local file, and a mirror's file
   expect(sourcesOf({ etcd: { sha256: other } }).etcd.sha256).toBe(other);
   expect(sourcesOf({ etcd: { path: "/etcd.tar.gz" } }).etcd).toEqual({ path: "/etcd.tar.gz" });
   const hashOf = (url: string) => sourcesOf({ etcd: { url } }).etcd.sha256;
-  const file = "etcd-v3.7.3-linux-amd64.tar.gz";
+  const file = "etcd-v3.7.4-linux-amd64.tar.gz";
   expect(hashOf(`https://mirror.example/${file}?token=x`)).toBe(publishedArchiveHashes[file]);
   expect(hashOf(`https://mirror.example/our-${file}`)).toBeUndefined();
   expect(hashOf(`https://mirror.example/?file=/${file}`)).toBeUndefined();

@@ -81,7 +81,7 @@ export function healingTests(): void {
     assert.equal(after_.address, before_.address);
     assert.equal(after_.memberId, before_.memberId);
     const own = await inside(after_.lab.pid, [
-      "/opt/etcd-cluster/etcd/3.7.3/etcdctl",
+      "/opt/etcd-cluster/etcd/3.7.4/etcdctl",
       `--endpoints=https://${after_.address}:2379`,
       `--cacert=${pki}/client-ca.crt`,
       `--cert=${pki}/agent.crt`,
