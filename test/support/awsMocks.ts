@@ -146,6 +146,7 @@ export const answers: Answers = {
     JSON.stringify(filters).includes("arm64")
       ? { id: "ami-0debian13arm64000", architecture: "arm64" }
       : { id: "ami-0debian13amd64000", architecture: "x86_64" },
+  "aws:ec2/getInstances:getInstances": () => ({ ids: [] }),
   "aws:ebs/getEbsVolumes:getEbsVolumes": () => ({ ids: [] }),
   "aws:ebs/getVolume:getVolume": () => ({
     size: 1,

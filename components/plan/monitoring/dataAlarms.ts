@@ -16,9 +16,9 @@ export const dataLossAlarm: AlarmDefinition = {
   key: "possible-data-loss",
   severity: AlarmSeverity.critical,
   meaning:
-    "Within the last hour the cluster repaired itself in a way that may have lost acknowledged writes: it recovered from a lost majority, or a member gave up data that differed from the others'.",
+    "Within the last hour the cluster repaired itself in a way that may have lost acknowledged writes: it recovered from a lost majority, or a member gave up data that differed from the others'. Or etcd found that keys have vanished.",
   action:
-    "The repair needs nothing from you, and the alarm clears after an hour. For a week, `etcd-cluster status` says what happened, from which copy, and what may be missing. Tell the owners of the clients. After a recovery, they should check their last writes; watches have ended, and revisions have jumped. After a member differed, follow docs/runbooks/members.md#find-the-writes-that-a-diverged-member-had.",
+    "A repair needs nothing from you, and the alarm clears after an hour. For a week, `etcd-cluster status` says what happened, from which copy, and what may be missing. Tell the owners of the clients. After a recovery, they should check their last writes; watches have ended, and revisions have jumped. After a member differed, follow docs/runbooks/members.md#find-the-writes-that-a-diverged-member-had. For vanished keys, follow docs/runbooks/restore.md#keys-have-vanished.",
   metric: "possibleDataLoss",
   scope: "cluster",
   statistic: "Maximum",

@@ -36,6 +36,7 @@ export const usdPerMonth = {
   // No source.
   dashboard: 3,
   // An idle agent makes 17 calls a minute: 4 S3 puts and lists, 12 gets, one to CloudWatch (counted
-  // in the lab). S3 makes up to 16 to KMS. Only KMS's price has a source for this region.
-  agentRequests: 3.7,
+  // in the lab). A follower adds 2 lists to watch the log archive. S3 makes up to 16 to KMS. Only
+  // KMS's price has a source for this region.
+  agentRequests: 4,
 } as const;

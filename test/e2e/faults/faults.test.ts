@@ -25,6 +25,7 @@ import { survivorScenarios } from "./scenarios/survivors.ts";
 import { timeScenarios } from "./scenarios/time.ts";
 import { uploadScenarios } from "./scenarios/uploads.ts";
 import { volumeScenarios } from "./scenarios/volumes.ts";
+import { etcdBugScenarios } from "./scenarios/etcdBugs.ts";
 
 menu();
 processScenarios();
@@ -43,6 +44,7 @@ everythingScenarios();
 damageScenarios();
 olderCopy();
 survivorScenarios();
+etcdBugScenarios();
 rollCallScenarios();
 uploadScenarios();
 resizeScenarios();

@@ -76,8 +76,12 @@ describe("what is registered", () => {
       "aws:ebs/getEbsVolumes:getEbsVolumes",
       "aws:ebs/getEbsVolumes:getEbsVolumes",
       "aws:ec2/getAmi:getAmi",
+      // Whether the image that the templates keep still exists.
+      "aws:ec2/getAmi:getAmi",
       // Whether its zones have its types of machines.
       "aws:ec2/getInstanceTypeOfferings:getInstanceTypeOfferings",
+      // Whether each member's turn replaces a running machine.
+      ...Array<string>(6).fill("aws:ec2/getInstances:getInstances"),
       "aws:index/getAvailabilityZones:getAvailabilityZones",
       "aws:index/getCallerIdentity:getCallerIdentity",
       // They do not reach what AWS and the agents create.
@@ -160,6 +164,10 @@ describe("a member", () => {
     const images = recording.calls.filter(({ token }) => token === "aws:ec2/getAmi:getAmi");
     expect(images.map(({ inputs }) => inputs["filters"])).toEqual([
       [{ name: "image-id", values: ["ami-0123456789abcdef0"] }],
+      [
+        { name: "image-id", values: ["ami-0123456789abcdef0"] },
+        { name: "state", values: ["available"] },
+      ],
     ]);
     for (const template of recording.all("aws:ec2/launchTemplate:LaunchTemplate")) {
       expect(template.inputs["imageId"]).toBe("ami-0123456789abcdef0");

@@ -47,7 +47,7 @@ export function addAccessCommands(program: Command): void {
   defineClusterCommand(program, "ssh <member> [command...]", {
     summary: "open a shell on a member's machine or the bastion",
     description:
-      "Opens a shell on a member's machine, or on the bastion, or runs one command there. No remote shell interprets the arguments. Host keys are pinned.",
+      "Opens a shell on a member's machine, or on the bastion, or runs one command there. A single argument is a line for the shell; several are a program and its literal arguments. Host keys are pinned.",
     examples: ["ssh m1", "ssh bastion", "ssh m2 -- df -h /var/lib/etcd"],
   })
     .passThroughOptions()

@@ -242,6 +242,17 @@ export class Cluster {
     await setApiFaultSeed(this.#weather);
   }
 
+  get name(): string {
+    return String(this.#stack.settings["etcd-cluster:clusterName"]);
+  }
+
+  /** Runs `etcd-cluster`, which must succeed, and returns its stdout. */
+  async runCli(...args: readonly string[]): Promise<string> {
+    const command = join(repository, "components/bin/etcd-cluster.mjs");
+    const options = { env: this.environment, timeoutSeconds: 600 };
+    return (await must(process.execPath, [command, ...args], options)).stdout;
+  }
+
   /** `make verify`, as a person runs it. */
   async verify(): Promise<void> {
     const outcome = await make("verify", { STACK: this.#stack.name }, 120);

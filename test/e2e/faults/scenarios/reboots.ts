@@ -8,6 +8,7 @@ import type { Cluster } from "../harness/cluster.ts";
 import { etcdctl, memberNow, on } from "../harness/machine.ts";
 import { scenario } from "../harness/scenario.ts";
 import { now } from "../writer/clock.ts";
+import { listCrashEvents } from "./etcdBugs.ts";
 
 /**
  * ext4 refuses large writes while small ones still fit, so the pieces shrink. A shutdown frees a
@@ -75,6 +76,7 @@ async function rebootAll(cluster: Cluster): Promise<{ start: number; cloudInit: 
 
 export function rebootScenarios(): void {
   let usual: Awaited<ReturnType<typeof rebootAll>> | undefined;
+  let began = new Date();
   for (const [name, what, begin] of troubles) {
     scenario({
       name: `reboot-${name}`,
@@ -82,6 +84,7 @@ export function rebootScenarios(): void {
       then: "each starts etcd from its disks",
       withinSeconds: 120,
       act: async ({ cluster, note }) => {
+        began = new Date();
         usual ??= await rebootAll(cluster);
         const at = now();
         try {
@@ -100,7 +103,10 @@ export function rebootScenarios(): void {
         }
         return { at, inEffectAt: now() };
       },
-      check: (_, { before, back }) => assert.deepEqual(back.ids, before.ids),
+      check: async ({ cluster }, { before, back }) => {
+        assert.deepEqual(back.ids, before.ids);
+        assert.deepEqual(await listCrashEvents(cluster, began), []);
+      },
     });
   }
 }

@@ -1,7 +1,7 @@
 /** Tests the way of a notice of possible data loss through the bucket, to the alarm and `status`. */
 
 import assert from "node:assert/strict";
-import { readdirSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { after, before, beforeEach, test } from "node:test";
 import {
   buildLossNoticeKey,
@@ -18,10 +18,17 @@ import { readClusterEvents } from "../../../../scripts/cli/aws/events.ts";
 import { readPossibleDataLoss } from "../../../../scripts/cli/status/dataLoss.ts";
 import { FakeS3 } from "../../../support/agent/fakeS3.ts";
 import { pastLosses, readPastBucket } from "../../../fixtures/stateFixture.ts";
+import { tmpdir } from "node:os";
+import { keepLossNotice } from "../../../../scripts/agent/adapters/aws/lossNoticeStore.ts";
+import { paths } from "../../../../scripts/agent/adapters/os/paths.ts";
 
 const s3 = new FakeS3();
 before(async () => s3.start());
+const folder = mkdtempSync(`${tmpdir()}/notices-`);
+Object.assign(paths, { lossNotices: `${folder}/kept` });
+after(() => rmSync(folder, { recursive: true }));
 beforeEach(() => {
+  rmSync(paths.lossNotices, { force: true });
   s3.objects.clear();
   s3.storeIsDown = false;
 });
@@ -158,3 +165,29 @@ for (const file of readdirSync(pastLosses)) {
     ]);
   });
 }
+
+test("a recovery raises the alarm once its generation begins, even if S3 refuses the notice", async () => {
+  s3.storeIsDown = true;
+  const keep = (digit: string) =>
+    keepLossNotice(
+      { member: "m2", at: now, generation: 4, source: source(digit) },
+      { what: digit, copy: "", missing: "" },
+    );
+  await keep("a");
+  assert.equal(hasRecentDataLoss(await track(), now), undefined);
+  await keep("4");
+  const state = await track();
+  assert.equal(hasRecentDataLoss(state, now), true);
+  s3.storeIsDown = false;
+  await track(state);
+  assert.deepEqual(await readShown(), ["4"]);
+});
+
+test("vanished keys raise the alarm, although no generation or member has changed", async () => {
+  const quiet = await track();
+  const id = { member: "m2", at: now, generation: 4, hasVanishedKeys: true };
+  await keepLossNotice(id, { what: "", copy: "", missing: "" });
+  assert.equal(hasRecentDataLoss(await track(quiet), now), true);
+  const [shown] = await readPossibleDataLoss(s3.client, "bucket", record, now);
+  assert.equal(shown?.cause, "vanishedKeys");
+});

@@ -120,6 +120,12 @@ for (const [kind, [states, cause, command = "", alarm]] of Object.entries(faults
 }
 
 const failedBackup = { ...healthy, upkeep: { at: 1, problems: { backup: "no room" } } };
+const crashing = {
+  ...stopped,
+  agent: { state: "starting" },
+  crashLoop: { count: 3, cause: "boom", isApplying: true },
+};
+
 const clusters: [string, State[], string][] = [
   ["is healthy: 3 of 3 members are up", well, ""],
   ["accepts no writes: its database is full", [full, full], "runbook no-space"],
@@ -152,6 +158,12 @@ const clusters: [string, State[], string][] = [
     "runbook cluster-id-mismatch",
   ],
   ["serves (1 of 1 members is up), but backup failed on m1", [failedBackup], "status --verbose"],
+  [
+    "is down: etcd crashes on an entry of its log",
+    [noQuorum, crashing, crashing],
+    "runbook etcd-keeps-crashing",
+  ],
+  ["serves, but m3 is not healthy", [healthy, healthy, crashing], "runbook etcd-keeps-crashing"],
   ["is down: etcd does not run", [{ ...stopped, agent: { state: "failing" } }], "logs m1"],
   [
     "serves (1 of 1 members is up), but the agent of m1 is stopped",
