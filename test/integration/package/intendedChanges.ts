@@ -30,6 +30,13 @@ interface Intended {
 const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
   "7ea6435": [
     {
+      op: "update",
+      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
+      names: /-(no-leader|possible-data-loss)$/,
+      only: ["alarmDescription"],
+      reason: "their texts name one more cause",
+    },
+    {
       op: "replace",
       type: "command:remote:Command",
       names: /^etcd-resize$/,
