@@ -21,6 +21,8 @@ import type { LogPosition } from "../cluster/logPosition.ts";
 import { findMemberByPeerUrl } from "../cluster/memberList.ts";
 import { ArchiveStallTracker, type ArchiveLookResult } from "../decisions/member/archiveStall.ts";
 import { readUpdateLockHolder } from "../rollout/updateLock.ts";
+import { readFileIfExists } from "../adapters/os/files.ts";
+import { EtcdServiceWatch } from "../adapters/os/systemd.ts";
 
 const etcdCallTimeoutMs = 3000;
 
@@ -55,6 +57,7 @@ export function createArchiveWatchTick(
       // Listing the alarms commits an entry, so even an idle leader has something to upload.
       const isFit =
         (await etcd.alarms()).length === 0 &&
+        (await hasComparedKeys()) &&
         (await readUpdateLockHolder(address)) !== member &&
         record.roster.some(({ name, leaving }) => name === member && leaving !== true) &&
         ![paths.hang, paths.leave].some((path) => existsSync(path));
@@ -70,6 +73,12 @@ export function createArchiveWatchTick(
     };
     await withEtcdClient(address, etcdCallTimeoutMs, watch);
   };
+}
+
+/** Whether the keys of the running etcd were found to equal a majority's after its start. */
+async function hasComparedKeys(): Promise<boolean> {
+  const { pid } = await new EtcdServiceWatch().look();
+  return (await readFileIfExists(paths.comparedEtcd)) === String(pid);
 }
 
 async function lookForEntry(

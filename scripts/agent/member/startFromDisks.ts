@@ -19,7 +19,7 @@ import { startEtcd } from "../adapters/os/systemd.ts";
 import { startDeadline } from "../adapters/os/timeout.ts";
 import { removeJoinIntent } from "../adapters/volume/filesystem.ts";
 import { growFileSystem } from "../adapters/volume/grow.ts";
-import { installArtifacts } from "../adapters/machine/artifacts.ts";
+import { fetchArtifacts, installArtifacts } from "../adapters/machine/artifacts.ts";
 import type { MemberReport } from "../cluster/memberReports.ts";
 import { hasMemberJoined, type ClusterRecord } from "../cluster/record.ts";
 import { withMemberJoined } from "../cluster/recordChanges.ts";
@@ -51,10 +51,11 @@ export async function startFromDisks(
   if (offline.kind !== "start") return false;
   const { member, clusterUid } = offline.marker;
   const inTime = startDeadline(awsDeadlineSeconds);
-  const [record = context.facts.record, report, keys] = await Promise.all([
+  const [record = context.facts.record, report, keys, hasPrograms] = await Promise.all([
     tryStep("read the cluster record", inTime(readClusterRecord(machine.bucket))),
     tryStep("read its last report", inTime(readMemberReport(machine.bucket, member, clusterUid))),
     tryStep("load its TLS keys", inTime(loadPrivateKeys(machine.clients, desired.config))),
+    tryStep("fetch missing programs", inTime(fetchPrograms(context))),
     tryStep("fetch the revoked client certificates", inTime(fetchRevokedClients(machine))),
   ]);
   const facts = { ...context.facts, record, disk: await context.inspectData(report) };
@@ -64,17 +65,24 @@ export async function startFromDisks(
   const self = getStartingMember(context);
   if (action.record !== undefined && !hasMemberJoined(action.record, self)) {
     const put = updateClusterRecord({ ...context, facts }, withMemberJoined(action.record, self));
-    await tryStep("enter itself into the cluster record", inTime(put));
+    if ((await tryStep("enter itself into the cluster record", inTime(put))) === "lost")
+      return false;
   }
   await withFailpoints("start:dropIntent", removeJoinIntent);
   await tryStep("update the revocation list", refreshRevocationList(desired.config));
-  if (keys) await tryStep("update its settings", installChanges(context, keys, action.record));
+  if (keys && hasPrograms)
+    await tryStep("update its settings", installChanges(context, keys, action.record));
   await tryStep("grow the file system", growFileSystem(desired.config));
   const reason = action.record
     ? `etcd, generation ${action.record.generation}`
     : "without the cluster record";
   await publishAgentState({ state: "starting", reason });
   await withFailpoints("start:etcd", startEtcd);
+  return true;
+}
+
+async function fetchPrograms({ machine, desired }: ActionContext): Promise<true> {
+  await fetchArtifacts(machine, desired.config);
   return true;
 }
 

@@ -4,10 +4,14 @@ set -f
 IFS=,
 endpoints=$1
 shift
-for endpoint in $endpoints; do
-  # Without this check, a member that is down would be waited for as long as a defragmentation.
-  timeout 10 "$@" "--endpoints=$endpoint" endpoint status > /dev/null &&
-    "$@" "--endpoints=$endpoint" defrag && continue
-  echo "stopped at $endpoint, which may be down, or still defragmenting: see \`etcd-cluster status\`. To defragment only some members, give --endpoints" >&2
+stop() {
+  echo "stopped at $1, which may be down, or still defragmenting: see \`etcd-cluster status\`. To defragment only some members, give --endpoints" >&2
   exit 1
+}
+for endpoint in $endpoints; do
+  # While one member is down, a defragmentation would take a second out of service.
+  for each in $endpoints; do
+    timeout 10 "$@" "--endpoints=$each" endpoint status > /dev/null || stop "$each"
+  done
+  "$@" "--endpoints=$endpoint" defrag || stop "$endpoint"
 done

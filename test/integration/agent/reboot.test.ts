@@ -149,7 +149,7 @@ describe("etcd does not start", { concurrency: 2 }, () => {
     await assertNoStart(machine, `${data}.held`, "2");
   });
 
-  it("on a volume that is older than the member's last report", async () => {
+  async function rebootOnOlderVolume() {
     const machine = served.reboot();
     const { memberId: id } = await readWal(`${machine.root}/var/lib/etcd/data`);
     const marker = {
@@ -164,6 +164,19 @@ describe("etcd does not start", { concurrency: 2 }, () => {
       reached: { id, index: 999 },
     };
     machine.cloud.put(bucketKeys.report("m1"), JSON.stringify(report));
-    await assertNoStart(machine, `${data}.damage`, "999");
+    return machine;
+  }
+
+  it("on a volume that is older than the member's last report", async () => {
+    await assertNoStart(await rebootOnOlderVolume(), `${data}.damage`, "999");
+  });
+
+  it("again, once a late report shows that its volume is older", async () => {
+    const machine = await rebootOnOlderVolume();
+    machine.cloud.chooseFault = (call) =>
+      call.includes(bucketKeys.report("m1")) && machine.countStarts() === 0 ? 503 : undefined;
+    await machine.bootUntil(() => /^stop etcd/m.test(machine.read("run/systemctl")));
+    assert.match(machine.read(`${data}.damage`), /had reached entry 999/);
+    assert.equal(machine.countStarts(), 1);
   });
 });

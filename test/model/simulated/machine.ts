@@ -10,6 +10,7 @@ const nothing = (): Promise<void> => done(undefined);
 export const publishAgentState = nothing;
 export const recordEvent = (): undefined => undefined;
 export const approveDesiredState = nothing;
+export const fetchArtifacts = nothing;
 export const installArtifacts = nothing;
 export const growFileSystem = nothing;
 export const runOrThrow = nothing;

@@ -22,6 +22,7 @@ import { describeError } from "../os/log.ts";
 import { matchesLocalArchitecture, type Machine } from "./desiredState.ts";
 import { paths } from "../os/paths.ts";
 import { runOrThrow } from "../os/process.ts";
+import { withLock } from "../os/lock.ts";
 
 /**
  * Installs the programs that a desired state names, as boot.sh did the first time: into the store
@@ -106,7 +107,7 @@ export async function checkEtcdBinary(
   if (!matchesLocalArchitecture(config) || (await tryRun()) === undefined) {
     return undefined;
   }
-  await downloadAndUnpack(machine, sha256, etcdTarFlags);
+  await downloadInTurn(machine, sha256, etcdTarFlags);
   return tryRun();
 }
 
@@ -150,7 +151,7 @@ export async function fetchArtifact(
 ): Promise<void> {
   const place = join(paths.store, sha256);
   if (!existsSync(place) || (await hasEmptyProgram(place))) {
-    await downloadAndUnpack(machine, sha256, unpack);
+    await downloadInTurn(machine, sha256, unpack);
   }
 }
 
@@ -211,4 +212,13 @@ async function installSystemdUnits(): Promise<void> {
   if (changed) {
     await runOrThrow("systemctl", ["daemon-reload"]);
   }
+}
+
+/** A start from the disks leaves a late download running, outside the machine's lock. */
+async function downloadInTurn(
+  machine: Machine,
+  sha256: string,
+  unpack: readonly string[],
+): Promise<void> {
+  await withLock(() => downloadAndUnpack(machine, sha256, unpack), 900, `${paths.lock}.store`);
 }

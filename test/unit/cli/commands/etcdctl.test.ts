@@ -163,7 +163,7 @@ describe("defrag", needs("timeout"), () => {
       1,
       ...listCalls("5s", "a", "b"),
     ]);
-    assert.deepEqual(await defragment("defrag", "b endpoint status"), [1, ...listCalls("1h", "a")]);
+    assert.deepEqual(await defragment("defrag", "c endpoint status"), [1, ""]);
   });
 });
 
