@@ -23,6 +23,7 @@ import { isUpdateLockHeld, withUpdateLock } from "../rollout/updateLock.ts";
 import { compactAndWait, defragmentMember } from "./defragment.ts";
 import { requireSpaceToDefragment } from "./freeSpace.ts";
 import { queryQuotaUsage, readRoster } from "./quotaUsage.ts";
+import { findSafeRevision } from "./safeCompaction.ts";
 import { updateNoSpaceState } from "./upkeepState.ts";
 
 const etcdCallTimeoutMs = 5000;
@@ -140,7 +141,10 @@ export class NoSpacePreventer {
       if (last !== undefined && roomBytes <= last.roomBytes) fruitlessStepsMs.push(at - last.at);
       else if (at - startedAt > forecastLifetimeMs) return;
       last = { roomBytes, at };
-      const step = chooseCompactionStep(forecast, { compactRevision, roomBytes, fruitlessStepsMs });
+      const goal = chooseCompactionStep(forecast, { compactRevision, roomBytes, fruitlessStepsMs });
+      const range = { after: compactRevision, upTo: forecast.recent.from };
+      const step =
+        typeof goal === "bigint" ? ((await findSafeRevision(goal, range)) ?? "exhausted") : goal;
       if (typeof step !== "bigint") {
         this.#exhaustedRoomBytes = step === "exhausted" ? roomBytes : undefined;
         return;

@@ -1,7 +1,7 @@
 /**
  * Clears a NOSPACE alarm, as decisions/space/noSpace.ts decides. etcd accepts no writes under the alarm,
  * so this runs in its own loop: it does not wait for the next upkeep run, a backup, a drill or S3.
- * Without the alarm, the same loop runs nearQuota.ts.
+ * Without the alarm, the same loop runs nearQuota.ts and the guard of safeCompaction.ts.
  */
 
 import { existsSync } from "node:fs";
@@ -39,6 +39,7 @@ import {
   disconnectClientsDuringDefrag,
 } from "./defragment.ts";
 import { NoSpacePreventer } from "./nearQuota.ts";
+import { findSafeRevision, PeriodicCompactionGuard } from "./safeCompaction.ts";
 import { FreeSpaceReporter, requireSpaceToDefragment } from "./freeSpace.ts";
 import { updateNoSpaceState, type NoSpaceClearingState } from "./upkeepState.ts";
 import { queryQuotaUsage, readRoster, type NoSpaceMember } from "./quotaUsage.ts";
@@ -65,6 +66,7 @@ export class NoSpaceClearer {
   readonly #machine: Machine;
   readonly #freeSpace: FreeSpaceReporter;
   readonly #preventer: NoSpacePreventer;
+  readonly #guard = new PeriodicCompactionGuard();
   /** Each member's database usage after a defragmentation that left it full. */
   readonly #stillFull = new Map<string, DatabaseUsage>();
   readonly #defragmented = new Set<string>();
@@ -96,6 +98,11 @@ export class NoSpaceClearer {
     if (status !== undefined) {
       this.isStandby = hasNoSpaceAlarm(status) && status.leader !== status.id;
       void this.#freeSpace.report(status.dbSizeBytes);
+    }
+    if (status !== undefined && this.#own !== undefined) {
+      await this.#guard.round(this.#own, status).catch((error: unknown) => {
+        logLine(`cannot make the newest revision safe to compact: ${describeError(error)}`);
+      });
     }
     await this.#preventer.round(status).catch((error: unknown) => {
       logLine(`cannot make room below the quota: ${describeError(error)}`);
@@ -242,7 +249,8 @@ export class NoSpaceClearer {
 
 async function compactAndMeasure(etcd: EtcdEndpoint, dbBytes: number): Promise<DatabaseUsage> {
   const revision = await etcd.linearizableRead();
-  await compactAndWait(etcd, revision, dbBytes);
+  const safe = await findSafeRevision(revision);
+  if (safe !== undefined) await compactAndWait(etcd, safe, dbBytes);
   const [status, keys] = await Promise.all([etcd.status(), etcd.keyCount(revision)]);
   return { dbBytes: status.dbSizeBytes, inUseBytes: status.dbInUseBytes, keys };
 }

@@ -141,14 +141,20 @@ export async function startArchivedCluster(version?: EtcdVersion) {
     archiving.abort();
     await archived;
   };
-  const beginGeneration = async (): Promise<void> => {
+  const startEtcd = async (): Promise<void> => {
     etcd.start(member, [member], "new", flags);
     await etcd.serving(member);
     client = await connect("operator");
-    record.generation += 1;
-    await backUp();
+  };
+  const startArchive = (): void => {
     archiving = new AbortController();
     archived = archive(archiving.signal);
+  };
+  const beginGeneration = async (): Promise<void> => {
+    await startEtcd();
+    record.generation += 1;
+    await backUp();
+    startArchive();
   };
   await beginGeneration();
 
@@ -283,6 +289,14 @@ sys.exit(code)
     async uploaderRounds(count: number): Promise<void> {
       const goal = uploader.rounds + count;
       await until("the upload has caught up", () => uploader.rounds >= goal, 60, 50);
+    },
+    /** Kills etcd, and starts it on the same data. */
+    async restart(): Promise<void> {
+      await stopArchive();
+      client.close();
+      await etcd.stop(member, "SIGKILL");
+      await startEtcd();
+      startArchive();
     },
     /** Starts the next generation from a snapshot, with raised revisions. */
     async restore(): Promise<void> {

@@ -40,7 +40,8 @@ export async function pruneDatabase(
   return BboltReader.with(file, async (bolt) => {
     const keys = await bolt.bucket("key");
     if (keys === undefined || revision === undefined) return last;
-    const kept = await selectLiveRevisions(keys, isFinal && last.wasPruned ? Infinity : size / 2);
+    const maxBytes = isFinal && last.wasPruned ? Infinity : size / 2;
+    const kept = await selectLiveRevisions(keys, revision, maxBytes);
     if (kept === undefined) return { ...last, bytes: size };
     const buckets = new Map<string, SortedKeyValues>();
     for (const name of await bolt.names()) {
@@ -77,6 +78,7 @@ interface RevisionSelection {
  */
 async function selectLiveRevisions(
   keys: BboltBucket,
+  lastRevision: bigint,
   maxBytes: number,
 ): Promise<RevisionSelection | undefined> {
   const superseded = new Set<string>();
@@ -88,7 +90,7 @@ async function selectLiveRevisions(
       count += 1;
       const key = parseKeyName(item.value);
       if (superseded.has(key)) continue;
-      const { version } = parseKeyValue(item.value);
+      const { version, changed } = parseKeyValue(item.value);
       const isTombstone = item.key.length === tombstoneKeyBytes;
       // The last item stays even if it is a tombstone: etcd takes the current revision from it.
       if ((isTombstone ? count > 1 : version > 1n) && supersededBytes < maxSupersededBytes) {
@@ -96,6 +98,9 @@ async function selectLiveRevisions(
         supersededBytes += key.length + setEntryBytes;
         if (isTombstone) continue;
       }
+      // The file is marked as compacted at its last revision, where etcd would drop a put that
+      // follows a tombstone of its key (etcd#22376). So that tombstone goes, whatever the limit.
+      if (!isTombstone && changed === lastRevision) superseded.add(key);
       places.push(count);
       oldest = item.key;
       bytes += item.key.length + item.value.length;

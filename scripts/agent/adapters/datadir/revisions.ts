@@ -54,6 +54,34 @@ export async function* streamRevisionsAfter(
   if (current !== undefined) yield current;
 }
 
+/** Whether a revision deletes a key and then puts it again. */
+export async function hasRecreatedKey(file: string, revision: bigint): Promise<boolean> {
+  return BboltReader.with(file, async (bolt) => {
+    // The puts are collected first: a transaction has few of them, but may delete millions of keys.
+    const putAt = new Map<string, Buffer>();
+    for await (const { key, value } of streamItemsOfRevision(bolt, revision)) {
+      if (key.length !== tombstoneKeyBytes)
+        putAt.set(parseKeyValue(value, false).key, Buffer.from(key));
+    }
+    if (putAt.size === 0) return false;
+    for await (const { key, value } of streamItemsOfRevision(bolt, revision)) {
+      if (key.length !== tombstoneKeyBytes) continue;
+      if (putAt.get(parseKeyValue(value, false).key)?.compare(key) === 1) return true;
+    }
+    return false;
+  });
+}
+
+async function* streamItemsOfRevision(
+  bolt: BboltReader,
+  revision: bigint,
+): AsyncGenerator<{ readonly key: Buffer; readonly value: Buffer }> {
+  for await (const item of (await bolt.bucket("key"))?.from(encodeRevisionKey(revision)) ?? []) {
+    if (parseRevisionKey(item.key) !== revision) return;
+    yield item;
+  }
+}
+
 /** The database's key for a revision's first change. */
 export function encodeRevisionKey(revision: bigint): Buffer {
   const key = Buffer.alloc(17);

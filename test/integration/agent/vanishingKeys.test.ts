@@ -1,0 +1,151 @@
+/**
+ * Tests the defences against etcd#22376 with real etcds: a compaction at the revision of a
+ * transaction that deletes a key and puts it again drops that key.
+ */
+
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, describe, it, type TestContext } from "node:test";
+import { recoverFromArchive } from "../../../scripts/agent/archive/replay.ts";
+import { setUpArchiveCluster } from "../../support/agent/archiveCluster.ts";
+import { queryStatusWithRetry } from "../../support/agent/archiveSupport.ts";
+import { BootedAgent } from "../../support/agent/bootedAgent.ts";
+import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
+import { startArchivedCluster } from "../../support/etcd/archivedCluster.ts";
+import { forEachMinor } from "../../support/etcd/etcdPrograms.ts";
+import { eventually } from "../../support/poll.ts";
+
+const replaceAll = '\ndel "" --prefix\nput /a 2\nput /b 2\nput /c 2\n\n\n';
+const getAll = ["get", "--prefix", "/"];
+const allKeys = "/a\n2\n/b\n2\n/c\n2";
+
+const base = mkdtempSync(join(tmpdir(), "etcd-vanishing-"));
+after(() => {
+  rmSync(base, { recursive: true, force: true });
+});
+
+await forEachMinor((version, etcdFolder) => {
+  const folder = join(base, version);
+  const { etcd, bucket, ...cluster } = setUpArchiveCluster(folder, etcdFolder);
+
+  it("still has the bug", async () => {
+    const [member = assert.fail()] = await etcd.form(["bug"]);
+    await etcd.put(member, "/a", "1");
+    await etcd.pipeToEtcdctl(replaceAll, member, "txn");
+    await etcd.etcdctl(member, "compact", "3", "--physical");
+    await assert.rejects(
+      etcd.call(member, "kv/range", { key: btoa("/a") }),
+      `etcd ${version} has mended etcd#22376: say so in the runbook "Keys have vanished". Once every supported version has, remove it and upkeep/safeCompaction.ts`,
+    );
+    assert.match(etcd.readLog(member), /"fatal".*"range failed to find revision pair"/);
+  });
+
+  it("a pruned replay that ends with the transaction keeps every key", async () => {
+    const [live = assert.fail()] = await etcd.form(["m1"], ["--unsafe-no-fsync"]);
+    await etcd.put(live, "/a", "1");
+    // These names use up the memory in which pruning notes deleted keys.
+    for (let n = 0; n < 32; n += 1) await etcd.put(live, `x${n}`.padEnd(2 ** 20), "");
+    const backup = await cluster.backUp(live, 1);
+    cluster.keep(live, 1);
+    await etcd.pipeToEtcdctl(replaceAll, live, "txn");
+    const { raftAppliedIndex } = await queryStatusWithRetry(etcd, live);
+    await cluster.inBucket(1, raftAppliedIndex);
+    const workDir = { folder, etcdFolder, log: () => undefined, prunes: true };
+    const part = { upTo: Number(raftAppliedIndex) };
+    const replay = await recoverFromArchive(bucket, backup, backup.rank, workDir, part);
+    assert.ok(replay.wasPruned === true && replay.recovered !== undefined);
+    const uses = { restore: ["--bump-revision=1", "--mark-compacted"], drill: [] };
+    for (const [name, options] of Object.entries(uses)) {
+      const member = await cluster.restored(replay.recovered.file, name, { options });
+      // etcd refuses this only after it has finished the compaction that the file asks for.
+      await assert.rejects(etcd.etcdctl(member, "compact", "1", "--physical"), /been compacted/);
+      assert.equal(await etcd.etcdctl(member, ...getAll).catch(String), allKeys, name);
+    }
+  });
+});
+
+describe("the agent", () => {
+  async function startCluster(context: TestContext) {
+    const cluster = new UpkeepCluster(1, 2 ** 22);
+    let agent: BootedAgent | undefined;
+    context.after(async () => {
+      await agent?.stop();
+      await cluster.stop();
+    });
+    await cluster.start();
+    const etcdctl = (...args: string[]) => cluster.etcdctl("m1", ...args);
+    return {
+      cluster,
+      etcdctl,
+      startAgent: () => (agent = new BootedAgent(cluster, "m1")),
+      restartEtcd: async (flag: string) => {
+        await cluster.kill("m1");
+        cluster.startEtcd("m1", undefined, flag);
+        await cluster.serving("m1");
+      },
+    };
+  }
+
+  it("clears NOSPACE after two such transactions, and keeps every key", async (context) => {
+    const { cluster, etcdctl, startAgent, restartEtcd } = await startCluster(context);
+    for (let n = 0; n < 3; n += 1) await cluster.write("m1", "/a", "v".repeat(500_000));
+    await etcdctl("put", "/a", "1");
+    await cluster.transact("m1", replaceAll);
+    await cluster.transact("m1", replaceAll);
+    // A write that a member applies again would fail under the smaller quota, so save them all.
+    await etcdctl("compact", "1", "--physical");
+    await restartEtcd(`--quota-backend-bytes=${2 ** 20}`);
+    await assert.rejects(etcdctl("put", "x", "1"), /database space exceeded/);
+    startAgent();
+    await eventually(async () => {
+      assert.equal(await etcdctl("alarm", "list"), "");
+    });
+    assert.equal(await etcdctl(...getAll), allKeys);
+    assert.equal(await etcdctl(...getAll, "--rev=6"), allKeys);
+  });
+
+  it("moves a quiet cluster on, so that the periodic compaction keeps every key", async (context) => {
+    const { cluster, etcdctl, startAgent, restartEtcd } = await startCluster(context);
+    await etcdctl("put", "/a", "1");
+    await cluster.transact("m1", replaceAll);
+    const agent = startAgent();
+    await eventually(() => etcdctl("get", "x", "--rev=5"));
+    await agent.stop();
+    // Only now, because so short a period would always note the revision before the agent does.
+    await restartEtcd("--auto-compaction-retention=1s");
+    await eventually(() => assert.rejects(etcdctl("get", "x", "--rev=2"), /been compacted/));
+    assert.equal(await etcdctl(...getAll), allKeys);
+  });
+});
+
+it("the runbook brings the keys back, and keeps later writes and deletes", async (context) => {
+  const cluster = await startArchivedCluster();
+  context.after(() => cluster.stop());
+  const { etcd, member } = cluster;
+  const run = async (...args: string[]): Promise<string> => {
+    await cluster.uploaded();
+    const { exitCode, stdout, stderr } = await cluster.run(args);
+    assert.equal(exitCode, 0, stderr);
+    return stdout;
+  };
+  for (const key of ["/a", "/b"]) await cluster.put(key, "1");
+  await etcd.pipeToEtcdctl(replaceAll, member, "txn");
+  await cluster.uploaded();
+  await cluster.uploaderRounds(2);
+  await etcd.etcdctl(member, "compact", "4", "--physical");
+  await cluster.restart();
+  assert.equal(await etcd.etcdctl(member, ...getAll), "/c\n2");
+  // This backup has the transaction's revision and lacks the keys, so the runbook goes by time.
+  await cluster.backUp();
+  await cluster.put("/b", "later");
+  await etcd.etcdctl(member, "del", "/c");
+
+  const history = await run("history", "--prefix", "/", "--since", "3h", "--each-key");
+  const time = /^4 +(?:\S+\.\.)?(\S+)/m.exec(history)?.[1] ?? assert.fail(history);
+  await run("revert", "--prefix", "/", "--at", time, "--only-missing", "--confirm", "dev");
+  const deleted = /^6 .* delete +(\S+)$/m.exec(history)?.[1] ?? assert.fail(history);
+  await etcd.etcdctl(member, "del", deleted);
+  assert.equal(await etcd.etcdctl(member, ...getAll), "/a\n2\n/b\nlater");
+});
