@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { scaleTimeoutSeconds } from "../../../components/contract/limits/dataTimeout.ts";
 import { tcpPorts } from "../../../components/contract/names/ports.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { isOperationalError, withRetries } from "../../../components/contract/util/retry.ts";
 import type { DefragAction } from "../decisions/space/defragment.ts";
 import { hasNoSpaceAlarm } from "../decisions/space/noSpace.ts";
@@ -21,6 +22,7 @@ import { paths } from "../adapters/os/paths.ts";
 import { runOrThrow } from "../adapters/os/process.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
 import type { RosterMember } from "../cluster/record.ts";
+import { readUpdateLockHolder } from "../rollout/updateLock.ts";
 
 /** Timeout for a compaction or defragmentation, which read the database and write it. */
 export const computeScanTimeoutMs = (dbBytes: number): number =>
@@ -30,6 +32,9 @@ export const computeScanTimeoutMs = (dbBytes: number): number =>
 const scanProbePolicy = { everyMs: 2000, failures: 3 } as const;
 
 const etcdCallTimeoutMs = 5000;
+
+/** Closing a connection fails its requests, so clients wait out a defragmentation this short. */
+const briefDefragMs = 1000;
 
 /** How often client connections are closed, because a client may reconnect to this member. */
 const disconnectIntervalMs = 250;
@@ -152,22 +157,26 @@ export async function hasDefragmentationFile(): Promise<boolean> {
 }
 
 /**
- * Closes clients' connections to this member while it defragments during NOSPACE. It renews no
- * leases meanwhile, and a client moves its keep-alive stream only if the stream breaks. Without the
- * alarm the caller may be an operator's etcdctl, which would go on to the next member if cut off.
- *
- * @param isOurs this agent is the caller, so the connections are closed without the alarm too
+ * Closes clients' connections to this member while an agent defragments it: during NOSPACE, or with
+ * the update lock in its name. It renews no leases meanwhile, and a client moves its keep-alive
+ * stream only if the stream breaks. Any other caller may be an operator's etcdctl, which would go on
+ * to the next member if cut off.
  */
 export async function disconnectClientsDuringDefrag(
-  address: string,
+  { member: name, address }: Pick<MemberConfig, "member" | "address">,
   roster: readonly RosterMember[],
-  isOurs: boolean,
 ): Promise<void> {
   const tls = await readAgentTls();
   const others = roster.filter((member) => member.address !== address);
   const statuses = others.map((member) => callMember(member, tls, (etcd) => etcd.status()));
   const other = await Promise.any(statuses).catch(() => undefined);
-  if (other === undefined || !(isOurs || hasNoSpaceAlarm(other))) return;
+  if (other === undefined) return;
+  if (!hasNoSpaceAlarm(other)) {
+    if ((await readBackendQuota(address, tls)) !== "defragmenting") return;
+    await sleep(briefDefragMs);
+    const holders = others.map((member) => readUpdateLockHolder(member.address));
+    if ((await Promise.any(holders).catch(() => undefined)) !== name) return;
+  }
   // Spare the members' connections: the leader's agent is waiting for the result on one of them.
   const spared = roster.flatMap((member) => ["and", "not", "dst", member.address]);
   const filter = ["src", `${address}:${tcpPorts.client}`, ...spared];

@@ -47,8 +47,6 @@ type PacedAction = keyof typeof repeatAfterMs;
 export class NoSpacePreventer {
   /** Whether the database should be watched closely. */
   isNearQuota = false;
-  /** When the defragmentation that this agent is running began, by `performance.now()`. */
-  defragmentingSince: number | undefined;
   readonly #machine: Machine;
   readonly #lastAt = new Map<PacedAction, number>();
   #samples: readonly SizeSample[] = [];
@@ -177,6 +175,7 @@ export class NoSpacePreventer {
       member: name,
       address: step.kind === "handOver" ? address : step.leader.address,
     };
+    let failure: PacedAction = "failedPreparation";
     const act = async (etcd: EtcdEndpoint): Promise<{ readonly kind: "done" | "wait" }> => {
       const { id, leader, dbSizeBytes: dbBytes, dbInUseBytes } = await etcd.status();
       await requireSpaceToDefragment(this.#machine, name, dbInUseBytes);
@@ -186,7 +185,7 @@ export class NoSpacePreventer {
         return { kind: "wait" };
       }
       if (leader === id && roster.length > 1) return { kind: "wait" };
-      this.defragmentingSince = performance.now();
+      failure = "failedDefrag";
       const { said } = await defragmentMember({ name, address, dbBytes }, tls);
       await updateNoSpaceState(() => ({ defragmentation: { at: Date.now(), said } }));
       return { kind: "done" };
@@ -197,11 +196,8 @@ export class NoSpacePreventer {
       );
       return kind === "done";
     } catch (error) {
-      const hasBegun = this.defragmentingSince !== undefined;
-      this.#lastAt.set(hasBegun ? "failedDefrag" : "failedPreparation", performance.now());
+      this.#lastAt.set(failure, performance.now());
       throw error;
-    } finally {
-      this.defragmentingSince = undefined;
     }
   }
 }

@@ -50,9 +50,6 @@ const followerNoSpacePollMs = 500;
 
 const nearQuotaPollMs = 1000;
 
-/** Closing a connection fails its requests, so clients wait out a defragmentation this short. */
-const briefDefragMs = 1000;
-
 /** Pause after a defragmentation has filled a volume, as each attempt endangers etcd's log. */
 const fullVolumeBackoffMs = 60_000;
 
@@ -136,10 +133,8 @@ export class NoSpaceClearer {
   async redirectClients(): Promise<void> {
     const config = this.#config;
     if (config === undefined || !(await hasDefragmentationFile())) return;
-    const isOurs =
-      performance.now() - (this.#preventer.defragmentingSince ?? Infinity) > briefDefragMs;
     const roster = await readRoster(this.#machine, config);
-    await disconnectClientsDuringDefrag(config.address, roster, isOurs);
+    await disconnectClientsDuringDefrag(config, roster);
   }
 
   /** Resets the state once NOSPACE is cleared, or has become another member's job. */

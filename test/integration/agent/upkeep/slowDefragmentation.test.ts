@@ -12,16 +12,17 @@ import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { pipeline } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
+import { connect as connectTls } from "node:tls";
 import { Etcd3 } from "etcd3";
 import { BootedAgent } from "../../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { allocateAddress } from "../../../support/etcd/addresses.ts";
-import { eventually, waitFor } from "../../../support/poll.ts";
+import { eventually, until, waitFor } from "../../../support/poll.ts";
 
 const names = ["m1", "m2", "m3"];
 
-function createCluster(context: TestContext) {
-  const cluster = new UpkeepCluster(3, 2 ** 24);
+function createCluster(context: TestContext, quotaBytes = 2 ** 24) {
+  const cluster = new UpkeepCluster(3, quotaBytes);
   const agents: BootedAgent[] = [];
   const file = (name: string, path: string) => join(cluster.root(name), path);
   const readProblems = () => {
@@ -84,6 +85,34 @@ function createCluster(context: TestContext) {
     untilWritable: () => waitFor("a write", 90, () => cluster.etcdctl("m1", "put", "a", "b")),
   };
 }
+
+it("without an alarm, clients are sent away only if the member has the update lock", async (context) => {
+  const { cluster, ...steps } = createCluster(context, 2 ** 28);
+  await cluster.start();
+  const leader = await cluster.leader();
+  const slow = names.find((name) => name !== leader) ?? "";
+  steps.startAgents(slow);
+  for (let n = 0; n < 10; n += 1) await cluster.write(slow, "history", "v".repeat(1_000_000));
+  await waitFor("the agent's metrics", 180, () => Promise.resolve(cluster.cloud.calls[0]));
+  await steps.block(slow);
+  const host = cluster.addressOf(slow);
+  const [ca, cert, key] = ["client-ca.crt", "agent.crt", "agent.key"].map((file) =>
+    readFileSync(join(cluster.root(slow), "etc/etcd/pki", file)),
+  );
+  const socket = connect({ host, port: 2379, localAddress: allocateAddress() });
+  // Without a handshake, etcd itself would close the connection.
+  const client = connectTls({ socket, host, ca, cert, key });
+  context.after(() => client.destroy());
+  client.on("error", () => undefined).resume();
+  await cluster.etcdctl(leader, "put", "etcd-cluster/turn", leader);
+  await assert.rejects(
+    cluster.etcdctl(slow, "defrag", "--command-timeout=3s"),
+    /deadline exceeded/,
+  );
+  assert.ok(!client.closed, "an operator's defragmentation has closed a connection");
+  await cluster.etcdctl(leader, "put", "etcd-cluster/turn", slow);
+  await until("the client's connection is closed", () => client.closed, 10);
+});
 
 describe("NOSPACE", () => {
   it("waits for a defragmentation that no agent is waiting for", async (context) => {
