@@ -9,6 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { retryWhileThrottled } from "../adapters/aws/throttling.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { LeaderWalReader, targetChunkBytes } from "../adapters/datadir/wal/entries.ts";
+import { describeError } from "../adapters/os/log.ts";
 import { findGaplessLog, type GaplessLog } from "../cluster/logArchive.ts";
 import { buildArchiveKey } from "../cluster/archiveKey.ts";
 import type { LogPosition } from "../cluster/logPosition.ts";
@@ -16,6 +17,7 @@ import type { MemberStatus } from "../cluster/memberList.ts";
 import { deriveRevisionReading, type RevisionReading } from "../cluster/revisionReadings.ts";
 import { LogChunkPacker, addHashAndCommitTime, type StampedLogChunk } from "./pack.ts";
 import { findLeaderBackupAndLog, readReportedLeaders, type LogArchiveTier } from "./list.ts";
+import { findSkippedEntries, readSkippedEntries, type SkippedEntries } from "./skippedEntries.ts";
 import { listBackups, findNewestBackup } from "../backup/store.ts";
 
 type UploaderStatus = Pick<
@@ -95,10 +97,12 @@ export async function uploadLogArchive(task: ArchiveUploadOptions): Promise<void
     uploadNewEntries(leading).finally(() => {
       ending.abort();
     }),
-    backfillLongTermArchive(leading).catch((error: unknown) => {
-      ending.abort();
-      throw error;
-    }),
+    backfillLongTermArchive(leading)
+      .then(() => backfillSkippedEntries(leading))
+      .catch((error: unknown) => {
+        ending.abort();
+        throw error;
+      }),
   );
 }
 
@@ -125,6 +129,8 @@ interface ArchiveEndPositions extends Record<"start" | LogArchiveTier, LogPositi
   readonly at: number;
   /** When the recent copy last had all committed entries, as far as its keys say; or else 0. */
   readonly completeAt: number;
+  /** Set if nothing follows the backup, so that the archive may end before it. */
+  readonly findSkipped: (() => Promise<SkippedEntries | undefined>) | undefined;
 }
 
 /** Uploads what follows the end of the recent copy, into both copies. */
@@ -250,6 +256,24 @@ async function backfillLongTermArchive(task: LeaderUploadState): Promise<void> {
 }
 
 /**
+ * Uploads the entries between the archive's end and a later backup, while the WAL has them. The
+ * backup holds their writes, so new entries neither wait for this nor stop if it fails.
+ */
+async function backfillSkippedEntries(task: LeaderUploadState): Promise<void> {
+  try {
+    const skipped = task.signal.aborted ? undefined : await task.ends.findSkipped?.();
+    if (skipped === undefined) return;
+    for await (const { copy, piece } of readSkippedEntries(task.logFolder, task.term, skipped)) {
+      if (task.signal.aborted) return;
+      await putLogChunk(copy, task, addHashAndCommitTime(piece, Date.now()));
+      await sleep(piece.bytes.length / catchUpBytesPerMs);
+    }
+  } catch (error) {
+    task.say(`cannot archive the log from before the newest backup: ${describeError(error)}`);
+  }
+}
+
+/**
  * Opens the WAL after the end of an archive copy, or after the backup if that copy has diverged
  * from the WAL.
  */
@@ -339,7 +363,10 @@ async function findArchiveEnds(
   // Entries that were committed already may have been waiting behind a full object.
   const whole = recent.objects.findLast(({ bytes = 0 }) => bytes < targetChunkBytes);
   const completeAt = whole?.committedAt ?? takenAt;
-  return { start, recent: recent.end, lasting: logOf("lasting").end, at, completeAt };
+  const ranks = backups.map(({ rank }) => rank);
+  const findSkipped =
+    recent.objects.length > 0 ? undefined : () => findSkippedEntries(bucket, leaders, ranks, start);
+  return { start, recent: recent.end, lasting: logOf("lasting").end, at, completeAt, findSkipped };
 }
 
 async function putLogChunk(
