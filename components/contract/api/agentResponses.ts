@@ -46,7 +46,7 @@ export const unmanagedUsersSchema = z.object({
 });
 
 const etcdCrashLoopSchema = z.object({
-  /** Crashes since etcd last stayed up for a minute. */
+  /** Crashes since etcd last stayed up for ten minutes. */
   count: z.int(),
   /** Text for people: etcd's fatal line without clients' data, or how its process ended. */
   cause: z.string(),

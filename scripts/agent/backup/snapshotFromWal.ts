@@ -26,6 +26,7 @@ import {
   explainWalBehindDatabase,
   type RaftEntryId,
 } from "../cluster/logPosition.ts";
+import { SandboxExitError } from "../adapters/etcd/sandbox.ts";
 
 /** A survivor's data, as one file from which a cluster can be restored. */
 export interface RecoveredSnapshot {
@@ -173,10 +174,14 @@ async function replayWalIntoDatabase(
 }
 
 /** Applies a copied WAL with a sandboxed etcd. */
-export async function applyCopiedWal(options: WalReplayOptions): Promise<void> {
+export async function applyCopiedWal(options: WalReplayOptions, restartsLeft = 5): Promise<void> {
   try {
     await replayWalInSandbox(options);
   } catch (error) {
+    // etcd exits once when it reads a key that a compaction in the log has dropped (etcd#22376).
+    const hasVanishedKeys =
+      error instanceof SandboxExitError && error.fatal?.vanishedRevision !== undefined;
+    if (hasVanishedKeys && restartsLeft > 0) return applyCopiedWal(options, restartsLeft - 1);
     throw new SurvivorRecoveryError("survivorDoesNotReplay", describeError(error), {
       cause: error,
     });

@@ -55,6 +55,11 @@ export function findFatalLine(lines: readonly string[]): FatalLine | undefined {
   };
 }
 
+/** Whether a run of etcd ended because its member was removed from the cluster, as in a shrink. */
+export function hasEndedByRemoval(lines: readonly string[]): boolean {
+  return lines.some((line) => line.includes('"error":"the member has been permanently removed'));
+}
+
 function parseFatalLog(line: string): z.infer<typeof fatalLogSchema>[] {
   // The journal splits a line above 48 KiB, which a long key causes. Its start has the message.
   const [start] =

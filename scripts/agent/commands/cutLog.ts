@@ -22,6 +22,9 @@ import { listRestoreCandidates } from "../recovery/copies.ts";
 import { uploadAndVerifySource } from "../recovery/source.ts";
 import { withReplayWorkDir } from "./history.ts";
 import { savePreparedSource } from "./prepare.ts";
+import { assertFreeSpace } from "../adapters/volume/scratch.ts";
+import { readFileSize } from "../adapters/os/files.ts";
+import { describeError } from "../adapters/os/log.ts";
 
 /** Works on a copy of the data. Nothing uses the source until `switch` names it in the record. */
 export async function cutLogAtBadEntry(uploads: boolean): Promise<AgentResponse<"cut-log">> {
@@ -60,6 +63,13 @@ async function copyStoppedData({ roster, generation }: ClusterRecord, to: string
   if ((await readVolumeMarker())?.generation !== generation) {
     throw new Error(`this volume has no data of generation ${generation}`);
   }
+  await assertFreeSpace({
+    dbBytes: await readFileSize(paths.database),
+    quotaBytes: 0,
+    copies: 2,
+  }).catch((cause: unknown) => {
+    throw new Error(`${describeError(cause)}. Remedy: raise volumeSizeGiB`, { cause });
+  });
   const wasPermitted = existsSync(paths.permit);
   await stopEtcd(2000);
   try {

@@ -8,15 +8,16 @@ import {
 import {
   listCrashedRuns,
   readCrashHistory,
-  readFatalLine,
+  readRunOutput,
   writeCrashHistory,
 } from "../adapters/machine/crashes.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import type { EtcdServiceWatch } from "../adapters/os/systemd.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
-import { addCrash, noCrashes, stableUptimeMs } from "../decisions/member/crashes.ts";
+import { addCrash, noCrashes, chooseStableUptimeMs } from "../decisions/member/crashes.ts";
 import { describeVanishedKeys } from "../decisions/recovery/lossNotices.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
+import { findFatalLine, hasEndedByRemoval } from "../cluster/fatalLine.ts";
 
 export function createCrashTick(machine: Machine, service: EtcdServiceWatch): () => Promise<void> {
   let seen = { unit: "", since: 0, looks: 0, isStable: false };
@@ -29,7 +30,7 @@ export function createCrashTick(machine: Machine, service: EtcdServiceWatch): ()
       await recordNewCrashes(machine);
       seen.looks += 1;
     } else if (state === "active" && !seen.isStable) {
-      if (performance.now() - seen.since < stableUptimeMs) return;
+      if (performance.now() - seen.since < chooseStableUptimeMs(restarts)) return;
       await writeCrashHistory({ ...noCrashes, lastRun: (await readCrashHistory()).lastRun });
       seen.isStable = true;
     }
@@ -38,7 +39,12 @@ export function createCrashTick(machine: Machine, service: EtcdServiceWatch): ()
 
 async function recordNewCrashes(machine: Machine): Promise<void> {
   for (const { id, end } of await listCrashedRuns((await readCrashHistory()).lastRun)) {
-    const fatal = await readFatalLine(id);
+    const output = await readRunOutput(id);
+    if (hasEndedByRemoval(output)) {
+      await writeCrashHistory({ ...noCrashes, lastRun: id });
+      continue;
+    }
+    const fatal = findFatalLine(output);
     if (fatal?.vanishedRevision !== undefined)
       await noteVanishedKeys(machine, fatal.vanishedRevision);
     const crash = { cause: fatal?.text ?? end, isApplying: fatal?.isApplying === true };

@@ -55,5 +55,7 @@ export function requireCrashCause(error: unknown): string {
   const exit = error instanceof Error ? error.cause : undefined;
   if (!(exit instanceof SandboxExitError) || exit.fatal === undefined) throw error;
   if (!isInputFailure(exit.ran) || findDamageLogLine([exit.ran.stderr]) !== undefined) throw error;
+  // etcd gets past a vanished key at its next start.
+  if (exit.fatal.vanishedRevision !== undefined) throw error;
   return exit.fatal.text;
 }

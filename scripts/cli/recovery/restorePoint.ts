@@ -85,7 +85,10 @@ export function describeRestorePoint(
   const since =
     lost.since === undefined ? "" : `, the first at ${new Date(lost.since).toISOString()}`;
   const last = generation + lost.generations;
-  const atLeast = lost.isMore || beyondBucket.length > 0 ? "at least " : "";
+  const atLeast =
+    lost.isMore || restorePoint.mismatch !== undefined || beyondBucket.length > 0
+      ? "at least "
+      : "";
   return [
     `goes back to revision ${revision} of generation ${generation}`,
     ...(progressReporter.isVerbose

@@ -130,8 +130,10 @@ it("the runbook brings the keys back, and keeps later writes and deletes", async
     assert.equal(exitCode, 0, stderr);
     return stdout;
   };
+  // The large value keeps a replay from pruning, which would hide the bug from it.
   for (const key of ["/a", "/b"]) await cluster.put(key, "1");
-  await etcd.pipeToEtcdctl(replaceAll, member, "txn");
+  const ballast = `put ballast ${"v".repeat(500_000)}\nput`;
+  await etcd.pipeToEtcdctl(replaceAll.replace("put", ballast), member, "txn");
   await cluster.uploaded();
   await cluster.uploaderRounds(2);
   await etcd.etcdctl(member, "compact", "4", "--physical");
@@ -139,13 +141,14 @@ it("the runbook brings the keys back, and keeps later writes and deletes", async
   assert.equal(await etcd.etcdctl(member, ...getAll), "/c\n2");
   // This backup has the transaction's revision and lacks the keys, so the runbook goes by time.
   await cluster.backUp();
-  await cluster.put("/b", "later");
+  await Promise.all(Array.from({ length: 1000 }, () => cluster.put("other", "")));
+  await etcd.pipeToEtcdctl('version("/b") = "0"\n\nput /b later\n\n\n', member, "txn");
   await etcd.etcdctl(member, "del", "/c");
 
   const history = await run("history", "--prefix", "/", "--since", "3h", "--each-key");
   const time = /^4 +(?:\S+\.\.)?(\S+)/m.exec(history)?.[1] ?? assert.fail(history);
   await run("revert", "--prefix", "/", "--at", time, "--only-missing", "--confirm", "dev");
-  const deleted = /^6 .* delete +(\S+)$/m.exec(history)?.[1] ?? assert.fail(history);
+  const deleted = /^1006 .* delete +(\S+)$/m.exec(history)?.[1] ?? assert.fail(history);
   await etcd.etcdctl(member, "del", deleted);
   assert.equal(await etcd.etcdctl(member, ...getAll), "/a\n2\n/b\nlater");
 });

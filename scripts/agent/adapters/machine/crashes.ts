@@ -2,7 +2,6 @@
 
 import { z } from "zod";
 
-import { findFatalLine, type FatalLine } from "../../cluster/fatalLine.ts";
 import {
   crashHistorySchema,
   noCrashes,
@@ -61,10 +60,10 @@ function describeEnd(messages: readonly UnitMessage[]): string {
   return `${how} ${exit.EXIT_STATUS ?? "?"}${step}`;
 }
 
-export async function readFatalLine(runId: string): Promise<FatalLine | undefined> {
+export async function readRunOutput(runId: string): Promise<string[]> {
   // Read many lines, because Go may print the stack of every goroutine.
   const match = `_SYSTEMD_INVOCATION_ID=${runId}`;
-  return findFatalLine(await readJournal("--lines=10000", "--output=cat", match));
+  return readJournal("--lines=10000", "--output=cat", match);
 }
 
 export async function readCrashHistory(): Promise<CrashHistory> {

@@ -21,10 +21,11 @@ export const noCrashes: CrashHistory = { count: 0, reported: [] };
 const minCrashesInLoop = 3;
 const maxCausesInLoop = 5;
 
-/** An etcd that has served for this long has left its crash loop. */
-export const stableUptimeMs = 60_000;
+/** How long etcd has to serve to leave its crash loop: less after a requested start, as in a repair. */
+export const chooseStableUptimeMs = (restarts: number): number =>
+  restarts === 0 ? 60_000 : 600_000;
 
-/** A loop gives an event for each new cause, and for its 10th, 100th and 1,000th crash and so on. */
+/** A loop gives an event for each new cause, for its first three crashes, the 10th, the 100th and so on. */
 export function addCrash(
   before: CrashHistory,
   last: NonNullable<CrashHistory["last"]>,
@@ -34,7 +35,7 @@ export function addCrash(
   const reported = isNew ? [...before.reported, last.cause] : before.reported;
   const event = `etcd has crashed${count === 1 ? "" : ` ${count} times in a row`}: ${last.cause}`;
   const history = { ...before, count, reported, last };
-  return { history, event: isNew || /^10+$/.test(String(count)) ? event : undefined };
+  return { history, event: isNew || /^([123]|10+)$/.test(String(count)) ? event : undefined };
 }
 
 export function findCrashLoop({ count, last }: CrashHistory): EtcdCrashLoop | undefined {

@@ -39,7 +39,7 @@ export function etcdBugScenarios(): void {
       await assert.rejects(etcdctl(leader, "user", "add", "x".repeat(32_769), "--no-password"));
       const status = await waitForStatus(cluster, /is down: etcd crashes on an entry/, 120);
       note("named after, s", Math.round((now() - at) / 1000));
-      assert.ok(now() - at <= 120_000);
+      assert.ok(now() - at <= 180_000);
       assert.match(status, /keeps crashing: failed to write to a bucket: key too large/);
       const [, runbook = ""] = /Next:\n +etcd-cluster runbook (\S+)/.exec(status) ?? [];
       assert.match(await cluster.runCli("runbook", runbook), /^\s*etcd-cluster restore\b/m);

@@ -19,6 +19,8 @@ function crash(times: number, getCause: (at: number) => string = () => "boom") {
 it("hundreds of crashes give a few events, even if their lines differ", () => {
   expect(crash(500).events).toEqual([
     "etcd has crashed: boom",
+    "etcd has crashed 2 times in a row: boom",
+    "etcd has crashed 3 times in a row: boom",
     "etcd has crashed 10 times in a row: boom",
     "etcd has crashed 100 times in a row: boom",
   ]);
