@@ -196,7 +196,8 @@ function classifyMemberCondition(
   const isStalled = role === null ? !row.isDefragmenting : !doOthersServe;
   if (row.isMemoryLow === true && isStalled) return "outOfMemory";
   // Waiting for quorum may be a symptom: the agent also reports it when its own etcd hangs.
-  const isSymptom = service !== "inactive" && ["quorum", "network"].includes(agent?.wait ?? "");
+  const isMeantToRun = service !== "inactive" || row.crashLoop !== undefined;
+  const isSymptom = isMeantToRun && ["quorum", "network"].includes(agent?.wait ?? "");
   if (agent?.state === "waiting" && !isSymptom) return "waiting";
   if (row.crashLoop !== undefined && role === null)
     return row.crashLoop.isApplying && !doOthersServe ? "badEntry" : "crashing";

@@ -248,9 +248,8 @@ export class Cluster {
 
   /** Runs `etcd-cluster`, which must succeed, and returns its stdout. */
   async runCli(...args: readonly string[]): Promise<string> {
-    const command = join(repository, "components/bin/etcd-cluster.mjs");
     const options = { env: this.environment, timeoutSeconds: 600 };
-    return (await must(process.execPath, [command, ...args], options)).stdout;
+    return (await must("etcd-cluster", args, options)).stdout;
   }
 
   /** `make verify`, as a person runs it. */

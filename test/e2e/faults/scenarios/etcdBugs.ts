@@ -7,6 +7,7 @@ import type { Cluster } from "../harness/cluster.ts";
 import { etcdctl, on } from "../harness/machine.ts";
 import { scenario } from "../harness/scenario.ts";
 import { now } from "../writer/clock.ts";
+import { run } from "../../lab/support.ts";
 
 /** The crashes that the members have recorded since a time, one line each. */
 export async function listCrashEvents(cluster: Cluster, since: Date): Promise<string[]> {
@@ -17,7 +18,7 @@ export async function listCrashEvents(cluster: Cluster, since: Date): Promise<st
 async function waitForStatus(cluster: Cluster, pattern: RegExp, seconds: number): Promise<string> {
   const { value } = await waitFor(`status to say ${pattern}`, seconds, async () => {
     await sleep(5000);
-    const text = await cluster.statusText();
+    const { stdout: text } = await run("etcd-cluster", ["status"], { env: cluster.environment });
     assert.match(text, pattern);
     return text;
   });
@@ -40,7 +41,10 @@ export function etcdBugScenarios(): void {
       const status = await waitForStatus(cluster, /is down: etcd crashes on an entry/, 120);
       note("named after, s", Math.round((now() - at) / 1000));
       assert.ok(now() - at <= 180_000);
-      assert.match(status, /keeps crashing: failed to write to a bucket: key too large/);
+      assert.match(
+        status.replace(/\s+/g, " "),
+        /keeps crashing: failed to write to a bucket: key too large/,
+      );
       const [, runbook = ""] = /Next:\n +etcd-cluster runbook (\S+)/.exec(status) ?? [];
       assert.match(await cluster.runCli("runbook", runbook), /^\s*etcd-cluster restore\b/m);
       // Longer than the members wait before they report a lost quorum.
