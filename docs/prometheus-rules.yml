@@ -11,7 +11,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "The cluster has no leader, or no member sends metrics. Without a leader, etcd accepts no writes and answers only serializable (possibly stale) reads."
-          description: "`etcd-cluster status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, recovery starts once every member has reported: at once if a majority has lost its data, otherwise after `recovery.quorumLossSeconds`."
+          description: "`etcd-cluster status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, recovery starts once every member has reported: at once if a majority has lost its data, otherwise after `recovery.quorumLossSeconds`. If clients are still served, the zone of the only NAT gateway may be down, which silences the metrics."
           runbook: "docs/operations.md#no-leader"
       - alert: EtcdQuorumAtRisk
         expr: "(max without(etcd_cluster) (sum(up{job=\"etcd\",etcd_cluster=\"etcd\"}) < 3 or absent(up{job=\"etcd\",etcd_cluster=\"etcd\"})) and on() present_over_time(up{job=\"etcd\",etcd_cluster=\"etcd\"}[1d])) or ((sum(up{job=\"etcd\",etcd_cluster=\"\"}) < 3 or absent(up{job=\"etcd\",etcd_cluster=\"\"})) unless on() present_over_time(up{job=\"etcd\",etcd_cluster=\"etcd\"}[1d]))"
@@ -120,8 +120,8 @@ groups:
           severity: critical
           cluster: "etcd"
         annotations:
-          summary: "Within the last hour the cluster repaired itself in a way that may have lost acknowledged writes: it recovered from a lost majority, or a member gave up data that differed from the others'."
-          description: "The repair needs nothing from you, and the alarm clears after an hour. For a week, `etcd-cluster status` says what happened, from which copy, and what may be missing. Tell the owners of the clients. After a recovery, they should check their last writes; watches have ended, and revisions have jumped. After a member differed, follow docs/runbooks/members.md#find-the-writes-that-a-diverged-member-had."
+          summary: "Within the last hour the cluster repaired itself in a way that may have lost acknowledged writes: it recovered from a lost majority, or a member gave up data that differed from the others'. Or etcd found that keys have vanished."
+          description: "A repair needs nothing from you, and the alarm clears after an hour. For a week, `etcd-cluster status` says what happened, from which copy, and what may be missing. Tell the owners of the clients. After a recovery, they should check their last writes; watches have ended, and revisions have jumped. After a member differed, follow docs/runbooks/members.md#find-the-writes-that-a-diverged-member-had. For vanished keys, follow docs/runbooks/restore.md#keys-have-vanished."
           runbook: "docs/operations.md#possible-data-loss"
       - alert: EtcdNoHealthyTarget
         expr: "max(aws_networkelb_healthy_host_count_maximum{load_balancer=~\"net/etcd/.+\"}) < 1"
