@@ -120,7 +120,7 @@ for (const [kind, [states, cause, command = "", alarm]] of Object.entries(faults
 }
 
 const failedBackup = { ...healthy, upkeep: { at: 1, problems: { backup: "no room" } } };
-const crashing = {
+const looping = {
   ...stopped,
   agent: { state: "starting" },
   crashLoop: { count: 3, cause: "boom", isApplying: true },
@@ -131,7 +131,7 @@ const clusters: [string, State[], string][] = [
   ["accepts no writes: its database is full", [full, full], "runbook no-space"],
   ["is down: it has no quorum", [noQuorum, silent({ isFenced: true })], "unfence m2"],
   ["is down: it has no quorum", [noQuorum, frozen, frozen], "restart m2"],
-  ["is down: it has no quorum", [noQuorum, crashing, crashing], "runbook no-leader"],
+  ["is down: it has no quorum", [noQuorum, looping, looping], "runbook no-leader"],
   ["is down: it has no quorum", [{ ...stopped, ...waitingFor("operator") }], "restore"],
   ["may be down: no member that answers has a quorum", [noQuorum, silent(), silent()], wait],
   [
@@ -163,7 +163,7 @@ const clusters: [string, State[], string][] = [
     [noQuorum, crashing, crashing],
     "runbook etcd-keeps-crashing",
   ],
-  ["serves, but m3 is not healthy", [healthy, healthy, crashing], "runbook etcd-keeps-crashing"],
+  ["serves, but m3 is not healthy", [healthy, healthy, looping], "runbook etcd-keeps-crashing"],
   ["is down: etcd does not run", [{ ...stopped, agent: { state: "failing" } }], "logs m1"],
   [
     "serves (1 of 1 members is up), but the agent of m1 is stopped",
