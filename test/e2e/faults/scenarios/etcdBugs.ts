@@ -4,10 +4,11 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { waitFor } from "../../../support/poll.ts";
 import type { Cluster } from "../harness/cluster.ts";
-import { etcdctl, on } from "../harness/machine.ts";
+import { etcdctl } from "../harness/machine.ts";
 import { scenario } from "../harness/scenario.ts";
 import { now } from "../writer/clock.ts";
 import { run } from "../../lab/support.ts";
+import { runOnMember } from "../../../../lab/cli/fault/processes.ts";
 
 /** The crashes that the members have recorded since a time, one line each. */
 export async function listCrashEvents(cluster: Cluster, since: Date): Promise<string[]> {
@@ -74,7 +75,7 @@ export function etcdBugScenarios(): void {
       for (const key of ["~/a", "~/b"]) await etcdctl(leader, "put", key, "1");
       const steps = ["", "del ~/ --from-key", "put ~/a 2", "put ~/b 2", "put ~/c 2", "", ""];
       const script = 'printf "%s\\n" "$@" | etcdctl txn -w fields';
-      const { stdout } = await on(leader, ["sh", "-c", script, "sh", ...steps]);
+      const stdout = await runOnMember(leader, ["sh", "-c", script, "sh", ...steps]);
       const [, revision = ""] = /"Revision" : (\d+)/.exec(stdout) ?? [];
       await etcdctl(leader, "compact", revision, "--physical");
       await etcdctl(leader, "get", "~/a").catch(() => undefined);

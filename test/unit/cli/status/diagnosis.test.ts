@@ -131,7 +131,7 @@ const clusters: [string, State[], string][] = [
   ["accepts no writes: its database is full", [full, full], "runbook no-space"],
   ["is down: it has no quorum", [noQuorum, silent({ isFenced: true })], "unfence m2"],
   ["is down: it has no quorum", [noQuorum, frozen, frozen], "restart m2"],
-  ["is down: it has no quorum", [noQuorum, looping, looping], "runbook no-leader"],
+  ["is down: it has no quorum", [noQuorum, crashing, crashing], "runbook no-leader"],
   ["is down: it has no quorum", [{ ...stopped, ...waitingFor("operator") }], "restore"],
   ["may be down: no member that answers has a quorum", [noQuorum, silent(), silent()], wait],
   [
@@ -160,7 +160,7 @@ const clusters: [string, State[], string][] = [
   ["serves (1 of 1 members is up), but backup failed on m1", [failedBackup], "status --verbose"],
   [
     "is down: etcd crashes on an entry of its log",
-    [noQuorum, crashing, crashing],
+    [noQuorum, looping, looping],
     "runbook etcd-keeps-crashing",
   ],
   ["serves, but m3 is not healthy", [healthy, healthy, looping], "runbook etcd-keeps-crashing"],
