@@ -29,7 +29,7 @@ import { queryEtcdStatus } from "./etcdStatus.ts";
 import { getDnsFailure } from "../adapters/aws/dns.ts";
 import { fullRootDiskMessage, isRootDiskFull } from "../adapters/os/rootDisk.ts";
 import { readCrashHistory } from "../adapters/machine/crashes.ts";
-import { findCrashLoop } from "../decisions/member/crashes.ts";
+import { findCrashLoop } from "../cluster/crashHistory.ts";
 
 type StatusAnswer = AgentResponse<"status">;
 

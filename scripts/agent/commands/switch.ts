@@ -34,7 +34,7 @@ import { addRevisionBump } from "../recovery/source.ts";
 import { readPreparedSource } from "./prepare.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import { readCrashHistory } from "../adapters/machine/crashes.ts";
-import { findCrashLoop } from "../decisions/member/crashes.ts";
+import { findCrashLoop } from "../cluster/crashHistory.ts";
 import { readOwnLogEnd } from "../recovery/ownLog.ts";
 import { startDeadline } from "../adapters/os/timeout.ts";
 

@@ -14,7 +14,7 @@ import {
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import type { EtcdServiceWatch } from "../adapters/os/systemd.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
-import { addCrash, noCrashes, chooseStableUptimeMs } from "../decisions/member/crashes.ts";
+import { addCrash, noCrashes, chooseStableUptimeMs } from "../cluster/crashHistory.ts";
 import { describeVanishedKeys } from "../decisions/recovery/lossNotices.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
 import { findFatalLine, hasEndedByRemoval } from "../cluster/fatalLine.ts";

@@ -18,7 +18,9 @@ const writer = `
 
 test("every write succeeds, the file is always whole, and a dead writer's copy is removed", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "etcd-two-writers-"));
-  t.after(() => rmSync(folder, { recursive: true }));
+  t.after(() => {
+    rmSync(folder, { recursive: true });
+  });
   const [dead, alive] = ["wanted.99999999-0123abcd.new", `wanted.${process.pid}-0123abcd.new`];
   for (const name of [dead, alive]) writeFileSync(join(folder, name), "");
   const args = ["--input-type=module", "--eval", writer, join(folder, "wanted")];

@@ -2,11 +2,7 @@
 
 import { z } from "zod";
 
-import {
-  crashHistorySchema,
-  noCrashes,
-  type CrashHistory,
-} from "../../decisions/member/crashes.ts";
+import { crashHistorySchema, noCrashes, type CrashHistory } from "../../cluster/crashHistory.ts";
 import { readFileIfExists, writeFileDurably } from "../os/files.ts";
 import { paths } from "../os/paths.ts";
 import { runOrThrow } from "../os/process.ts";

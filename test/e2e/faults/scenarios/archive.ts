@@ -46,8 +46,9 @@ export function archiveScenarios(): void {
         }
         return { at, inEffectAt: at };
       },
-      check: (_, { result }) =>
-        assert.ok(result.silenceSeconds <= 2, `${result.silenceSeconds} s without a write`),
+      check: (_, { result }) => {
+        assert.ok(result.silenceSeconds <= 2, `${result.silenceSeconds} s without a write`);
+      },
     });
   }
 }

@@ -60,7 +60,9 @@ export function etcdBugScenarios(): void {
       assert.doesNotMatch(await cluster.runCli("events"), /xxxx/);
       return { at, inEffectAt: now() };
     },
-    check: async ({ cluster }) => assert.deepEqual(await listCrashEvents(cluster, restoredAt), []),
+    check: async ({ cluster }) => {
+      assert.deepEqual(await listCrashEvents(cluster, restoredAt), []);
+    },
   });
 
   scenario({

@@ -26,7 +26,9 @@ const s3 = new FakeS3();
 before(async () => s3.start());
 const folder = mkdtempSync(`${tmpdir()}/notices-`);
 Object.assign(paths, { lossNotices: `${folder}/kept` });
-after(() => rmSync(folder, { recursive: true }));
+after(() => {
+  rmSync(folder, { recursive: true });
+});
 beforeEach(() => {
   rmSync(paths.lossNotices, { force: true });
   s3.objects.clear();

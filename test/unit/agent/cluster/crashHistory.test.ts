@@ -4,7 +4,7 @@ import {
   addCrash,
   findCrashLoop,
   noCrashes,
-} from "../../../../../scripts/agent/decisions/member/crashes.ts";
+} from "../../../../scripts/agent/cluster/crashHistory.ts";
 
 function crash(times: number, getCause: (at: number) => string = () => "boom") {
   let history = noCrashes;

@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 
-import type { EtcdCrashLoop } from "../../../../components/contract/api/agentResponses.ts";
+import type { EtcdCrashLoop } from "../../../components/contract/api/agentResponses.ts";
 
 export const crashHistorySchema = z.object({
   /** systemd's id of the last run that was examined. */
