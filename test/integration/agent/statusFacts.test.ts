@@ -71,17 +71,20 @@ test("a fact that cannot be read fails alone, and no setting stands in for it", 
 });
 
 test("members that were added by hand are listed, even one that costs the quorum", async () => {
-  const peerUrl = `https://${cluster.addressOf("m1")}:2390`;
-  const add = async (...flags: string[]) => {
+  // etcd derives an id from the URL and the second, and refuses the id of a removed member.
+  const [first = "", second = ""] = [2390, 2391].map(
+    (port) => `https://${cluster.addressOf("m1")}:${port}`,
+  );
+  const add = async (peerUrl: string, ...flags: string[]) => {
     await cluster.etcdctl("m1", "member", "add", "extra", `--peer-urls=${peerUrl}`, ...flags);
     const { health = "", etcdMembers = [] } = await runStatus();
     const { id = "", isLearner, peerUrls } = etcdMembers.find(({ name }) => name === "") ?? {};
     return { id, seen: [health.split(":")[0], etcdMembers.length, isLearner, peerUrls] };
   };
-  const learner = await add("--learner");
-  assert.deepEqual(learner.seen, ["healthy", 2, true, [peerUrl]]);
+  const learner = await add(first, "--learner");
+  assert.deepEqual(learner.seen, ["healthy", 2, true, [first]]);
   await cluster.etcdctl("m1", "member", "remove", learner.id);
-  assert.deepEqual((await add()).seen, ["no quorum", 2, false, [peerUrl]]);
+  assert.deepEqual((await add(second)).seen, ["no quorum", 2, false, [second]]);
 });
 
 test("an etcd that cannot be executed is told from one that restarts for another reason", async () => {
