@@ -1,3 +1,4 @@
+#!/bin/sh
 # Defragments one endpoint after another. Given them all, etcdctl would go on to the next after its
 # timeout, while the last is still at work. Arguments: the endpoints, then etcdctl with its flags.
 set -f
