@@ -112,17 +112,20 @@ function request(service: string, more: Partial<RawHttpRequest> = {}): RawHttpRe
   };
 }
 
-test("S3 refuses exactly the chosen machines, with its own error", () => {
+test("S3 refuses exactly the chosen machines, with its own error", async () => {
   const refusals = new S3OutageInjector();
   assert.equal(refusals.tryRefuse(request("s3")), undefined);
   refusals.set(["10.42.0.1"]);
-  const refused = refusals.tryRefuse(request("s3"));
+  const refused = await refusals.tryRefuse(request("s3"));
   assert.equal(refused?.status, 503);
   assert.match(refused.body.toString(), /<Code>ServiceUnavailable<\/Code>/);
   assert.equal(refusals.tryRefuse(request("ec2")), undefined);
   assert.equal(refusals.tryRefuse(request("s3", { sourceAddress: "10.42.0.2" })), undefined);
   refusals.set("all");
-  assert.equal(refusals.tryRefuse(request("s3", { sourceAddress: "10.42.0.2" }))?.status, 503);
+  assert.equal(
+    (await refusals.tryRefuse(request("s3", { sourceAddress: "10.42.0.2" })))?.status,
+    503,
+  );
   assert.equal(refusals.tryRefuse(request("s3", { fromMachine: false })), undefined);
   refusals.set([]);
   assert.equal(refusals.tryRefuse(request("s3")), undefined);
