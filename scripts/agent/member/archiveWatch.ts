@@ -88,7 +88,7 @@ async function lookForEntry(
 ): Promise<ArchiveLookResult> {
   try {
     const range = { after: buildArchiveStartKey(leader, entry, true), isPast: () => true };
-    const { objects, hasMore } = await bucket.list(bucketKeys.recentArchive(leader), range);
+    const { objects, hasMore } = await bucket.list(`${bucketKeys.recentArchive(leader)}g`, range);
     if (objects.length > 0 || hasMore) return "archived";
     // A listing needs neither the KMS key nor the permission to put, so try a get and a put too.
     const { emptyObjectSha256 } = await import("../archive/list.ts");
