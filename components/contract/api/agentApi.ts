@@ -86,7 +86,12 @@ export const agentCommands = {
   bootstrap: rolloutCommandSpec,
   preload: { timeoutSeconds: 200 },
   // Once the cluster is healthy, hashing follows deadlines of its own, which grow with the data.
-  verify: { timeoutSeconds: 3600, required: timeoutOption, answer: answers.verifyResponseSchema },
+  verify: {
+    timeoutSeconds: 3600,
+    dataPasses: 2 * 7,
+    required: timeoutOption,
+    answer: answers.verifyResponseSchema,
+  },
   replace: {
     // A member that gets its turn at the last moment still has to leave the load balancer.
     timeoutSeconds: unhealthyDetectionSeconds + 15,
@@ -99,7 +104,7 @@ export const agentCommands = {
   resize: {
     timeoutSeconds: 15,
     // A backup, and up to six members that receive and load the data.
-    dataPasses: 3 + 6 * 3,
+    dataPasses: 6 + 6 * 3,
     retriesS3: true,
     required: {
       members: new RegExp(`^${memberSpecPattern}(,${memberSpecPattern}){0,6}$`),
@@ -219,7 +224,7 @@ export const agentCommands = {
   backup: {
     timeoutSeconds: copyTimeoutSeconds,
     // It may have to wait for another backup.
-    dataPasses: 2 * 3,
+    dataPasses: 2 * 6,
     retriesS3: true,
     required: { reason: backupReasonPattern },
     answer: answers.backupResponseSchema,

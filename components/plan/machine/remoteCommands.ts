@@ -41,8 +41,8 @@ export const remoteCommandTimeouts = {
   verifySeconds: 90,
 } as const;
 
-/** Passes over the data: a start takes three, and so does a backup or the copy for a rejoin. */
-const rolloutDataPasses = { repair: 0, converge: 6, bootstrap: 6 } as const;
+/** Passes over the data: a start takes three, as does the copy for a rejoin, and a backup six. */
+const rolloutDataPasses = { repair: 0, converge: 9, bootstrap: 6 } as const;
 
 /** The member whose sshd to wait for. Values that contain shell syntax are refused. */
 export interface SshWaitTarget {

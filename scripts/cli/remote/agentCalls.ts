@@ -34,14 +34,12 @@ import { CommandRefusedError } from "../terminal/errors.ts";
 
 /**
  * systemd limits like those of etcd-upkeep.service: lower CPU priority than etcd, half the smallest
- * volume's write bandwidth, throttled above half of the memory, and killed first when out of
- * memory.
+ * volume's write bandwidth, and killed first when out of memory.
  */
 const lowPrioritySystemdFlags = [
   "Nice=15",
   "CPUWeight=10",
   "OOMScoreAdjust=500",
-  "MemoryHigh=50%",
   `Environment=NODE_OPTIONS=${lowPriorityNodeOption}`,
   `IOWriteBandwidthMax=${dataVolumeMountPoint} 60M`,
 ].flatMap((property) => ["--property", property]);

@@ -66,8 +66,8 @@ async function readLimitSeconds(operation: () => Promise<unknown>, bytes: number
 }
 
 const fullBytes = 8 * 2 ** 30;
-/** etcd reads an uncached database in pages of 4 KiB, and gp3 serves at most 3,000 a second. */
-const gp3PassSeconds = fullBytes / 4096 / 3000;
+/** etcd reads an uncached database in pages of 4 KiB, one at a time: 1,000 a second on gp3. */
+const gp3PassSeconds = fullBytes / 4096 / 1000;
 
 const restartEtcd = () => load("adapters/os/systemd").restartEtcd();
 const runRestartCommand = () => load("commands/handlers").commandHandlers.restart([]);

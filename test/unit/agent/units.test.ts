@@ -148,7 +148,7 @@ describe("etcd-upkeep", () => {
     const etcd = unit("etcd.service");
     expect([...etcd.values()].flat().some((value) => value.includes("upkeep"))).toBe(false);
     expect(Number(service.get("Service.CPUWeight")?.[0])).toBeLessThan(100);
-    expect(service.get("Service.MemoryMax")).toEqual(["50%"]);
+    expect([...service.keys()].filter((key) => key.includes("Memory"))).toEqual([]);
     expect(service.get("Service.OOMPolicy")).toEqual(["continue"]);
     // Of the 125 MB/s that every volume has.
     expect(service.get("Service.IOWriteBandwidthMax")).toEqual([`${dataVolumeMountPoint} 60M`]);

@@ -9,6 +9,7 @@ import type { RaftEntryId } from "../../cluster/logPosition.ts";
 import { BboltReader, MalformedDatabase, type BboltBucket } from "./bbolt.ts";
 import { isErrno } from "../os/files.ts";
 import { isInputFailure, runProgram } from "../os/process.ts";
+import { scaleTimeoutSeconds } from "../../../../components/contract/limits/dataTimeout.ts";
 
 /** The metadata of an etcd database file. */
 export interface DatabaseFacts {
@@ -187,8 +188,9 @@ export async function readEtcdutlVersion(program: string): Promise<string> {
  * out of time, or the machine failed
  */
 export async function checkDatabase(file: string, etcdFolder: string): Promise<string | undefined> {
-  const seconds = getCheckCpuLimitSeconds((await stat(file)).size);
-  const timeoutSeconds = 60 + 5 * seconds;
+  const { size } = await stat(file);
+  const seconds = getCheckCpuLimitSeconds(size);
+  const timeoutSeconds = scaleTimeoutSeconds(60 + seconds, size, 4);
   const program = join(etcdFolder, "etcdutl");
   await readEtcdutlVersion(program);
   const ran = await runProgram(

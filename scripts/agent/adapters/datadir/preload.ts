@@ -1,6 +1,6 @@
 /**
  * Reads the database into the page cache. etcd turns read-ahead off, so a scan of an uncached
- * database takes one I/O for each 4 KiB: 87 s for a GiB on gp3, against 8 s for a sequential read.
+ * database takes one I/O for each 4 KiB: 260 s for a GiB on gp3, against 8 s for a sequential read.
  */
 
 import { open } from "node:fs/promises";
@@ -8,13 +8,13 @@ import { open } from "node:fs/promises";
 import { paths } from "../os/paths.ts";
 
 /** Up to this size, gp3 delivers an uncached database page by page within two seconds. */
-export const smallDatabaseBytes = 20 * 2 ** 20;
+export const smallDatabaseBytes = 8 * 2 ** 20;
 
 const rusageBlockBytes = 512;
 
 /**
  * Reads this machine's database sequentially, and returns whether it was cached already. For another
- * member, or from a unit with a memory limit, use `requestPreload`.
+ * member, use `requestPreload`.
  */
 export async function preloadDatabase(): Promise<boolean> {
   const blocksBefore = process.resourceUsage().fsRead;

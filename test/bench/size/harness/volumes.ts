@@ -15,7 +15,7 @@ import { must } from "../../../e2e/lab/support.ts";
 import { eventually } from "../../../support/poll.ts";
 import { requireEtcdPid } from "./machines.ts";
 
-const gp3PerSecond = { reads: 3000, bytes: 125 * 2 ** 20 } as const;
+const gp3PerSecond = { reads: 1300, bytes: 125 * 2 ** 20 } as const;
 
 /** The writer brings the pages that it touches back at once. */
 const maxCachedMiB = 8;
