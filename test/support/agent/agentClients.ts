@@ -24,7 +24,7 @@ export function provideClients({ s3, uploads, ec2, ssm, cloudWatch }: TestClient
 
 /** What an agent knows of its machine. */
 export function buildMachineIdentity(agent: RootedAgent, member: string, s3: S3): Machine {
-  const clients = provideClients({ s3 });
+  const clients = provideClients({ s3, uploads: s3 });
   const bucket = new agent.Bucket(clients, "test-bucket");
   return { cluster: "test", member, region: "eu-central-1", clients, bucket };
 }

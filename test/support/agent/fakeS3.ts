@@ -1,13 +1,12 @@
 /** A small S3 server for the agent's tests. */
 
 import { createHash, randomUUID } from "node:crypto";
-import { createReadStream, createWriteStream, statSync } from "node:fs";
+import { createReadStream, appendFileSync, statSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { once } from "node:events";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
-import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { S3 } from "@aws-sdk/client-s3";
 import { Bucket } from "../../../scripts/agent/adapters/aws/s3.ts";
@@ -49,7 +48,7 @@ export class FakeS3 {
   /** Called with the key of each object that is asked for, before the answer. */
   asked: ((key: string) => void) | undefined;
   /**
-   * Objects that are too large for memory, as files. Uploads of 16 MiB or more go here, if there is
+   * Objects that are too large for memory, as files. Uploads in parts go here, if there is
    * a `folder`.
    */
   readonly files = new Map<string, string>();
@@ -62,9 +61,14 @@ export class FakeS3 {
   requests = 0;
   /** The agent's view of it. */
   readonly bucket = new Bucket(
-    { ...provideClients({}), s3: () => Promise.resolve(this.client) },
+    {
+      ...provideClients({}),
+      s3: () => Promise.resolve(this.client),
+      uploads: () => Promise.resolve(this.client),
+    },
     "bucket",
   );
+  readonly #uploads = new Map<string, { headers: object; parts: Buffer[] }>();
   #server: Server | undefined;
   #client: S3 | undefined;
 
@@ -117,13 +121,6 @@ export class FakeS3 {
     this.requests += 1;
     const url = new URL(request.url ?? "/", "http://s3");
     const key = decodeURIComponent(url.pathname.split("/").slice(2).join("/"));
-    if (this.folder !== undefined && Number(request.headers["content-length"]) >= 2 ** 24) {
-      const file = join(this.folder, randomUUID());
-      await pipeline(request, createWriteStream(file));
-      this.files.set(key, file);
-      response.setHeader("ETag", '"file"').end();
-      return;
-    }
     const body = await buffer(request);
     if (this.storeTakes > 0) await sleep(this.storeTakes);
     if (this.storeIsDown || this.refusals > 0) {
@@ -131,6 +128,8 @@ export class FakeS3 {
       sendS3Error(response, 503, "ServiceUnavailable");
     } else if (this.refuse(key)) {
       sendS3Error(response, 503, "SlowDown");
+    } else if (url.searchParams.has("uploads") || url.searchParams.has("uploadId")) {
+      this.#putInParts(key, body, url.searchParams, request, response);
     } else if (request.method === "PUT" && url.searchParams.has("tagging")) {
       this.#tag(key, body, response);
     } else if (request.method === "PUT") {
@@ -138,12 +137,18 @@ export class FakeS3 {
     } else if (key === "") {
       this.#list(url, response);
     } else {
-      if (request.method === "GET") this.asked?.(key);
-      this.#get(key, response);
+      if (request.method === "GET" && parseRange(request).start === 0) this.asked?.(key);
+      this.#get(key, request, response);
     }
   }
 
-  #put(key: string, body: Buffer, { headers }: IncomingMessage, response: ServerResponse): void {
+  #put(
+    key: string,
+    body: Buffer,
+    { headers }: Pick<IncomingMessage, "headers">,
+    response: ServerResponse,
+    answer = "",
+  ): void {
     const now = this.objects.get(key);
     const { "if-match": match, "if-none-match": none, "x-amz-checksum-sha256": checksum } = headers;
     if (checksum !== undefined && checksum !== createHash("sha256").update(body).digest("base64")) {
@@ -164,7 +169,36 @@ export class FakeS3 {
     this.objectMetadata.set(key, Object.fromEntries(metadata));
     this.puts.push(key);
     this.stored?.(key);
-    response.setHeader("ETag", computeEtag(body)).end();
+    response.setHeader("ETag", computeEtag(body)).end(answer);
+  }
+
+  #putInParts(
+    key: string,
+    body: Buffer,
+    query: URLSearchParams,
+    request: IncomingMessage,
+    response: ServerResponse,
+  ): void {
+    const id = query.get("uploadId") ?? randomUUID();
+    const upload = this.#uploads.get(id);
+    const completed = "<CompleteMultipartUploadResult/>";
+    if (upload === undefined) {
+      this.#uploads.set(id, { headers: request.headers, parts: [] });
+      response.end(
+        `<InitiateMultipartUploadResult><UploadId>${id}</UploadId></InitiateMultipartUploadResult>`,
+      );
+    } else if (request.method === "PUT") {
+      upload.parts[Number(query.get("partNumber")) - 1] = body;
+      response.setHeader("ETag", '"part"').end();
+    } else if (this.folder === undefined) {
+      const headers = { ...upload.headers, ...request.headers };
+      this.#put(key, Buffer.concat(upload.parts.splice(0)), { headers }, response, completed);
+    } else {
+      const file = join(this.folder, id);
+      for (const part of upload.parts.splice(0)) appendFileSync(file, part);
+      this.files.set(key, file);
+      response.end(completed);
+    }
   }
 
   #tag(key: string, body: Buffer, response: ServerResponse): void {
@@ -178,11 +212,11 @@ export class FakeS3 {
     response.end();
   }
 
-  #get(key: string, response: ServerResponse): void {
+  #get(key: string, request: IncomingMessage, response: ServerResponse): void {
     const file = this.files.get(key);
     if (file !== undefined) {
-      response.setHeader("ETag", '"file"').setHeader("Content-Length", statSync(file).size);
-      createReadStream(file).pipe(response);
+      response.setHeader("ETag", '"file"');
+      createReadStream(file, answerRange(request, response, statSync(file).size)).pipe(response);
       return;
     }
     const [next, made] = this.#seriesFrom(key, 1)[0] ?? [];
@@ -195,10 +229,8 @@ export class FakeS3 {
     for (const [name, value] of Object.entries(this.objectMetadata.get(key) ?? {}))
       response.setHeader(metadataPrefix + name, value);
     if (this.isReplicating) response.setHeader("x-amz-replication-status", "COMPLETED");
-    response
-      .setHeader("ETag", computeEtag(body))
-      .setHeader("Content-Length", body.length)
-      .end(body);
+    const { start, end } = answerRange(request, response, body.length);
+    response.setHeader("ETag", computeEtag(body)).end(body.subarray(start, end + 1));
   }
 
   /** The first objects of the series whose keys are not before a text. */
@@ -250,7 +282,26 @@ export function createS3Client(endpoint: string): S3 {
   });
 }
 
-const computeEtag = (body: Buffer): string => `"${createHash("md5").update(body).digest("hex")}"`;
+// Hashing a large object for each of its parts would take most of a test's time.
+const computeEtag = (body: Buffer): string =>
+  `"${createHash("md5")
+    .update(body.subarray(0, 2 ** 20))
+    .digest("hex")}"`;
+
+function parseRange({ headers }: IncomingMessage) {
+  const [start = 0, end = Infinity] = headers.range?.match(/\d+/g)?.map(Number) ?? [];
+  return { start, end };
+}
+
+/** Sets the headers for the requested range, and returns its first and last byte. */
+function answerRange(request: IncomingMessage, response: ServerResponse, size: number) {
+  const { start, end: wanted } = parseRange(request);
+  const end = Math.min(wanted, size - 1);
+  response.setHeader("Content-Length", end + 1 - start);
+  if (wanted < Infinity)
+    response.setHeader("Content-Range", `bytes ${start}-${end}/${size}`).statusCode = 206;
+  return { start, end };
+}
 
 function sendS3Error(response: ServerResponse, status: number, code: string): void {
   response.statusCode = status;

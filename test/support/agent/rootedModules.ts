@@ -3,6 +3,7 @@
  * its bucket, whose errors are told apart by their class. Tests import all others directly.
  */
 
+export * from "../../../scripts/agent/adapters/aws/clients.ts";
 export * from "../../../scripts/agent/adapters/aws/recordStore.ts";
 export * from "../../../scripts/agent/adapters/aws/reportStore.ts";
 export * from "../../../scripts/agent/adapters/aws/s3.ts";

@@ -56,12 +56,16 @@ export function createAwsClients(region: string): {
   readonly ssm: () => Promise<SSMClient>;
   readonly cloudWatch: () => Promise<CloudWatchClient>;
 } {
-  const s3 = (changes: Partial<typeof multipartUploadTimeouts>): (() => Promise<S3Client>) =>
+  const s3 = (
+    changes: Partial<typeof multipartUploadTimeouts>,
+    maxAttempts = awsClientDefaults.maxAttempts,
+  ): (() => Promise<S3Client>) =>
     memoizeAsync(async () => {
       const { S3Client } = await import("./sdk/s3.ts");
       const client = new S3Client({
         region,
         ...awsClientDefaults,
+        maxAttempts,
         requestHandler: { ...awsClientDefaults.requestHandler, ...changes },
         // Only the checksums that S3 requires: TLS and our own hashes already protect the content.
         requestChecksumCalculation: "WHEN_REQUIRED",
@@ -76,7 +80,8 @@ export function createAwsClients(region: string): {
     });
   return {
     s3: s3({}),
-    uploads: s3(multipartUploadTimeouts),
+    // Many attempts, because one part that fails for good costs the whole upload.
+    uploads: s3(multipartUploadTimeouts, 10),
     ec2: memoizeAsync(async () => {
       const { EC2Client } = await import("./sdk/ec2.ts");
       return new EC2Client({ region, ...awsClientDefaults });

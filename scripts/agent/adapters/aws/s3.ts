@@ -1,6 +1,6 @@
 /** Reads, writes, lists and tags objects in the cluster's bucket. */
 
-import { createHash } from "node:crypto";
+import { createHash, type Hash } from "node:crypto";
 import { createReadStream, createWriteStream } from "node:fs";
 import { rename, rm, stat } from "node:fs/promises";
 import { Readable } from "node:stream";
@@ -13,15 +13,19 @@ import { s3TransferTimeoutMs, type AwsClients } from "./clients.ts";
 import { getHttpStatus } from "./throttling.ts";
 import { listObjects, maxListedKeys, type ObjectKeyRange, type ObjectListing } from "./listing.ts";
 import { BadObjectError, type ObjectStore, type PutCondition } from "./objectStore.ts";
+import { partsInFlight, streamObjectParts, type ObjectRange } from "./partedDownload.ts";
 
-/** The largest file for a single put, and the part size for larger files, in bytes. */
-const uploadSizeLimits = { put: 5 * 2 ** 30, part: 16 * 2 ** 20 };
+/** The largest file for a single put, and the part size for larger files and for downloads, in bytes. */
+const uploadSizeLimits = { put: 16 * 2 ** 20, part: 8 * 2 ** 20 };
 
 /** The longest text object that is read into memory. No agent writes a longer one. */
 const maxTextObjectBytes = 4 * 2 ** 20;
 
 /** No database is larger: etcd's quota is 8 GiB at most. */
 const maxDatabaseBytes = 10 * 2 ** 30;
+
+/** Gets the share of a transfer that is done, from 0 to 1. */
+export type ReportProgress = (share: number) => void;
 
 /** The cluster's S3 bucket, accessed with the machine's role. */
 export class Bucket implements ObjectStore {
@@ -92,10 +96,10 @@ export class Bucket implements ObjectStore {
     return list.Contents?.[0]?.Key === Prefix;
   }
 
-  async #object(key: string): Promise<GetObjectCommandOutput> {
+  async #object(key: string, range: ObjectRange = {}): Promise<GetObjectCommandOutput> {
     const { GetObjectCommand } = await import("./sdk/s3.ts");
     const s3 = await this.#clients.s3();
-    return this.#found(key, () => s3.send(new GetObjectCommand(this.#named(key))));
+    return this.#found(key, () => s3.send(new GetObjectCommand({ ...this.#named(key), ...range })));
   }
 
   async get(key: string): Promise<{ text: string; etag: string } | undefined> {
@@ -175,7 +179,15 @@ export class Bucket implements ObjectStore {
   async upload(
     key: string,
     file: string,
-    { sha256, metadata }: { readonly sha256: string; readonly metadata?: Record<string, string> },
+    {
+      sha256,
+      metadata,
+      onProgress,
+    }: {
+      readonly sha256: string;
+      readonly metadata?: Record<string, string>;
+      readonly onProgress?: ReportProgress;
+    },
   ): Promise<"done" | "refused"> {
     const { size } = await stat(file);
     const object = {
@@ -191,7 +203,10 @@ export class Bucket implements ObjectStore {
           ? this.#inParts({
               ...object,
               ...this.#headers(tags),
-              Body: Readable.from(streamVerifiedFile(file, sha256)),
+              Body: Readable.from(
+                streamVerifiedFile(file, sha256, (bytes) => onProgress?.(bytes / size)),
+                { objectMode: false },
+              ),
             })
           : this.#inOne(key, file, {
               ...object,
@@ -262,8 +277,7 @@ export class Bucket implements ObjectStore {
       (getHttpStatus(error) ?? 500) >= 500 && !abortSignal.aborted && !wasRetried(error);
     const pausesMs = [250, 1000, 4000, 10_000, 15_000];
     return withRetries({ pausesMs, isTransient }, async (retries) => {
-      // Perhaps only the answer was lost. Sending gigabytes again to find out would prolong an
-      // outage.
+      // Perhaps only the answer was lost.
       if (retries > 0 && (await this.#isListed(key))) return "refused";
       const put = new PutObjectCommand({ ...object, Body: createReadStream(file) });
       await s3.send(put, { requestTimeout: s3TransferTimeoutMs, abortSignal });
@@ -282,7 +296,7 @@ export class Bucket implements ObjectStore {
       client,
       params: object,
       partSize: this.#sizes.part,
-      queueSize: 2,
+      queueSize: partsInFlight,
       leavePartsOnError: true,
     });
     const timer = setTimeout(() => void upload.abort(), s3TransferTimeoutMs);
@@ -303,8 +317,14 @@ export class Bucket implements ObjectStore {
     sha256: string,
     file: string,
     maxBytes = maxDatabaseBytes,
+    onProgress?: ReportProgress,
   ): Promise<void> {
-    const object = await this.#object(key).catch((error: unknown) => {
+    const hash = createHash("sha256");
+    const target = createWriteStream(`${file}.new`, { highWaterMark: 2 ** 20 });
+    await pipeline(this.#stream(key, hash, maxBytes, onProgress), target, {
+      signal: AbortSignal.timeout(s3TransferTimeoutMs),
+    }).catch(async (error: unknown) => {
+      await rm(`${file}.new`, { force: true });
       // The object is encrypted with a key that only its writer knows (SSE-C), as a compromised
       // member may do.
       if (error instanceof Error && error.name === "InvalidRequest") {
@@ -312,16 +332,6 @@ export class Bucket implements ObjectStore {
       }
       if (!isNoSuchKey(error)) throw error;
       throw new BadObjectError(`${key} does not exist`, { cause: error });
-    });
-    const hash = createHash("sha256");
-    const body = getBodyStream(object, key);
-    if ((object.ContentLength ?? 0) > maxBytes) {
-      body.destroy();
-      throw new BadObjectError(`${key} is far larger than expected`);
-    }
-    body.on("data", (chunk: Buffer) => hash.update(chunk));
-    await pipeline(body, createWriteStream(`${file}.new`), {
-      signal: AbortSignal.timeout(s3TransferTimeoutMs),
     });
     const actual = hash.digest("hex");
     if (actual !== sha256) {
@@ -332,13 +342,32 @@ export class Bucket implements ObjectStore {
   }
 
   /** Hash of an object's content; the content is not kept. */
-  async hashOf(key: string): Promise<string> {
-    const object = await this.#object(key);
+  async hashOf(key: string, onProgress?: ReportProgress): Promise<string> {
     const hash = createHash("sha256");
-    await pipeline(getBodyStream(object, key), hash, {
+    await pipeline(this.#stream(key, undefined, Infinity, onProgress), hash, {
       signal: AbortSignal.timeout(s3TransferTimeoutMs),
     });
     return hash.digest("hex");
+  }
+
+  async *#stream(
+    key: string,
+    hash: Hash | undefined,
+    maxBytes: number,
+    onProgress?: ReportProgress,
+  ): AsyncGenerator<Buffer> {
+    let [size, done] = [0, 0];
+    const checkSize = (bytes: number): void => {
+      if (bytes > maxBytes) throw new BadObjectError(`${key} is far larger than expected`);
+      size = bytes;
+    };
+    const get = (range: ObjectRange): Promise<GetObjectCommandOutput> => this.#object(key, range);
+    for await (const chunk of streamObjectParts(get, this.#sizes.part, checkSize)) {
+      hash?.update(chunk);
+      done += chunk.length;
+      onProgress?.(done / size);
+      yield chunk;
+    }
   }
 
   /** An object's size and metadata. */
@@ -411,9 +440,15 @@ export class Bucket implements ObjectStore {
  * Reads a file in pieces, and throws before the last one if the content is wrong, so that the
  * upload is never completed.
  */
-async function* streamVerifiedFile(file: string, sha256: string): AsyncGenerator<Buffer> {
+async function* streamVerifiedFile(
+  file: string,
+  sha256: string,
+  onRead: (bytes: number) => void,
+): AsyncGenerator<Buffer> {
   const hash = createHash("sha256");
-  for await (const chunk of createReadStream(file)) {
+  const stream = createReadStream(file, { highWaterMark: 2 ** 20 });
+  for await (const chunk of stream) {
+    onRead(stream.bytesRead);
     hash.update(chunk as Buffer);
     yield chunk as Buffer;
   }
@@ -421,14 +456,6 @@ async function* streamVerifiedFile(file: string, sha256: string): AsyncGenerator
   if (actual !== sha256) {
     throw new Error(`${file} should have the hash ${sha256}, but has ${actual}`);
   }
-}
-
-function getBodyStream({ Body }: { Body?: unknown }, key: string): Readable {
-  if (Body === undefined) {
-    throw new Error(`the bucket returned ${key} without content`);
-  }
-  // In Node a body is always a stream.
-  return Body as Readable;
 }
 
 /** The role may list, so S3 answers 404 and not 403 for a missing object. */

@@ -1,0 +1,59 @@
+/** Reads an object in parts, several at a time. The SDK has such means only for uploads. */
+
+import type { Readable } from "node:stream";
+
+import type { GetObjectCommandInput, GetObjectCommandOutput } from "@aws-sdk/client-s3";
+
+import { isOperationalError, withRetries } from "../../../../components/contract/util/retry.ts";
+import { getHttpStatus } from "./throttling.ts";
+
+/** Each is held in memory until those before it are done. */
+export const partsInFlight = 4;
+
+export type ObjectRange = Pick<GetObjectCommandInput, "Range" | "IfMatch">;
+
+const partRetryPolicy = {
+  pausesMs: [250, 1000, 4000, 10_000, 15_000],
+  isTransient: (error: unknown) =>
+    (getHttpStatus(error) ?? 500) >= 500 && isOperationalError(error),
+};
+
+/**
+ * Yields an object's content in order. A broken connection costs one part.
+ *
+ * @param onSize gets the object's size before any content is read, and may throw
+ */
+export async function* streamObjectParts(
+  get: (range: ObjectRange) => Promise<GetObjectCommandOutput>,
+  partBytes: number,
+  onSize: (bytes: number) => void,
+): AsyncGenerator<Buffer> {
+  const formatRange = (from: number): string => `bytes=${from}-${from + partBytes - 1}`;
+  const first = await get({ Range: formatRange(0) }).catch((error: unknown) => {
+    // An empty object has no range.
+    if (getHttpStatus(error) === 416) return get({});
+    throw error;
+  });
+  const size = Number(first.ContentRange?.split("/")[1] ?? first.ContentLength ?? 0);
+  try {
+    onSize(size);
+  } catch (error) {
+    (first.Body as Readable | undefined)?.destroy();
+    throw error;
+  }
+  const readPart = (from: number): Promise<Buffer[]> =>
+    withRetries(partRetryPolicy, async (retries) => {
+      const range = { Range: formatRange(from), IfMatch: first.ETag };
+      const { Body } = from === 0 && retries === 0 ? first : await get(range);
+      // In Node a body is always a stream.
+      return (Body as Readable).toArray() as Promise<Buffer[]>;
+    });
+  const pending: Promise<Buffer[]>[] = [];
+  for (let from = 0; from < size || from === 0; from += partBytes) {
+    const part = readPart(from);
+    // A part's failure is thrown when its turn comes.
+    part.catch(() => undefined);
+    if (pending.push(part) === partsInFlight) yield* (await pending.shift()) ?? [];
+  }
+  for (const part of pending) yield* await part;
+}
