@@ -196,7 +196,8 @@ export function defineBackupAlarms({ monitoring, backup }: AlarmSettings): Alarm
     {
       key: "drill-failed",
       severity: AlarmSeverity.critical,
-      meaning: "The newest backup, or the log after it, failed its restore drill.",
+      meaning:
+        "The newest backup, or the log after it, failed its restore drill. Or the backup is unproven, because its check could not finish.",
       action:
         "`etcd-cluster status` shows the backup that failed, and the newest good one. Run `etcd-cluster backup create`: the drill is repeated after an hour if there is a newer backup. If that fails too, save a snapshot by hand and compare the members (`etcd-cluster verify`).",
       metric: "drillOk",

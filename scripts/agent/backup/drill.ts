@@ -21,7 +21,11 @@ import { paths } from "../adapters/os/paths.ts";
 import { assertFreeSpace, withWorkFolder } from "../adapters/volume/scratch.ts";
 import type { BackupInfo } from "../cluster/backupKey.ts";
 import type { KeyCountAndHash } from "../cluster/memberList.ts";
-import { compareRestoredKeys, type DrillResult } from "../decisions/backup/drill.ts";
+import {
+  checkDrillMemory,
+  compareRestoredKeys,
+  type DrillResult,
+} from "../decisions/backup/drill.ts";
 import {
   readBackupMetadata,
   fetchBackup,
@@ -31,6 +35,7 @@ import {
   checkDownloadedFile,
 } from "./store.ts";
 import { hashLiveKeys } from "../consistency/liveHash.ts";
+import { readMachineMemoryMiB } from "../adapters/machine/memory.ts";
 
 export interface RestoreDrillContext {
   readonly machine: Machine;
@@ -97,6 +102,10 @@ async function testRestoreBackup(
   if (bytes > 2 * quotaBytes) {
     throw new BadObjectError(`${backup.key} is larger than the database can be`);
   }
+  // A backup includes the free pages, which are only copied.
+  const dataBytes = Math.min(bytes, (await etcd.status()).dbInUseBytes);
+  const shortage = checkDrillMemory(dataBytes, readMachineMemoryMiB(config));
+  if (shortage !== undefined) throw new Error(shortage);
   // Two copies: the downloaded backup, and the data directory restored from it.
   await assertFreeSpace({ dbBytes: bytes, quotaBytes, copies: 2 });
   return withWorkFolder("drill", async (folder) => {

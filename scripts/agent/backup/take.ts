@@ -9,8 +9,8 @@ import {
 import { backupReasonPattern } from "../../../components/contract/api/agentApi.ts";
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { rewriteRecordForReplication } from "../adapters/aws/recordStore.ts";
-import { readDatabase, type DatabaseFacts } from "../adapters/datadir/database.ts";
-import { verifySnapshotFile } from "../adapters/datadir/snapshotFile.ts";
+import { checkDatabase, readDatabase, type DatabaseFacts } from "../adapters/datadir/database.ts";
+import { verifySnapshotHash } from "../adapters/datadir/snapshotFile.ts";
 import { withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { saveSnapshot } from "../adapters/etcd/snapshot.ts";
 import { loadApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
@@ -25,12 +25,25 @@ import { buildBackupKey, parseBackupKey, type BackupInfo } from "../cluster/back
 import type { VolumeMarker } from "../cluster/volumeMarker.ts";
 import { hashLiveKeys } from "../consistency/liveHash.ts";
 import { buildCopyMetadata } from "./store.ts";
+import { NonRetryableError } from "../../../components/contract/util/retry.ts";
 
 /** How long to wait for another backup on this machine to finish. */
-const backupLockWaitSeconds = scaleTimeoutSeconds(900, maxQuotaBytes, 3);
+const backupLockWaitSeconds = scaleTimeoutSeconds(900, maxQuotaBytes, 6);
 
 /** Generous, because another agent may have this member hash its keys. */
 const etcdCallTimeoutMs = 60_000;
+
+/** A backup is in the bucket, but its check did not finish. No upgrade or resize may rely on it. */
+export class UnprovenBackupError extends NonRetryableError {
+  readonly backup: BackupInfo;
+
+  constructor(backup: BackupInfo, reason: string) {
+    super(
+      `${backup.key} is uploaded, but unproven: ${reason}. If memory is short, set a larger instanceType`,
+    );
+    this.backup = backup;
+  }
+}
 
 /**
  * Takes a backup of this machine's member, leader or not, and uploads it under a new name. It
@@ -63,7 +76,8 @@ async function snapshotAndUpload(machine: Machine, reason: string): Promise<Back
     return withWorkFolder("backup", async (folder) => {
       const file = join(folder, "snapshot.db");
       await withFailpoints("backup:snapshot", () => saveSnapshot(config.address, file));
-      const sha256 = await verifySnapshotFile(file, paths.etcdFolder);
+      const sha256 = await verifySnapshotHash(file);
+      const doubt = await checkSnapshotPages(file);
       const facts = await readDatabase(file);
       const backup = describeSnapshotAsBackup(machine.member, marker, facts, sha256);
       const metadata = {
@@ -77,9 +91,22 @@ async function snapshotAndUpload(machine: Machine, reason: string): Promise<Back
       await rewriteRecordForReplication(machine.bucket).catch((error: unknown) => {
         logLine(`the cluster record was not written again: ${describeError(error)}`);
       });
+      if (doubt !== undefined) throw new UnprovenBackupError(backup, doubt);
       return backup;
     });
   });
+}
+
+/** Throws for damage. Returns why the check could not finish, if it could not. */
+async function checkSnapshotPages(file: string): Promise<string | undefined> {
+  let damage: string | undefined;
+  try {
+    damage = await checkDatabase(file, paths.etcdFolder);
+  } catch (error) {
+    return describeError(error);
+  }
+  if (damage !== undefined) throw new Error(`the snapshot is damaged: ${damage}`);
+  return undefined;
 }
 
 /**

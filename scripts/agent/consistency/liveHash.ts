@@ -1,26 +1,66 @@
-/** Counts and hashes this member's live keys, for a restored backup to be compared with. */
+/** Counts and hashes the live keys, for a restored backup to be compared with. */
+
+import { isDeepStrictEqual } from "node:util";
 
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
-import { readAgentTls, type EtcdEndpoint } from "../adapters/etcd/client.ts";
+import { readAgentTls, withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { computeHashTimeoutMs, withHashLock } from "./hashLock.ts";
 import { requestPreload } from "../adapters/etcd/preloadRequests.ts";
+import { describeError, logLine } from "../adapters/os/log.ts";
 import type { KeyCountAndHash } from "../cluster/memberList.ts";
+import { quorumSize, type RosterMember } from "../cluster/record.ts";
 
-/** Throws if the revision is compacted, or if hashing might let clients' leases expire. */
+const followerCallTimeoutMs = 15_000;
+
+/**
+ * A leader applies no write and renews no lease while it hashes, so it asks its followers, one at a
+ * time. It takes only a hash that a majority has, or one wrong follower would condemn a good backup.
+ * Throws if there is none, if the revision is compacted, or if clients' leases might expire.
+ */
 export async function hashLiveKeys(
   etcd: EtcdEndpoint,
   { member, address }: MemberConfig,
   revision: bigint,
 ): Promise<KeyCountAndHash> {
+  const { id, leader } = await etcd.status();
+  const voters = (await etcd.memberList()).members.filter(({ isLearner }) => !isLearner);
+  if (leader !== id || voters.length < 3) {
+    return hashMemberKeys(etcd, { name: member, address }, revision);
+  }
+  const hashes: KeyCountAndHash[] = [];
+  for (const { name, peerUrls } of voters.filter((each) => each.id !== id)) {
+    try {
+      const follower = { name, address: new URL(peerUrls[0] ?? "").hostname };
+      const hash = await withEtcdClient(follower.address, followerCallTimeoutMs, (client) =>
+        hashMemberKeys(client, follower, revision, { needsCache: true }),
+      );
+      hashes.push(hash);
+      const equal = hashes.filter((each) => isDeepStrictEqual(each, hash));
+      if (equal.length >= quorumSize(voters.length)) return hash;
+    } catch (error) {
+      logLine(`${name} gives no hash of revision ${revision}: ${describeError(error)}`);
+    }
+  }
+  throw new Error(`too few followers have the same hash: ${JSON.stringify(hashes)}`);
+}
+
+async function hashMemberKeys(
+  etcd: EtcdEndpoint,
+  member: RosterMember,
+  revision: bigint,
+  { needsCache = false } = {},
+): Promise<KeyCountAndHash> {
+  await etcd.linearizableRead();
   const keys = await etcd.keyCount(revision);
   const tls = await readAgentTls();
   const { dbSizeBytes } = await etcd.status();
-  const isCached = await requestPreload({ name: member, address }, dbSizeBytes, tls);
-  return withHashLock([address], dbSizeBytes, tls, async () => {
+  const isCached = await requestPreload(member, dbSizeBytes, tls);
+  if (needsCache && !isCached) throw new Error("hashing from disk would hold up its clients");
+  return withHashLock([member.address], dbSizeBytes, tls, async () => {
     const { id, leader } = await etcd.status();
     if (!isCached && leader === id) {
       throw new Error(
-        `${member} is the leader, and would renew no lease while it hashes from disk`,
+        `${member.name} is the leader, and would renew no lease while it hashes from disk`,
       );
     }
     return { keys, ...(await etcd.hashKv(revision, computeHashTimeoutMs(dbSizeBytes))) };

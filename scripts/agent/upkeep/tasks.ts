@@ -17,7 +17,7 @@ import { listDivergedCopies } from "../adapters/volume/divergedCopies.ts";
 import { removeWorkFolder } from "../adapters/volume/scratch.ts";
 import { tagArchiveForExpiry } from "../archive/list.ts";
 import { isBackupCopied, tagBackupsForExpiry } from "../backup/store.ts";
-import { takeBackup } from "../backup/take.ts";
+import { takeBackup, UnprovenBackupError } from "../backup/take.ts";
 import type { BackupInfo } from "../cluster/backupKey.ts";
 import { trackLogGrowth } from "../decisions/backup/backupSchedule.ts";
 import { formatDrillResult, type DrillResult } from "../decisions/backup/drill.ts";
@@ -34,7 +34,12 @@ import { isUpdateLockHeld, withUpdateLock } from "../rollout/updateLock.ts";
 import { syncAuthIfDue, isAuthSyncDue } from "./accessTask.ts";
 import { runDefragAction } from "./defragment.ts";
 import { requireSpaceToDefragment } from "./freeSpace.ts";
-import { readUpkeepState, writeUpkeepState, type UpkeepState } from "./upkeepState.ts";
+import {
+  explainUnprovenBackup,
+  readUpkeepState,
+  writeUpkeepState,
+  type UpkeepState,
+} from "./upkeepState.ts";
 import { trackBackupCopy, type BackupCopyState } from "./backupCopy.ts";
 import { trackDataLoss } from "./dataLoss.ts";
 import { computeMetricValues, publishMetrics } from "./metrics.ts";
@@ -181,7 +186,11 @@ class UpkeepRun {
     const { since = view.now, counters, newest, own, drilled } = this.#state;
     const earlier = { since, counters, newestAt: newest?.takenAt, ownAt: own?.at, copy, dataLoss };
     const drills = runsRegularDrills(view, this.#state) ? { drilled } : undefined;
-    await publishMetrics(this.#machine.clients, computeMetricValues(view, earlier, drills));
+    const doubt = explainUnprovenBackup(this.#state) !== undefined && { drillOk: false };
+    await publishMetrics(this.#machine.clients, {
+      ...computeMetricValues(view, earlier, drills),
+      ...doubt,
+    });
     const seen = view.counters === undefined ? {} : { counters: view.counters };
     this.#state = { ...this.#state, ...seen };
   }
@@ -216,7 +225,12 @@ class UpkeepRun {
     if (due === undefined) {
       return;
     }
-    const backup = await takeBackup(this.#machine, due);
+    const backup = await takeBackup(this.#machine, due).catch((error: unknown) => {
+      if (!(error instanceof UnprovenBackupError)) throw error;
+      this.#state.unproven = { key: error.backup.key, reason: error.message.slice(0, 2000) };
+      logLine(error.message);
+      return error.backup;
+    });
     this.#newest = backup;
     this.#did(`backup ${backup.key}`);
     this.#state.newestSeen[backup.member] = backup.key;
@@ -233,7 +247,11 @@ class UpkeepRun {
     const { member, bucket } = this.#machine;
     const proven = findProvenBackup(view, this.#state)?.rank ?? thinned?.proven;
     const newest = newestSeen[member] ?? "";
-    if (proven === undefined || newest === "") {
+    if (
+      proven === undefined ||
+      newest === "" ||
+      explainUnprovenBackup(this.#state, newest) !== undefined
+    ) {
       return;
     }
     const now = { newest, proven, keepLast: view.config.backup.keepLast };

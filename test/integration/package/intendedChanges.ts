@@ -32,7 +32,7 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
     {
       op: "update",
       type: "aws:cloudwatch/metricAlarm:MetricAlarm",
-      names: /-(no-leader|possible-data-loss)$/,
+      names: /-(no-leader|drill-failed|possible-data-loss)$/,
       only: ["alarmDescription"],
       reason: "their texts name one more cause",
     },

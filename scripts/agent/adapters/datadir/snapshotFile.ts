@@ -4,23 +4,8 @@ import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { open } from "node:fs/promises";
 
-import { checkDatabase } from "./database.ts";
-
 /** Length of the SHA-256 that etcd appends to a snapshot. */
 export const snapshotHashBytes = 32;
-
-/**
- * Checks that a snapshot is complete: its SHA-256, and every page of the database. Returns the
- * file's hash; throws when the snapshot is damaged.
- */
-export async function verifySnapshotFile(file: string, etcdFolder: string): Promise<string> {
-  const sha256 = await verifySnapshotHash(file);
-  const damage = await checkDatabase(file, etcdFolder);
-  if (damage !== undefined) {
-    throw new Error(`the snapshot is damaged: ${damage}`);
-  }
-  return sha256;
-}
 
 /**
  * Hash of a snapshot file; throws when the SHA-256 at its end does not match. Reads the file once,
@@ -56,7 +41,7 @@ export async function verifySnapshotHash(file: string): Promise<string> {
  */
 export async function appendSnapshotHash(database: string): Promise<string> {
   const content = createHash("sha256");
-  for await (const chunk of createReadStream(database)) {
+  for await (const chunk of createReadStream(database, { highWaterMark: 2 ** 20 })) {
     content.update(chunk as Buffer);
   }
   const whole = content.copy();

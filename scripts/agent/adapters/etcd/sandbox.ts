@@ -19,10 +19,10 @@ const keptOutputLength = 2 ** 22;
 
 const isolationPrefix = ["unshare", "--net", "--", "setpriv", "--pdeathsig", "KILL", "--"];
 
-/** etcd's garbage must not fill the systemd unit's memory, which it shares with this process. */
+/** etcd's garbage must leave room for the member's own etcd, and for the page cache. */
 function computeGoMemoryLimit(): string {
   const bytes = Math.min(process.constrainedMemory() || Infinity, totalmem());
-  return String(Math.floor(0.6 * bytes));
+  return String(Math.floor(0.4 * bytes));
 }
 
 export interface SandboxFolders {

@@ -4,6 +4,7 @@ import { z } from "zod";
 
 import type { BackupInfo } from "../../cluster/backupKey.ts";
 import type { KeyCountAndHash } from "../../cluster/memberList.ts";
+import { computeEtcdBudgetMiB } from "../../../../components/contract/limits/memory.ts";
 
 const epochMsSchema = z.int().min(0);
 
@@ -137,6 +138,15 @@ export function isDrillDue(situation: DrillScheduleFacts): boolean {
   const isOpen =
     last.log?.kind === "untried" || (!hasDrillPassed(last) && newest.key !== last.newest);
   return isOpen && age >= Math.min(1, everyHours) * hourMs;
+}
+
+/** Data that cannot stay in the page cache would keep a drill reading page by page for hours. */
+export function checkDrillMemory(dataBytes: number, machineMiB: number): string | undefined {
+  const dataMiB = Math.round(dataBytes / 2 ** 20);
+  const budgetMiB = Math.round(computeEtcdBudgetMiB(machineMiB));
+  return dataMiB > budgetMiB
+    ? `${dataMiB} MiB of data do not fit in the ${budgetMiB} MiB of memory that a drill can use: set a larger instanceType`
+    : undefined;
 }
 
 const drillComparisonLabels = {

@@ -4,6 +4,7 @@ import { getRecordedKeyHash } from "../../../../../scripts/agent/backup/store.ts
 import { buildBackupKey, type BackupInfo } from "../../../../../scripts/agent/cluster/backupKey.ts";
 import type { KeyCountAndHash } from "../../../../../scripts/agent/cluster/memberList.ts";
 import {
+  checkDrillMemory,
   compareRestoredKeys,
   isDrillDue,
   hasDrillPassed,
@@ -147,4 +148,11 @@ describe("a drill is due", () => {
     expect(hasDrillPassed(bad)).toBe(false);
     expect(hasDrillPassed({ ...last, newest: backup(1, 43).key })).toBe(false);
   });
+});
+
+test("a drill is refused only for data that cannot stay in memory", () => {
+  expect(checkDrillMemory(2 ** 30, 2048)).toBeUndefined();
+  expect(checkDrillMemory(1.8 * 2 ** 30, 2048)).toBe(
+    "1843 MiB of data do not fit in the 1664 MiB of memory that a drill can use: set a larger instanceType",
+  );
 });
