@@ -98,6 +98,13 @@ Promise.all = (values: Iterable<unknown>) => {
     : awaitAllPromises(all);
 };
 
+// Coroutines run only when they are awaited, so there is none in the background to wait for.
+const settleAllPromises = Promise.allSettled.bind(Promise);
+Promise.allSettled = (values: Iterable<unknown>) => {
+  const all = [...values];
+  return all.some((each) => each instanceof Coroutine) ? done([]) : settleAllPromises(all);
+};
+
 /** The result of an async function that has nothing to wait for. */
 export function done<T>(value: T): Promise<T> {
   const body = (function* () {

@@ -99,8 +99,10 @@ export async function snapshotSurvivorData(
   const { workFolder, etcdFolder, log } = options;
   return withReplayedDatabase(options, async (database, last) => {
     await options.afterReplay?.(database);
-    const found = await verifyReplayedDatabase(database, last, etcdFolder);
-    const sha256 = await appendSnapshotHash(database);
+    const [found, sha256] = await Promise.all([
+      verifyReplayedDatabase(database, last, etcdFolder),
+      appendSnapshotHash(database),
+    ]);
     const file = `${workFolder}.db`;
     await rename(database, file);
     await syncFolder(dirname(file));

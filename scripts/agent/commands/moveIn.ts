@@ -52,6 +52,8 @@ export async function prepareMigrationSource(
       revision: number,
     ): Promise<PrepareRestoreAnswer> => {
       if ((await stat(snapshot.file)).size > getQuotaBytes(config)) return {};
+      const damage = await checkDatabase(snapshot.file, workDir.etcdFolder);
+      if (damage !== undefined) throw new Error(`the prepared data is damaged: ${damage}`);
       const source = await uploadAndVerifySource({ machine }, snapshot, rank, workDir.folder);
       return savePreparedSource({ ...source, above: revision + migrationRevisionBump });
     };

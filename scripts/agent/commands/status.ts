@@ -24,12 +24,18 @@ import { cacheAsync, memoizeAsync } from "../adapters/os/memoize.ts";
 import { ProgramFailed, runProgram } from "../adapters/os/process.ts";
 import { EtcdServiceWatch, type ServiceState } from "../adapters/os/systemd.ts";
 import { hasDefragmentationFile } from "../upkeep/defragment.ts";
-import { readNoSpaceState, readUpkeepState, type UpkeepState } from "../upkeep/upkeepState.ts";
+import {
+  explainUnprovenBackup,
+  readNoSpaceState,
+  readUpkeepState,
+  type UpkeepState,
+} from "../upkeep/upkeepState.ts";
 import { queryEtcdStatus } from "./etcdStatus.ts";
 import { getDnsFailure } from "../adapters/aws/dns.ts";
 import { fullRootDiskMessage, isRootDiskFull } from "../adapters/os/rootDisk.ts";
 import { readCrashHistory } from "../adapters/machine/crashes.ts";
 import { findCrashLoop } from "../cluster/crashHistory.ts";
+import { describeRecoveryStep } from "../adapters/machine/recoveryStep.ts";
 
 type StatusAnswer = AgentResponse<"status">;
 
@@ -122,6 +128,7 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
       : "an update asks for a reboot: set rebootForUpdates, and run `pulumi up`";
   const isRootFull = (await settle("rootDisk", isRootDiskFull())) === true;
   const notices = [
+    (await settle("recoveryStep", describeRecoveryStep())) ?? [],
     isRootFull ? fullRootDiskMessage : [],
     getDnsFailure() ?? [],
     notice?.trim() ?? [],
@@ -211,7 +218,9 @@ async function readUpkeepStatus(): Promise<UpkeepStatusFields | undefined> {
   const [defragmentation] = [upkeep.defragmentation, noSpace.defragmentation]
     .filter((each) => each !== undefined)
     .sort((a, b) => b.at - a.at);
+  const doubt = explainUnprovenBackup(upkeep);
   const problems = {
+    ...(doubt === undefined ? {} : { backup: doubt }),
     ...upkeep.problems,
     ...(problem === undefined ? {} : { defragmentation: problem }),
   };

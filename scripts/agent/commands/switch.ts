@@ -37,6 +37,7 @@ import { readCrashHistory } from "../adapters/machine/crashes.ts";
 import { findCrashLoop } from "../cluster/crashHistory.ts";
 import { readOwnLogEnd } from "../recovery/ownLog.ts";
 import { startDeadline } from "../adapters/os/timeout.ts";
+import { hashFile } from "../adapters/os/files.ts";
 
 /** Reports the cluster's state as this machine sees it before a restore. Changes nothing. */
 export async function surveyCluster(): Promise<AgentResponse<"survey">> {
@@ -115,11 +116,12 @@ export async function holdRestoreRequest(generation: number, token: string): Pro
  * prepared the source has already checked its pages.
  */
 export async function stageRestoreSource(key: string, sha256: string): Promise<object> {
+  if ((await hashFile(paths.staged).catch(() => undefined)) === sha256) return {};
+  await rm(paths.staged, { force: true });
   const machine = await loadMachineIdentity();
   const quotaBytes = getQuotaBytes((await loadCachedApprovedState(machine)).config);
   await assertFreeSpace({ dbBytes: (await machine.bucket.head(key)).bytes, quotaBytes, copies: 2 });
   await mkdir(paths.upkeep, { recursive: true, mode: 0o700 });
-  await rm(paths.staged, { force: true });
   await machine.bucket.download(key, sha256, paths.staged);
   return {};
 }

@@ -28,6 +28,7 @@ import {
   type VerifiedSource,
 } from "./source.ts";
 import { snapshotSurvivorData, SurvivorRecoveryError } from "../backup/snapshotFromWal.ts";
+import { runRecoveryStep } from "../adapters/machine/recoveryStep.ts";
 
 /**
  * Begins the next generation for an operator. A damaged copy is used, as far as it can be read, only
@@ -99,7 +100,7 @@ async function writeNextGeneration(
 }
 
 /**
- * Uploads the source, downloads it again and test-restores it. Returns undefined for an unusable
+ * Uploads the source, reads it back and test-restores it. Returns undefined for an unusable
  * source, which this process remembers.
  */
 async function prepareGenerationSource(
@@ -149,13 +150,15 @@ async function makeSourceFromOwnData(
   acceptDamage: boolean,
 ): Promise<VerifiedSource> {
   const recovered = await withFailpoints("propose:recover", () =>
-    snapshotSurvivorData({
-      dataDirectory: aside === undefined ? paths.data : join(paths.mount, aside),
-      workFolder: join(folder, "survivor"),
-      etcdFolder: paths.etcdFolder,
-      log: logLine,
-      acceptDamage,
-    }),
+    runRecoveryStep("making a snapshot of its data", () =>
+      snapshotSurvivorData({
+        dataDirectory: aside === undefined ? paths.data : join(paths.mount, aside),
+        workFolder: join(folder, "survivor"),
+        etcdFolder: paths.etcdFolder,
+        log: logLine,
+        acceptDamage,
+      }),
+    ),
   );
   const { term, index } = recovered;
   const reached: LogPosition = {

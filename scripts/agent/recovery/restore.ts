@@ -18,11 +18,12 @@ import { stopEtcd } from "../adapters/os/systemd.ts";
 import { formatAndMountBlankVolume } from "../adapters/volume/device.ts";
 import { removeJoinIntent } from "../adapters/volume/filesystem.ts";
 import { takeStagedSource, withScratchFolder } from "../adapters/volume/scratch.ts";
-import { fetchVerifiedSnapshot } from "../backup/store.ts";
+import { checkDownloadedFile } from "../backup/store.ts";
 import { buildPeerUrl } from "../cluster/memberList.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
 import { firstStartIntentSchema } from "../cluster/volumeMarker.ts";
 import { getMemberIdentity, getStartingMember, type ActionContext } from "./context.ts";
+import { runRecoveryStep } from "../adapters/machine/recoveryStep.ts";
 
 /**
  * Restores a generation's source for this member's first start. The data is prepared in a sibling
@@ -94,21 +95,9 @@ async function fetchAndRestoreSource(
   await rm(paths.restoring, { recursive: true, force: true });
   return withScratchFolder(context.facts.self.volumeId, async (folder) => {
     const file = joinPath(folder, "source.db");
-    try {
-      await withFailpoints("restore:fetch", async () => {
-        if (await takeStagedSource(source.sha256, file)) return;
-        await fetchVerifiedSnapshot(context.machine.bucket, source, file, paths.etcdFolder);
-      });
-    } catch (error) {
-      if (error instanceof BadObjectError) {
-        logLine(`cannot use the record's source: ${error.message}`);
-        context.processState.unreadable.add(source.sha256);
-        return false;
-      }
-      throw error;
-    }
-    await withFailpoints("restore:restore", () =>
-      restoreSnapshot({
+    const restore = async (): Promise<void> => {
+      await rm(paths.restoring, { recursive: true, force: true });
+      await restoreSnapshot({
         file,
         dataDirectory: paths.restoring,
         etcdFolder: paths.etcdFolder,
@@ -117,8 +106,29 @@ async function fetchAndRestoreSource(
         peerUrl: buildPeerUrl(config.address),
         token: record.token,
         bump: source.bump,
-      }),
-    );
+      });
+    };
+    try {
+      await withFailpoints("restore:fetch", async () => {
+        if (await takeStagedSource(source.sha256, file)) return;
+        // The hash is enough, because the member that prepared the source has checked its pages.
+        await runRecoveryStep("downloading the data", (onProgress) =>
+          context.machine.bucket.download(source.key, source.sha256, file, undefined, onProgress),
+        );
+      });
+      await withFailpoints("restore:restore", () =>
+        runRecoveryStep("restoring the data", () =>
+          checkDownloadedFile(file, source.sha256, restore),
+        ),
+      );
+    } catch (error) {
+      if (error instanceof BadObjectError) {
+        logLine(`cannot use the record's source: ${error.message}`);
+        context.processState.unreadable.add(source.sha256);
+        return false;
+      }
+      throw error;
+    }
     await runOrThrow("chown", ["-R", "etcd:etcd", paths.restoring]);
     await chmod(paths.restoring, 0o700);
     // etcdutl syncs what it writes, but not the folders. Everything must be on the disk before the

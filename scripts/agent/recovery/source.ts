@@ -1,4 +1,4 @@
-/** Makes a generation's source snapshot: uploads it, downloads it again and test-restores it. */
+/** Makes a generation's source snapshot: uploads it, reads it back and test-restores it. */
 
 import { randomBytes } from "node:crypto";
 import { rm, stat } from "node:fs/promises";
@@ -13,7 +13,7 @@ import { withFailpoints } from "../adapters/os/failpoint.ts";
 import { logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { readNearbyBackupReadings } from "../backup/readings.ts";
-import { fetchBackup, fetchVerifiedSnapshot } from "../backup/store.ts";
+import { checkDownloadedFile, fetchBackup, fetchVerifiedSnapshot } from "../backup/store.ts";
 import type { LogPosition } from "../cluster/logPosition.ts";
 import { buildPeerUrl } from "../cluster/memberList.ts";
 import type { ClusterRecord, StoredGenerationSource } from "../cluster/record.ts";
@@ -23,6 +23,8 @@ import { computeRevisionBump, type RevisionEvidence } from "../decisions/recover
 import type { ActionContext } from "./context.ts";
 import type { SnapshotFile } from "../archive/newestSnapshot.ts";
 import { recoverFromArchive } from "../archive/replay.ts";
+import { runRecoveryStep } from "../adapters/machine/recoveryStep.ts";
+import { stageSource } from "../adapters/volume/scratch.ts";
 
 /**
  * A source snapshot that is in the bucket and passed a test restore, with its last key's revision.
@@ -75,7 +77,9 @@ async function makeSourceFromBackup(
 ): Promise<VerifiedSource> {
   const file = join(folder, "backup.db");
   await withFailpoints("propose:fetch", () =>
-    fetchBackup(context.machine.bucket, backup, file, paths.etcdFolder),
+    runRecoveryStep("fetching and checking the backup", () =>
+      fetchBackup(context.machine.bucket, backup, file, paths.etcdFolder),
+    ),
   );
   return uploadAndVerifySource(context, { file, sha256: backup.sha256 }, backup.rank, folder);
 }
@@ -92,12 +96,14 @@ async function makeSourceFromArchive(
   const { bucket } = context.machine;
   const readings = await readNearbyBackupReadings(bucket, { ...upTo, index: (cut ?? upTo).index });
   const { end, unreadable, recovered, mismatch } = await withFailpoints("propose:recover", () =>
-    recoverFromArchive(
-      bucket,
-      backup,
-      upTo,
-      { folder, etcdFolder: paths.etcdFolder, log: logLine, prunes: true },
-      cut === undefined ? { readings } : { readings, upTo: cut.index },
+    runRecoveryStep("replaying the log archive", () =>
+      recoverFromArchive(
+        bucket,
+        backup,
+        upTo,
+        { folder, etcdFolder: paths.etcdFolder, log: logLine, prunes: true },
+        cut === undefined ? { readings } : { readings, upTo: cut.index },
+      ),
     ),
   );
   for (const sha256 of unreadable) context.processState.unreadable.add(sha256);
@@ -111,22 +117,25 @@ async function makeSourceFromArchive(
     : uploadAndVerifySource(context, { ...recovered, mismatch }, end, folder);
 }
 
-/** Uploads a file as a source, fetches it back, and test-restores it. */
+/**
+ * Uploads a snapshot whose pages were checked, and reads it back. Beside that it test-restores the
+ * file: with the same hash, that proves the bucket's copy too.
+ */
 export async function uploadAndVerifySource(
   context: Pick<ActionContext, "machine">,
   { file, sha256, mismatch }: SnapshotFile,
   rank: LogPosition,
   folder: string,
 ): Promise<VerifiedSource> {
-  const named: StoredGenerationSource = {
-    key: await uploadSource(context, file, sha256),
-    sha256,
-    rank,
-  };
-  // Remove the uploaded file first: the verification download needs its space.
-  await rm(file);
-  // Retry while S3 throttles, because a failure here would repeat the whole replay and upload.
-  const source = await retryWhileThrottled(() => verifyUploadedSource(context, named, folder));
+  const stored = storeSource(context, file, sha256);
+  const tried = checkDownloadedFile(file, sha256, () =>
+    testRestoreSnapshot(file, folder, paths.etcdFolder),
+  );
+  // Wait for both, because the caller removes the folder after a failure.
+  await Promise.allSettled([stored, tried]);
+  const [, key] = await Promise.all([tried, stored]);
+  const source = { key, sha256, rank, revision: Number(await readLastKeyRevision(file)) };
+  await stageSource(file);
   return mismatch ? { ...source, replayMismatch: describeReplayMismatch(mismatch) } : source;
 }
 
@@ -143,7 +152,11 @@ async function uploadSource(
   const { bucket } = machine;
   const key = buildSourceKey(sha256);
   const upload = (to: string) =>
-    withFailpoints("propose:upload", () => bucket.upload(to, file, { sha256 }));
+    withFailpoints("propose:upload", () =>
+      runRecoveryStep("uploading the data", (onProgress) =>
+        bucket.upload(to, file, { sha256, onProgress }),
+      ),
+    );
   // Compare sizes before hashing, because another member could have stored a huge object.
   const isThere = async (): Promise<boolean> =>
     (await bucket.head(key)).bytes === (await stat(file)).size &&
@@ -157,6 +170,23 @@ async function uploadSource(
   return other;
 }
 
+/** Uploads a source, reads it back, and returns its key. */
+async function storeSource(
+  { machine }: Pick<ActionContext, "machine">,
+  file: string,
+  sha256: string,
+): Promise<string> {
+  const key = await uploadSource({ machine }, file, sha256);
+  // Retry while S3 throttles, because a failure here would repeat the whole replay and upload.
+  const stored = await withFailpoints("propose:verify", () =>
+    runRecoveryStep("reading the data back", (onProgress) =>
+      retryWhileThrottled(() => machine.bucket.hashOf(key, onProgress)),
+    ),
+  );
+  if (stored !== sha256) throw new Error(`${key} has the hash ${stored}, not ${sha256}`);
+  return key;
+}
+
 async function verifyUploadedSource(
   context: Pick<ActionContext, "machine">,
   { key, sha256, rank }: StoredGenerationSource,
@@ -168,7 +198,9 @@ async function verifyUploadedSource(
       testRestoreSnapshot(file, folder, paths.etcdFolder),
     ),
   );
-  return { key, sha256, rank, revision: Number(await readLastKeyRevision(file)) };
+  const revision = Number(await readLastKeyRevision(file));
+  await stageSource(file);
+  return { key, sha256, rank, revision };
 }
 
 /** Test-restores the source before the new generation depends on it. */

@@ -180,6 +180,10 @@ export async function fetchVerifiedSnapshot(
   await trial();
 }
 
+export const download = (key: string, sha256: string, file: string) =>
+  fetchVerifiedSnapshot(undefined, { key, sha256 }, file, "");
+export const checkDownloadedFile = (_file: string, _sha256: string, trial: () => unknown) =>
+  trial();
 export const fetchBackup = fetchVerifiedSnapshot;
 
 export class SurvivorRecoveryError extends Error {

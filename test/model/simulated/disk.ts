@@ -303,4 +303,5 @@ function generation(): number {
   return record.kind === "present" ? record.record.generation : 0;
 }
 
+export const stageSource = (): Promise<void> => done(undefined);
 export const takeStagedSource = (): Promise<boolean> => done(false);

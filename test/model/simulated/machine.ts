@@ -9,6 +9,7 @@ const nothing = (): Promise<void> => done(undefined);
 
 export const publishAgentState = nothing;
 export const recordEvent = (): undefined => undefined;
+export const runRecoveryStep = (_name: string, step: () => unknown) => step();
 export const approveDesiredState = nothing;
 export const fetchArtifacts = nothing;
 export const installArtifacts = nothing;

@@ -88,7 +88,7 @@ export async function writeNewFile(
 /** SHA-256 of a file of any size, as the disk has it now; throws when it cannot be read. */
 export async function hashFile(file: string): Promise<string> {
   const hash = createHash("sha256");
-  await pipeline(createReadStream(file), hash);
+  await pipeline(createReadStream(file, { highWaterMark: 2 ** 20 }), hash);
   return hash.digest("hex");
 }
 

@@ -103,6 +103,8 @@ export const paths = {
   killedRuns: `${agentRootFolder}/run/etcd-cluster/killed-runs`,
   /** This machine's recent notices of possible data loss, whether or not the bucket has them. */
   lossNotices: `${agentRootFolder}/var/cache/etcd-cluster/loss-notices.json`,
+  /** The step that a recovery is at, for `status`. */
+  recoveryStep: `${agentRootFolder}/run/etcd-cluster/recovery-step.json`,
   /** The recent peak of the memory in use, in percent. */
   memoryPeak: `${agentRootFolder}/run/etcd-cluster/memory-peak`,
   /** The instance id, as the firmware of a Nitro machine shows it. */
@@ -163,7 +165,7 @@ export const paths = {
    * test-restored.
    */
   upkeep: `${agentRootFolder}${dataVolumeMountPoint}/upkeep`,
-  /** The source of an operator's restore, fetched while etcd still serves. */
+  /** The next generation's source, if it was prepared here, or fetched while etcd still served. */
   staged: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/staged.db`,
   /** Held while a backup is taken. */
   backupLock: `${agentRootFolder}${backupLockPath}`,

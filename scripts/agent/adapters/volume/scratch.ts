@@ -1,7 +1,7 @@
 /** Temporary folders on the data volume, and the check for free space. */
 
 import { existsSync } from "node:fs";
-import { mkdir, rename, rm, statfs } from "node:fs/promises";
+import { mkdir, rename, rm, stat, statfs, utimes } from "node:fs/promises";
 import { join } from "node:path";
 
 import { readRestoreRequest } from "../machine/restoreRequest.ts";
@@ -27,6 +27,16 @@ export async function withScratchFolder<T>(
   } finally {
     await rm(folder, { recursive: true, force: true });
   }
+}
+
+/** How long a source that was prepared here waits for the record to name it. */
+const stagedSourceLifetimeMs = 600_000;
+
+/** Keeps a source that this member has prepared, so that it need not download it. */
+export async function stageSource(file: string): Promise<void> {
+  await mkdir(paths.upkeep, { recursive: true, mode: 0o700 });
+  await utimes(file, new Date(), new Date());
+  await rename(file, paths.staged);
 }
 
 /**
@@ -96,7 +106,9 @@ type WorkFolderTask = keyof typeof workFolderLocks;
  * task runs again.
  */
 export async function removeAbandonedWorkFolders(): Promise<void> {
-  if ((await readRestoreRequest()) === undefined) await rm(paths.staged, { force: true });
+  const staged = await stat(paths.staged).catch(() => undefined);
+  const isOld = staged && Math.abs(Date.now() - staged.mtimeMs) > stagedSourceLifetimeMs;
+  if (isOld && (await readRestoreRequest()) === undefined) await rm(paths.staged, { force: true });
   for (const name of ["backup", "drill", "history", "usage"] as const) {
     if (!existsSync(join(paths.upkeep, name))) continue;
     try {

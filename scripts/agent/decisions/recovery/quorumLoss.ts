@@ -22,6 +22,9 @@ import { rankRestoreCandidates, type RestoreCandidate } from "./restoreSources.t
  */
 const rollCallStallSeconds = 600;
 
+/** Longer than the minute between two reports of a member that prepares a source. */
+const takeOverSeconds = 75;
+
 const waitAction = (
   name: Extract<AgentAction, { kind: "wait" }>["name"],
   needs: string,
@@ -221,7 +224,14 @@ function planNextGeneration(
           `an operator: the newest copy is ${where} and cannot be recovered: ${roll.notRecoverable}`,
         );
   }
-  return { kind: "propose", record, source: copy.source };
+  // If a volume has a copy, its member must find out itself whether a newer one in the bucket is bad.
+  const areAllBlank = roll.attestations.every(
+    ({ data, setAside }) => !data && setAside.length === 0,
+  );
+  const place = record.roster.findIndex(({ name }) => name === self.member);
+  return areAllBlank && roll.stalledSeconds < place * takeOverSeconds
+    ? waitAction("rollCall", "another member to prepare the newest copy, which is in the bucket")
+    : { kind: "propose", record, source: copy.source };
 }
 
 export type RollCallVerdict =
