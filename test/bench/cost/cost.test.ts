@@ -1,6 +1,7 @@
 /**
  * Measures the agent's memory, its CPU time when idle, and its effect on etcd's throughput. COST
- * selects some; COST_KEEP=1 uses a lab that is already running, and leaves it running.
+ * selects some; COST_KEEP=1 uses a lab that is already running, and leaves it running. The last two
+ * depend on the host, so they fail only against the agent of the checkout in BASELINE.
  */
 
 import assert from "node:assert/strict";
@@ -9,31 +10,28 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster, type TestStack } from "../../e2e/faults/harness/cluster.ts";
 import { freezeAgents, lookedAt, residentMiB, upkeepRuns, used } from "./harness/agent.ts";
 import { Benchmark } from "./harness/benchmark.ts";
-import { orders, throughputOf, type Pair } from "./harness/figures.ts";
+import { measureBaselineAgent } from "../baseline.ts";
+import { maxThroughputLoss, orders, throughputOf, type Pair } from "./harness/figures.ts";
 
-/**
- * The bounds of what stays resident, MiB, and of all that the agent does in idle time, share of one
- * core.
- */
+/** The bound of what stays resident, MiB. */
 const mostMiB = 120;
-const mostOfCore = 0.01;
 
-/** The bound of etcd's throughput with the agent, share of what bare etcd reaches. */
-const leastThroughput = 0.97;
+/** The idle agent's processor time against the baseline's, above which it is no longer noise. */
+const maxProcessorRatio = 1.25;
 
 /**
  * Seconds over which each is looked at. The memory is that of an agent that has gone through its
  * boot and a few minutes of health.
  */
 const memorySeconds = 150;
-const idleSeconds = 600;
+const idleSeconds = 300;
 
 /**
  * Pairs of runs, and how long one takes: as long as from one of the agent's looks to the next. Runs
  * differ by a tenth for reasons of the host's, of which so many pairs leave two parts in a hundred;
  * ten would leave five.
  */
-const pairs = 60;
+const pairs = Number(process.env["PAIRS"] ?? 60);
 const runSeconds = 5;
 
 const costStack: TestStack = {
@@ -92,7 +90,11 @@ cost("memory", async (context) => {
   }
 });
 
-cost("processor", async (context) => {
+/** The mean share of a core that an idle member's agent uses. */
+async function measureIdleShare(context: TestContext): Promise<number> {
+  // An agent that has just started is still compiling, and may be in its first drill.
+  await sleep(90_000);
+  let sum = 0;
   const members = await (await cluster()).members();
   const looks = await Promise.all(
     members.map(async (member) => ({
@@ -119,11 +121,22 @@ cost("processor", async (context) => {
     // Without its look of every minute the figure would say nothing.
     const ago = Date.now() / 1000 - lookedAt(member);
     assert.ok(ago < 90, `${member.name}: the agent looked ${ago} s ago for the last time`);
-    assert.ok(share <= mostOfCore, `${member.name}: ${100 * share} % of a core`);
+    sum += share;
   }
+  return sum / members.length;
+}
+
+cost("processor", async (context) => {
+  const lab = await cluster();
+  const own = await measureIdleShare(context);
+  const baseline = await measureBaselineAgent(lab, () => measureIdleShare(context));
+  show(context, "share of a core", { aim: 0.01, own, baseline });
+  if (baseline !== undefined)
+    assert.ok(own <= maxProcessorRatio * baseline, "the agent costs more than the baseline's");
 });
 
-cost("throughput", async (context) => {
+/** etcd's throughput beside the agent, as a share of what it reaches alone. */
+async function measureThroughputShare(context: TestContext): Promise<number> {
   const lab = await cluster();
   const members = await lab.members();
   const benchmark = await Benchmark.of(lab);
@@ -154,11 +167,24 @@ cost("throughput", async (context) => {
       ratio: round(result.ratio, 4),
       pairedRatio: round(result.pairedRatio, 4),
     });
-    assert.ok(result.ratio >= leastThroughput, `${result.ratio} is below ${leastThroughput}`);
+    return result.pairedRatio;
   } finally {
     benchmark.end();
     await freezeAgents(members, false);
   }
+}
+
+cost("throughput", async (context) => {
+  const own = await measureThroughputShare(context);
+  const baseline = await measureBaselineAgent(await cluster(), () =>
+    measureThroughputShare(context),
+  );
+  show(context, "share of the throughput", { aim: 0.97, own, baseline });
+  if (baseline !== undefined)
+    assert.ok(
+      own >= baseline - maxThroughputLoss,
+      "etcd is slower than beside the baseline's agent",
+    );
 });
 
 if (!names.some(isWanted)) {

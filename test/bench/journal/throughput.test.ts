@@ -1,16 +1,18 @@
 /**
  * Measures what the log archive costs a saturated leader in throughput and latency, by running and
- * freezing its agent in turn. PAIRS (60) says how often.
+ * freezing its agent in turn. PAIRS (60) says how often. The figures depend on the host, so the test
+ * fails only against the agent of the checkout in BASELINE.
  */
 
 import assert from "node:assert/strict";
-import { statSync } from "node:fs";
+import { mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { it } from "node:test";
+import { it, type TestContext } from "node:test";
 import { execa } from "execa";
 import { ensureEtcdBenchmarkTool } from "../../../lab/toolchain/artifacts.ts";
 import { eventually } from "../../support/poll.ts";
 import {
+  maxThroughputLoss,
   orders,
   p99,
   requestsPerSecond,
@@ -19,24 +21,41 @@ import {
 } from "../cost/harness/figures.ts";
 import { BootedAgent } from "../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
+import { baselineBundle } from "../baseline.ts";
 
 const pairs = Number(process.env["PAIRS"] ?? 60);
 const runSeconds = 5;
 
-/** The bounds, as shares of what etcd does alone. */
-const leastThroughput = 0.98;
-const mostLatency = 1.05;
+/** As shares of what etcd does alone. */
+interface Shares {
+  readonly throughput: number;
+  readonly p99: number;
+}
+
+const aim: Shares = { throughput: 0.98, p99: 1.05 };
+
+/** How far the share of the latency may lie above the baseline's. */
+const maxLatencyGain = 0.1;
 
 const load = ["--conns=8", "--clients=32"];
 const put = ["--key-space-size=10000", "--key-size=16", "--val-size=256"];
 
-it("with and without the upload, in turn", { timeout: 7_200_000 }, async (t) => {
+async function measureShares(t: TestContext, bundle?: string): Promise<Shares> {
   const program = await ensureEtcdBenchmarkTool(() => undefined);
   const cluster = new UpkeepCluster(1, 2 ** 32, { journalSeconds: 1 });
   cluster.cloud.pageOfKeys = 1000;
   cluster.cloud.dropsJournal = true;
   await cluster.start();
-  const agent = new BootedAgent(cluster, "m1");
+  const folder = join(cluster.root("m1"), "baseline");
+  if (bundle !== undefined) {
+    mkdirSync(folder);
+    await execa("tar", ["-xzf", bundle, "-C", folder]);
+  }
+  const agent = new BootedAgent(
+    cluster,
+    "m1",
+    bundle === undefined ? {} : { program: join(folder, "agent.js") },
+  );
   t.after(async () => {
     agent.process.kill("SIGCONT");
     await agent.stop();
@@ -106,6 +125,25 @@ it("with and without the upload, in turn", { timeout: 7_200_000 }, async (t) => 
   const latency = throughputOf(latencies);
   t.diagnostic(`writes a second: ${JSON.stringify(rate)}`);
   t.diagnostic(`p99, ms: ${JSON.stringify(latency)}`);
-  assert.ok(rate.ratio >= leastThroughput, `${rate.ratio} of the throughput`);
-  assert.ok(latency.ratio <= mostLatency, `${latency.ratio} of the p99`);
+  return { throughput: rate.pairedRatio, p99: latency.pairedRatio };
+}
+
+it("with and without the upload, in turn", { timeout: 7_200_000 }, async (t) => {
+  const shares: Shares[] = [];
+  for (const bundle of new Set([undefined, baselineBundle])) {
+    await t.test(bundle ?? "this checkout", async (context) => {
+      shares.push(await measureShares(context, bundle));
+    });
+  }
+  const [own = assert.fail(), baseline] = shares;
+  t.diagnostic(JSON.stringify({ aim, own, baseline }));
+  if (baseline === undefined) return;
+  assert.ok(
+    own.throughput >= baseline.throughput - maxThroughputLoss,
+    "etcd is slower than beside the baseline's agent",
+  );
+  assert.ok(
+    own.p99 <= baseline.p99 + maxLatencyGain,
+    "etcd answers later than beside the baseline's agent",
+  );
 });

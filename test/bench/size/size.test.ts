@@ -6,6 +6,8 @@ import { addSteadyWritesCase } from "./cases/steadyWrites.ts";
 import { addQuotaCase } from "./cases/quota.ts";
 import { addThroughputCase } from "./cases/throughput.ts";
 import { sizeSuite } from "./harness/measure.ts";
+import { addFullBackupCase, addMillionKeysCase, addOversizedBackupCase } from "./cases/backups.ts";
+import { addGapGrowthCase, addLostVolumeCases } from "./cases/lostVolumes.ts";
 
 // Random shortages of capacity would only add minutes of waiting.
 process.env["WEATHER"] ??= "calm";
@@ -14,8 +16,13 @@ process.env["WEATHER"] ??= "calm";
 addQuotaCase();
 addSteadyWritesCase("dev");
 addFullCases();
+addLostVolumeCases();
+addFullBackupCase();
+addOversizedBackupCase();
 addBurstCase();
 addThroughputCase();
 addSteadyWritesCase("large");
 addLargeCases();
+addGapGrowthCase();
+addMillionKeysCase();
 sizeSuite.run();

@@ -38,7 +38,11 @@ export class BootedAgent {
   #upkeep: ChildProcess | undefined;
 
   /** With `runsUpkeep`, upkeep is started and stopped when the agent asks systemd for it. */
-  constructor(cluster: UpkeepCluster, name: string, { runsUpkeep = false } = {}) {
+  constructor(
+    cluster: UpkeepCluster,
+    name: string,
+    { runsUpkeep = false, program = cluster.agentProgram } = {},
+  ) {
     this.#root = cluster.root(name);
     mkdirSync(this.at("bin"));
     writeFileSync(
@@ -58,7 +62,7 @@ export class BootedAgent {
     writeFileSync(this.at("etc/etcd-cluster/applied"), approved);
     fakeMountedVolume(this.#root, `vol-0000000${name.slice(1)}`);
     this.setEtcdUnitState("active", cluster.pidOf(name));
-    this.#program = cluster.agentProgram;
+    this.#program = program;
     this.#environment = {
       ...cluster.environment(name),
       PATH: `${this.at("bin")}:${process.env["PATH"] ?? ""}`,

@@ -1,5 +1,8 @@
 /** Calculations for the tests of the agent's cost. */
 
+/** How far a share of etcd's throughput may lie below the baseline's: each has 0.02 of noise. */
+export const maxThroughputLoss = 0.04;
+
 /** The middle one; the mean of both when there are two. */
 export function median(values: readonly number[]): number {
   const sorted = values.toSorted((a, b) => a - b);

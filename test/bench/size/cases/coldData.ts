@@ -1,16 +1,8 @@
 /** Everyday work on a large database that is not in the page cache. */
 
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { z } from "zod";
 import { destroyMachinesAndVolumes } from "../../../../lab/cli/fault/actions.ts";
-import { resolveMachinePath, type LabMember } from "../../../../lab/cli/fault/members.ts";
-import {
-  drillResultSchema,
-  hasDrillPassed,
-  type DrillResult,
-} from "../../../../scripts/agent/decisions/backup/drill.ts";
 import { announced, memberNow, on } from "../../../e2e/faults/harness/machine.ts";
 import { untilAged } from "../../../e2e/faults/harness/volumes.ts";
 import { must, type Outcome } from "../../../e2e/lab/support.ts";
@@ -83,38 +75,6 @@ async function restartAgents({ members }: Stage): Promise<void> {
   }
 }
 
-/** A follower drills once it has no record of an earlier drill, as after a reboot. */
-async function runDrill(member: LabMember): Promise<DrillResult> {
-  const stateFile = "/run/etcd-cluster/upkeep.json";
-  await on(member, ["flock", "/run/etcd-cluster/upkeep-run.lock", "rm", "-f", stateFile], 300);
-  return eventually(
-    async () => {
-      await on(member, ["systemctl", "start", "etcd-upkeep.service"], 600);
-      const text = readFileSync(resolveMachinePath(member, stateFile), "utf8");
-      const { drilled } = z
-        .object({ drilled: drillResultSchema.optional() })
-        .parse(JSON.parse(text));
-      return drilled ?? assert.fail(`${member.name} has not drilled: ${text}`);
-    },
-    15,
-    5000,
-  );
-}
-
-async function backUpAndDrill(stage: Stage): Promise<void> {
-  const { cluster, note } = stage;
-  const older = await cluster.bucketView().keys("backups/");
-  const { stdout: key, seconds } = await runCommand(stage, "backup", "create");
-  note("backup", { key, seconds: Math.round(seconds) });
-  // Followers that were launched together also drill together.
-  const drills = await Promise.all((await cluster.roles()).followers.map(runDrill));
-  note("drills", drills);
-  for (const drill of drills) {
-    assert.ok(hasDrillPassed(drill) && drill.log?.kind === "restored", "a drill has not passed");
-    assert.ok(!older.includes(drill.newest), "a drill has restored an older backup");
-  }
-}
-
 async function loseFollowerVolume({ cluster, writer, destroyed, note }: Stage): Promise<void> {
   const [follower] = (await cluster.roles()).followers;
   assert.ok(follower);
@@ -135,7 +95,6 @@ export function addFullCases(): void {
   addCase({ ...full, name: "full-verify", ...defineVerify(full.coldGiB) });
   addCase({ ...full, name: "full-roll", ...roll });
   addCase({ ...full, name: "full-agents", act: restartAgents });
-  addCase({ ...full, name: "full-backup", act: backUpAndDrill });
   addCase({
     ...full,
     name: "full-volume",

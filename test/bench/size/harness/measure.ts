@@ -15,7 +15,8 @@ import { Suite } from "../../../e2e/lab/suite.ts";
 import { bringTo } from "../../../e2e/rolls/harness/roll.ts";
 import type { RollStack, Settings } from "../../../e2e/rolls/harness/stack.ts";
 import { poll, until } from "../../../support/poll.ts";
-import { countKeys, fillDatabase, fillPrefix, suitePrefix } from "./data.ts";
+import { countKeys, fillDatabase, fillPrefix, suitePrefix, writeBulk } from "./data.ts";
+import type { BulkLoad } from "./bulkWriter.ts";
 import { saveJournals } from "./journals.ts";
 import { instanceTypeKey, SizeLab, sizeStack } from "./lab.ts";
 import { assertMachineMemory, EtcdHistory, listUnitPids } from "./machines.ts";
@@ -39,6 +40,9 @@ export interface SizeCase {
   readonly settings: Settings;
   /** The data to begin with, uncached and on slow volumes. Then the write gap is bounded too. */
   readonly coldGiB?: number;
+  /** Further data to begin with, which stays cached. */
+  readonly load?: BulkLoad;
+  readonly maxWriteGapMs?: number;
   /** How often the action restarts each etcd. */
   readonly restarts?: number;
   /** Overrides `LOAD`, for a case that brings its own load. */
@@ -55,7 +59,7 @@ export interface SizeResult {
   readonly notes: Readonly<Record<string, unknown>>;
 }
 
-const maxWriteGapMs = 2000;
+const maxColdWriteGapMs = 2000;
 const sampleIntervalMs = 500;
 
 export const keptResults = new Kept<SizeResult>(
@@ -101,6 +105,7 @@ export async function runCase(definition: SizeCase): Promise<SizeResult> {
       fillDatabase(cluster, coldGiB),
       definition.prepare?.(cluster),
     ]);
+    if (definition.load) await writeBulk(cluster, definition.load);
     const result = await runUnderWriter(definition, stack);
     assert.equal(await countKeys(cluster, fillPrefix), keys);
     sizeSuite.keep(result);
@@ -130,10 +135,10 @@ export async function waitForHealth(writer: WriterProcess, seconds = 90): Promis
   });
 }
 
-async function waitForIdleUpkeep(members: readonly LabMember[]): Promise<void> {
+export async function waitForIdleUpkeep(members: readonly LabMember[]): Promise<void> {
   const isIdle = (member: LabMember): boolean =>
     listUnitPids(member, "etcd-upkeep.service").length === 0;
-  await until("no backup or drill runs", () => members.every(isIdle), 300, 1000);
+  await until("no backup or drill runs", () => members.every(isIdle), 900, 1000);
 }
 
 /** The longest time without an acknowledged write, including one that has not ended yet. */
@@ -215,10 +220,9 @@ async function runUnderWriter(definition: SizeCase, stack: RollStack): Promise<S
       all.filter((each) => !destroyed.has(each.name)).map(({ machine }) => machine);
     const current = await cluster.members();
     assert.deepEqual(listMachines(current), listMachines(members));
-    if (isCold) {
-      await Promise.all(current.map(assertReadsLimited));
-      assert.ok(result.writeGapMs <= maxWriteGapMs, `writes stopped for ${result.writeGapMs} ms`);
-    }
+    if (isCold) await Promise.all(current.map(assertReadsLimited));
+    const { maxWriteGapMs = isCold ? maxColdWriteGapMs : Infinity } = definition;
+    assert.ok(result.writeGapMs <= maxWriteGapMs, `writes stopped for ${result.writeGapMs} ms`);
     return result;
   } finally {
     await stopSampling();

@@ -1,5 +1,7 @@
 /** Reads and damages the cluster's bucket. */
 
+import { writeFile } from "node:fs/promises";
+import type { Readable } from "node:stream";
 import { paginateListObjectsV2, S3 } from "@aws-sdk/client-s3";
 import { z } from "zod";
 import { labAdminCredentials, motoPort } from "../../../../lab/paths.ts";
@@ -58,6 +60,10 @@ export class BucketView {
   async text(key: string): Promise<string> {
     const object = await this.#s3.getObject({ Bucket: this.#name, Key: key });
     return (await object.Body?.transformToString()) ?? "";
+  }
+
+  async download(Key: string, file: string): Promise<void> {
+    await writeFile(file, (await this.#s3.getObject({ Bucket: this.#name, Key })).Body as Readable);
   }
 
   /** Keys below a prefix. */
