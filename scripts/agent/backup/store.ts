@@ -179,14 +179,17 @@ export async function tagBackupsForExpiry(
   member: string,
   now: BackupThinningInputs,
   last: BackupThinningInputs | undefined,
+  unproven?: ReadonlySet<string>,
 ): Promise<void> {
   const own = (await bucket.keys(bucketKeys.backups(member))).flatMap(
     (key) => parseBackupKey(key) ?? [],
   );
   const done = new Map(
-    last === undefined ? [] : selectExpirableBackups(own, last).map(({ key, tag }) => [key, tag]),
+    last === undefined
+      ? []
+      : selectExpirableBackups(own, last, unproven).map(({ key, tag }) => [key, tag]),
   );
-  for (const { key, tag } of selectExpirableBackups(own, now)) {
+  for (const { key, tag } of selectExpirableBackups(own, now, unproven)) {
     if (done.get(key) !== tag) {
       await bucket.tag(key, tag);
     }

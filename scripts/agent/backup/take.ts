@@ -26,6 +26,7 @@ import type { VolumeMarker } from "../cluster/volumeMarker.ts";
 import { hashLiveKeys } from "../consistency/liveHash.ts";
 import { buildCopyMetadata } from "./store.ts";
 import { NonRetryableError } from "../../../components/contract/util/retry.ts";
+import { noteUnprovenBackup } from "./unproven.ts";
 
 /** How long to wait for another backup on this machine to finish. */
 const backupLockWaitSeconds = scaleTimeoutSeconds(900, maxQuotaBytes, 6);
@@ -87,11 +88,13 @@ async function snapshotAndUpload(machine: Machine, reason: string): Promise<Back
         ...buildCopyMetadata(config),
         ...(await buildKeyHashMetadata(etcd, config, backup.revision)),
       };
+      const unproven = doubt === undefined ? undefined : new UnprovenBackupError(backup, doubt);
+      if (unproven) await noteUnprovenBackup({ key: backup.key, reason: unproven.message });
       await uploadAndVerifyBackup(machine, etcd, marker, backup, file, metadata);
       await rewriteRecordForReplication(machine.bucket).catch((error: unknown) => {
         logLine(`the cluster record was not written again: ${describeError(error)}`);
       });
-      if (doubt !== undefined) throw new UnprovenBackupError(backup, doubt);
+      if (unproven) throw unproven;
       return backup;
     });
   });
@@ -103,7 +106,7 @@ async function checkSnapshotPages(file: string): Promise<string | undefined> {
   try {
     damage = await checkDatabase(file, paths.etcdFolder);
   } catch (error) {
-    return describeError(error);
+    return describeError(error).slice(0, 1000);
   }
   if (damage !== undefined) throw new Error(`the snapshot is damaged: ${damage}`);
   return undefined;

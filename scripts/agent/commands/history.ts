@@ -20,7 +20,11 @@ import { logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { isVolumeMounted, readVolumeIdInUse } from "../adapters/volume/device.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
-import { assertFreeSpace, withWorkFolder } from "../adapters/volume/scratch.ts";
+import {
+  assertFreeSpace,
+  removeUnclaimedSource,
+  withWorkFolder,
+} from "../adapters/volume/scratch.ts";
 import type { ReplayWorkDir } from "../archive/replay.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
 import type { HistoryWorkDir, LiveDatabase } from "../history/laterDatabase.ts";
@@ -190,5 +194,6 @@ export async function withReplayWorkDir<T>(
     withWorkFolder("history", (folder) =>
       action({ folder, etcdFolder: paths.etcdFolder, log: logLine, progress, checkRoom }),
     );
+  await removeUnclaimedSource();
   return withLock(replay, replayLockWaitSeconds, paths.historyLock);
 }

@@ -24,12 +24,7 @@ import { cacheAsync, memoizeAsync } from "../adapters/os/memoize.ts";
 import { ProgramFailed, runProgram } from "../adapters/os/process.ts";
 import { EtcdServiceWatch, type ServiceState } from "../adapters/os/systemd.ts";
 import { hasDefragmentationFile } from "../upkeep/defragment.ts";
-import {
-  explainUnprovenBackup,
-  readNoSpaceState,
-  readUpkeepState,
-  type UpkeepState,
-} from "../upkeep/upkeepState.ts";
+import { readNoSpaceState, readUpkeepState, type UpkeepState } from "../upkeep/upkeepState.ts";
 import { queryEtcdStatus } from "./etcdStatus.ts";
 import { getDnsFailure } from "../adapters/aws/dns.ts";
 import { fullRootDiskMessage, isRootDiskFull } from "../adapters/os/rootDisk.ts";
@@ -218,9 +213,8 @@ async function readUpkeepStatus(): Promise<UpkeepStatusFields | undefined> {
   const [defragmentation] = [upkeep.defragmentation, noSpace.defragmentation]
     .filter((each) => each !== undefined)
     .sort((a, b) => b.at - a.at);
-  const doubt = explainUnprovenBackup(upkeep);
   const problems = {
-    ...(doubt === undefined ? {} : { backup: doubt }),
+    ...(upkeep.unproven === undefined ? {} : { backup: upkeep.unproven }),
     ...upkeep.problems,
     ...(problem === undefined ? {} : { defragmentation: problem }),
   };

@@ -3,6 +3,7 @@
  * record names it.
  */
 
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { keepLossNotice, putLossNotice } from "../adapters/aws/lossNoticeStore.ts";
@@ -122,6 +123,8 @@ async function prepareGenerationSource(
   }
   await stopEtcd();
   return withScratchFolder(self.volumeId, async (folder) => {
+    // The source of an earlier attempt takes space that this one needs.
+    await rm(paths.staged, { force: true });
     try {
       return source.kind === "own"
         ? await makeSourceFromOwnData(context, source, folder, acceptDamage)

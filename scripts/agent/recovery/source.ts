@@ -127,13 +127,18 @@ export async function uploadAndVerifySource(
   rank: LogPosition,
   folder: string,
 ): Promise<VerifiedSource> {
-  const stored = storeSource(context, file, sha256);
   const tried = checkDownloadedFile(file, sha256, () =>
     testRestoreSnapshot(file, folder, paths.etcdFolder),
   );
-  // Wait for both, because the caller removes the folder after a failure.
-  await Promise.allSettled([stored, tried]);
-  const [, key] = await Promise.all([tried, stored]);
+  const ended = Promise.allSettled([tried]);
+  let key: string;
+  try {
+    key = await uploadSource(context, file, sha256);
+  } finally {
+    // Wait after a failed upload too, because the caller then removes the folder.
+    await runRecoveryStep("finishing the test restore", () => ended);
+  }
+  await tried;
   const source = { key, sha256, rank, revision: Number(await readLastKeyRevision(file)) };
   await stageSource(file);
   return mismatch ? { ...source, replayMismatch: describeReplayMismatch(mismatch) } : source;
@@ -142,7 +147,7 @@ export async function uploadAndVerifySource(
 /**
  * Uploads a source under its hash, so that a retry finds the first attempt's object. Any member may
  * create keys under this prefix, but none may overwrite one. If another member has put other
- * content there, an unpredictable random key is used.
+ * content there, an unpredictable random key is used. Returns the key once it is read back.
  */
 async function uploadSource(
   { machine }: Pick<ActionContext, "machine">,
@@ -157,34 +162,25 @@ async function uploadSource(
         bucket.upload(to, file, { sha256, onProgress }),
       ),
     );
-  // Compare sizes before hashing, because another member could have stored a huge object.
-  const isThere = async (): Promise<boolean> =>
-    (await bucket.head(key)).bytes === (await stat(file)).size &&
-    (await bucket.hashOf(key)) === sha256;
-  if ((await upload(key)) === "done" || (await retryWhileThrottled(isThere))) {
-    return key;
-  }
+  // Retry while S3 throttles, because a failure here would repeat the whole replay and upload.
+  const isStoredAt = (at: string): Promise<boolean> =>
+    withFailpoints("propose:verify", () =>
+      runRecoveryStep("reading the data back", (onProgress) =>
+        retryWhileThrottled(
+          // Compare sizes before hashing, because another member could have stored a huge object.
+          async () =>
+            (await bucket.head(at)).bytes === (await stat(file)).size &&
+            (await bucket.hashOf(at, onProgress)) === sha256,
+        ),
+      ),
+    );
+  await upload(key);
+  if (await isStoredAt(key)) return key;
   const other = buildSourceKey(randomBytes(32).toString("hex"));
   logLine(`${key} already holds other data; the source is stored as ${other}`);
   await upload(other);
-  return other;
-}
-
-/** Uploads a source, reads it back, and returns its key. */
-async function storeSource(
-  { machine }: Pick<ActionContext, "machine">,
-  file: string,
-  sha256: string,
-): Promise<string> {
-  const key = await uploadSource({ machine }, file, sha256);
-  // Retry while S3 throttles, because a failure here would repeat the whole replay and upload.
-  const stored = await withFailpoints("propose:verify", () =>
-    runRecoveryStep("reading the data back", (onProgress) =>
-      retryWhileThrottled(() => machine.bucket.hashOf(key, onProgress)),
-    ),
-  );
-  if (stored !== sha256) throw new Error(`${key} has the hash ${stored}, not ${sha256}`);
-  return key;
+  if (await isStoredAt(other)) return other;
+  throw new Error(`${other} does not read back with the hash ${sha256}`);
 }
 
 async function verifyUploadedSource(
@@ -194,8 +190,10 @@ async function verifyUploadedSource(
 ): Promise<VerifiedSource> {
   const file = join(folder, "fetched.db");
   await withFailpoints("propose:verify", () =>
-    fetchVerifiedSnapshot(context.machine.bucket, { key, sha256 }, file, paths.etcdFolder, () =>
-      testRestoreSnapshot(file, folder, paths.etcdFolder),
+    runRecoveryStep("fetching and checking the data", () =>
+      fetchVerifiedSnapshot(context.machine.bucket, { key, sha256 }, file, paths.etcdFolder, () =>
+        testRestoreSnapshot(file, folder, paths.etcdFolder),
+      ),
     ),
   );
   const revision = Number(await readLastKeyRevision(file));

@@ -34,17 +34,13 @@ import { isUpdateLockHeld, withUpdateLock } from "../rollout/updateLock.ts";
 import { syncAuthIfDue, isAuthSyncDue } from "./accessTask.ts";
 import { runDefragAction } from "./defragment.ts";
 import { requireSpaceToDefragment } from "./freeSpace.ts";
-import {
-  explainUnprovenBackup,
-  readUpkeepState,
-  writeUpkeepState,
-  type UpkeepState,
-} from "./upkeepState.ts";
+import { readUpkeepState, writeUpkeepState, type UpkeepState } from "./upkeepState.ts";
 import { trackBackupCopy, type BackupCopyState } from "./backupCopy.ts";
 import { trackDataLoss } from "./dataLoss.ts";
 import { computeMetricValues, publishMetrics } from "./metrics.ts";
 import { observeForUpkeep, type UpkeepObservation, readTlsIfInstalled } from "./observe.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
+import { listUnprovenBackups } from "../backup/unproven.ts";
 
 const minuteMs = 60_000;
 
@@ -181,12 +177,15 @@ class UpkeepRun {
   async #publish(view: UpkeepObservation): Promise<void> {
     const copy = view.config.backup.hasCopy && (await this.#trackCopy(view));
     const dataLoss = await trackDataLoss(this.#state.dataLoss, view, await listDivergedCopies());
-    this.#state = { ...this.#state, copy, dataLoss };
+    const unproven = (await listUnprovenBackups()).find(
+      ({ key }) => key === view.newest?.key && key !== this.#state.drilled?.proven,
+    )?.reason;
+    this.#state = { ...this.#state, copy, dataLoss, unproven };
     if (view.config.metrics === false) return;
     const { since = view.now, counters, newest, own, drilled } = this.#state;
     const earlier = { since, counters, newestAt: newest?.takenAt, ownAt: own?.at, copy, dataLoss };
     const drills = runsRegularDrills(view, this.#state) ? { drilled } : undefined;
-    const doubt = explainUnprovenBackup(this.#state) !== undefined && { drillOk: false };
+    const doubt = unproven !== undefined && { drillOk: false };
     await publishMetrics(this.#machine.clients, {
       ...computeMetricValues(view, earlier, drills),
       ...doubt,
@@ -227,7 +226,6 @@ class UpkeepRun {
     }
     const backup = await takeBackup(this.#machine, due).catch((error: unknown) => {
       if (!(error instanceof UnprovenBackupError)) throw error;
-      this.#state.unproven = { key: error.backup.key, reason: error.message.slice(0, 2000) };
       logLine(error.message);
       return error.backup;
     });
@@ -247,16 +245,13 @@ class UpkeepRun {
     const { member, bucket } = this.#machine;
     const proven = findProvenBackup(view, this.#state)?.rank ?? thinned?.proven;
     const newest = newestSeen[member] ?? "";
-    if (
-      proven === undefined ||
-      newest === "" ||
-      explainUnprovenBackup(this.#state, newest) !== undefined
-    ) {
+    if (proven === undefined || newest === "") {
       return;
     }
     const now = { newest, proven, keepLast: view.config.backup.keepLast };
     if (toCanonicalJson(now) !== toCanonicalJson(thinned ?? {})) {
-      await tagBackupsForExpiry(bucket, member, now, thinned);
+      const unproven = new Set((await listUnprovenBackups()).map(({ key }) => key));
+      await tagBackupsForExpiry(bucket, member, now, thinned, unproven);
       this.#state = { ...this.#state, thinned: now };
     }
   }

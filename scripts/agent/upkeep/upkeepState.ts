@@ -45,8 +45,8 @@ const upkeepStateSchema = z.object({
   logGrowth: logGrowthSchema.optional(),
   /** The last backup that upkeep took on this machine. */
   own: z.object({ at: epochMsSchema, generation: z.number() }).optional(),
-  /** Set if the check of that backup did not finish. */
-  unproven: z.object({ key: z.string(), reason: messageSchema }).optional(),
+  /** Says why the newest backup has passed neither its check nor a drill here, if so. */
+  unproven: messageSchema.optional(),
   /** The last restore drill on this machine: its summary for `status`, and its full result. */
   drill: z
     .object({ at: epochMsSchema, ok: z.boolean(), by: z.string(), said: messageSchema })
@@ -67,14 +67,6 @@ const upkeepStateSchema = z.object({
 });
 
 export type UpkeepState = z.infer<typeof upkeepStateSchema>;
-
-/** Why a backup, by default the newest, has passed neither its check nor a drill here. */
-export function explainUnprovenBackup(
-  { unproven, drilled, newest }: UpkeepState,
-  key = newest?.key,
-): string | undefined {
-  return unproven?.key === key && drilled?.proven !== key ? unproven?.reason : undefined;
-}
 
 /** The state before the first run, and in place of one that cannot be read. */
 const emptyUpkeepState: UpkeepState = {

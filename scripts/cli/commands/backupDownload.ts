@@ -3,7 +3,6 @@
 import { createHash } from "node:crypto";
 import { createReadStream, createWriteStream, existsSync } from "node:fs";
 import { rename, rm } from "node:fs/promises";
-import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { GetObjectCommand, S3Client } from "@aws-sdk/client-s3";
 import {
@@ -17,6 +16,7 @@ import { requireBackupBucket, readStackOutputs } from "../stack/outputs.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { exitCodes, printResult, printJson, printProgress } from "../terminal/output.ts";
 import { progressReporter } from "../terminal/progress.ts";
+import { streamObjectParts } from "../../../components/contract/util/objectParts.ts";
 
 export interface BackupDownloadOptions {
   readonly output?: string | undefined;
@@ -35,9 +35,10 @@ export async function saveVerifiedBackup(
   const partial = `${file}.partial`;
   await rm(partial, { force: true });
   try {
-    const { Body } = await client.send(new GetObjectCommand({ Bucket: bucket, Key: key }));
     await pipeline(
-      Body as Readable,
+      streamObjectParts((range) =>
+        client.send(new GetObjectCommand({ Bucket: bucket, Key: key, ...range })),
+      ),
       createWriteStream(partial, { flags: "wx", mode: 0o600, flush: true }),
     );
     const hash = createHash("sha256");

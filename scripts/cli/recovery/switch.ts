@@ -114,7 +114,7 @@ export async function takePreRestoreBackup(session: SshSession, member: string):
     );
   } catch (error) {
     printProgress(
-      `no backup could be taken (${errorMessage(error)}); the present data stays on the volumes`,
+      `no proven backup could be taken (${errorMessage(error)}); the present data stays on the volumes`,
     );
   }
 }

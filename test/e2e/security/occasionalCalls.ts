@@ -23,6 +23,16 @@ const occasionalCalls: readonly CallKind[] = [
       "s3:x-amz-server-side-encryption": ["aws:kms"],
     },
   },
+  // An upload is large enough to go in parts.
+  ...["backups/{self}/{name}", "control/sources/{sha256}"].map((key) => ({
+    role: RoleKind.member,
+    action: "s3:PutObject",
+    resource: `arn:aws:s3:::{bucket}/${key}`,
+    context: {
+      "s3:objectcreationoperation": ["false"],
+      "s3:x-amz-server-side-encryption": ["aws:kms"],
+    },
+  })),
   // The leader is about to defragment another member.
   {
     role: RoleKind.member,

@@ -108,13 +108,13 @@ describe("all volumes are blank", { timeout: scaleDeadline(600_000) }, () => {
 
   afterEach(async () => s3.stop());
 
-  /** Every member attests that it has nothing; then the last one decides. */
+  /** Every member attests that it has nothing; then only the first one prepares a source. */
   const afterTheRoll = async (): Promise<AgentMachine> => {
     for (const machine of machines) assert.equal((await machine.round()).kind, "attest");
-    const last = machines.at(-1);
-    assert.ok(last !== undefined);
-    assert.equal((await last.round()).kind, "propose");
-    return last;
+    const [first = assert.fail(), ...others] = machines;
+    for (const machine of others) assert.equal((await machine.round()).kind, "wait");
+    assert.equal((await first.round()).kind, "propose");
+    return first;
   };
   const record = (): ClusterRecord => s3.json("control/cluster.json") as ClusterRecord;
 

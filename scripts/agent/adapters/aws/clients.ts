@@ -7,13 +7,14 @@ import { Readable } from "node:stream";
 
 import type { CloudWatchClient } from "@aws-sdk/client-cloudwatch";
 import type { EC2Client } from "@aws-sdk/client-ec2";
-import type { S3Client } from "@aws-sdk/client-s3";
+import type { CompleteMultipartUploadRequest, S3Client } from "@aws-sdk/client-s3";
 import type { SSMClient } from "@aws-sdk/client-ssm";
 
 import { memoizeAsync } from "../os/memoize.ts";
 import { fetchInstanceCredentials } from "./imds.ts";
 import { retryWhileThrottled } from "./throttling.ts";
 import { createDnsLookup } from "./dns.ts";
+import { scaleTimeoutSeconds } from "../../../../components/contract/limits/dataTimeout.ts";
 
 const awsClientDefaults = {
   credentials: fetchInstanceCredentials,
@@ -29,13 +30,11 @@ const awsClientDefaults = {
 };
 
 /** Timeout for the transfer of one file to or from S3. */
-export const s3TransferTimeoutMs = 600_000;
+export const computeTransferTimeoutMs = (bytes = 0): number =>
+  1000 * scaleTimeoutSeconds(600, bytes, 1);
 
-/**
- * For uploads in parts: S3 may take minutes to assemble the parts before it answers. A stalled
- * connection is dropped earlier.
- */
-const multipartUploadTimeouts = { requestTimeout: s3TransferTimeoutMs, socketTimeout: 120_000 };
+/** S3 may take minutes to assemble the parts of an upload before it answers. */
+const multipartUploadTimeouts = { requestTimeout: 600_000, socketTimeout: 120_000 };
 
 let isS3RetryEnabled = false;
 
@@ -78,10 +77,23 @@ export function createAwsClients(region: string): {
       });
       return client;
     });
+  const completions = s3(multipartUploadTimeouts);
   return {
     s3: s3({}),
-    // Many attempts, because one part that fails for good costs the whole upload.
-    uploads: s3(multipartUploadTimeouts, 10),
+    uploads: memoizeAsync(async () => {
+      const { CompleteMultipartUploadCommand } = await import("./sdk/s3Upload.ts");
+      // Many attempts, because one part that fails for good costs the whole upload.
+      const client = await s3({ requestTimeout: 120_000 }, 10)();
+      // Only the completion gets the long timeouts, so that a stalled part is soon sent again.
+      client.middlewareStack.add((next, { commandName }) => async (call) => {
+        if (commandName !== "CompleteMultipartUploadCommand") return next(call);
+        const command = new CompleteMultipartUploadCommand(
+          call.input as CompleteMultipartUploadRequest,
+        );
+        return { output: await (await completions()).send(command), response: undefined };
+      });
+      return client;
+    }),
     ec2: memoizeAsync(async () => {
       const { EC2Client } = await import("./sdk/ec2.ts");
       return new EC2Client({ region, ...awsClientDefaults });

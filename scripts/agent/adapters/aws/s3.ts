@@ -9,14 +9,22 @@ import { pipeline } from "node:stream/promises";
 import type { GetObjectCommandOutput, PutObjectCommandInput } from "@aws-sdk/client-s3";
 
 import { wasRetried, withRetries } from "../../../../components/contract/util/retry.ts";
-import { s3TransferTimeoutMs, type AwsClients } from "./clients.ts";
-import { getHttpStatus } from "./throttling.ts";
+import { computeTransferTimeoutMs, type AwsClients } from "./clients.ts";
 import { listObjects, maxListedKeys, type ObjectKeyRange, type ObjectListing } from "./listing.ts";
 import { BadObjectError, type ObjectStore, type PutCondition } from "./objectStore.ts";
-import { partsInFlight, streamObjectParts, type ObjectRange } from "./partedDownload.ts";
+import { getHttpStatus } from "../../../../components/contract/util/httpStatus.ts";
+import {
+  defaultPartBytes,
+  partsInFlight,
+  streamObjectParts,
+  type ObjectRange,
+} from "../../../../components/contract/util/objectParts.ts";
 
 /** The largest file for a single put, and the part size for larger files and for downloads, in bytes. */
-const uploadSizeLimits = { put: 16 * 2 ** 20, part: 8 * 2 ** 20 };
+const uploadSizeLimits = { put: 32 * 2 ** 20, part: defaultPartBytes };
+
+/** The most that S3 takes in one put. */
+const maxPutBytes = 5 * 2 ** 30;
 
 /** The longest text object that is read into memory. No agent writes a longer one. */
 const maxTextObjectBytes = 4 * 2 ** 20;
@@ -197,24 +205,25 @@ export class Bucket implements ObjectStore {
       IfNoneMatch: "*",
       ...(metadata === undefined ? {} : { Metadata: metadata }),
     };
+    const send = async (tags: Readonly<Record<string, string>>): Promise<"done" | "refused"> => {
+      const input = { ...object, ...this.#headers(tags) };
+      if (size > this.#sizes.put) {
+        const chunks = streamVerifiedFile(file, sha256, (bytes) => onProgress?.(bytes / size));
+        const Body = Readable.from(chunks, { objectMode: false });
+        try {
+          return await this.#inParts({ ...input, Body });
+        } catch (error) {
+          Body.destroy();
+          // An account that demands tags or a KMS key on every put refuses parts, which have neither.
+          if (getHttpStatus(error) !== 403 || size > maxPutBytes) throw error;
+        }
+      }
+      // S3 rejects the upload if the content does not match this checksum.
+      const ChecksumSHA256 = Buffer.from(sha256, "hex").toString("base64");
+      return this.#inOne(key, file, { ...input, ChecksumSHA256 });
+    };
     try {
-      return await this.#tagged((tags) =>
-        size > this.#sizes.put
-          ? this.#inParts({
-              ...object,
-              ...this.#headers(tags),
-              Body: Readable.from(
-                streamVerifiedFile(file, sha256, (bytes) => onProgress?.(bytes / size)),
-                { objectMode: false },
-              ),
-            })
-          : this.#inOne(key, file, {
-              ...object,
-              ...this.#headers(tags),
-              // S3 rejects the upload if the content does not match this checksum.
-              ChecksumSHA256: Buffer.from(sha256, "hex").toString("base64"),
-            }),
-      );
+      return await this.#tagged(send);
     } catch (error) {
       const status = getHttpStatus(error);
       // 404, 409: the upload was completed already, but the answer was lost.
@@ -272,7 +281,8 @@ export class Bucket implements ObjectStore {
   ): Promise<"done" | "refused"> {
     const { PutObjectCommand } = await import("./sdk/s3.ts");
     const s3 = await this.#clients.s3();
-    const abortSignal = AbortSignal.timeout(s3TransferTimeoutMs);
+    const requestTimeout = computeTransferTimeoutMs(object.ContentLength);
+    const abortSignal = AbortSignal.timeout(requestTimeout);
     const isTransient = (error: unknown): boolean =>
       (getHttpStatus(error) ?? 500) >= 500 && !abortSignal.aborted && !wasRetried(error);
     const pausesMs = [250, 1000, 4000, 10_000, 15_000];
@@ -280,7 +290,7 @@ export class Bucket implements ObjectStore {
       // Perhaps only the answer was lost.
       if (retries > 0 && (await this.#isListed(key))) return "refused";
       const put = new PutObjectCommand({ ...object, Body: createReadStream(file) });
-      await s3.send(put, { requestTimeout: s3TransferTimeoutMs, abortSignal });
+      await s3.send(put, { requestTimeout, abortSignal });
       return "done";
     });
   }
@@ -299,7 +309,10 @@ export class Bucket implements ObjectStore {
       queueSize: partsInFlight,
       leavePartsOnError: true,
     });
-    const timer = setTimeout(() => void upload.abort(), s3TransferTimeoutMs);
+    const timer = setTimeout(
+      () => void upload.abort(),
+      computeTransferTimeoutMs(object.ContentLength),
+    );
     try {
       await upload.done();
       return "done";
@@ -322,7 +335,7 @@ export class Bucket implements ObjectStore {
     const hash = createHash("sha256");
     const target = createWriteStream(`${file}.new`, { highWaterMark: 2 ** 20 });
     await pipeline(this.#stream(key, hash, maxBytes, onProgress), target, {
-      signal: AbortSignal.timeout(s3TransferTimeoutMs),
+      signal: AbortSignal.timeout(computeTransferTimeoutMs(Math.min(maxBytes, maxDatabaseBytes))),
     }).catch(async (error: unknown) => {
       await rm(`${file}.new`, { force: true });
       // The object is encrypted with a key that only its writer knows (SSE-C), as a compromised
@@ -345,7 +358,7 @@ export class Bucket implements ObjectStore {
   async hashOf(key: string, onProgress?: ReportProgress): Promise<string> {
     const hash = createHash("sha256");
     await pipeline(this.#stream(key, undefined, Infinity, onProgress), hash, {
-      signal: AbortSignal.timeout(s3TransferTimeoutMs),
+      signal: AbortSignal.timeout(computeTransferTimeoutMs(maxDatabaseBytes)),
     });
     return hash.digest("hex");
   }

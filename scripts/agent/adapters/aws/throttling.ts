@@ -9,6 +9,7 @@ import {
 } from "../../../../components/contract/util/retry.ts";
 import { BadObjectError } from "./objectStore.ts";
 import { isErrno } from "../os/files.ts";
+import { getHttpStatus } from "../../../../components/contract/util/httpStatus.ts";
 
 const iamPropagationMs = 120_000;
 
@@ -54,13 +55,4 @@ function isDeniedByAws(error: unknown): boolean {
     error.name === "AccessDeniedException" ||
     isDeniedByAws(error.cause)
   );
-}
-
-/** HTTP status of a failed call, if there was an answer. */
-export function getHttpStatus(error: unknown): number | undefined {
-  if (error instanceof Error && "$metadata" in error) {
-    const { $metadata } = error as { $metadata?: { httpStatusCode?: number } };
-    return $metadata?.httpStatusCode;
-  }
-  return undefined;
 }

@@ -7,8 +7,11 @@ import { open } from "node:fs/promises";
 
 import { paths } from "../os/paths.ts";
 
-/** Up to this size, gp3 delivers an uncached database page by page within two seconds. */
-export const smallDatabaseBytes = 8 * 2 ** 20;
+/**
+ * Up to this size, gp3 delivers an uncached database page by page within five seconds. It is above
+ * the 16 MiB that the file of an empty database has.
+ */
+export const smallDatabaseBytes = 20 * 2 ** 20;
 
 const rusageBlockBytes = 512;
 

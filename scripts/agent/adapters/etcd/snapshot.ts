@@ -25,7 +25,7 @@ export async function saveSnapshot(
   await runAtLowPriority(
     program,
     [...options, "snapshot", "save", file],
-    snapshotSaveTimeoutSeconds,
+    scaleTimeoutSeconds(snapshotSaveTimeoutSeconds, await readFileSize(paths.database), 1),
     signal,
   );
 }

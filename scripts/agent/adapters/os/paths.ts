@@ -167,6 +167,8 @@ export const paths = {
   upkeep: `${agentRootFolder}${dataVolumeMountPoint}/upkeep`,
   /** The next generation's source, if it was prepared here, or fetched while etcd still served. */
   staged: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/staged.db`,
+  /** The backups of this member whose check did not finish. */
+  unprovenBackups: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/unproven.json`,
   /** Held while a backup is taken. */
   backupLock: `${agentRootFolder}${backupLockPath}`,
   /** Held while the log archive is replayed for an operator. */

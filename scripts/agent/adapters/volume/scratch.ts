@@ -39,6 +39,11 @@ export async function stageSource(file: string): Promise<void> {
   await rename(file, paths.staged);
 }
 
+/** Frees the space of a staged source, unless an operator's restore may be about to use it. */
+export async function removeUnclaimedSource(): Promise<void> {
+  if ((await readRestoreRequest()) === undefined) await rm(paths.staged, { force: true });
+}
+
 /**
  * Moves a source snapshot that was downloaded in advance to `file`. Returns whether one with this
  * hash existed.
@@ -108,7 +113,7 @@ type WorkFolderTask = keyof typeof workFolderLocks;
 export async function removeAbandonedWorkFolders(): Promise<void> {
   const staged = await stat(paths.staged).catch(() => undefined);
   const isOld = staged && Math.abs(Date.now() - staged.mtimeMs) > stagedSourceLifetimeMs;
-  if (isOld && (await readRestoreRequest()) === undefined) await rm(paths.staged, { force: true });
+  if (isOld) await removeUnclaimedSource();
   for (const name of ["backup", "drill", "history", "usage"] as const) {
     if (!existsSync(join(paths.upkeep, name))) continue;
     try {

@@ -37,8 +37,22 @@ export interface ExpirableBackup {
  * the first of each day until the bucket expires it after `keepDays`; the log archive covers the
  * gaps. Ages count back from the newest backup, so expiry stops when backups stop. The newest
  * backup of each generation never expires, nor does one without a proven backup after it.
+ *
+ * @param unproven the keys of backups whose check did not finish, which take no other's place
  */
 export function selectExpirableBackups(
+  own: readonly BackupInfo[],
+  inputs: BackupThinningInputs,
+  unproven: ReadonlySet<string> = new Set(),
+): ExpirableBackup[] {
+  const checked = own.filter(({ key }) => !unproven.has(key));
+  return [
+    ...applyRetention(checked, inputs),
+    ...applyRetention(own, inputs).filter(({ key }) => unproven.has(key)),
+  ];
+}
+
+function applyRetention(
   own: readonly BackupInfo[],
   { newest, proven, keepLast }: BackupThinningInputs,
 ): ExpirableBackup[] {

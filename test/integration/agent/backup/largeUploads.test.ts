@@ -100,7 +100,7 @@ describe("uploads beyond one put", { timeout: scaleDeadline(600_000) }, () => {
     writeFileSync(sparse, "");
     truncateSync(sparse, bytes);
     const sha256 = hashOf(Buffer.alloc(bytes));
-    const bucket = new Bucket(provideClients(member), name);
+    const bucket = new Bucket(provideClients(member), name, { put: Infinity, part });
     assert.equal(await bucket.upload(key, sparse, { sha256 }), "done");
     assert.equal((await admin.s3.headObject({ Bucket: name, Key: key })).ContentLength, bytes);
     await admin.s3.deleteObject({ Bucket: name, Key: key });
@@ -168,6 +168,25 @@ describe("uploads beyond one put", { timeout: scaleDeadline(600_000) }, () => {
   it("leaves incomplete uploads to the bucket's lifecycle: a machine deletes nothing", async () => {
     const { Uploads = [] } = await admin.s3.listMultipartUploads({ Bucket: name });
     assert.equal(Uploads.length, 5);
+  });
+
+  it("goes in one put, with its tags, where the account refuses untagged parts", async () => {
+    const Condition = { Null: { "s3:RequestObjectTag/class": "true" } };
+    const key = "control/sources/tagged";
+    const Resource = `arn:aws:s3:::${name}/${key}`;
+    const denials = [{ Sid: "Tags", Effect: "Deny", Action: "s3:PutObject", Resource, Condition }];
+    await fetch(`${lab.lab.endpoint}/_lab/account`, {
+      method: "POST",
+      body: JSON.stringify({ denials }),
+    });
+    const bucket = new Bucket(provideClients({ s3: admin.s3, uploads: admin.s3 }), name, {
+      put: part,
+      part,
+    });
+    bucket.tags = { class: "internal" };
+    assert.equal(await bucket.upload(key, file, { sha256: hashOf(readFileSync(file)) }), "done");
+    const { TagCount, ETag = "" } = await admin.s3.getObject({ Bucket: name, Key: key });
+    assert.deepEqual([TagCount, ETag.includes("-")], [1, false]);
   });
 
   it("has no right to another member's backups, in parts or not", async () => {

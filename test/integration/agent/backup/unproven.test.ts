@@ -44,6 +44,7 @@ it("a check that is killed leaves an unproven backup, with an alarm until the ne
   assert.match((await cluster.agent(leader, "status")).stdout, /is uploaded, but unproven/);
   const planned = await backUp();
   assert.deepEqual([planned.exitCode, cloud.backups().length], [1, 2]);
+  assert.equal(await readDrillOk(), 0);
   runBeforeCheck(":");
   assert.equal((await backUp()).exitCode, 0);
   assert.equal(await readDrillOk(), undefined);

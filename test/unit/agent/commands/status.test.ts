@@ -36,7 +36,6 @@ jest.mock("../../../../scripts/agent/adapters/volume/device.ts", () => ({
   readVolumeIdInUse: () => Promise.resolve("vol-1"),
 }));
 jest.mock("../../../../scripts/agent/upkeep/upkeepState.ts", () => ({
-  explainUnprovenBackup: jest.fn(),
   readUpkeepState: jest.fn(),
   readNoSpaceState: jest.fn(),
 }));

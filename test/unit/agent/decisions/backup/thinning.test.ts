@@ -35,6 +35,19 @@ describe("a member's own backups", () => {
     expect(verdicts(taken([0], [0.25], [0.5], [24.25]))).toEqual(["0 yes"]);
   });
 
+  it("do not give way to an unproven one", () => {
+    const own = taken([0], [1], [2], [100]);
+    const keys = own.map(({ key }) => key);
+    const expirable = (unproven: number) =>
+      selectExpirableBackups(
+        own,
+        { newest: keys[3] ?? "", proven: all, keepLast: 1 },
+        new Set([keys[unproven] ?? ""]),
+      ).map(({ key, tag }) => `${keys.indexOf(key)} ${tag.value}`);
+    expect(expirable(3)).toEqual([]);
+    expect(expirable(0)).toEqual(["1 yes", "2 thinned", "0 yes"]);
+  });
+
   it("stay once a day after that", () => {
     const own = taken([0], [1], [12], [13], [100]);
     expect(verdicts(own)).toEqual(["0 yes", "1 thinned", "2 yes", "3 thinned"]);

@@ -1,20 +1,32 @@
-/** Reads an object in parts, several at a time. The SDK has such means only for uploads. */
+/** Reads an S3 object in parts, several at a time. The SDK has such means only for uploads. */
 
 import type { Readable } from "node:stream";
 
-import type { GetObjectCommandInput, GetObjectCommandOutput } from "@aws-sdk/client-s3";
+import { getHttpStatus } from "./httpStatus.ts";
+import { isOperationalError, withRetries } from "./retry.ts";
 
-import { isOperationalError, withRetries } from "../../../../components/contract/util/retry.ts";
-import { getHttpStatus } from "./throttling.ts";
+export const defaultPartBytes: number = 8 * 2 ** 20;
 
-/** Each is held in memory until those before it are done. */
+/** Each part is held in memory until those before it are done. */
 export const partsInFlight = 4;
 
-export type ObjectRange = Pick<GetObjectCommandInput, "Range" | "IfMatch">;
+/** The arguments of GetObject that select a part. */
+export interface ObjectRange {
+  readonly Range?: string;
+  readonly IfMatch?: string | undefined;
+}
+
+interface ObjectPart {
+  /** In Node this is always a stream. */
+  readonly Body?: unknown;
+  readonly ContentRange?: string | undefined;
+  readonly ContentLength?: number | undefined;
+  readonly ETag?: string | undefined;
+}
 
 const partRetryPolicy = {
   pausesMs: [250, 1000, 4000, 10_000, 15_000],
-  isTransient: (error: unknown) =>
+  isTransient: (error: unknown): boolean =>
     (getHttpStatus(error) ?? 500) >= 500 && isOperationalError(error),
 };
 
@@ -24,9 +36,9 @@ const partRetryPolicy = {
  * @param onSize gets the object's size before any content is read, and may throw
  */
 export async function* streamObjectParts(
-  get: (range: ObjectRange) => Promise<GetObjectCommandOutput>,
-  partBytes: number,
-  onSize: (bytes: number) => void,
+  get: (range: ObjectRange) => Promise<ObjectPart>,
+  partBytes: number = defaultPartBytes,
+  onSize?: (bytes: number) => void,
 ): AsyncGenerator<Buffer> {
   const formatRange = (from: number): string => `bytes=${from}-${from + partBytes - 1}`;
   const first = await get({ Range: formatRange(0) }).catch((error: unknown) => {
@@ -36,20 +48,23 @@ export async function* streamObjectParts(
   });
   const size = Number(first.ContentRange?.split("/")[1] ?? first.ContentLength ?? 0);
   try {
-    onSize(size);
+    onSize?.(size);
   } catch (error) {
-    (first.Body as Readable | undefined)?.destroy();
+    (first.Body as Readable).destroy();
     throw error;
+  }
+  if (first.ContentRange === undefined) {
+    yield* first.Body as AsyncIterable<Buffer>;
+    return;
   }
   const readPart = (from: number): Promise<Buffer[]> =>
     withRetries(partRetryPolicy, async (retries) => {
       const range = { Range: formatRange(from), IfMatch: first.ETag };
       const { Body } = from === 0 && retries === 0 ? first : await get(range);
-      // In Node a body is always a stream.
       return (Body as Readable).toArray() as Promise<Buffer[]>;
     });
   const pending: Promise<Buffer[]>[] = [];
-  for (let from = 0; from < size || from === 0; from += partBytes) {
+  for (let from = 0; from < size; from += partBytes) {
     const part = readPart(from);
     // A part's failure is thrown when its turn comes.
     part.catch(() => undefined);

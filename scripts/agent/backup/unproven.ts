@@ -1,0 +1,28 @@
+/** Remembers, on the data volume, this member's backups whose check did not finish. */
+
+import { z } from "zod";
+
+import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
+import { paths } from "../adapters/os/paths.ts";
+
+const unprovenBackupSchema = z.object({ key: z.string(), reason: z.string() });
+
+type UnprovenBackup = z.infer<typeof unprovenBackupSchema>;
+
+const maxRemembered = 1000;
+
+/** A damaged list counts as empty, because it must not stop backups or metrics. */
+export async function listUnprovenBackups(): Promise<UnprovenBackup[]> {
+  try {
+    const text = await readFileIfExists(paths.unprovenBackups);
+    return z.array(unprovenBackupSchema).parse(JSON.parse(text ?? "[]"));
+  } catch {
+    return [];
+  }
+}
+
+/** The caller holds the backup lock. */
+export async function noteUnprovenBackup(backup: UnprovenBackup): Promise<void> {
+  const all = [...(await listUnprovenBackups()), backup].slice(-maxRemembered);
+  await writeFileDurably(paths.unprovenBackups, JSON.stringify(all));
+}
