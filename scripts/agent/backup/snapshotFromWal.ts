@@ -148,25 +148,37 @@ async function replayWalIntoDatabase(
 ): Promise<{ database: string; term: bigint }> {
   const index = upTo ?? facts.index;
   const copy = join(workFolder, "data");
-  await copySnapshots(dataDirectory, copy, isCopy === true ? rename : copyFile);
+  const copyDatabase = (): Promise<void> =>
+    copySnapshots(dataDirectory, copy, isCopy === true ? rename : copyFile);
+  const original = join(dataDirectory, "member", "snap", "db");
   const database = join(copy, "member", "snap", "db");
   // A log that starts at the first entry needs no database.
   const isWhole =
-    !existsSync(database) &&
+    !existsSync(original) &&
     facts.snapshotIndex === 0n &&
     (await readIndexBeforeWal(getWalFolder(dataDirectory))) === 0n;
-  const applied = isWhole ? { term: 0n, index: 0n } : await readLastAppliedEntry(database);
+  const applied = isWhole ? { term: 0n, index: 0n } : await readLastAppliedEntry(original);
   // If the WAL is behind the database, etcd would skip new entries as already applied, or apply
   // uncommitted ones. So the WAL is not replayed.
   const isShort = explainWalBehindDatabase(facts, applied) !== undefined;
-  if (isShort || (facts.damage !== undefined && applied.index === facts.index)) {
+  // A member's database that has applied its whole log is what a backup would be. A rehearsal up to
+  // an entry, and a database that the agent has assembled, still have to show that etcd starts.
+  const needsNoStart = facts.damage !== undefined || (isCopy !== true && upTo === undefined);
+  if (isShort || (applied.index === facts.index && needsNoStart)) {
+    await copyDatabase();
     log(
       `${verboseLinePrefix}the log adds nothing to the database, which has the entries up to ${applied.index}`,
     );
     return { database, term: applied.term };
   }
   log(`${verboseLinePrefix}copying ${dataDirectory}, up to entry ${index}`);
-  const term = await copyWalAsCommitted(dataDirectory, copy, generateUnusedMemberId(facts), upTo);
+  const copies = [
+    copyWalAsCommitted(dataDirectory, copy, generateUnusedMemberId(facts), upTo),
+    copyDatabase(),
+  ] as const;
+  // Wait for both, because the caller removes the folder after a failure.
+  await Promise.allSettled(copies);
+  const [term] = await Promise.all(copies);
   if (applied.index > 0n) await downgradeDatabaseVersions(database, etcdFolder);
   log(`${verboseLinePrefix}replaying the log in a copy of the data, with a separate etcd`);
   const how = { dataDirectory: copy, folder: workFolder, etcdFolder, index };

@@ -92,6 +92,15 @@ export function createAwsClients(region: string): {
         );
         return { output: await (await completions()).send(command), response: undefined };
       });
+      // The caller hashes the whole file, and reads it back, so the signature need not hash each part.
+      client.middlewareStack.add(
+        (next) => (call) => {
+          const { headers } = call.request as { headers: Record<string, string> };
+          headers["x-amz-content-sha256"] = "UNSIGNED-PAYLOAD";
+          return next(call);
+        },
+        { step: "build" },
+      );
       return client;
     }),
     ec2: memoizeAsync(async () => {
