@@ -1,6 +1,7 @@
 /** Reads an S3 object in parts, several at a time. The SDK has such means only for uploads. */
 
-import type { Readable } from "node:stream";
+import { addAbortSignal, Readable } from "node:stream";
+import { finished } from "node:stream/promises";
 
 import { getHttpStatus } from "./httpStatus.ts";
 import { isOperationalError, withRetries } from "./retry.ts";
@@ -24,6 +25,9 @@ interface ObjectPart {
   readonly ETag?: string | undefined;
 }
 
+/** Ends a part that only trickles. */
+const partTimeoutMs = 600_000;
+
 const partRetryPolicy = {
   pausesMs: [250, 1000, 4000, 10_000, 15_000],
   isTransient: (error: unknown): boolean =>
@@ -31,7 +35,8 @@ const partRetryPolicy = {
 };
 
 /**
- * Yields an object's content in order. A broken connection costs one part.
+ * Yields an object's content in order. A broken connection costs one part. Use or copy each buffer
+ * before asking for the next: they are reused, which spares most of the garbage collection.
  *
  * @param onSize gets the object's size before any content is read, and may throw
  */
@@ -57,18 +62,33 @@ export async function* streamObjectParts(
     yield* first.Body as AsyncIterable<Buffer>;
     return;
   }
-  const readPart = (from: number): Promise<Buffer[]> =>
+  const buffers: Buffer[] = [];
+  const readPart = (from: number): Promise<Buffer> =>
     withRetries(partRetryPolicy, async (retries) => {
       const range = { Range: formatRange(from), IfMatch: first.ETag };
       const { Body } = from === 0 && retries === 0 ? first : await get(range);
-      return (Body as Readable).toArray() as Promise<Buffer[]>;
+      const length = Math.min(partBytes, size - from);
+      const buffer = (buffers[(from / partBytes) % partsInFlight] ??= Buffer.alloc(length));
+      let filled = 0;
+      const body = addAbortSignal(AbortSignal.timeout(partTimeoutMs), Body as Readable);
+      await finished(body.on("data", (chunk: Buffer) => (filled += chunk.copy(buffer, filled))));
+      if (filled !== length) throw new Error(`a part has ${filled} bytes instead of ${length}`);
+      return buffer.subarray(0, length);
     });
-  const pending: Promise<Buffer[]>[] = [];
+  const pending: Promise<Buffer>[] = [];
   for (let from = 0; from < size; from += partBytes) {
     const part = readPart(from);
     // A part's failure is thrown when its turn comes.
     part.catch(() => undefined);
-    if (pending.push(part) === partsInFlight) yield* (await pending.shift()) ?? [];
+    if (pending.push(part) === partsInFlight) yield* pending.splice(0, 1);
   }
-  for (const part of pending) yield* await part;
+  yield* pending;
+}
+
+/** An object's content for a reader that keeps the buffers. */
+export function createObjectStream(get: (range: ObjectRange) => Promise<ObjectPart>): Readable {
+  async function* copyParts(): AsyncGenerator<Buffer> {
+    for await (const part of streamObjectParts(get)) yield Buffer.from(part);
+  }
+  return Readable.from(copyParts(), { objectMode: false });
 }

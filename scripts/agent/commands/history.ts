@@ -20,11 +20,7 @@ import { logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { isVolumeMounted, readVolumeIdInUse } from "../adapters/volume/device.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
-import {
-  assertFreeSpace,
-  removeUnclaimedSource,
-  withWorkFolder,
-} from "../adapters/volume/scratch.ts";
+import { assertFreeSpace, withWorkFolder } from "../adapters/volume/scratch.ts";
 import type { ReplayWorkDir } from "../archive/replay.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
 import type { HistoryWorkDir, LiveDatabase } from "../history/laterDatabase.ts";
@@ -34,6 +30,7 @@ import type { RestorePointRequest } from "../history/pointSearch.ts";
 import { deriveRevisionReading } from "../cluster/revisionReadings.ts";
 import { findRestorePoint, type RestorePoint } from "../history/restorePoint.ts";
 import { readPastKeys, type PastKeysRequest } from "../history/pastKeys.ts";
+import { removeUnclaimedSource } from "../adapters/volume/stagedSource.ts";
 
 /**
  * How long to wait for another replay, which keeps running even if its operator's command is

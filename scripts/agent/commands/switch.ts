@@ -3,7 +3,7 @@
  * `request-restore`, `stage` and `switch`.
  */
 
-import { mkdir, rm } from "node:fs/promises";
+import { mkdir } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -38,6 +38,7 @@ import { findCrashLoop } from "../cluster/crashHistory.ts";
 import { readOwnLogEnd } from "../recovery/ownLog.ts";
 import { startDeadline } from "../adapters/os/timeout.ts";
 import { hashFile } from "../adapters/os/files.ts";
+import { removeStagedSource } from "../adapters/volume/stagedSource.ts";
 
 /** Reports the cluster's state as this machine sees it before a restore. Changes nothing. */
 export async function surveyCluster(): Promise<AgentResponse<"survey">> {
@@ -117,7 +118,7 @@ export async function holdRestoreRequest(generation: number, token: string): Pro
  */
 export async function stageRestoreSource(key: string, sha256: string): Promise<object> {
   if ((await hashFile(paths.staged).catch(() => undefined)) === sha256) return {};
-  await rm(paths.staged, { force: true });
+  await removeStagedSource();
   const machine = await loadMachineIdentity();
   const quotaBytes = getQuotaBytes((await loadCachedApprovedState(machine)).config);
   await assertFreeSpace({ dbBytes: (await machine.bucket.head(key)).bytes, quotaBytes, copies: 2 });

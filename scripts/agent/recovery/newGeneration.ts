@@ -3,7 +3,6 @@
  * record names it.
  */
 
-import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { keepLossNotice, putLossNotice } from "../adapters/aws/lossNoticeStore.ts";
@@ -17,7 +16,7 @@ import { withScratchFolder } from "../adapters/volume/scratch.ts";
 import { checkSurvivorAgainstArchive } from "../archive/survivorCheck.ts";
 import { compareLogPositions, type LogPosition } from "../cluster/logPosition.ts";
 import { explainMkfsRefusal, type ClusterRecord } from "../cluster/record.ts";
-import { nextGeneration } from "../cluster/recordChanges.ts";
+import { nextGeneration, type NextGenerationSource } from "../cluster/recordChanges.ts";
 import type { GenerationSource } from "../decisions/facts.ts";
 import { describeRecoveryLoss } from "../decisions/recovery/lossNotices.ts";
 import { updateClusterRecord, type ActionContext } from "./context.ts";
@@ -26,10 +25,15 @@ import {
   addRevisionBump,
   makeSourceFromBucket,
   uploadAndVerifySource,
+  type SourceContext,
   type VerifiedSource,
 } from "./source.ts";
 import { snapshotSurvivorData, SurvivorRecoveryError } from "../backup/snapshotFromWal.ts";
 import { runRecoveryStep } from "../adapters/machine/recoveryStep.ts";
+import { removeStagedSource } from "../adapters/volume/stagedSource.ts";
+import { describeRestoreTarget } from "./restore.ts";
+
+type PreparedSource = VerifiedSource & { readonly bumped: NextGenerationSource };
 
 /**
  * Begins the next generation for an operator. A damaged copy is used, as far as it can be read, only
@@ -86,14 +90,10 @@ async function writeNextGeneration(
   context: ActionContext,
   record: ClusterRecord,
   source: GenerationSource,
-  named: VerifiedSource | "new",
+  named: PreparedSource | "new",
 ): Promise<"done" | "lost"> {
-  const { roll } = context.facts;
-  const next = nextGeneration(
-    record,
-    roll.attestations,
-    named === "new" ? named : addRevisionBump(named, record, roll),
-  );
+  const { attestations } = context.facts.roll;
+  const next = nextGeneration(record, attestations, named === "new" ? named : named.bumped);
   logLine(
     `beginning generation ${next.generation} ${named === "new" ? "without data" : `from ${source.kind} ${named.sha256}`}`,
   );
@@ -109,8 +109,8 @@ async function prepareGenerationSource(
   record: ClusterRecord,
   source: Exclude<GenerationSource, { kind: "new" }>,
   acceptDamage: boolean,
-): Promise<VerifiedSource | undefined> {
-  const { disk, self } = context.facts;
+): Promise<PreparedSource | undefined> {
+  const { disk, self, roll } = context.facts;
   if (disk.kind !== "blank" && disk.kind !== "data") {
     // The test restore may format a blank volume, but must not touch a volume with unknown content.
     throw new Error(`cannot test-restore a copy here: volume ${self.volumeId} is ${disk.kind}`);
@@ -122,13 +122,25 @@ async function prepareGenerationSource(
     throw new Error(refusal);
   }
   await stopEtcd();
+  // Every etcd has stopped, so the bump can be fixed now, and the test restore can be the real one.
+  const now = Date.now();
+  const planRestore: SourceContext["planRestore"] = (verified) => {
+    const bumped = addRevisionBump(verified, record, roll, now);
+    const next = nextGeneration(record, roll.attestations, bumped);
+    return next.initial.includes(self.member)
+      ? describeRestoreTarget(context, next, bumped.bump)
+      : undefined;
+  };
+  const planned = { ...context, planRestore };
   return withScratchFolder(self.volumeId, async (folder) => {
     // The source of an earlier attempt takes space that this one needs.
-    await rm(paths.staged, { force: true });
+    await removeStagedSource();
     try {
-      return source.kind === "own"
-        ? await makeSourceFromOwnData(context, source, folder, acceptDamage)
-        : await makeSourceFromBucket(context, source, folder);
+      const verified =
+        source.kind === "own"
+          ? await makeSourceFromOwnData(planned, source, folder, acceptDamage)
+          : await makeSourceFromBucket(planned, source, folder);
+      return verified && { ...verified, bumped: addRevisionBump(verified, record, roll, now) };
     } catch (error) {
       if (error instanceof BadObjectError && source.kind !== "own") {
         const { sha256 } = source.kind === "backup" ? source.backup : source;
@@ -147,7 +159,7 @@ async function prepareGenerationSource(
 }
 
 async function makeSourceFromOwnData(
-  context: ActionContext,
+  context: ActionContext & SourceContext,
   { folder: aside, rank }: Extract<GenerationSource, { kind: "own" }>,
   folder: string,
   acceptDamage: boolean,

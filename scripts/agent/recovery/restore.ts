@@ -17,13 +17,18 @@ import { runOrThrow } from "../adapters/os/process.ts";
 import { stopEtcd } from "../adapters/os/systemd.ts";
 import { formatAndMountBlankVolume } from "../adapters/volume/device.ts";
 import { removeJoinIntent } from "../adapters/volume/filesystem.ts";
-import { takeStagedSource, withScratchFolder } from "../adapters/volume/scratch.ts";
+import { withScratchFolder } from "../adapters/volume/scratch.ts";
 import { checkDownloadedFile } from "../backup/store.ts";
 import { buildPeerUrl } from "../cluster/memberList.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
 import { firstStartIntentSchema } from "../cluster/volumeMarker.ts";
 import { getMemberIdentity, getStartingMember, type ActionContext } from "./context.ts";
 import { runRecoveryStep } from "../adapters/machine/recoveryStep.ts";
+import {
+  takeRestoredData,
+  takeStagedSource,
+  type RestoreTarget,
+} from "../adapters/volume/stagedSource.ts";
 
 /**
  * Restores a generation's source for this member's first start. The data is prepared in a sibling
@@ -82,6 +87,20 @@ async function isGenerationRestored({ clusterUid, generation }: ClusterRecord): 
   return intent.clusterUid === clusterUid && intent.generation === generation;
 }
 
+export function describeRestoreTarget(
+  { desired: { config } }: ActionContext,
+  record: Pick<ClusterRecord, "roster" | "initial" | "token">,
+  bump: number,
+): RestoreTarget {
+  return {
+    member: config.member,
+    initialCluster: formatInitialCluster(record, record.initial),
+    peerUrl: buildPeerUrl(config.address),
+    token: record.token,
+    bump,
+  };
+}
+
 /** Returns false, and remembers the hash, if the source does not match the cluster record. */
 async function fetchAndRestoreSource(
   context: ActionContext,
@@ -91,7 +110,7 @@ async function fetchAndRestoreSource(
   if (source.kind !== "snapshot") {
     throw new Error("this generation did not begin with a snapshot");
   }
-  const { config } = context.desired;
+  const target = describeRestoreTarget(context, record, source.bump);
   await rm(paths.restoring, { recursive: true, force: true });
   return withScratchFolder(context.facts.self.volumeId, async (folder) => {
     const file = joinPath(folder, "source.db");
@@ -101,26 +120,25 @@ async function fetchAndRestoreSource(
         file,
         dataDirectory: paths.restoring,
         etcdFolder: paths.etcdFolder,
-        member: config.member,
-        initialCluster: formatInitialCluster(record, record.initial),
-        peerUrl: buildPeerUrl(config.address),
-        token: record.token,
-        bump: source.bump,
+        ...target,
       });
     };
     try {
-      await withFailpoints("restore:fetch", async () => {
-        if (await takeStagedSource(source.sha256, file)) return;
+      const isRestored = await withFailpoints("restore:fetch", async () => {
+        if (await takeRestoredData(paths.restoring, source.sha256, target)) return true;
+        if (await takeStagedSource(source.sha256, file)) return false;
         // The hash is enough, because the member that prepared the source has checked its pages.
         await runRecoveryStep("downloading the data", (onProgress) =>
           context.machine.bucket.download(source.key, source.sha256, file, undefined, onProgress),
         );
+        return false;
       });
-      await withFailpoints("restore:restore", () =>
-        runRecoveryStep("restoring the data", () =>
+      await withFailpoints("restore:restore", async () => {
+        if (isRestored) return;
+        await runRecoveryStep("restoring the data", () =>
           checkDownloadedFile(file, source.sha256, restore),
-        ),
-      );
+        );
+      });
     } catch (error) {
       if (error instanceof BadObjectError) {
         logLine(`cannot use the record's source: ${error.message}`);

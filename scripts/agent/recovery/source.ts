@@ -24,7 +24,11 @@ import type { ActionContext } from "./context.ts";
 import type { SnapshotFile } from "../archive/newestSnapshot.ts";
 import { recoverFromArchive } from "../archive/replay.ts";
 import { runRecoveryStep } from "../adapters/machine/recoveryStep.ts";
-import { stageSource } from "../adapters/volume/scratch.ts";
+import {
+  stageRestoredData,
+  stageSource,
+  type RestoreTarget,
+} from "../adapters/volume/stagedSource.ts";
 
 /**
  * A source snapshot that is in the bucket and passed a test restore, with its last key's revision.
@@ -40,18 +44,24 @@ export type VerifiedSource = StoredGenerationSource & {
   readonly replayMismatch?: string | undefined;
 };
 
+export interface SourceContext extends Pick<ActionContext, "machine"> {
+  /** Says how this member will restore a source, if that is known already. */
+  readonly planRestore?: (source: VerifiedSource) => RestoreTarget | undefined;
+}
+
 /** Adds the revision bump to a verified source, as the cluster record stores it. */
 export function addRevisionBump(
   { key, sha256, rank, revision, above = 0 }: VerifiedSource,
   record: ClusterRecord,
   evidence: RevisionEvidence,
+  now = Date.now(),
 ): NextGenerationSource {
   const seen = Math.max(revision, above);
   return {
     key,
     sha256,
     rank,
-    bump: seen - revision + computeRevisionBump(seen, record, evidence, Date.now()),
+    bump: seen - revision + computeRevisionBump(seen, record, evidence, now),
   };
 }
 
@@ -60,7 +70,7 @@ export function addRevisionBump(
  * is damaged, which this process remembers.
  */
 export async function makeSourceFromBucket(
-  context: Pick<ActionContext, "machine" | "processState">,
+  context: SourceContext & Pick<ActionContext, "processState">,
   source: Extract<GenerationSource, { kind: "backup" | "named" }>,
   folder: string,
 ): Promise<VerifiedSource | undefined> {
@@ -71,7 +81,7 @@ export async function makeSourceFromBucket(
 }
 
 async function makeSourceFromBackup(
-  context: Pick<ActionContext, "machine">,
+  context: SourceContext,
   backup: Extract<GenerationSource, { kind: "backup" }>["backup"],
   folder: string,
 ): Promise<VerifiedSource> {
@@ -89,7 +99,7 @@ async function makeSourceFromBackup(
  * round ranks the shorter log.
  */
 async function makeSourceFromArchive(
-  context: Pick<ActionContext, "machine" | "processState">,
+  context: SourceContext & Pick<ActionContext, "processState">,
   { backup, upTo = backup.rank, cut }: Extract<GenerationSource, { kind: "backup" }>,
   folder: string,
 ): Promise<VerifiedSource | undefined> {
@@ -122,13 +132,16 @@ async function makeSourceFromArchive(
  * file: with the same hash, that proves the bucket's copy too.
  */
 export async function uploadAndVerifySource(
-  context: Pick<ActionContext, "machine">,
+  context: SourceContext,
   { file, sha256, mismatch }: SnapshotFile,
   rank: LogPosition,
   folder: string,
 ): Promise<VerifiedSource> {
+  const revision = Number(await readLastKeyRevision(file));
+  const target = context.planRestore?.({ key: buildSourceKey(sha256), sha256, rank, revision });
+  const restored = join(folder, "tried");
   const tried = checkDownloadedFile(file, sha256, () =>
-    testRestoreSnapshot(file, folder, paths.etcdFolder),
+    testRestoreSnapshot(file, restored, target),
   );
   const ended = Promise.allSettled([tried]);
   let key: string;
@@ -139,8 +152,9 @@ export async function uploadAndVerifySource(
     await runRecoveryStep("finishing the test restore", () => ended);
   }
   await tried;
-  const source = { key, sha256, rank, revision: Number(await readLastKeyRevision(file)) };
+  const source = { key, sha256, rank, revision };
   await stageSource(file);
+  if (target !== undefined) await stageRestoredData(restored, sha256, target);
   return mismatch ? { ...source, replayMismatch: describeReplayMismatch(mismatch) } : source;
 }
 
@@ -184,7 +198,7 @@ async function uploadSource(
 }
 
 async function verifyUploadedSource(
-  context: Pick<ActionContext, "machine">,
+  context: SourceContext,
   { key, sha256, rank }: StoredGenerationSource,
   folder: string,
 ): Promise<VerifiedSource> {
@@ -192,7 +206,7 @@ async function verifyUploadedSource(
   await withFailpoints("propose:verify", () =>
     runRecoveryStep("fetching and checking the data", () =>
       fetchVerifiedSnapshot(context.machine.bucket, { key, sha256 }, file, paths.etcdFolder, () =>
-        testRestoreSnapshot(file, folder, paths.etcdFolder),
+        testRestoreSnapshot(file, join(folder, "tried")),
       ),
     ),
   );
@@ -201,28 +215,22 @@ async function verifyUploadedSource(
   return { key, sha256, rank, revision };
 }
 
+const throwawayTarget: RestoreTarget = {
+  bump: 1,
+  peerUrl: buildPeerUrl("127.0.0.1"),
+  token: "tried",
+  member: "m1",
+  initialCluster: `m1=${buildPeerUrl("127.0.0.1")}`,
+};
+
 /** Test-restores the source before the new generation depends on it. */
 async function testRestoreSnapshot(
   file: string,
-  folder: string,
-  etcdFolder: string,
+  dataDirectory: string,
+  target = throwawayTarget,
 ): Promise<void> {
-  const dataDirectory = join(folder, "tried");
-  const peerUrl = buildPeerUrl("127.0.0.1");
-  try {
-    await restoreSnapshot({
-      file,
-      dataDirectory,
-      etcdFolder,
-      bump: 1,
-      peerUrl,
-      token: "tried",
-      member: "m1",
-      initialCluster: `m1=${peerUrl}`,
-    });
-  } finally {
-    await rm(dataDirectory, { recursive: true, force: true });
-  }
+  await rm(dataDirectory, { recursive: true, force: true });
+  await restoreSnapshot({ file, dataDirectory, etcdFolder: paths.etcdFolder, ...target });
 }
 
 const buildSourceKey = (sha256: string): string => bucketKeys.source(sha256);

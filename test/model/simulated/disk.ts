@@ -304,4 +304,7 @@ function generation(): number {
 }
 
 export const stageSource = (): Promise<void> => done(undefined);
+export const stageRestoredData = stageSource;
+export const removeStagedSource = stageSource;
 export const takeStagedSource = (): Promise<boolean> => done(false);
+export const takeRestoredData = takeStagedSource;

@@ -1,10 +1,9 @@
 /** Reads, writes, lists and tags objects in the cluster's bucket. */
 
-import { createHash, type Hash } from "node:crypto";
-import { createReadStream, createWriteStream } from "node:fs";
-import { rename, rm, stat } from "node:fs/promises";
+import { createHash } from "node:crypto";
+import { createReadStream } from "node:fs";
+import { open, rename, rm, stat } from "node:fs/promises";
 import { Readable } from "node:stream";
-import { pipeline } from "node:stream/promises";
 
 import type { GetObjectCommandOutput, PutObjectCommandInput } from "@aws-sdk/client-s3";
 
@@ -332,11 +331,10 @@ export class Bucket implements ObjectStore {
     maxBytes = maxDatabaseBytes,
     onProgress?: ReportProgress,
   ): Promise<void> {
-    const hash = createHash("sha256");
-    const target = createWriteStream(`${file}.new`, { highWaterMark: 2 ** 20 });
-    await pipeline(this.#stream(key, hash, maxBytes, onProgress), target, {
-      signal: AbortSignal.timeout(computeTransferTimeoutMs(Math.min(maxBytes, maxDatabaseBytes))),
-    }).catch(async (error: unknown) => {
+    const target = await open(`${file}.new`, "w");
+    const write = (part: Buffer): Promise<void> => target.writeFile(part);
+    const read = this.#readAndHash(key, maxBytes, onProgress, write).finally(() => target.close());
+    const actual = await read.catch(async (error: unknown) => {
       await rm(`${file}.new`, { force: true });
       // The object is encrypted with a key that only its writer knows (SSE-C), as a compromised
       // member may do.
@@ -346,7 +344,6 @@ export class Bucket implements ObjectStore {
       if (!isNoSuchKey(error)) throw error;
       throw new BadObjectError(`${key} does not exist`, { cause: error });
     });
-    const actual = hash.digest("hex");
     if (actual !== sha256) {
       await rm(`${file}.new`, { force: true });
       throw new BadObjectError(`${key} has the hash ${actual}, not ${sha256}`);
@@ -356,31 +353,33 @@ export class Bucket implements ObjectStore {
 
   /** Hash of an object's content; the content is not kept. */
   async hashOf(key: string, onProgress?: ReportProgress): Promise<string> {
-    const hash = createHash("sha256");
-    await pipeline(this.#stream(key, undefined, Infinity, onProgress), hash, {
-      signal: AbortSignal.timeout(computeTransferTimeoutMs(maxDatabaseBytes)),
-    });
-    return hash.digest("hex");
+    return this.#readAndHash(key, maxDatabaseBytes, onProgress);
   }
 
-  async *#stream(
+  async #readAndHash(
     key: string,
-    hash: Hash | undefined,
     maxBytes: number,
     onProgress?: ReportProgress,
-  ): AsyncGenerator<Buffer> {
+    write?: (part: Buffer) => Promise<void>,
+  ): Promise<string> {
+    const hash = createHash("sha256");
+    let signal: AbortSignal | undefined;
     let [size, done] = [0, 0];
     const checkSize = (bytes: number): void => {
       if (bytes > maxBytes) throw new BadObjectError(`${key} is far larger than expected`);
       size = bytes;
+      signal = AbortSignal.timeout(computeTransferTimeoutMs(size));
     };
     const get = (range: ObjectRange): Promise<GetObjectCommandOutput> => this.#object(key, range);
     for await (const chunk of streamObjectParts(get, this.#sizes.part, checkSize)) {
-      hash?.update(chunk);
+      signal?.throwIfAborted();
+      const written = write?.(chunk);
+      hash.update(chunk);
+      await written;
       done += chunk.length;
       onProgress?.(done / size);
-      yield chunk;
     }
+    return hash.digest("hex");
   }
 
   /** An object's size and metadata. */

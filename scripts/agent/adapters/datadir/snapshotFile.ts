@@ -1,8 +1,10 @@
 /** Checks snapshot files: a database, followed by the SHA-256 that etcd sends with it. */
 
-import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { open } from "node:fs/promises";
+import { open, stat } from "node:fs/promises";
+import { buffer } from "node:stream/consumers";
+
+import { startFileHash } from "../os/files.ts";
 
 /** Length of the SHA-256 that etcd appends to a snapshot. */
 export const snapshotHashBytes = 32;
@@ -12,27 +14,13 @@ export const snapshotHashBytes = 32;
  * in small pieces.
  */
 export async function verifySnapshotHash(file: string): Promise<string> {
-  const content = createHash("sha256");
-  const whole = createHash("sha256");
-  // The last bytes read so far, which may be the SHA-256 at the end.
-  let tail = Buffer.alloc(0);
-  for await (const chunk of createReadStream(file, { highWaterMark: 2 ** 18 })) {
-    const bytes = chunk as Buffer;
-    whole.update(bytes);
-    if (bytes.length >= snapshotHashBytes) {
-      content.update(tail).update(bytes.subarray(0, -snapshotHashBytes));
-      tail = Buffer.from(bytes.subarray(-snapshotHashBytes));
-    } else {
-      const joined = Buffer.concat([tail, bytes]);
-      const end = Math.max(0, joined.length - snapshotHashBytes);
-      content.update(joined.subarray(0, end));
-      tail = Buffer.from(joined.subarray(end));
-    }
-  }
-  if (tail.length < snapshotHashBytes || !content.digest().equals(tail)) {
+  const start = Math.max(0, (await stat(file)).size - snapshotHashBytes);
+  const hash = await startFileHash(file, start);
+  const tail = await buffer(createReadStream(file, { start }));
+  if (!hash.copy().digest().equals(tail)) {
     throw new Error("the snapshot does not have the hash that etcd sent with it");
   }
-  return whole.digest("hex");
+  return hash.update(tail).digest("hex");
 }
 
 /**
@@ -40,10 +28,7 @@ export async function verifySnapshotHash(file: string): Promise<string> {
  * file.
  */
 export async function appendSnapshotHash(database: string): Promise<string> {
-  const content = createHash("sha256");
-  for await (const chunk of createReadStream(database, { highWaterMark: 2 ** 20 })) {
-    content.update(chunk as Buffer);
-  }
+  const content = await startFileHash(database);
   const whole = content.copy();
   const digest = content.digest();
   const file = await open(database, "a");

@@ -1,10 +1,9 @@
 /** Reads and writes small files, durably. */
 
-import { createHash, randomBytes } from "node:crypto";
-import { createReadStream, existsSync } from "node:fs";
+import { createHash, randomBytes, type Hash } from "node:crypto";
+import { existsSync } from "node:fs";
 import { mkdir, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { pipeline } from "node:stream/promises";
 
 /** Content of a file, or undefined when there is none. */
 export async function readFileIfExists(path: string): Promise<string | undefined> {
@@ -87,9 +86,28 @@ export async function writeNewFile(
 
 /** SHA-256 of a file of any size, as the disk has it now; throws when it cannot be read. */
 export async function hashFile(file: string): Promise<string> {
+  return (await startFileHash(file)).digest("hex");
+}
+
+/**
+ * Feeds a file, or its first bytes, into a SHA-256. It reuses one buffer, because a stream's new
+ * buffers cost the agent's small heap more in garbage collection than the hash itself takes.
+ */
+export async function startFileHash(file: string, bytes = Infinity): Promise<Hash> {
   const hash = createHash("sha256");
-  await pipeline(createReadStream(file, { highWaterMark: 2 ** 20 }), hash);
-  return hash.digest("hex");
+  const buffer = Buffer.allocUnsafe(2 ** 20);
+  const handle = await open(file);
+  try {
+    for (let left = bytes; left > 0;) {
+      const { bytesRead } = await handle.read(buffer, 0, Math.min(left, buffer.length));
+      if (bytesRead === 0) break;
+      hash.update(buffer.subarray(0, bytesRead));
+      left -= bytesRead;
+    }
+    return hash;
+  } finally {
+    await handle.close();
+  }
 }
 
 /** Makes a rename or a removal in a folder durable. */

@@ -167,6 +167,8 @@ export const paths = {
   upkeep: `${agentRootFolder}${dataVolumeMountPoint}/upkeep`,
   /** The next generation's source, if it was prepared here, or fetched while etcd still served. */
   staged: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/staged.db`,
+  /** The test restore of that source, if it can become this member's data. */
+  stagedData: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/staged.data`,
   /** The backups of this member whose check did not finish. */
   unprovenBackups: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/unproven.json`,
   /** Held while a backup is taken. */

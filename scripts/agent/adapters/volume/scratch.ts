@@ -1,14 +1,13 @@
 /** Temporary folders on the data volume, and the check for free space. */
 
 import { existsSync } from "node:fs";
-import { mkdir, rename, rm, stat, statfs, utimes } from "node:fs/promises";
+import { mkdir, rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
 
-import { readRestoreRequest } from "../machine/restoreRequest.ts";
-import { hashFile } from "../os/files.ts";
 import { LockBusyError, withLock } from "../os/lock.ts";
 import { paths } from "../os/paths.ts";
 import { formatAndMountBlankVolume } from "./device.ts";
+import { removeExpiredSource } from "./stagedSource.ts";
 
 /**
  * Runs an action with an empty temporary folder on the data volume, which, unlike the root disk,
@@ -27,33 +26,6 @@ export async function withScratchFolder<T>(
   } finally {
     await rm(folder, { recursive: true, force: true });
   }
-}
-
-/** How long a source that was prepared here waits for the record to name it. */
-const stagedSourceLifetimeMs = 600_000;
-
-/** Keeps a source that this member has prepared, so that it need not download it. */
-export async function stageSource(file: string): Promise<void> {
-  await mkdir(paths.upkeep, { recursive: true, mode: 0o700 });
-  await utimes(file, new Date(), new Date());
-  await rename(file, paths.staged);
-}
-
-/** Frees the space of a staged source, unless an operator's restore may be about to use it. */
-export async function removeUnclaimedSource(): Promise<void> {
-  if ((await readRestoreRequest()) === undefined) await rm(paths.staged, { force: true });
-}
-
-/**
- * Moves a source snapshot that was downloaded in advance to `file`. Returns whether one with this
- * hash existed.
- */
-export async function takeStagedSource(sha256: string, file: string): Promise<boolean> {
-  if (!existsSync(paths.staged)) return false;
-  await rename(paths.staged, file);
-  if ((await hashFile(file)) === sha256) return true;
-  await rm(file);
-  return false;
 }
 
 /** Space reserved for the write-ahead log and etcd's other files. */
@@ -111,9 +83,7 @@ type WorkFolderTask = keyof typeof workFolderLocks;
  * task runs again.
  */
 export async function removeAbandonedWorkFolders(): Promise<void> {
-  const staged = await stat(paths.staged).catch(() => undefined);
-  const isOld = staged && Math.abs(Date.now() - staged.mtimeMs) > stagedSourceLifetimeMs;
-  if (isOld) await removeUnclaimedSource();
+  await removeExpiredSource();
   for (const name of ["backup", "drill", "history", "usage"] as const) {
     if (!existsSync(join(paths.upkeep, name))) continue;
     try {

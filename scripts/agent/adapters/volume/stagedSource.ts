@@ -1,0 +1,86 @@
+/** Keeps the next generation's source, and its test restore, until this member restores it. */
+
+import { existsSync } from "node:fs";
+import { mkdir, realpath, rename, rm, stat, utimes } from "node:fs/promises";
+import { isDeepStrictEqual } from "node:util";
+
+import type { SnapshotRestoreOptions } from "../etcd/snapshot.ts";
+import { readRestoreRequest } from "../machine/restoreRequest.ts";
+import { hashFile } from "../os/files.ts";
+import { paths } from "../os/paths.ts";
+
+/** Whose data directory a restore makes, and of which generation. */
+export type RestoreTarget = Omit<SnapshotRestoreOptions, "file" | "dataDirectory" | "etcdFolder">;
+
+/** What the staged folder was made from. Only this process knows, so no crash can leave it half true. */
+let stagedRestore: unknown;
+
+/** How long a source that was prepared here waits for the record to name it. */
+const stagedSourceLifetimeMs = 600_000;
+
+/** Keeps a source that this member has prepared, so that it need not download it. */
+export async function stageSource(file: string): Promise<void> {
+  await mkdir(paths.upkeep, { recursive: true, mode: 0o700 });
+  await utimes(file, new Date(), new Date());
+  await rename(file, paths.staged);
+}
+
+/** Frees the space of a staged source, unless an operator's restore may be about to use it. */
+export async function removeUnclaimedSource(): Promise<void> {
+  if ((await readRestoreRequest()) === undefined) await removeStagedSource();
+}
+
+/**
+ * Moves a source snapshot that was downloaded in advance to `file`. Returns whether one with this
+ * hash existed.
+ */
+export async function takeStagedSource(sha256: string, file: string): Promise<boolean> {
+  if (!existsSync(paths.staged)) return false;
+  await rename(paths.staged, file);
+  if ((await hashFile(file)) === sha256) return true;
+  await rm(file);
+  return false;
+}
+
+export async function removeStagedSource(): Promise<void> {
+  stagedRestore = undefined;
+  // Another process may take the folder meanwhile, so it must get all of it or nothing.
+  const discarded = `${paths.stagedData}.discarded`;
+  await rm(discarded, { recursive: true, force: true });
+  await rename(paths.stagedData, discarded).catch(() => undefined);
+  await rm(discarded, { recursive: true, force: true });
+  await rm(paths.staged, { force: true });
+}
+
+export async function removeExpiredSource(): Promise<void> {
+  const staged = await stat(paths.staged).catch(() => undefined);
+  const isOld = staged && Math.abs(Date.now() - staged.mtimeMs) > stagedSourceLifetimeMs;
+  if (isOld) await removeUnclaimedSource();
+}
+
+/** Keeps the test restore of the staged source. */
+export async function stageRestoredData(
+  folder: string,
+  sha256: string,
+  target: RestoreTarget,
+): Promise<void> {
+  await rename(folder, paths.stagedData);
+  stagedRestore = [sha256, target, await realpath(paths.etcdFolder)];
+}
+
+/** Moves the test restore to `folder`, if restoring this source again would give the same. */
+export async function takeRestoredData(
+  folder: string,
+  sha256: string,
+  target: RestoreTarget,
+): Promise<boolean> {
+  if (!existsSync(paths.stagedData)) return false;
+  if (!isDeepStrictEqual(stagedRestore, [sha256, target, await realpath(paths.etcdFolder)])) {
+    stagedRestore = undefined;
+    await rm(paths.stagedData, { recursive: true, force: true });
+    return false;
+  }
+  await rename(paths.stagedData, folder);
+  await removeStagedSource();
+  return true;
+}
