@@ -13,7 +13,7 @@ import { describeError, logLine } from "./adapters/os/log.ts";
 import { paths } from "./adapters/os/paths.ts";
 import { ChildExitCode, commandHandlers } from "./commands/handlers.ts";
 import { formatAgentUsage, UsageError } from "./commands/options.ts";
-import { replayV8Flags } from "./adapters/os/heap.ts";
+import { applyReplayV8Flags } from "./adapters/os/heap.ts";
 import { enableEventSpool } from "./adapters/machine/eventSpool.ts";
 import { findAgentCommand } from "../../components/contract/api/agentApi.ts";
 import { fullRootDiskMessage, isRootDiskFull } from "./adapters/os/rootDisk.ts";
@@ -32,7 +32,7 @@ async function runAgentCommand(
   }
   enableEventSpool();
   if (spec?.readsKeys) {
-    for (const flag of replayV8Flags) setFlagsFromString(flag);
+    applyReplayV8Flags();
   }
   if (name === "boot") {
     const [option, value = ""] = args;

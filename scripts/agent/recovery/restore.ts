@@ -120,6 +120,7 @@ async function fetchAndRestoreSource(
         file,
         dataDirectory: paths.restoring,
         etcdFolder: paths.etcdFolder,
+        isHashChecked: true,
         ...target,
       });
     };

@@ -18,6 +18,7 @@ import {
   streamObjectParts,
   type ObjectRange,
 } from "../../../../components/contract/util/objectParts.ts";
+import { relaxHeapGrowth } from "../os/heap.ts";
 
 /** The largest file for a single put, and the part size for larger files and for downloads, in bytes. */
 const uploadSizeLimits = { put: 32 * 2 ** 20, part: defaultPartBytes };
@@ -312,11 +313,13 @@ export class Bucket implements ObjectStore {
       () => void upload.abort(),
       computeTransferTimeoutMs(object.ContentLength),
     );
+    const tightenHeap = relaxHeapGrowth();
     try {
       await upload.done();
       return "done";
     } finally {
       clearTimeout(timer);
+      tightenHeap();
     }
   }
 
@@ -363,21 +366,27 @@ export class Bucket implements ObjectStore {
     write?: (part: Buffer) => Promise<void>,
   ): Promise<string> {
     const hash = createHash("sha256");
+    let tightenHeap: (() => void) | undefined;
     let signal: AbortSignal | undefined;
     let [size, done] = [0, 0];
     const checkSize = (bytes: number): void => {
       if (bytes > maxBytes) throw new BadObjectError(`${key} is far larger than expected`);
       size = bytes;
+      if (size > this.#sizes.put) tightenHeap = relaxHeapGrowth();
       signal = AbortSignal.timeout(computeTransferTimeoutMs(size));
     };
     const get = (range: ObjectRange): Promise<GetObjectCommandOutput> => this.#object(key, range);
-    for await (const chunk of streamObjectParts(get, this.#sizes.part, checkSize)) {
-      signal?.throwIfAborted();
-      const written = write?.(chunk);
-      hash.update(chunk);
-      await written;
-      done += chunk.length;
-      onProgress?.(done / size);
+    try {
+      for await (const chunk of streamObjectParts(get, this.#sizes.part, checkSize)) {
+        signal?.throwIfAborted();
+        const written = write?.(chunk);
+        hash.update(chunk);
+        await written;
+        done += chunk.length;
+        onProgress?.(done / size);
+      }
+    } finally {
+      tightenHeap?.();
     }
     return hash.digest("hex");
   }

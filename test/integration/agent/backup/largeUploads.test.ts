@@ -170,15 +170,18 @@ describe("uploads beyond one put", { timeout: scaleDeadline(600_000) }, () => {
     assert.equal(Uploads.length, 5);
   });
 
-  it("goes in one put, with its tags, where the account refuses untagged parts", async () => {
+  it("goes in one put, with its tags, where the account refuses untagged parts", async (context) => {
     const Condition = { Null: { "s3:RequestObjectTag/class": "true" } };
     const key = "control/sources/tagged";
-    const Resource = `arn:aws:s3:::${name}/${key}`;
+    const Resource = "*";
     const denials = [{ Sid: "Tags", Effect: "Deny", Action: "s3:PutObject", Resource, Condition }];
-    await fetch(`${lab.lab.endpoint}/_lab/account`, {
-      method: "POST",
-      body: JSON.stringify({ denials }),
-    });
+    const deny = (denials: object[]) =>
+      fetch(`${lab.lab.endpoint}/_lab/account`, {
+        method: "POST",
+        body: JSON.stringify({ denials }),
+      });
+    assert.equal((await deny(denials)).status, 200);
+    context.after(() => deny([]));
     const bucket = new Bucket(provideClients({ s3: admin.s3, uploads: admin.s3 }), name, {
       put: part,
       part,
