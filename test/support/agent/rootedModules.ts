@@ -33,3 +33,5 @@ export * from "../../../scripts/agent/rollout/converge.ts";
 export * from "../../../scripts/agent/adapters/machine/aptTimer.ts";
 export * from "../../../scripts/agent/rollout/updateLock.ts";
 export * from "../../../scripts/agent/member/observeEtcd.ts";
+export * from "../../../scripts/agent/adapters/volume/stagedSource.ts";
+export * from "../../../scripts/agent/adapters/machine/recoveryStep.ts";
