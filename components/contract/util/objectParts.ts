@@ -1,8 +1,5 @@
 /** Reads an S3 object in parts, several at a time. The SDK has such means only for uploads. */
 
-import { addAbortSignal, Readable } from "node:stream";
-import { finished } from "node:stream/promises";
-
 import { getHttpStatus } from "./httpStatus.ts";
 import { isOperationalError, withRetries } from "./retry.ts";
 
@@ -27,6 +24,10 @@ interface ObjectPart {
 
 /** Ends a part that only trickles. */
 const partTimeoutMs = 600_000;
+
+interface BodyStream extends AsyncIterable<Buffer> {
+  destroy: (error?: Error) => void;
+}
 
 const partRetryPolicy = {
   pausesMs: [250, 1000, 4000, 10_000, 15_000],
@@ -55,11 +56,11 @@ export async function* streamObjectParts(
   try {
     onSize?.(size);
   } catch (error) {
-    (first.Body as Readable).destroy();
+    (first.Body as BodyStream).destroy();
     throw error;
   }
   if (first.ContentRange === undefined) {
-    yield* first.Body as AsyncIterable<Buffer>;
+    yield* first.Body as BodyStream;
     return;
   }
   const buffers: Buffer[] = [];
@@ -70,8 +71,15 @@ export async function* streamObjectParts(
       const length = Math.min(partBytes, size - from);
       const buffer = (buffers[(from / partBytes) % partsInFlight] ??= Buffer.alloc(length));
       let filled = 0;
-      const body = addAbortSignal(AbortSignal.timeout(partTimeoutMs), Body as Readable);
-      await finished(body.on("data", (chunk: Buffer) => (filled += chunk.copy(buffer, filled))));
+      const body = Body as BodyStream;
+      const timer = setTimeout(() => {
+        body.destroy(new Error("a part takes too long"));
+      }, partTimeoutMs);
+      try {
+        for await (const chunk of body) filled += chunk.copy(buffer, filled);
+      } finally {
+        clearTimeout(timer);
+      }
       if (filled !== length) throw new Error(`a part has ${filled} bytes instead of ${length}`);
       return buffer.subarray(0, length);
     });
@@ -86,9 +94,8 @@ export async function* streamObjectParts(
 }
 
 /** An object's content for a reader that keeps the buffers. */
-export function createObjectStream(get: (range: ObjectRange) => Promise<ObjectPart>): Readable {
-  async function* copyParts(): AsyncGenerator<Buffer> {
-    for await (const part of streamObjectParts(get)) yield Buffer.from(part);
-  }
-  return Readable.from(copyParts(), { objectMode: false });
+export async function* copyObjectParts(
+  get: (range: ObjectRange) => Promise<ObjectPart>,
+): AsyncGenerator<Buffer> {
+  for await (const part of streamObjectParts(get)) yield Buffer.from(part);
 }

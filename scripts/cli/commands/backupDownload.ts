@@ -16,7 +16,7 @@ import { requireBackupBucket, readStackOutputs } from "../stack/outputs.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { exitCodes, printResult, printJson, printProgress } from "../terminal/output.ts";
 import { progressReporter } from "../terminal/progress.ts";
-import { createObjectStream } from "../../../components/contract/util/objectParts.ts";
+import { copyObjectParts } from "../../../components/contract/util/objectParts.ts";
 
 export interface BackupDownloadOptions {
   readonly output?: string | undefined;
@@ -36,7 +36,7 @@ export async function saveVerifiedBackup(
   await rm(partial, { force: true });
   try {
     await pipeline(
-      createObjectStream((range) =>
+      copyObjectParts((range) =>
         client.send(new GetObjectCommand({ Bucket: bucket, Key: key, ...range })),
       ),
       createWriteStream(partial, { flags: "wx", mode: 0o600, flush: true }),

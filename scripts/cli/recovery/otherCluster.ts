@@ -2,6 +2,7 @@
  * Copies another cluster's newest data into this cluster's bucket, where the agents can read it.
  */
 
+import { Readable } from "node:stream";
 import { S3ServiceException, type PutObjectCommandInput, type S3 } from "@aws-sdk/client-s3";
 import { Upload } from "@aws-sdk/lib-storage";
 import {
@@ -17,7 +18,7 @@ import {
   readRecordSummary,
   type ClusterRecordSummary,
 } from "../aws/backups.ts";
-import { createObjectStream } from "../../../components/contract/util/objectParts.ts";
+import { copyObjectParts } from "../../../components/contract/util/objectParts.ts";
 
 /** The tag that makes the bucket's lifecycle rule delete an object within days. */
 const expiringObjectTag = `${thinnedBackupTag.key}=${thinnedBackupTag.value}`;
@@ -165,13 +166,13 @@ export async function copyToImportPrefix(
 ): Promise<void> {
   const { bucket, keyArn, uid, keys } = to;
   const copy = async (key: string, condition: { IfNoneMatch?: string }): Promise<void> => {
-    const Body = createObjectStream((range) =>
+    const parts = copyObjectParts((range) =>
       client.getObject({ Bucket: from, Key: key, ...range }),
     );
     await putExpiringObject(
       client,
       { bucket, keyArn, key: bucketKeys.imported(uid) + key },
-      Body,
+      Readable.from(parts, { objectMode: false }),
       condition,
     );
   };
