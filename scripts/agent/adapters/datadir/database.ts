@@ -10,6 +10,7 @@ import { BboltReader, MalformedDatabase, type BboltBucket } from "./bbolt.ts";
 import { isErrno } from "../os/files.ts";
 import { isInputFailure, runProgram } from "../os/process.ts";
 import { scaleTimeoutSeconds } from "../../../../components/contract/limits/dataTimeout.ts";
+import { withReadAhead } from "./preload.ts";
 
 /** The metadata of an etcd database file. */
 export interface DatabaseFacts {
@@ -193,13 +194,14 @@ export async function checkDatabase(file: string, etcdFolder: string): Promise<s
   const timeoutSeconds = scaleTimeoutSeconds(60 + seconds, size, 4);
   const program = join(etcdFolder, "etcdutl");
   await readEtcdutlVersion(program);
-  const ran = await runProgram(
+  const check = runProgram(
     "sh",
     ["-c", cpuLimitedSnapshotStatusScript, "sh", String(seconds), program, file],
     {
       timeoutSeconds,
     },
   );
+  const ran = await withReadAhead(file, check);
   if (ran.code === 0) {
     return undefined;
   }

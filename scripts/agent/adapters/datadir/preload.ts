@@ -4,6 +4,7 @@
  */
 
 import { open } from "node:fs/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { paths } from "../os/paths.ts";
 
@@ -21,14 +22,41 @@ const rusageBlockBytes = 512;
  */
 export async function preloadDatabase(): Promise<boolean> {
   const blocksBefore = process.resourceUsage().fsRead;
+  await readSequentially(paths.database);
+  return (process.resourceUsage().fsRead - blocksBefore) * rusageBlockBytes <= smallDatabaseBytes;
+}
+
+async function readSequentially(path: string, signal?: AbortSignal): Promise<void> {
   const buffer = Buffer.allocUnsafe(2 ** 20);
-  const file = await open(paths.database);
+  const file = await open(path);
   try {
-    while ((await file.read(buffer)).bytesRead > 0);
+    while ((await file.read(buffer)).bytesRead > 0) signal?.throwIfAborted();
   } finally {
     await file.close();
   }
-  return (process.resourceUsage().fsRead - blocksBefore) * rusageBlockBytes <= smallDatabaseBytes;
+}
+
+/** Several reads, because the kernel evicts a file that was read once before the live database. */
+const readAheadPausesMs = [4000, 4000, 8000, 16_000, 32_000, 64_000];
+
+/**
+ * Reads a copy of the database into the page cache beside a program that scans it, unless that ends
+ * quickly. Even a copy that was just written may be uncached.
+ */
+export async function withReadAhead<T>(file: string, scan: Promise<T>): Promise<T> {
+  const ending = new AbortController();
+  const { signal } = ending;
+  const readRepeatedly = async (): Promise<void> => {
+    for (const pauseMs of readAheadPausesMs) {
+      await sleep(pauseMs, undefined, { signal });
+      // The program may not have created the file yet.
+      await readSequentially(file, signal).catch(() => undefined);
+    }
+  };
+  readRepeatedly().catch(() => undefined);
+  return scan.finally(() => {
+    ending.abort();
+  });
 }
 
 /** Returns false if the database does not stay in the cache: even a second read needs the disk. */

@@ -10,6 +10,7 @@ import { join } from "node:path";
 
 import { lowPriorityPrefix, type ProgramResult } from "../os/process.ts";
 import { findFatalLine, type FatalLine } from "../../cluster/fatalLine.ts";
+import { withReadAhead } from "../datadir/preload.ts";
 
 /** Advertised URLs need ports, but nothing listens on them. */
 export const sandboxPeerUrl = "http://127.0.0.1:2380";
@@ -98,7 +99,10 @@ export async function withSandboxedEtcd<T>(
     abort(new SandboxExitError(child.exitCode, child.signalCode, output));
   }, abort);
   try {
-    return await use(exit.signal);
+    return await withReadAhead(
+      join(options.dataDirectory, "member", "snap", "db"),
+      use(exit.signal),
+    );
   } catch (error) {
     throw exit.signal.reason ?? error;
   } finally {

@@ -10,6 +10,7 @@ import { downgradeDatabaseVersions } from "../datadir/versions.ts";
 import { paths } from "../os/paths.ts";
 import { isInputFailure, runOrThrow, runAtLowPriority, ProgramFailed } from "../os/process.ts";
 import { buildEtcdctlCommand } from "./etcdctl.ts";
+import { withReadAhead } from "../datadir/preload.ts";
 
 /** Long enough to save the largest database on a busy disk. */
 const snapshotSaveTimeoutSeconds = 900;
@@ -87,7 +88,7 @@ export interface SnapshotRestoreOptions {
 export async function restoreSnapshot(options: SnapshotRestoreOptions): Promise<void> {
   const { file, dataDirectory, etcdFolder, bump } = options;
   try {
-    await runOrThrow(
+    const restore = runOrThrow(
       join(etcdFolder, "etcdutl"),
       [
         "snapshot",
@@ -108,7 +109,9 @@ export async function restoreSnapshot(options: SnapshotRestoreOptions): Promise<
       ],
       { timeoutSeconds: scaleTimeoutSeconds(600, await readFileSize(file), 3) },
     );
-    await downgradeDatabaseVersions(join(dataDirectory, "member", "snap", "db"), etcdFolder);
+    const database = join(dataDirectory, "member", "snap", "db");
+    await withReadAhead(database, restore);
+    await downgradeDatabaseVersions(database, etcdFolder);
   } catch (error) {
     throw error instanceof ProgramFailed && isInputFailure(error.ran)
       ? new BadObjectError(`it cannot be restored: ${error.message}`, { cause: error })
