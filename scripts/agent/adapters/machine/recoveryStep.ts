@@ -29,7 +29,9 @@ export async function runRecoveryStep<T>(
   };
   show(name);
   try {
-    return await step((share) => show(`${name}, ${Math.floor(100 * share)} %`));
+    return await step((share) => {
+      show(`${name}, ${Math.floor(100 * share)} %`);
+    });
   } finally {
     rmSync(paths.recoveryStep, { force: true });
     logLine(`${verboseLinePrefix}${name} took ${((Date.now() - since) / 1000).toFixed(1)} s`);
