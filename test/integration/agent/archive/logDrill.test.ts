@@ -148,8 +148,12 @@ describe("the log after a backup", { timeout: scaleDeadline(300_000) }, () => {
       for (const name of ["etcd", "etcdctl"])
         symlinkSync(join(programs, name), join(current, name));
       // A replayed database is checked after it is pruned, and only a pruned one has this mark.
+      // Its hash is appended meanwhile, so the script waits for that, and replaces it.
       const script = `#!/bin/sh
-        case "$3" in */survivor/*) ! grep -q scheduledCompactRev "$3" || sed -i s/valuevalue/VALUEvalue/ "$3";; esac
+        case "$3" in */survivor/*) ! grep -q scheduledCompactRev "$3" || {
+          until [ $(($(stat -c %s "$3") % 4096)) = 32 ]; do sleep 0.05; done
+          truncate -s -32 "$3"; sed -i s/valuevalue/VALUEvalue/ "$3"
+          openssl sha256 -binary "$3" > "$3.hash"; cat "$3.hash" >> "$3"; };; esac
         exec ${join(programs, "etcdutl")} "$@"`;
       writeFileSync(join(current, "etcdutl"), script, { mode: 0o755 });
       const { ok, said } = await drill();
