@@ -27,6 +27,8 @@ import {
   type RaftEntryId,
 } from "../cluster/logPosition.ts";
 import { SandboxExitError } from "../adapters/etcd/sandbox.ts";
+import { readCrashHistory } from "../adapters/machine/crashes.ts";
+import { findCrashLoop } from "../cluster/crashHistory.ts";
 
 /** A survivor's data, as one file from which a cluster can be restored. */
 export interface RecoveredSnapshot {
@@ -162,8 +164,10 @@ async function replayWalIntoDatabase(
   // uncommitted ones. So the WAL is not replayed.
   const isShort = explainWalBehindDatabase(facts, applied) !== undefined;
   // A member's database that has applied its whole log is what a backup would be. A rehearsal up to
-  // an entry, and a database that the agent has assembled, still have to show that etcd starts.
-  const needsNoStart = facts.damage !== undefined || (isCopy !== true && upTo === undefined);
+  // an entry, an assembled database and one under suspicion still have to show that etcd starts.
+  const isTrusted =
+    isCopy !== true && upTo === undefined && !(await isUnderSuspicion(dataDirectory));
+  const needsNoStart = facts.damage !== undefined || isTrusted;
   if (isShort || (applied.index === facts.index && needsNoStart)) {
     await copyDatabase();
     log(
@@ -185,6 +189,12 @@ async function replayWalIntoDatabase(
   if (index > facts.snapshotIndex) await applyCopiedWal(how);
   await applyCopiedWal({ ...how, isForced: true });
   return { database, term: term ?? applied.term };
+}
+
+/** Whether the data is set aside or marked as damaged, or etcd keeps crashing on it. */
+async function isUnderSuspicion(dataDirectory: string): Promise<boolean> {
+  if (dataDirectory !== paths.data || existsSync(paths.damage)) return true;
+  return findCrashLoop(await readCrashHistory()) !== undefined;
 }
 
 /** Applies a copied WAL with a sandboxed etcd. */

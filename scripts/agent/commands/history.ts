@@ -187,10 +187,11 @@ export async function withReplayWorkDir<T>(
   const progress = (text: string): void => {
     logLine(`${progressLinePrefix}${text}`);
   };
-  const replay = async (): Promise<T> =>
-    withWorkFolder("history", (folder) =>
+  const replay = async (): Promise<T> => {
+    await removeUnclaimedSource();
+    return withWorkFolder("history", (folder) =>
       action({ folder, etcdFolder: paths.etcdFolder, log: logLine, progress, checkRoom }),
     );
-  await removeUnclaimedSource();
+  };
   return withLock(replay, replayLockWaitSeconds, paths.historyLock);
 }

@@ -120,7 +120,6 @@ async function fetchAndRestoreSource(
         file,
         dataDirectory: paths.restoring,
         etcdFolder: paths.etcdFolder,
-        isHashChecked: true,
         ...target,
       });
     };

@@ -22,7 +22,8 @@ const freeSpaceReportTimingMs = { every: 4000, valid: 20_000 } as const;
 /** The volume's free bytes, less a reserve for one WAL file, or for a running backup or drill. */
 async function measureSpareBytes(): Promise<number> {
   const { bavail, bsize } = await statfs(paths.mount);
-  const isBusy = (await readdir(paths.upkeep).catch(() => [])).length > 0;
+  const names = await readdir(paths.upkeep).catch(() => []);
+  const isBusy = names.some((name) => `${paths.upkeep}/${name}` !== paths.unprovenBackups);
   return Math.max(0, bavail * bsize - (isBusy ? 512 : 64) * 2 ** 20);
 }
 

@@ -77,7 +77,7 @@ export function createAwsClients(region: string): {
       });
       return client;
     });
-  const completions = s3(multipartUploadTimeouts);
+  const completions = s3(multipartUploadTimeouts, 10);
   return {
     s3: s3({}),
     uploads: memoizeAsync(async () => {

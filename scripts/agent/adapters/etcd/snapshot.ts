@@ -75,8 +75,6 @@ export interface SnapshotRestoreOptions {
   readonly peerUrl: string;
   readonly token: string;
   readonly bump: number;
-  /** Set if the caller has just checked the SHA-256 of the whole file. */
-  readonly isHashChecked?: boolean;
 }
 
 /**
@@ -104,7 +102,6 @@ export async function restoreSnapshot(options: SnapshotRestoreOptions): Promise<
         options.peerUrl,
         "--initial-cluster-token",
         options.token,
-        ...(options.isHashChecked === true ? ["--skip-hash-check"] : []),
         ...(bump === 0 ? [] : ["--bump-revision", String(bump), "--mark-compacted"]),
       ],
       { timeoutSeconds: scaleTimeoutSeconds(600, await readFileSize(file), 3) },

@@ -42,20 +42,21 @@ export async function takeStagedSource(sha256: string, file: string): Promise<bo
   return false;
 }
 
+const discardedFolder = `${paths.stagedData}.discarded`;
+
 export async function removeStagedSource(): Promise<void> {
   stagedRestore = undefined;
   // Another process may take the folder meanwhile, so it must get all of it or nothing.
-  const discarded = `${paths.stagedData}.discarded`;
-  await rm(discarded, { recursive: true, force: true });
-  await rename(paths.stagedData, discarded).catch(() => undefined);
-  await rm(discarded, { recursive: true, force: true });
+  await rm(discardedFolder, { recursive: true, force: true });
+  await rename(paths.stagedData, discardedFolder).catch(() => undefined);
+  await rm(discardedFolder, { recursive: true, force: true });
   await rm(paths.staged, { force: true });
 }
 
 export async function removeExpiredSource(): Promise<void> {
   const staged = await stat(paths.staged).catch(() => undefined);
   const isOld = staged && Math.abs(Date.now() - staged.mtimeMs) > stagedSourceLifetimeMs;
-  if (isOld) await removeUnclaimedSource();
+  if (isOld === true || existsSync(discardedFolder)) await removeUnclaimedSource();
 }
 
 /** Keeps the test restore of the staged source. */
