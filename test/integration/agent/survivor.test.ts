@@ -264,16 +264,23 @@ await forEachMinor((version, programs) => {
       for (let at = bytes.indexOf("value"); at >= 0; at = bytes.indexOf("value", at + 1)) {
         pages.add(Math.floor(at / 4096) * 4096);
       }
-      const check = async (offset: number, mask: number): Promise<string | undefined> => {
+      const check = async (offset: number, mask: number, etcdFolder = programs) => {
         const changed = Buffer.from(bytes);
         for (const page of pages) changed[page + offset] = (changed[page + offset] ?? 0) ^ mask;
         const copy = join(folder, "flipped.db");
         writeFileSync(copy, changed);
-        return checkDatabase(copy, programs);
+        return checkDatabase(copy, etcdFolder);
       };
       assert.notEqual(await check(0, 1), undefined, "another page's number");
       assert.notEqual(await check(8, 8), undefined, "a kind of page that there is not");
       assert.notEqual(await check(11, 0x10), undefined, "4096 keys more");
+      // On a large file, the endless check runs out of memory before it reaches its CPU limit.
+      const starved = join(folder, "starved");
+      const text = `#!/bin/sh\n[ "$1" != snapshot ] || kill -9 $$\necho "etcdutl version: 3"\n`;
+      mkdirSync(starved);
+      writeFileSync(join(starved, "etcdutl"), text, { mode: 0o755 });
+      await assert.rejects(check(15, 0, starved), /could not be checked/);
+      assert.match((await check(15, 0x40, starved)) ?? "", /^page \d+ claims \d+ bytes$/);
       // Takes seconds, of which the processor is busy.
       if (version !== defaultLabEtcdVersion) return;
       assert.equal(await check(15, 0x40), "etcdutl did not reach the end of its pages");

@@ -211,9 +211,30 @@ export async function checkDatabase(file: string, etcdFolder: string): Promise<s
   // A page that leads outside of the file makes etcdutl panic, with a stack of many lines.
   const output = ran.stderr.trim().split("\n").slice(0, 3).join("; ").slice(0, 500);
   if (!isInputFailure(ran)) {
+    const malformed = await findMalformedPage(file).catch(() => undefined);
+    if (malformed !== undefined) return malformed;
     throw new Error(`${file} could not be checked: etcdutl ended with ${ran.code}: ${output}`);
   }
   return output === "" ? `etcdutl ended with ${ran.code}` : output;
+}
+
+/**
+ * Walks every bucket with little memory. etcdutl's endless check of a damaged page also fills the
+ * memory, and on a large file that ends it before its CPU limit does.
+ */
+async function findMalformedPage(file: string): Promise<string | undefined> {
+  return BboltReader.with(file, async (bolt) => {
+    try {
+      for (const name of await bolt.names()) {
+        const pages = (await bolt.bucket(name))?.backwards()[Symbol.asyncIterator]();
+        while ((await pages?.next())?.done === false);
+      }
+      return undefined;
+    } catch (error) {
+      if (error instanceof MalformedDatabase) return error.message;
+      throw error;
+    }
+  });
 }
 
 /**
