@@ -9,8 +9,6 @@ const unprovenBackupSchema = z.object({ key: z.string(), reason: z.string() });
 
 type UnprovenBackup = z.infer<typeof unprovenBackupSchema>;
 
-const maxRemembered = 1000;
-
 /** A damaged list counts as empty, because it must not stop backups or metrics. */
 export async function listUnprovenBackups(): Promise<UnprovenBackup[]> {
   try {
@@ -21,8 +19,11 @@ export async function listUnprovenBackups(): Promise<UnprovenBackup[]> {
   }
 }
 
-/** The caller holds the backup lock. */
+/**
+ * The caller holds the backup lock. No key is forgotten, because that backup would then count as
+ * checked, and let proven ones expire. Only the newest one's reason is ever shown.
+ */
 export async function noteUnprovenBackup(backup: UnprovenBackup): Promise<void> {
-  const all = [...(await listUnprovenBackups()), backup].slice(-maxRemembered);
-  await writeFileDurably(paths.unprovenBackups, JSON.stringify(all));
+  const earlier = (await listUnprovenBackups()).map(({ key }) => ({ key, reason: "" }));
+  await writeFileDurably(paths.unprovenBackups, JSON.stringify([...earlier, backup]));
 }

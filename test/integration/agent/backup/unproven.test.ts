@@ -1,7 +1,7 @@
 /** Tests a backup whose check finds damage or cannot finish, and who hashes for a leader's backup. */
 
 import assert from "node:assert/strict";
-import { mkdirSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, it } from "node:test";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
@@ -48,6 +48,19 @@ it("a check that is killed leaves an unproven backup, with an alarm until the ne
   runBeforeCheck(":");
   assert.equal((await backUp()).exitCode, 0);
   assert.equal(await readDrillOk(), undefined);
+});
+
+it("no unproven backup is forgotten, however many follow", async () => {
+  const file = join(cluster.root(leader), "var/lib/etcd/upkeep/unproven.json");
+  const keys = Array.from({ length: 1500 }, (_, at) => `earlier-${at}`);
+  writeFileSync(file, JSON.stringify(keys.map((key) => ({ key, reason: "killed" }))));
+  runBeforeCheck("kill -9 $$");
+  await backUp();
+  runBeforeCheck(":");
+  assert.deepEqual(
+    JSON.parse(readFileSync(file, "utf8")).map(({ key }) => key),
+    [...keys, cloud.backups().at(-1)],
+  );
 });
 
 it("the leader never hashes, and a follower that is down blocks no backup", async () => {
