@@ -1,19 +1,23 @@
 /** Keeps the next generation's source, and its test restore, until this member restores it. */
 
 import { existsSync } from "node:fs";
-import { mkdir, realpath, rename, rm, stat, utimes } from "node:fs/promises";
-import { isDeepStrictEqual } from "node:util";
+import { mkdir, readFile, realpath, rename, rm, stat, utimes, writeFile } from "node:fs/promises";
+import { join } from "node:path";
 
+import { toCanonicalJson } from "../../../../components/contract/util/canonicalJson.ts";
 import type { SnapshotRestoreOptions } from "../etcd/snapshot.ts";
 import { readRestoreRequest } from "../machine/restoreRequest.ts";
-import { hashFile } from "../os/files.ts";
+import { hashFile, readFileIfExists } from "../os/files.ts";
 import { paths } from "../os/paths.ts";
 
 /** Whose data directory a restore makes, and of which generation. */
 export type RestoreTarget = Omit<SnapshotRestoreOptions, "file" | "dataDirectory" | "etcdFolder">;
 
-/** What the staged folder was made from. Only this process knows, so no crash can leave it half true. */
-let stagedRestore: unknown;
+/**
+ * The file in a test restore that says what it was made from. An operator's `restore` stages the
+ * folder in one process, and the main loop takes it in another.
+ */
+const originFileName = "etcd-cluster.origin";
 
 /** How long a source that was prepared here waits for the record to name it. */
 const stagedSourceLifetimeMs = 600_000;
@@ -45,7 +49,6 @@ export async function takeStagedSource(sha256: string, file: string): Promise<bo
 const discardedFolder = `${paths.stagedData}.discarded`;
 
 export async function removeStagedSource(): Promise<void> {
-  stagedRestore = undefined;
   // Another process may take the folder meanwhile, so it must get all of it or nothing.
   await rm(discardedFolder, { recursive: true, force: true });
   await rename(paths.stagedData, discardedFolder).catch(() => undefined);
@@ -59,14 +62,20 @@ export async function removeExpiredSource(): Promise<void> {
   if (isOld === true || existsSync(discardedFolder)) await removeUnclaimedSource();
 }
 
+/** Includes the boot's id, because the folder is not synced, and a power loss may have torn it. */
+async function describeOrigin(sha256: string, target: RestoreTarget): Promise<string> {
+  const bootId = await readFile("/proc/sys/kernel/random/boot_id", "utf8");
+  return toCanonicalJson([sha256, target, await realpath(paths.etcdFolder), bootId]);
+}
+
 /** Keeps the test restore of the staged source. */
 export async function stageRestoredData(
   folder: string,
   sha256: string,
   target: RestoreTarget,
 ): Promise<void> {
+  await writeFile(join(folder, originFileName), await describeOrigin(sha256, target));
   await rename(folder, paths.stagedData);
-  stagedRestore = [sha256, target, await realpath(paths.etcdFolder)];
 }
 
 /** Moves the test restore to `folder`, if restoring this source again would give the same. */
@@ -76,12 +85,14 @@ export async function takeRestoredData(
   target: RestoreTarget,
 ): Promise<boolean> {
   if (!existsSync(paths.stagedData)) return false;
-  if (!isDeepStrictEqual(stagedRestore, [sha256, target, await realpath(paths.etcdFolder)])) {
-    stagedRestore = undefined;
-    await rm(paths.stagedData, { recursive: true, force: true });
+  // Move the folder before reading its origin, so that no other process can exchange it in between.
+  await rename(paths.stagedData, folder);
+  const origin = join(folder, originFileName);
+  if ((await readFileIfExists(origin)) !== (await describeOrigin(sha256, target))) {
+    await rm(folder, { recursive: true });
     return false;
   }
-  await rename(paths.stagedData, folder);
+  await rm(origin);
   await removeStagedSource();
   return true;
 }

@@ -1,7 +1,15 @@
 /** Tests when a test restore becomes a member's data, and what `status` says meanwhile. */
 
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, it } from "node:test";
@@ -18,12 +26,13 @@ for (const folder of [paths.etcdFolder, dirname(paths.recoveryStep)])
 
 const target = { member: "m1", peerUrl: "a", initialCluster: "m1=a", token: "second", bump: 7 };
 
-async function stage() {
+async function stage(by = agent, sha256 = "hash") {
   const [file, folder] = [join(root, "source"), join(root, "tried")];
   writeFileSync(file, "");
   mkdirSync(join(folder, "member"), { recursive: true });
-  await agent.stageSource(file);
-  await agent.stageRestoredData(folder, "hash", target);
+  await by.removeStagedSource();
+  await by.stageSource(file);
+  await by.stageRestoredData(folder, sha256, target);
 }
 
 for (const [what, sha256, change] of [
@@ -45,8 +54,22 @@ for (const [what, sha256, change] of [
   });
 }
 
-it("a test restore is taken if the record says the same, and nothing else stays", async () => {
+it("a test restore is dropped if another process has exchanged it", async () => {
   await stage();
+  await stage(loadAgentAtRoot(root), "other");
+  assert.equal(await agent.takeRestoredData(paths.restoring, "hash", target), false);
+});
+
+it("a test restore from before a reboot is dropped", async () => {
+  await stage();
+  const origin = join(paths.stagedData, "etcd-cluster.origin");
+  const bootId = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
+  writeFileSync(origin, readFileSync(origin, "utf8").replace(bootId, "earlier"));
+  assert.equal(await agent.takeRestoredData(paths.restoring, "hash", target), false);
+});
+
+it("any process takes a test restore if the record says the same, and nothing else stays", async () => {
+  await stage(loadAgentAtRoot(root));
   assert.equal(await agent.takeRestoredData(paths.restoring, "hash", { ...target }), true);
   assert.deepEqual([readdirSync(paths.restoring), readdirSync(paths.upkeep)], [["member"], []]);
 });
