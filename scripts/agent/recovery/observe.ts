@@ -16,6 +16,13 @@ import { readOwnReport } from "./rollCall.ts";
 
 const emptyRollCall = { reports: [], attestations: [], previous: [], backups: [] } as const;
 
+/**
+ * How long a roll call's listing of backups and log is used. It takes 24 requests or more, which the
+ * members that wait for a source would otherwise repeat twice a second. No member uploads after it
+ * has attested, so only an operator changes the result.
+ */
+const listingLifetimeMs = 10_000;
+
 export const unreadRollCall: RollCallFacts = {
   ...emptyRollCall,
   unreadable: [],
@@ -33,6 +40,7 @@ export class RollCallObserver {
   readonly #readClockMs: () => number;
   /** The attestations and the longest reported work time when the roll call last made progress. */
   #progress: { readonly seen: string; readonly atWork: number; readonly since: number } | undefined;
+  #listing: { readonly of: string; readonly at: number; backups: BackupCandidate[] } | undefined;
 
   /** @param backups lists the backups of all generations */
   constructor(
@@ -81,7 +89,7 @@ export class RollCallObserver {
         return { ...emptyRollCall, attestations };
       }
       const reports = await readMemberReports(this.#store, record);
-      return { ...emptyRollCall, reports, attestations, backups: await this.#backups(record) };
+      return { ...emptyRollCall, reports, attestations, backups: await this.#listBackups(record) };
     }
     if (quorum) {
       return { ...emptyRollCall, reports: await this.#ownReport(member, record) };
@@ -91,6 +99,16 @@ export class RollCallObserver {
       readAttestations(this.#store, record, record.epoch - 1),
     ]);
     return { ...emptyRollCall, reports, previous };
+  }
+
+  async #listBackups(record: ClusterRecord): Promise<BackupCandidate[]> {
+    // The listing leaves out the objects that are known to be damaged.
+    const of = [record.clusterUid, record.epoch, this.#processState.unreadable.size].join(" ");
+    const at = this.#readClockMs();
+    if (this.#listing?.of !== of || at - this.#listing.at >= listingLifetimeMs) {
+      this.#listing = { of, at, backups: await this.#backups(record) };
+    }
+    return this.#listing.backups;
   }
 
   /** Read even while there is a quorum, because this member may have to withdraw its report. */

@@ -79,6 +79,21 @@ describe("a roll call stalls", () => {
     expect(await stalledAfter(11)).toBe(11);
   });
 
+  it("without listing the backups in every round", async () => {
+    const [cache, list] = [new RecoveryCache(), jest.fn(() => Promise.resolve([]))];
+    let clockMs = 0;
+    const waiting = new RollCallObserver(store, cache, list, () => clockMs);
+    const countListingsAt = async (ms: number) => {
+      clockMs = ms;
+      await waiting.observe(facts().self, present(called), live);
+      return list.mock.calls.length;
+    };
+    expect([await countListingsAt(0), await countListingsAt(9999)]).toEqual([1, 1]);
+    expect(await countListingsAt(10_000)).toBe(2);
+    cache.unreadable.add("a damaged backup");
+    expect([await countListingsAt(10_001), await countListingsAt(10_002)]).toEqual([3, 3]);
+  });
+
   it("when the same work fails again and again", async () => {
     await work(12);
     expect(await stalledAfter(0)).toBe(23);
