@@ -10,6 +10,7 @@
 
 import { appendFileSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setFlagsFromString } from "node:v8";
 import {
   debianArchiveCacheFolder,
   debianArchiveSocket,
@@ -26,6 +27,10 @@ import { ensureMotoInstalled } from "../toolchain/moto.ts";
 import type { MachineFaultInjector } from "./controlApi.ts";
 import { LabDaemon } from "./lab.ts";
 import { FakeMachineBackend, type MachineBackend } from "./machineBackend.ts";
+
+// By default V8 collects the whole heap for each 64 MiB that pass through, which takes most of the
+// time of a large download.
+setFlagsFromString("--external-memory-accounted-in-global-limit");
 
 mkdirSync(labRunFolder, { recursive: true });
 const daemonLogFile = join(labRunFolder, "daemon.log");

@@ -218,13 +218,16 @@ function getVolumeIdempotencyKey({ operation, region, params }: AwsApiCall): str
   return token === undefined ? undefined : `${region} ${token}`;
 }
 
-/** Writes are serialized per service; in S3 per object, so that conditional puts cannot overlap. */
+/**
+ * Writes are serialized per service; in S3 per object, so that conditional puts cannot overlap. The
+ * parts of an upload have no condition, and go side by side as on AWS.
+ */
 function getWriteQueueKey({ service, params }: AwsApiCall): string {
   // Balancers and interfaces share a queue, or both could pick the same free address.
   if (service === "elasticloadbalancing") return "ec2";
   const key = params.text("Key");
   return service === "s3" && key !== undefined
-    ? `s3/${params.text("Bucket") ?? ""}/${key}`
+    ? `s3/${params.text("Bucket") ?? ""}/${key}?${params.text("partNumber") ?? ""}`
     : service;
 }
 
