@@ -7,7 +7,7 @@ import { addQuotaCase } from "./cases/quota.ts";
 import { addThroughputCase } from "./cases/throughput.ts";
 import { sizeSuite } from "./harness/measure.ts";
 import { addFullBackupCase, addMillionKeysCase, addOversizedBackupCase } from "./cases/backups.ts";
-import { addGapGrowthCase, addLostVolumeCases } from "./cases/lostVolumes.ts";
+import { addBaselineCase, addGapGrowthCase, addLostVolumeCases } from "./cases/lostVolumes.ts";
 
 // Random shortages of capacity would only add minutes of waiting.
 process.env["WEATHER"] ??= "calm";
@@ -17,6 +17,7 @@ addQuotaCase();
 addSteadyWritesCase("dev");
 addFullCases();
 addLostVolumeCases();
+addBaselineCase();
 addFullBackupCase();
 addOversizedBackupCase();
 addBurstCase();

@@ -71,27 +71,49 @@ async function measureGapSeconds(
   return silenceSeconds;
 }
 
+// With this order, no comparison has a survivor that still holds the fill's long WAL.
+const losses = [
+  ["lost-all", loseAll],
+  ["lost-majority", loseMajority],
+] as const;
+
 export function addLostVolumeCases(): void {
-  for (const [name, act] of [
-    ["lost-majority", loseMajority],
-    ["lost-all", loseAll],
-  ] as const) {
+  for (const [name, act] of losses.toReversed()) {
     sizeSuite.step(name, async (context) => {
       const cluster = await provideCluster("dev");
-      const measure = (suffix = ""): Promise<number> =>
-        measureGapSeconds(cluster, context, { name: name + suffix, act, gibibytes: 0.9 });
-      await assertSourceMovesOnce(measure);
-      if (baselineBundle === undefined) return;
-      // Only the first recovery has the fill's long WAL to read, so later ones are compared.
-      const own = await measure("-again");
-      const baseline = await measureBaselineAgent(cluster, async () =>
-        Math.min(await measure("-baseline"), await measure("-baseline")),
+      await assertSourceMovesOnce(() =>
+        measureGapSeconds(cluster, context, { name, act, gibibytes: 0.9 }),
       );
-      if (baseline !== undefined) {
-        printProgress(`${name}: ${(own / baseline).toFixed(2)} of the baseline's better gap`);
-      }
     });
   }
+}
+
+export function addBaselineCase(): void {
+  sizeSuite.step("lost-compared", async (context) => {
+    if (baselineBundle === undefined) {
+      context.skip("needs BASELINE=<checkout>");
+      return;
+    }
+    const cluster = await provideCluster("dev");
+    const measureBoth = async (suffix: string): Promise<number[]> => {
+      const gaps: number[] = [];
+      for (const [name, act] of losses) {
+        const loss = { name: name + suffix, act, gibibytes: 0.9 };
+        gaps.push(await measureGapSeconds(cluster, context, loss));
+      }
+      return gaps;
+    };
+    const own = await measureBoth("");
+    const runs = await measureBaselineAgent(cluster, async () => [
+      await measureBoth("-baseline"),
+      await measureBoth("-baseline"),
+    ]);
+    for (const [at, [name]] of losses.entries()) {
+      const better = Math.min(...(runs ?? []).map((gaps) => gaps[at] ?? NaN));
+      const share = (own[at] ?? NaN) / better;
+      printProgress(`${name}: ${share.toFixed(2)} of the baseline's better gap`);
+    }
+  });
 }
 
 export function addGapGrowthCase(): void {
