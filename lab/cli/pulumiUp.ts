@@ -62,7 +62,7 @@ export async function runPulumiUp(
       const diagnostic = progress.addEvent(line);
       if (diagnostic !== undefined) log(diagnostic);
     }
-    for (const line of errors.readLines()) {
+    for (const line of errors.readLines().filter(Boolean)) {
       log(line);
       appendFileSync(pulumiLogFile, `${line}\n`);
     }
@@ -111,6 +111,8 @@ export async function runPulumiUp(
   } finally {
     process.off("exit", killPulumi);
     clearInterval(timer);
+    // The last line of a killed Pulumi may lack its newline.
+    appendFileSync(stderrFile, "\n");
     showNewEvents();
     events.remove();
     errors.remove();
