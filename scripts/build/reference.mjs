@@ -121,8 +121,7 @@ function findSettingDeclaration(path) {
 function formatLimits({ range, most }, description) {
   const [least, greatest, step] = range ?? [];
   if (most && !description.includes(`at most ${most[0]}`)) return ` At most ${most[0]} entries.`;
-  // A description may explain its lowest value apart, as in "1 to 60; 0 turns it off".
-  if (!range || new RegExp(`\\d to ${greatest}\\b`).test(description)) return "";
+  if (!range || description.includes(`${least} to ${greatest}`)) return "";
   return ` From ${least} to ${greatest}${step ? `, in steps of ${step}` : ""}.`;
 }
 
