@@ -112,7 +112,8 @@ export function createCaHierarchy(
       },
       { parent },
     );
-    assignKeyRole("caCertificate", certificate);
+    const isDropped = authorities.dropped.includes(ca);
+    assignKeyRole(isDropped ? "droppedCaCertificate" : "caCertificate", certificate);
     return { ca, what, title, key, certificatePem: certificate.certPem };
   };
   const trees = roots.trusted.map((number) => {

@@ -24,6 +24,11 @@ const verdictsByRole = {
     "its key stays the same, and the old certificate is accepted even once this authority is rotated out",
     rotateRoots,
   ],
+  droppedCaCertificate: [
+    true,
+    "members revoke this authority by its certificate, and would accept its clients again",
+    `${rotateRoots}. If it has expired, after ten years, run once with --skip-preview`,
+  ],
   rootCertificate: [false, "its key stays the same, and members restart", rotateRoots],
 } as const;
 

@@ -134,6 +134,21 @@ test("--replace of a key is refused, or says what it does not do", repetition, a
   );
 });
 
+test("--replace cannot undo the revocation of a CA", repetition, async () => {
+  for (const certificateAuthorities of ["1+2", "2+1", "2"])
+    await succeed({ certificateAuthorities });
+  for (const name of [
+    "SelfSignedCert::etcd-tls-client-root",
+    "LocallySignedCert::etcd-tls-client-ca",
+  ]) {
+    await refuse(
+      /etcd-tls-client-ca: .* would accept its clients again/,
+      { certificateAuthorities: "2" },
+      { ...preview, args: ["--replace", `**:${name}`] },
+    );
+  }
+});
+
 test("two clusters with one name are refused in the first preview", repetition, async () => {
   const program: RunOptions["program"] = ({ EtcdCluster, settings }) => {
     new EtcdCluster("other", { ...settings, clusterName: "etcd" });
