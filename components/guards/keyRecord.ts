@@ -9,7 +9,11 @@ import { abortOnProblems } from "../engine/refusal.ts";
 import { getExistingImmutableValues } from "../plan/changes/placement.ts";
 import { pruneCertificates, type ClientLedger } from "../plan/changes/revocation.ts";
 import type { RecordedClusterState } from "../plan/changes/runRecords.ts";
-import { catchUpWithKeyRecord, type KeyRecord } from "../plan/changes/staleState.ts";
+import {
+  catchUpWithKeyRecord,
+  checkStateWithoutLedger,
+  type KeyRecord,
+} from "../plan/changes/staleState.ts";
 import type { KeySettings } from "../plan/changes/transition.ts";
 import { AwsInventory } from "./inventory.ts";
 
@@ -56,6 +60,8 @@ export class KeyRecordReader {
       const warning = `${bucketKeys.keyRecord} cannot be read from the bucket, so this run cannot tell whether Pulumi's state is older than the cluster. Allow the read; if the object is damaged, delete it and run \`pulumi up --refresh\`. The cause: ${failure}`;
       return { state: stored, verdict: "unreadable", warning };
     }
+    // If the state should have a ledger, the ledger's own check names `state repair`.
+    if (ledger === undefined && !stored.hasLedger) abortOnProblems(checkStateWithoutLedger(record));
     const current = { ...record, certificates: pruneCertificates(record.certificates, Date.now()) };
     const { state, problems, isBehind } = catchUpWithKeyRecord(stored, own, current, requested);
     abortOnProblems(problems);

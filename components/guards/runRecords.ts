@@ -2,6 +2,7 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
+import { bucketKeys } from "../contract/names/storage.ts";
 import { toCanonicalJson } from "../contract/util/canonicalJson.ts";
 import {
   begunRunSchema,
@@ -9,6 +10,7 @@ import {
   placesSchema,
   previousNetworkOutputsSchema,
   appliedStashSuffix,
+  keyRecordResourceName,
 } from "../contract/stored/runRecords.ts";
 import { parseRunRecord, readPreviousOutputs, RunStateStore } from "../engine/lastRun.ts";
 import { withholdUntil } from "../engine/order.ts";
@@ -153,5 +155,9 @@ export class ClusterRunRecords {
 
 function formatPartialRunWarning(leftOut: readonly string[]): string {
   const examples = [...new Set(leftOut)].slice(0, 3).join(", ");
-  return `This run leaves out changes to the cluster, such as ${examples}. They count as begun, but not as done, until a \`pulumi up\` without --target or --exclude has finished. If this was such a run, a transform overrides their inputs.`;
+  const warning = `This run leaves out changes to the cluster, such as ${examples}. They count as begun, but not as done, until a \`pulumi up\` without --target or --exclude has finished. If this was such a run, a transform overrides their inputs.`;
+  // Refusing such a run instead would keep a revoked key valid now, to prevent its revival later.
+  return leftOut.some((name) => name.endsWith(`-${keyRecordResourceName}`))
+    ? `${warning} It also leaves out ${bucketKeys.keyRecord}: until such a \`pulumi up\`, import no older state, which could revive a key that this run revokes.`
+    : warning;
 }

@@ -7,6 +7,7 @@ import * as aws from "../engine/aws.ts";
 import { requireMockedValue } from "../engine/mockedValues.ts";
 import type { HashedArtifactFile } from "../plan/machine/artifacts.ts";
 import { bucketKeys } from "../contract/names/storage.ts";
+import { keyRecordResourceName } from "../contract/stored/runRecords.ts";
 import type { BucketOwner } from "../plan/policies/bucketDenials.ts";
 import { buildBackupBucketPolicy } from "../plan/policies/resourcePolicies.ts";
 import { createPrivateBucket } from "./privateBucket.ts";
@@ -127,7 +128,7 @@ export class BucketResources {
   ): Promise<pulumi.Resource> {
     const object = { key: bucketKeys.keyRecord, contentType: "application/json", content };
     return constructLateChild(this.parent, isUnreadable, (isKept) =>
-      this.store("key-record", object, {
+      this.store(keyRecordResourceName, object, {
         retainOnDelete: true,
         ignoreChanges: isKept ? ["content"] : [],
       }),

@@ -21,6 +21,9 @@ export function isGarbledRecord(outputs: object): boolean {
 /** Ends the name of the `Stash` that changes only in a run that applies new settings. */
 export const appliedStashSuffix = "-applied";
 
+/** Ends the name of the S3 object's resource that holds the key record. */
+export const keyRecordResourceName = "key-record";
+
 /** Explains why a stored record cannot be read; undefined if it can. */
 export function describeRecordDamage(schema: z.ZodObject, outputs: object): string | undefined {
   if (isGarbledRecord(outputs)) return "a partial or failed run has left unknown values in it";

@@ -163,6 +163,21 @@ function checkMissingMembers(
   ];
 }
 
+/** A state from before the ledger existed cannot take revocations over, and would erase them. */
+export function checkStateWithoutLedger(record: KeyRecord): SettingProblem[] {
+  const hasRevoked =
+    Object.values(record.revokedKeys).some((count) => count > 0) ||
+    record.authorities?.some(({ isTakenBack }) => isTakenBack) === true;
+  if (!hasRevoked) return [];
+  return [
+    {
+      path: "Pulumi's state",
+      rule: "it is older than the cluster, and has no record of the keys that were revoked since",
+      remedy: `import the newest state. If that is lost, ${deleteRecordRemedy} without revokedClientKeys. That makes the revoked keys valid, so then rotate the roots at once (docs/runbooks/certificates.md#rotate-the-roots)`,
+    },
+  ];
+}
+
 export interface CaughtUpState {
   readonly state: RecordedClusterState;
   readonly problems: SettingProblem[];

@@ -68,6 +68,33 @@ test("an older state with the older program is refused", repetition, async () =>
   await refuse(/state is older than the cluster/, { maxTxnOps: 256 });
 });
 
+test("a revocation without the key record takes effect, and warns", repetition, async () => {
+  const revocation = { revokedClientKeys: { app: 1 } };
+  const warning = /It also leaves out config\/pulumi\/keys.json/;
+  const exclude = (name: string) => ({ args: ["--exclude", `**::${name}`] });
+  const [restore, state] = [stack.save(), await stack.exportState()];
+  assert.doesNotMatch((await succeed(revocation, exclude("etcd-m1-verify"))).said, warning);
+  restore();
+  assert.match((await succeed(revocation, exclude("etcd-backup-key-record"))).said, warning);
+  assert.equal(listRevokedClientKeys(readApplied()).length, 1);
+  assert.doesNotMatch((await succeed(revocation)).said, warning);
+  await stack.importState(state);
+  await refuse(/state is older than the cluster/);
+});
+
+test("a state from before the ledger existed erases no revocation", repetition, async () => {
+  await fallBehind({ revokedClientKeys: { app: 1 } });
+  const state = await stack.exportState();
+  for (const resource of getStateResources(state)) {
+    if (resource.type.endsWith(":Issued")) resource.outputs = {};
+    if (resource.type.endsWith(":Transition")) delete resource.outputs?.["version"];
+  }
+  await stack.importState(state);
+  await refuse(/has no record of the keys that were revoked since/);
+  stack.world.resources.delete(keyRecord);
+  await succeed({}, { args: ["--refresh"] });
+});
+
 test("an older state follows a rotation whose keys it has", repetition, async () => {
   await succeed({ certificateAuthorities: "1+2" });
   await fallBehind({ certificateAuthorities: "2+1" }, { certificateAuthorities: "2" });
