@@ -11,7 +11,7 @@ import { ownerTagKeys } from "../contract/names/tags.ts";
 import { readArchiveStart } from "../artifacts/archiveStart.ts";
 import { locateAgentBundle, resolveArtifact } from "../artifacts/machineFiles.ts";
 import { buildPhysicalNames } from "../contract/names/names.ts";
-import { flattenSettings, omitSecrets } from "../plan/settings/flatten.ts";
+import { flattenSettings, omitSecrets, type FlatSettings } from "../plan/settings/flatten.ts";
 import { listMemoryWarnings } from "../plan/settings/memoryWarnings.ts";
 import { listUnusedSettingWarnings } from "../plan/settings/unused.ts";
 import { listAdminCidrWarnings } from "../plan/settings/validateAccess.ts";
@@ -130,12 +130,14 @@ export function createClusterContext(
 /**
  * Starts the safety check that resolves `context.allowed`. `network` is the network's outputs from
  * the previous run, or undefined for a standalone node group, whose authority may be a new one.
+ * `ofParts` has what standalone parts set beside the cluster's settings.
  */
 export function startSafetyCheck(
   context: ClusterContext,
   network: Promise<object> | undefined,
   authority: CertificateIssuer,
   resourceOptions: ReplacementGuard["options"],
+  ofParts: FlatSettings = {},
 ): void {
   const { records, args, options } = context;
   const { etcd: archive } = options.artifacts;
@@ -146,6 +148,7 @@ export function startSafetyCheck(
   // One turn of the event loop later, the program has called `issueClientCertificate`.
   const besideSettings = setImmediate().then(() => ({
     ...authority.describeConsumers(),
+    ...ofParts,
     "agent.sha256": context.artifacts.agent.sha256,
     protect: String(resourceOptions.protect),
     retainOnDelete: String(resourceOptions.retainOnDelete),

@@ -31,8 +31,9 @@ export function protectCluster(
   const ids = Promise.all([registrations, records.state]).then(async ([all, state]) => {
     const { resourceIds } = state;
     const now = await reviewResourceIds(all, resourceIds);
-    const leftBehind = wasRetained(state) && describeLeftBehind(resourceIds ?? {}, now);
-    if (leftBehind) await pulumi.log.warn(leftBehind, component);
+    for (const warning of wasRetained(state) ? describeLeftBehind(state, now) : []) {
+      await pulumi.log.warn(warning, component);
+    }
     // Check replacements in an `apply` of their own: replaced resources have unknown ids in a
     // preview, and Pulumi skips `apply` on unknown values.
     const intact = transition.allowed.lastCompletedMemberNames.apply(checkReplacements);

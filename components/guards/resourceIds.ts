@@ -93,10 +93,17 @@ export function wasRetained({ lastCompleted, unfinishedChanges }: RecordedCluste
   );
 }
 
-/** The warning for a cluster with `retainOnDelete`; undefined if the run leaves nothing behind. */
-export function describeLeftBehind(before: ResourceIds, now: ResourceIds): string | undefined {
-  const dropped = listDropped(before, now, accessKinds);
-  return dropped.length === 0
-    ? undefined
-    : `Because of retainOnDelete, these stay in AWS, where they still give access or run machines: ${dropped.join(", ")}. Delete them by hand. To keep only the data, use deletionProtection instead.`;
+/** The warnings for a cluster with `retainOnDelete`; none if the run leaves nothing behind. */
+export function describeLeftBehind(
+  { resourceIds = {}, unfinishedChanges = [] }: RecordedClusterState,
+  now: ResourceIds,
+): string[] {
+  const dropped = listDropped(resourceIds, now, accessKinds);
+  return [
+    dropped.length > 0 &&
+      `Because of retainOnDelete, these stay in AWS, where they still give access or run machines: ${dropped.join(", ")}. Delete them by hand. To keep only the data, use deletionProtection instead.`,
+    // Only a completed run records its resources' ids.
+    unfinishedChanges.length > 0 &&
+      `An unfinished run has changed ${unfinishedChanges.join(", ")}. Because of retainOnDelete, an access rule or a machine that it created stays in AWS if this run drops it. Delete by hand each one that Pulumi shows as "delete[retain]".`,
+  ].filter((warning) => warning !== false);
 }

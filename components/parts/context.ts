@@ -19,6 +19,7 @@ import type { ReplacementGuard } from "../guards/replacements.ts";
 import { assumeUnchangedIds } from "../guards/unknownInputs.ts";
 import { checkImmutableSettings, type SettingPath } from "../plan/changes/immutableSettings.ts";
 import type { UserSettingValues, SettingsTable } from "../plan/settings/entry.ts";
+import { flattenSettings, type FlatSettings } from "../plan/settings/flatten.ts";
 import { resolveClusterOptions, type ClusterOptions } from "../plan/settings/options.ts";
 import { parseSettings, dropFollowOnProblems } from "../plan/settings/parse.ts";
 import { validateClusterSettings } from "../plan/settings/validate.ts";
@@ -31,6 +32,22 @@ export interface PartInternals<Resources> {
   readonly resources: Resources;
   readonly context: PartContext;
   readonly replacements: ReplacementGuard;
+}
+
+/** Flattens what each standalone part sets for itself, so that runs can be compared. */
+export function flattenPartSettings(
+  parts: Readonly<Record<string, PartInternals<unknown>>>,
+): FlatSettings {
+  const entries = Object.entries(parts).flatMap(([part, { context, replacements }]) => {
+    const own = part === "bucket" ? /^(tags\b|deletionProtection$)/ : /^tags\b/;
+    return [
+      ...Object.entries(flattenSettings(context.args, context.options)).filter(([path]) =>
+        own.test(path),
+      ),
+      ...Object.entries(replacements.options).filter(([, isSet]) => isSet),
+    ].map(([path, value]) => [`${part}.${path}`, String(value)] as const);
+  });
+  return Object.fromEntries(entries);
 }
 
 /** How to validate a standalone part's arguments. */

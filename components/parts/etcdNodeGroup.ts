@@ -23,7 +23,7 @@ import {
 } from "../resources/connection.ts";
 import { bucketInternals } from "./backupBucket.ts";
 import type { NodeGroupClusterInputs } from "./clusterInputs.ts";
-import { getPartInternals } from "./context.ts";
+import { flattenPartSettings, getPartInternals } from "./context.ts";
 import {
   validateNodeGroupArgs,
   checkPartTypes,
@@ -116,7 +116,13 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
     if (cluster === undefined) {
       // A standalone network's outputs do not wait for this safety check, so the node group
       // records the network in its own state.
-      startSafetyCheck(context, undefined, parts.authority.resources, replacements.options);
+      startSafetyCheck(
+        context,
+        undefined,
+        parts.authority.resources,
+        replacements.options,
+        flattenPartSettings(parts),
+      );
       replacements.include(Object.values(parts).map((part) => part.replacements));
     }
     const foundation: ClusterInfrastructure = {

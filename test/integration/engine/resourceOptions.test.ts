@@ -110,29 +110,42 @@ test(
   },
 );
 
-test("five protected parts revoke a key, and notice an older state", repetition, async () => {
-  const program: RunOptions["program"] = ({ settings, options, ...etcd }) => {
-    const { region, adminCidrs, artifacts = {}, revokedClientKeys = {} } = settings;
-    const network = new etcd.Network("etcd", { region }, options);
-    const { vpcId, subnetIds } = network;
-    const clients = { clientCertificates: { app: {} }, revokedClientKeys };
-    const parts = {
-      network,
-      authority: new etcd.TlsAuthority("etcd", clients, options),
-      bucket: new etcd.BackupBucket("etcd", { region }, options),
-      balancer: new etcd.LoadBalancer("etcd", { vpcId, subnetIds }, options),
+test(
+  "five protected parts revoke a key, and notice an older program or state",
+  repetition,
+  async () => {
+    const program: RunOptions["program"] = ({ settings, options, ...etcd }) => {
+      const { region, adminCidrs, artifacts = {}, revokedClientKeys = {}, spot } = settings;
+      const network = new etcd.Network("etcd", { region }, options);
+      const { vpcId, subnetIds } = network;
+      const clients = { clientCertificates: { app: {} }, revokedClientKeys };
+      const parts = {
+        network,
+        authority: new etcd.TlsAuthority("etcd", clients, options),
+        bucket: new etcd.BackupBucket(
+          "etcd",
+          { region, tags: spot ? {} : { team: "a" } },
+          spot ? {} : options,
+        ),
+        balancer: new etcd.LoadBalancer("etcd", { vpcId, subnetIds }, options),
+      };
+      return new etcd.EtcdNodeGroup("etcd", { ...parts, adminCidrs, artifacts, size: 1 }, options);
     };
-    return new etcd.EtcdNodeGroup("etcd", { ...parts, adminCidrs, artifacts, size: 1 }, options);
-  };
-  empty();
-  await succeed({}, { program });
-  const state = await stack.exportState();
-  await succeed(routine, { program });
-  await succeed(routine, { ...preview, program, args: ["--expect-no-changes"] });
-  await refuse(isProtected, {}, destroy);
-  await stack.importState(state);
-  await refuse(/lacks key 2 of this client/, routine, { program });
-});
+    empty();
+    await succeed({}, { program });
+    const state = await stack.exportState();
+    await succeed(routine, { program });
+    await succeed(routine, { ...preview, program, args: ["--expect-no-changes"] });
+    await refuse(
+      /It would change bucket.protect from true to unset, bucket.tags.team from a to unset\./,
+      { ...routine, spot: true },
+      { ...preview, program, env: { ETCD_CLUSTER_RENEW_ONLY: "1" } },
+    );
+    await refuse(isProtected, {}, destroy);
+    await stack.importState(state);
+    await refuse(/lacks key 2 of this client/, routine, { program });
+  },
+);
 
 test("retainOnDelete keeps the data, and names what stays behind", repetition, async () => {
   const options = { resourceOptions: { retainOnDelete: true } };
@@ -159,6 +172,16 @@ test("a removed rule is named if, and only if, Pulumi retains it", repetition, a
     const isDeleted = operations.some(({ kind, name }) => kind === "delete" && /-ssh-/.test(name));
     assert.deepEqual([!isDeleted, said.includes("these stay in AWS")], [isRetained, isRetained]);
   }
+});
+
+test("retainOnDelete warns of what a failed run has created", repetition, async () => {
+  const options = { resourceOptions: { retainOnDelete: true } };
+  await succeed({}, options);
+  assert.ok((await run({ size: 3 }, { ...options, failAt: "etcd-resize" })).failed);
+  const { said } = await succeed({}, { ...options, command: ["up", "--yes"] });
+  assert.match(said, /An unfinished run has changed size\. Because of retainOnDelete/);
+  assert.match(said, /Group +etcd-m2 +delete\[retain\]/);
+  assert.doesNotMatch((await succeed({}, options)).said, /Because of retainOnDelete/);
 });
 
 test("a half-done rename is undone by the reverse alias", repetition, async () => {
