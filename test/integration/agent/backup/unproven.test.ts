@@ -58,7 +58,7 @@ it("no unproven backup is forgotten, however many follow", async () => {
   await backUp();
   runBeforeCheck(":");
   assert.deepEqual(
-    JSON.parse(readFileSync(file, "utf8")).map(({ key }) => key),
+    (JSON.parse(readFileSync(file, "utf8")) as { key: string }[]).map(({ key }) => key),
     [...keys, cloud.backups().at(-1)],
   );
 });
