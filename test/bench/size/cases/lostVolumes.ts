@@ -104,15 +104,14 @@ export function addBaselineCase(): void {
       return gaps;
     };
     const own = await measureBoth("");
-    const runs = await measureBaselineAgent(cluster, async () => [
-      await measureBoth("-baseline"),
-      await measureBoth("-baseline"),
-    ]);
-    for (const [at, [name]] of losses.entries()) {
-      const better = Math.min(...(runs ?? []).map((gaps) => gaps[at] ?? NaN));
-      const share = (own[at] ?? NaN) / better;
-      printProgress(`${name}: ${share.toFixed(2)} of the baseline's better gap`);
-    }
+    await measureBaselineAgent(cluster, async () => {
+      const runs = [await measureBoth("-baseline-1"), await measureBoth("-baseline-2")];
+      for (const [at, [name]] of losses.entries()) {
+        const better = Math.min(...runs.map((gaps) => gaps[at] ?? NaN));
+        const share = (own[at] ?? NaN) / better;
+        printProgress(`${name}: ${share.toFixed(2)} of the baseline's better gap`);
+      }
+    });
   });
 }
 
