@@ -18,8 +18,11 @@ const stderrFile = join(labRunFolder, "pulumi-up.stderr");
 
 const eventPollMs = 500;
 
-/** Creates an empty event log. `readLines` returns the lines that Pulumi has completed since. */
-export function followEventLog(path: string): { readLines: () => string[]; remove: () => void } {
+/**
+ * Creates an empty event log. `readLines` returns the lines that Pulumi has completed since, and
+ * `remove` what was read of a last line without a newline.
+ */
+export function followEventLog(path: string): { readLines: () => string[]; remove: () => string } {
   writeFileSync(path, "", { mode: 0o600 });
   const file = openSync(path, "r");
   const decoder = new StringDecoder();
@@ -33,6 +36,7 @@ export function followEventLog(path: string): { readLines: () => string[]; remov
     remove: () => {
       closeSync(file);
       rmSync(path, { force: true });
+      return unfinishedLine;
     },
   };
 }
@@ -57,15 +61,16 @@ export async function runPulumiUp(
   const progress = new PulumiProgress();
   const events = followEventLog(eventLogFile);
   const errors = followEventLog(stderrFile);
+  const showStderrLine = (line: string): void => {
+    log(line);
+    appendFileSync(pulumiLogFile, `${line}\n`);
+  };
   const showNewEvents = (): void => {
     for (const line of events.readLines()) {
       const diagnostic = progress.addEvent(line);
       if (diagnostic !== undefined) log(diagnostic);
     }
-    for (const line of errors.readLines().filter(Boolean)) {
-      log(line);
-      appendFileSync(pulumiLogFile, `${line}\n`);
-    }
+    for (const line of errors.readLines()) showStderrLine(line);
   };
   // Continue on errors, so that one run lists every call of the official provider that the lab
   // lacks.
@@ -111,11 +116,10 @@ export async function runPulumiUp(
   } finally {
     process.off("exit", killPulumi);
     clearInterval(timer);
-    // The last line of a killed Pulumi may lack its newline.
-    appendFileSync(stderrFile, "\n");
     showNewEvents();
     events.remove();
-    errors.remove();
+    const unfinishedLine = errors.remove();
+    if (unfinishedLine !== "") showStderrLine(unfinishedLine);
   }
   signal.throwIfAborted();
   if (child.exitCode === 0) return;

@@ -49,6 +49,11 @@ test("what Pulumi writes to stderr is shown, and is in the log", async () => {
   assert.equal(readFileSync(pulumiLogFile, "utf8"), "Updating\nthe stack is locked\n");
 });
 
+test("stderr keeps its blank lines, and a last line that has no newline", async () => {
+  assert.deepEqual(await runStandIn(String.raw`printf 'panic\n\ncut' >&2`), ["panic", "", "cut"]);
+  assert.equal(readFileSync(pulumiLogFile, "utf8"), "Updating\npanic\n\ncut\n");
+});
+
 test("a Pulumi that was killed has printed no error, so the signal is named", async () => {
   assert.deepEqual(await runStandIn(`printf '{"diag' >>"$events"; kill -KILL $$`), [
     `Error: pulumi up was ended by SIGKILL, and its whole output is in ${pulumiLogFile}`,
