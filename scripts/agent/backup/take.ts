@@ -31,6 +31,9 @@ import { noteUnprovenBackup } from "./unproven.ts";
 /** How long to wait for another backup on this machine to finish. */
 const backupLockWaitSeconds = scaleTimeoutSeconds(900, maxQuotaBytes, 6);
 
+/** Fewer than a check from the disk needs, because the upload waits, and can go without it. */
+const backupCheckPasses = 4;
+
 /** Generous, because another agent may have this member hash its keys. */
 const etcdCallTimeoutMs = 60_000;
 
@@ -104,7 +107,7 @@ async function snapshotAndUpload(machine: Machine, reason: string): Promise<Back
 async function checkSnapshotPages(file: string): Promise<string | undefined> {
   let damage: string | undefined;
   try {
-    damage = await checkDatabase(file, paths.etcdFolder);
+    damage = await checkDatabase(file, paths.etcdFolder, backupCheckPasses);
   } catch (error) {
     return describeError(error).slice(0, 1000);
   }

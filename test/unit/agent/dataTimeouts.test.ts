@@ -14,6 +14,10 @@ jest.mock("../../../scripts/agent/adapters/os/process.ts", () => ({
   ...jest.requireActual<object>("../../../scripts/agent/adapters/os/process.ts"),
   runOrThrow: (_file: string, _args: string[], options: { timeoutSeconds: number }) =>
     mockReportLimit(options.timeoutSeconds),
+  runProgram: (_file: string, args: string[], options: { timeoutSeconds: number }) =>
+    args[0] === "version"
+      ? Promise.resolve({ stdout: "etcdutl version: 3" })
+      : mockReportLimit(options.timeoutSeconds),
 }));
 jest.mock("../../../scripts/agent/adapters/os/timeout.ts", () => ({
   withTimeout: (seconds: number) => mockReportLimit(seconds),
@@ -31,6 +35,7 @@ jest.mock("../../../scripts/agent/rollout/operatorRequests.ts", () => ({
 }));
 
 type Agent = typeof import("../../../scripts/agent/adapters/os/systemd.ts") &
+  typeof import("../../../scripts/agent/adapters/datadir/database.ts") &
   typeof import("../../../scripts/agent/adapters/etcd/snapshot.ts") &
   typeof import("../../../scripts/agent/adapters/etcd/restoredEtcd.ts") &
   typeof import("../../../scripts/agent/adapters/etcd/replay.ts") &
@@ -75,9 +80,10 @@ const runRestartCommand = () => load("commands/handlers").commandHandlers.restar
 test.each<[string, number, () => Promise<unknown>]>([
   ["etcd's restart", 3, restartEtcd],
   ["the command restart", 3, runRestartCommand],
-  ["a restore", 3, () => load("adapters/etcd/snapshot").restoreSnapshot(restore)],
+  ["a check", 7, () => load("adapters/datadir/database").checkDatabase(file, root)],
+  ["a restore", 13, () => load("adapters/etcd/snapshot").restoreSnapshot(restore)],
   ["a drill", 2, () => load("adapters/etcd/restoredEtcd").inspectRestoredData(folders, 1)],
-  ["a replay", 3, () => load("adapters/etcd/replay").replayWalInSandbox({ ...folders, index: 1n })],
+  ["a replay", 5, () => load("adapters/etcd/replay").replayWalInSandbox({ ...folders, index: 1n })],
 ])("%s gets the time to read a full database %d times from gp3", async (_what, passes, run) => {
   const empty = await readLimitSeconds(run, 0);
   expect(empty).toBeGreaterThan(0);

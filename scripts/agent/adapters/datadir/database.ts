@@ -184,14 +184,20 @@ export async function readEtcdutlVersion(program: string): Promise<string> {
  *
  * On a damaged file the check may never end (a page that claims a billion more pages keeps it busy
  * for hours), so its CPU time is limited; a slow disk does not use any.
+ * @param passes how many passes over the file to wait for. etcdutl makes seven, each from the disk
+ * if the file exceeds the memory.
  * @returns undefined, or why the file is damaged
  * @throws when the check could not be made, which says nothing about the file: it was killed, ran
  * out of time, or the machine failed
  */
-export async function checkDatabase(file: string, etcdFolder: string): Promise<string | undefined> {
+export async function checkDatabase(
+  file: string,
+  etcdFolder: string,
+  passes = 7,
+): Promise<string | undefined> {
   const { size } = await stat(file);
   const seconds = getCheckCpuLimitSeconds(size);
-  const timeoutSeconds = scaleTimeoutSeconds(60 + seconds, size, 4);
+  const timeoutSeconds = scaleTimeoutSeconds(60 + seconds, size, passes);
   const program = join(etcdFolder, "etcdutl");
   await readEtcdutlVersion(program);
   const check = runProgram(

@@ -46,7 +46,8 @@ export async function replayWalInSandbox(options: WalReplayOptions): Promise<voi
   ];
   const env = options.isLight === true ? { GOGC: "400" } : {};
   const dbBytes = await readFileSize(join(options.dataDirectory, "member", "snap", "db"));
-  const timeoutSeconds = scaleTimeoutSeconds(walReplayTimeoutSeconds, dbBytes, 3);
+  // etcd starts with a little over four passes: three to find free pages, and one for its index.
+  const timeoutSeconds = scaleTimeoutSeconds(walReplayTimeoutSeconds, dbBytes, 5);
   await withSandboxedEtcd({ ...options, name: "survivor", flags, env }, async (signal) => {
     const policy = { timeoutSeconds, pauseMs: 100, signal, isTransient: isOperationalError };
     await withRetries(policy, async () => {

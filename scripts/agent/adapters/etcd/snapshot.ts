@@ -64,6 +64,12 @@ export async function saveSnapshotUnlessDefragmenting(
   }
 }
 
+/**
+ * etcdutl opens the database four times, each with three passes to find its free pages, and reads
+ * all keys once. If the file exceeds the memory, every pass goes to the disk.
+ */
+const restorePasses = 13;
+
 export interface SnapshotRestoreOptions {
   readonly file: string;
   /** The data directory to create, which must not exist yet. */
@@ -104,7 +110,7 @@ export async function restoreSnapshot(options: SnapshotRestoreOptions): Promise<
         options.token,
         ...(bump === 0 ? [] : ["--bump-revision", String(bump), "--mark-compacted"]),
       ],
-      { timeoutSeconds: scaleTimeoutSeconds(600, await readFileSize(file), 3) },
+      { timeoutSeconds: scaleTimeoutSeconds(600, await readFileSize(file), restorePasses) },
     );
     const database = join(dataDirectory, "member", "snap", "db");
     await withReadAhead(database, restore);
