@@ -48,16 +48,22 @@ export async function takeStagedSource(sha256: string, file: string): Promise<bo
 
 const discardedFolder = `${paths.stagedData}.discarded`;
 
+/** What `Bucket.download` leaves of a source if its process dies. */
+const partialDownload = `${paths.staged}.new`;
+
 export async function removeStagedSource(): Promise<void> {
   // Another process may take the folder meanwhile, so it must get all of it or nothing.
   await rm(discardedFolder, { recursive: true, force: true });
   await rename(paths.stagedData, discardedFolder).catch(() => undefined);
   await rm(discardedFolder, { recursive: true, force: true });
   await rm(paths.staged, { force: true });
+  await rm(partialDownload, { force: true });
 }
 
 export async function removeExpiredSource(): Promise<void> {
-  const staged = await stat(paths.staged).catch(() => undefined);
+  const staged = await stat(paths.staged)
+    .catch(() => stat(partialDownload))
+    .catch(() => undefined);
   const isOld = staged && Math.abs(Date.now() - staged.mtimeMs) > stagedSourceLifetimeMs;
   if (isOld === true || existsSync(discardedFolder)) await removeUnclaimedSource();
 }

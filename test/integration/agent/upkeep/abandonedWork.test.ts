@@ -1,7 +1,7 @@
 /** Tests that work folders which a killed command left on the data volume are removed. */
 
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
@@ -19,6 +19,21 @@ it("a folder goes unless its command still holds the lock", async (t) => {
   }
   await withLock(removeAbandonedWorkFolders, 1, paths.historyLock);
   assert.deepEqual(readdirSync(paths.upkeep), ["history"]);
+  await removeAbandonedWorkFolders();
+  assert.deepEqual(readdirSync(paths.upkeep), []);
+});
+
+it("a source's partial download goes once it has stopped growing", async (t) => {
+  const root = mkdtempSync(join(tmpdir(), "etcd-work-"));
+  t.after(() => {
+    rmSync(root, { recursive: true });
+  });
+  const { removeAbandonedWorkFolders, paths } = loadAgentAtRoot(root);
+  mkdirSync(paths.upkeep, { recursive: true });
+  writeFileSync(`${paths.staged}.new`, "data");
+  await removeAbandonedWorkFolders();
+  assert.deepEqual(readdirSync(paths.upkeep), ["staged.db.new"]);
+  utimesSync(`${paths.staged}.new`, 0, 0);
   await removeAbandonedWorkFolders();
   assert.deepEqual(readdirSync(paths.upkeep), []);
 });
