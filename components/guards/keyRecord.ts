@@ -27,6 +27,8 @@ export class KeyRecordReader {
   private readonly cluster: pulumi.Resource;
   private readonly formatBucketName: (accountId: string) => string;
   private downloaded: Promise<{ record?: KeyRecord; failure?: string }> | undefined;
+  /** Set only for a state that predates the ledger: a new authority must inherit nothing. */
+  private recordForMissingLedger: KeyRecord | undefined;
 
   constructor(cluster: pulumi.Resource, formatBucketName: (accountId: string) => string) {
     this.cluster = cluster;
@@ -35,7 +37,7 @@ export class KeyRecordReader {
 
   /** Undefined if there is no record, or if it is unreadable or belongs to another authority. */
   async readFor(ledger: ClientLedger | undefined): Promise<KeyRecord | undefined> {
-    if (ledger === undefined) return undefined;
+    if (ledger === undefined) return this.recordForMissingLedger;
     const { record } = await (this.downloaded ??= this.download());
     return (ledger.firstRoot ?? record?.firstRoot) === record?.firstRoot ? record : undefined;
   }
@@ -61,7 +63,10 @@ export class KeyRecordReader {
       return { state: stored, verdict: "unreadable", warning };
     }
     // If the state should have a ledger, the ledger's own check names `state repair`.
-    if (ledger === undefined && !stored.hasLedger) abortOnProblems(checkStateWithoutLedger(record));
+    if (ledger === undefined && !stored.hasLedger) {
+      abortOnProblems(checkStateWithoutLedger(record));
+      this.recordForMissingLedger = record;
+    }
     const current = { ...record, certificates: pruneCertificates(record.certificates, Date.now()) };
     const { state, problems, isBehind } = catchUpWithKeyRecord(stored, own, current, requested);
     abortOnProblems(problems);

@@ -65,11 +65,13 @@ export class ClientLedgerStore {
         ...ledger,
         certificates: pruneCertificates(ledger.certificates, Date.now()),
       };
-      abortOnProblems(checkLostClientKeys(own, before, this.listClients(), revokedKeys));
+      // Without a ledger, nothing tells whether the state's certificates are the key record's.
+      const checked = previous === undefined ? own : before;
+      abortOnProblems(checkLostClientKeys(own, checked, this.listClients(), revokedKeys));
       // A unit test has no earlier run whose certificates it could revoke.
       const isUnitTest = previous === undefined && pulumi.runtime.getEngine() === undefined;
       abortOnProblems([
-        ...(isUnitTest ? [] : checkRevocations(before, revokedKeys)),
+        ...(isUnitTest ? [] : checkRevocations(checked, revokedKeys)),
         ...checkKeyOwners([...before.keyOwners, ...this.keyOwners]),
       ]);
       return before;

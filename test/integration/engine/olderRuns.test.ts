@@ -49,6 +49,16 @@ async function editRecords(edit: (outputs: Record<string, unknown>) => void) {
   await stack.importState(state);
 }
 
+/** Makes the state look like one of a release from before the ledger existed. */
+async function dropLedger() {
+  const state = await stack.exportState();
+  for (const resource of getStateResources(state)) {
+    if (resource.type.endsWith(":Issued")) resource.outputs = {};
+    if (resource.type.endsWith(":Transition")) delete resource.outputs?.["version"];
+  }
+  await stack.importState(state);
+}
+
 test("an older state neither revives a client's key, nor numbers one twice", async () => {
   await fallBehind({ revokedClientKeys: { app: 1 } });
   await refuse(/lacks key 2 of this client.\n.* set to 2,/, { revokedClientKeys: { app: 1 } });
@@ -84,15 +94,30 @@ test("a revocation without the key record takes effect, and warns", repetition, 
 
 test("a state from before the ledger existed erases no revocation", repetition, async () => {
   await fallBehind({ revokedClientKeys: { app: 1 } });
-  const state = await stack.exportState();
-  for (const resource of getStateResources(state)) {
-    if (resource.type.endsWith(":Issued")) resource.outputs = {};
-    if (resource.type.endsWith(":Transition")) delete resource.outputs?.["version"];
-  }
-  await stack.importState(state);
+  await dropLedger();
   await refuse(/has no record of the keys that were revoked since/);
   stack.world.resources.delete(keyRecord);
   await succeed({}, { args: ["--refresh"] });
+});
+
+test("a state from before the ledger existed forgets no certificate", repetition, async () => {
+  await fallBehind({ certificateValidityDays: 400, certificateAuthorities: "1+2" });
+  await dropLedger();
+  await succeed();
+  const takenBackCas = readApplied().certificates.revoked.length;
+  await succeed({ revokedClientKeys: { app: 1 } });
+  assert.deepEqual([takenBackCas, listRevokedClientKeys(readApplied()).length], [2, 2]);
+});
+
+test("the state's ids tell which expiry markers an older state has left", repetition, async () => {
+  const listMarkers = (text: string) => text.match(/certificates\/\S+/g)?.sort() ?? [];
+  const listStored = () => listMarkers([...stack.world.resources.keys()].join(" "));
+  await fallBehind({ certificateValidityDays: 400 });
+  const stale = listStored();
+  // Another validity stands for a renewal on a later day.
+  await succeed({ certificateValidityDays: 410 });
+  const known = listMarkers(await stack.pulumi("stack", "--show-ids"));
+  assert.deepEqual([known.length, listStored()], [2, [...stale, ...known]]);
 });
 
 test("an older state follows a rotation whose keys it has", repetition, async () => {
