@@ -5,7 +5,12 @@
 
 import { z } from "zod";
 
-import { maxQuotaBytes, scaleTimeoutSeconds } from "../limits/dataTimeout.ts";
+import {
+  etcdDataPasses,
+  maxQuotaBytes,
+  memberRestorePasses,
+  scaleTimeoutSeconds,
+} from "../limits/dataTimeout.ts";
 import * as answers from "./agentResponses.ts";
 import { memberNamePattern } from "../names/memberName.ts";
 import { keysResponseSchema } from "./pastKeys.ts";
@@ -67,7 +72,12 @@ const rolloutCommandSpec = {
  * database: the member's own says nothing about the size of a copy in the bucket.
  */
 const replayCommandSpec = {
-  timeoutSeconds: scaleTimeoutSeconds(3500, maxQuotaBytes, 12),
+  // Preparing a source takes the steps of a member's restore, two checks and an upload.
+  timeoutSeconds: scaleTimeoutSeconds(
+    3500,
+    maxQuotaBytes,
+    memberRestorePasses + 2 * etcdDataPasses.check + 1,
+  ),
   priority: "low",
   retriesS3: true,
   showsMessages: true,
@@ -99,12 +109,16 @@ export const agentCommands = {
     required: timeoutOption,
     answer: answers.replaceResponseSchema,
   },
-  restart: { timeoutSeconds: 240, dataPasses: 3, answer: answers.restartResponseSchema },
+  restart: {
+    timeoutSeconds: 240,
+    dataPasses: etcdDataPasses.start,
+    answer: answers.restartResponseSchema,
+  },
   "move-leader": { timeoutSeconds: 60, answer: answers.moveLeaderResponseSchema },
   resize: {
     timeoutSeconds: 15,
     // A backup, and up to six members that receive and load the data.
-    dataPasses: 6 + 6 * 3,
+    dataPasses: 6 + 6 * etcdDataPasses.start,
     retriesS3: true,
     required: {
       members: new RegExp(`^${memberSpecPattern}(,${memberSpecPattern}){0,6}$`),

@@ -3,7 +3,7 @@
  * prints a failed command in full. Each enforces its own timeout.
  */
 
-import { scaleTimeoutSeconds } from "../../contract/limits/dataTimeout.ts";
+import { etcdDataPasses, scaleTimeoutSeconds } from "../../contract/limits/dataTimeout.ts";
 import {
   buildAgentArgv,
   type AgentCommandName,
@@ -41,8 +41,12 @@ export const remoteCommandTimeouts = {
   verifySeconds: 90,
 } as const;
 
-/** Passes over the data: a start takes three, as does the copy for a rejoin, and a backup six. */
-const rolloutDataPasses = { repair: 0, converge: 9, bootstrap: 6 } as const;
+/** Passes over the data: beside etcd's start, a backup takes six and a rejoin's copy three. */
+const rolloutDataPasses = {
+  repair: 0,
+  converge: 6 + etcdDataPasses.start,
+  bootstrap: 3 + etcdDataPasses.start,
+} as const;
 
 /** The member whose sshd to wait for. Values that contain shell syntax are refused. */
 export interface SshWaitTarget {

@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 
-import { scaleTimeoutSeconds } from "../../../components/contract/limits/dataTimeout.ts";
+import { scaleStartWaitSeconds } from "../../../components/contract/limits/dataTimeout.ts";
 import { toCanonicalJson } from "../../../components/contract/util/canonicalJson.ts";
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { readVolumeUsedSeconds } from "../adapters/aws/firstUse.ts";
@@ -15,6 +15,7 @@ import {
   type DesiredState,
   type Machine,
 } from "../adapters/machine/desiredState.ts";
+import { readMachineMemoryMiB } from "../adapters/machine/memory.ts";
 import { readRestoreRequest } from "../adapters/machine/restoreRequest.ts";
 import { fetchRevokedClients } from "../adapters/machine/revokedClients.ts";
 import { installPrivateKeys, loadPrivateKeys } from "../adapters/machine/tlsFiles.ts";
@@ -342,7 +343,11 @@ export class FactGatherer {
         volumeId === volume.id &&
         initialMembers.some((each) => each.name === member && each.volumeId === volumeId),
       recovery: recovery.mode,
-      quorumLossSeconds: scaleTimeoutSeconds(recovery.quorumLossSeconds, loadingBytes, 1),
+      quorumLossSeconds: scaleStartWaitSeconds(
+        recovery.quorumLossSeconds,
+        loadingBytes,
+        readMachineMemoryMiB(config),
+      ),
       reportsEarly,
     };
   }

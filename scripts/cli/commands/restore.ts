@@ -3,6 +3,7 @@
 import { S3 } from "@aws-sdk/client-s3";
 import {
   maxQuotaBytes,
+  memberRestorePasses,
   scaleTimeoutSeconds,
 } from "../../../components/contract/limits/dataTimeout.ts";
 import { readRecordSummary } from "../aws/backups.ts";
@@ -240,8 +241,7 @@ async function unfenceAndVerify(
   const bytes = options.hasDefaultTimeout
     ? await readSourceBytes(stack).catch(() => maxQuotaBytes)
     : 0;
-  // A member's restore takes three passes over the data, and so does etcd's start.
-  const seconds = scaleTimeoutSeconds(options.timeoutSeconds, bytes, 6);
+  const seconds = scaleTimeoutSeconds(options.timeoutSeconds, bytes, memberRestorePasses);
   // Skip verification while members stay fenced, because it fails if any member is missing.
   const verdicts = await Promise.all(
     (plan.fenced.length > 0 ? [] : stack.members).map(async ({ name }) =>

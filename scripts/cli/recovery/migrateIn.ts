@@ -6,6 +6,7 @@ import { createReadStream } from "node:fs";
 import { S3 } from "@aws-sdk/client-s3";
 import {
   maxQuotaBytes,
+  memberRestorePasses,
   scaleTimeoutSeconds,
 } from "../../../components/contract/limits/dataTimeout.ts";
 import type {
@@ -29,7 +30,7 @@ import { switchGeneration } from "./switch.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";
 
 /** Long enough for the members to restore the largest database. */
-const restoreVerifyTimeoutSeconds = scaleTimeoutSeconds(900, maxQuotaBytes, 6);
+const restoreVerifyTimeoutSeconds = scaleTimeoutSeconds(900, maxQuotaBytes, memberRestorePasses);
 
 export interface ClusterSshContext {
   readonly stack: ClusterStackOutputs;

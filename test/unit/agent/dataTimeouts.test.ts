@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 
 import { agentCommands, computeAgentTimeout } from "../../../components/contract/api/agentApi.ts";
+import { scaleStartWaitSeconds } from "../../../components/contract/limits/dataTimeout.ts";
 import { loadUnder } from "./loadUnder.ts";
 
 const mockReportLimit = (seconds: number): Promise<never> =>
@@ -78,8 +79,8 @@ const restartEtcd = () => load("adapters/os/systemd").restartEtcd();
 const runRestartCommand = () => load("commands/handlers").commandHandlers.restart([]);
 
 test.each<[string, number, () => Promise<unknown>]>([
-  ["etcd's restart", 3, restartEtcd],
-  ["the command restart", 3, runRestartCommand],
+  ["etcd's restart", 6, restartEtcd],
+  ["the command restart", 6, runRestartCommand],
   ["a check", 7, () => load("adapters/datadir/database").checkDatabase(file, root)],
   ["a restore", 13, () => load("adapters/etcd/snapshot").restoreSnapshot(restore)],
   ["a drill", 2, () => load("adapters/etcd/restoredEtcd").inspectRestoredData(folders, 1)],
@@ -98,3 +99,23 @@ test.each([0, fullBytes])(
     expect(computeAgentTimeout(agentCommands.restart, {})).toBeGreaterThanOrEqual(command);
   },
 );
+
+test("the command that prepares a restore outlasts two checks, a replay and a test restore", async () => {
+  const check = () => load("adapters/datadir/database").checkDatabase(file, root);
+  const replay = () => load("adapters/etcd/replay").replayWalInSandbox({ ...folders, index: 1n });
+  const testRestore = () => load("adapters/etcd/snapshot").restoreSnapshot(restore);
+  let sum = 0;
+  for (const step of [check, replay, check, testRestore]) {
+    sum += await readLimitSeconds(step, fullBytes);
+  }
+  expect(computeAgentTimeout(agentCommands.prepare, {})).toBeGreaterThan(sum);
+});
+
+test.each([
+  [0, 2048, 180],
+  [1, 2048, 180 + 270],
+  [2, 8192, 180 + 2 * 270],
+  [2, 2048, 180 + 2 * 6 * 270],
+])("an etcd that loads %d GiB in %d MiB of memory is left alone for %d s", (gib, mib, seconds) => {
+  expect(scaleStartWaitSeconds(180, gib * 2 ** 30, mib)).toBe(seconds);
+});

@@ -50,8 +50,8 @@ describe("commands", () => {
       formatRolloutCommand("bootstrap", sha256, 8),
     ]).toEqual([
       `${agent} repair --config ${sha256} --timeout-seconds 120`,
-      `${agent} converge --config ${sha256} --timeout-seconds 20340`,
-      `${agent} bootstrap --config ${sha256} --timeout-seconds 13560`,
+      `${agent} converge --config ${sha256} --timeout-seconds 26820`,
+      `${agent} bootstrap --config ${sha256} --timeout-seconds 20040`,
     ]);
     expect(formatVerifyCommand(90)).toBe(
       "sudo -n /usr/local/bin/etcd-agent verify --timeout-seconds 90",

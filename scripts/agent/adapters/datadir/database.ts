@@ -9,7 +9,10 @@ import type { RaftEntryId } from "../../cluster/logPosition.ts";
 import { BboltReader, MalformedDatabase, type BboltBucket } from "./bbolt.ts";
 import { isErrno } from "../os/files.ts";
 import { isInputFailure, runProgram } from "../os/process.ts";
-import { scaleTimeoutSeconds } from "../../../../components/contract/limits/dataTimeout.ts";
+import {
+  etcdDataPasses,
+  scaleTimeoutSeconds,
+} from "../../../../components/contract/limits/dataTimeout.ts";
 import { withReadAhead } from "./preload.ts";
 
 /** The metadata of an etcd database file. */
@@ -184,8 +187,7 @@ export async function readEtcdutlVersion(program: string): Promise<string> {
  *
  * On a damaged file the check may never end (a page that claims a billion more pages keeps it busy
  * for hours), so its CPU time is limited; a slow disk does not use any.
- * @param passes how many passes over the file to wait for. etcdutl makes seven, each from the disk
- * if the file exceeds the memory.
+ * @param passes how many passes over the file to wait for
  * @returns undefined, or why the file is damaged
  * @throws when the check could not be made, which says nothing about the file: it was killed, ran
  * out of time, or the machine failed
@@ -193,7 +195,7 @@ export async function readEtcdutlVersion(program: string): Promise<string> {
 export async function checkDatabase(
   file: string,
   etcdFolder: string,
-  passes = 7,
+  passes: number = etcdDataPasses.check,
 ): Promise<string | undefined> {
   const { size } = await stat(file);
   const seconds = getCheckCpuLimitSeconds(size);

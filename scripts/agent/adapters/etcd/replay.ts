@@ -9,7 +9,10 @@ import { text as readText } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { readFileSize } from "../os/files.ts";
-import { scaleTimeoutSeconds } from "../../../../components/contract/limits/dataTimeout.ts";
+import {
+  etcdDataPasses,
+  scaleTimeoutSeconds,
+} from "../../../../components/contract/limits/dataTimeout.ts";
 import { isOperationalError, withRetries } from "../../../../components/contract/util/retry.ts";
 import { readDatabase } from "../datadir/database.ts";
 import { withSandboxedEtcd, type SandboxFolders } from "./sandbox.ts";
@@ -46,8 +49,11 @@ export async function replayWalInSandbox(options: WalReplayOptions): Promise<voi
   ];
   const env = options.isLight === true ? { GOGC: "400" } : {};
   const dbBytes = await readFileSize(join(options.dataDirectory, "member", "snap", "db"));
-  // etcd starts with a little over four passes: three to find free pages, and one for its index.
-  const timeoutSeconds = scaleTimeoutSeconds(walReplayTimeoutSeconds, dbBytes, 5);
+  const timeoutSeconds = scaleTimeoutSeconds(
+    walReplayTimeoutSeconds,
+    dbBytes,
+    etcdDataPasses.start,
+  );
   await withSandboxedEtcd({ ...options, name: "survivor", flags, env }, async (signal) => {
     const policy = { timeoutSeconds, pauseMs: 100, signal, isTransient: isOperationalError };
     await withRetries(policy, async () => {

@@ -4,7 +4,10 @@ import { mkdir, readdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
 import { readFileSize } from "../os/files.ts";
-import { scaleTimeoutSeconds } from "../../../../components/contract/limits/dataTimeout.ts";
+import {
+  etcdDataPasses,
+  scaleTimeoutSeconds,
+} from "../../../../components/contract/limits/dataTimeout.ts";
 import { BadObjectError } from "../aws/objectStore.ts";
 import { downgradeDatabaseVersions } from "../datadir/versions.ts";
 import { paths } from "../os/paths.ts";
@@ -64,12 +67,6 @@ export async function saveSnapshotUnlessDefragmenting(
   }
 }
 
-/**
- * etcdutl opens the database four times, each with three passes to find its free pages, and reads
- * all keys once. If the file exceeds the memory, every pass goes to the disk.
- */
-const restorePasses = 13;
-
 export interface SnapshotRestoreOptions {
   readonly file: string;
   /** The data directory to create, which must not exist yet. */
@@ -110,7 +107,9 @@ export async function restoreSnapshot(options: SnapshotRestoreOptions): Promise<
         options.token,
         ...(bump === 0 ? [] : ["--bump-revision", String(bump), "--mark-compacted"]),
       ],
-      { timeoutSeconds: scaleTimeoutSeconds(600, await readFileSize(file), restorePasses) },
+      {
+        timeoutSeconds: scaleTimeoutSeconds(600, await readFileSize(file), etcdDataPasses.restore),
+      },
     );
     const database = join(dataDirectory, "member", "snap", "db");
     await withReadAhead(database, restore);

@@ -5,7 +5,10 @@
 
 import { appendFile, readFile, rm } from "node:fs/promises";
 
-import { scaleTimeoutSeconds } from "../../../../components/contract/limits/dataTimeout.ts";
+import {
+  etcdDataPasses,
+  scaleTimeoutSeconds,
+} from "../../../../components/contract/limits/dataTimeout.ts";
 import { writeFileDurably, readFileSize } from "./files.ts";
 import { paths } from "./paths.ts";
 import { runOrThrow, runProgram } from "./process.ts";
@@ -140,8 +143,8 @@ export async function startEtcd(): Promise<void> {
  * timeout.
  */
 export async function restartEtcd(): Promise<void> {
-  // A starting etcd looks for free pages, builds its index, and hashes its keys.
-  const timeoutSeconds = scaleTimeoutSeconds(120, await readFileSize(paths.database), 3);
+  const dbBytes = await readFileSize(paths.database);
+  const timeoutSeconds = scaleTimeoutSeconds(120, dbBytes, etcdDataPasses.start);
   await runOrThrow("systemctl", ["restart", "etcd.service"], { timeoutSeconds });
 }
 

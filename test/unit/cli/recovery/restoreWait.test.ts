@@ -79,11 +79,11 @@ async function readWaitMinutes(bytes: number | undefined, ...flags: string[]): P
 
 test("the wait grows with the restored data", async () => {
   assert.equal(await readWaitMinutes(2 ** 20), 15);
-  assert.equal(await readWaitMinutes(2 * 2 ** 30), 15 + 2 * 27);
+  assert.equal(await readWaitMinutes(2 * 2 ** 30), 15 + 2 * 90);
 });
 
 test("data of unknown size gets the wait of the largest database", async () => {
-  assert.equal(await readWaitMinutes(undefined), 15 + 8 * 27);
+  assert.equal(await readWaitMinutes(undefined), 15 + 8 * 90);
 });
 
 test("the operator's own timeout is kept", async () => {
