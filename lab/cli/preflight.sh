@@ -117,7 +117,7 @@ readonly wanted=(
   debootstrap:debootstrap systemd-container:systemd-nspawn nftables:nft iproute2:ip dnsmasq-base:dnsmasq
   haproxy:haproxy openssh-client:ssh e2fsprogs:mkfs.ext4 util-linux:nsenter mount:losetup openssl:openssl git:git
   make:make debian-archive-keyring:/usr/share/keyrings/debian-archive-keyring.gpg curl:curl procps:ps
-  util-linux-extra:fincore ca-certificates:update-ca-certificates
+  util-linux-extra:fincore
 )
 
 missing_packages() {
@@ -128,6 +128,8 @@ missing_packages() {
       *) have "${pair#*:}" || printf '%s ' "${pair%%:*}" ;;
     esac
   done
+  # Distributions without apt manage their certificates with other programs.
+  ! have apt-get || have update-ca-certificates || printf 'ca-certificates '
   python3 -m pip --version >/dev/null 2>&1 || printf 'python3-pip '
 }
 

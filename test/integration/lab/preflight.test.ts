@@ -78,6 +78,23 @@ describe("preflight", () => {
     });
   }
 
+  for (const [hidden, isWanted] of [
+    ["update-ca-certificates", true],
+    ["update-ca-certificates|apt-get", false],
+  ] as const) {
+    test(`without ${hidden}, it ${isWanted ? "installs" : "does not ask for"} ca-certificates`, () => {
+      const startup = join(scratch, "hide.sh");
+      const hide = `command() { case $2 in ${hidden}) return 1 ;; esac; builtin command "$@"; }\n`;
+      writeFileSync(startup, hide);
+      const script = join(repository, "lab", "cli", "preflight.sh");
+      const { status, stdout, stderr } = spawnSync("bash", [script, "--check"], {
+        env: { ...process.env, BASH_ENV: startup },
+        encoding: "utf8",
+      });
+      assert.deepEqual([status, stderr, stdout.includes("ca-certificates")], [0, "", isWanted]);
+    });
+  }
+
   test("two at once: the second waits for the first, and finds nothing left to do", async () => {
     const checkout = join(scratch, "fresh");
     const bin = join(scratch, "slow");
