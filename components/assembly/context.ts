@@ -88,7 +88,10 @@ export function createClusterContext(
   for (const text of listMemoryWarnings(options)) void pulumi.log.warn(text, component);
   // Unit tests under Pulumi's mocks connect to nothing, so a placeholder address suits them.
   if (pulumi.runtime.getEngine() !== undefined) {
-    for (const text of listAdminCidrWarnings(options)) void pulumi.log.warn(text, component);
+    const isRealAws = process.env["AWS_ENDPOINT_URL"] === undefined;
+    for (const text of listAdminCidrWarnings(options, isRealAws)) {
+      void pulumi.log.warn(text, component);
+    }
   }
   const records = new ClusterRunRecords(name, component);
   const transition = new ChangeGuard(component, (approved) =>

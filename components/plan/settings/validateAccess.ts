@@ -72,8 +72,7 @@ const unroutedCidrs: Readonly<Record<string, string>> = {
   "224.0.0.0/3": "reserved",
 };
 
-/** It reaches the bastion in the lab but not on AWS, so it neither causes nor prevents a warning. */
-const labCidr = "198.18.0.0/15";
+const unroutedCidrsOnAws = { ...unroutedCidrs, "198.18.0.0/15": "only for the lab" };
 
 function isCidrWithin(value: string, block: string): boolean {
   const [inner, outer] = [parseCidr(value), parseCidr(block)];
@@ -81,14 +80,16 @@ function isCidrWithin(value: string, block: string): boolean {
 }
 
 /** Not a refusal, because a rule that was added by hand may admit a running cluster's owner. */
-export function listAdminCidrWarnings({ adminCidrs, bastion }: ResolvedClusterOptions): string[] {
-  const blocks = adminCidrs.filter((value) => !isCidrWithin(value, labCidr));
-  const reasons = blocks.flatMap((value) =>
-    Object.entries(unroutedCidrs)
+export function listAdminCidrWarnings(
+  { adminCidrs, bastion }: ResolvedClusterOptions,
+  isRealAws: boolean,
+): string[] {
+  const reasons = adminCidrs.flatMap((value) =>
+    Object.entries(isRealAws ? unroutedCidrsOnAws : unroutedCidrs)
       .filter(([block]) => isCidrWithin(value, block))
       .map(([, reason]) => `${value} is ${reason}`),
   );
-  if (!bastion.create || blocks.length === 0 || reasons.length < blocks.length) return [];
+  if (!bastion.create || adminCidrs.length === 0 || reasons.length < adminCidrs.length) return [];
   return [
     `adminCidrs admits no one to the bastion's public address (${reasons.join(", ")}), so \`pulumi up\` cannot reach the members. Add this machine's public address, which \`curl https://checkip.amazonaws.com\` shows.`,
   ];
