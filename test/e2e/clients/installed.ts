@@ -1,9 +1,11 @@
 /** Installs the client libraries. */
 
 import { mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, isAbsolute, join } from "node:path";
 import { execa } from "execa";
 import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
+import { ensureGo } from "../../../lab/toolchain/go.ts";
+import { logToStderr } from "../../../lab/toolchain/progress.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 import type { Recipe } from "./page.ts";
 
@@ -78,6 +80,13 @@ const ways: Readonly<Record<string, SshSession>> = {
   },
 };
 
+/** The variables with which a shell finds the lab's Go, on a host that has none. */
+async function provideGoEnvironment(): Promise<Readonly<Record<string, string>>> {
+  const { program, env } = await ensureGo(logToStderr);
+  if (!isAbsolute(program)) return env;
+  return { ...env, PATH: `${dirname(program)}:${process.env["PATH"] ?? ""}` };
+}
+
 /** Installs a client into a folder, as its user would. Returns the command that runs it. */
 export async function install(
   name: string,
@@ -91,6 +100,7 @@ export async function install(
   if (way.install !== undefined) {
     await execa("bash", ["-c", way.install(recipe.install)], {
       cwd: home,
+      env: await provideGoEnvironment(),
       stdin: "ignore",
       timeout: scaleDeadline(900_000),
     });
