@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { destroyMachinesAndVolumes } from "../../../../lab/cli/fault/actions.ts";
 import { eventually } from "../../../support/poll.ts";
 import { untilAged } from "../../faults/harness/volumes.ts";
-import { run, uninterrupted } from "../../lab/support.ts";
+import { must, run, uninterrupted } from "../../lab/support.ts";
 import { anotherRelease } from "../harness/release.ts";
 import { rolls } from "../harness/roll.ts";
 import type { RollStack } from "../harness/stack.ts";
@@ -43,10 +43,14 @@ async function makeRoutineChanges(stack: RollStack, folder: string): Promise<voi
 
   await untilAged(cluster, ["m2"]);
   const doomed = (await cluster.members()).filter(({ name }) => name === "m2");
-  const [lost] = await destroyMachinesAndVolumes(doomed, cluster.region);
+  await destroyMachinesAndVolumes(doomed, cluster.region);
   await eventually(() => cluster.verify(), 600, 5000);
   assert.match(await runScheduledJob(stack), /LocallySignedCert etcd-tls-m1-server replaced/);
-  assert.notEqual(cluster.declared[1]?.volumeId, lost?.volumeId);
+  const { stdout } = await must("pulumi", ["stack", "output", "members", "--json"], place);
+  assert.deepEqual(
+    (JSON.parse(stdout) as { volumeId: string }[]).map(({ volumeId }) => volumeId),
+    (await cluster.members()).map(({ machine }) => machine?.volumeId),
+  );
   await cluster.verify();
 }
 
