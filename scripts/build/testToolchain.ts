@@ -9,6 +9,7 @@ import {
 } from "../../lab/toolchain/artifacts.ts";
 import { ensurePulumiCli } from "../../lab/toolchain/engine.ts";
 import { ensureMotoInstalled } from "../../lab/toolchain/moto.ts";
+import { ensureNpmInstalled, oldNpmVersions } from "../../lab/toolchain/oldNpm.ts";
 import { logToStderr } from "../../lab/toolchain/progress.ts";
 import { ensurePromtoolInstalled } from "../../lab/toolchain/promtool.ts";
 
@@ -19,6 +20,7 @@ await Promise.all([
   ),
   ensureHistoryChecker(logToStderr),
   ensureMotoInstalled(logToStderr),
+  ...oldNpmVersions.map((version) => ensureNpmInstalled(version, logToStderr)),
   ensurePromtoolInstalled(logToStderr),
   prepareProviderArguments("aws", logToStderr),
   prepareProviderArguments("tls", logToStderr),
