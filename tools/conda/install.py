@@ -1,6 +1,7 @@
 """Installs one package of conda-forge, without its dependencies. Usage: install.py FOLDER NAME==VERSION SHA256"""
 
 import asyncio
+import os
 import sys
 
 from rattler import Gateway, install
@@ -15,3 +16,6 @@ async def main(folder, spec, sha256):
 
 
 asyncio.run(main(*sys.argv[1:]))
+# Skip the interpreter's shutdown, during which rattler's threads can crash the process:
+# https://github.com/PyO3/pyo3-async-runtimes/issues/40
+os._exit(0)
