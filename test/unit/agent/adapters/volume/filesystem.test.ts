@@ -141,6 +141,12 @@ describe("what a device holds", () => {
     change(bytes);
     writeFileSync(image, bytes);
   };
+  // The signature alone satisfies the blkid of Debian 12. Debian 13's also checks the header.
+  const writeHfsPlusHeader = (bytes: Buffer): void => {
+    const blockSizeOffset = 1064;
+    bytes.fill(0, 1024, 1536).write("H+", 1024);
+    bytes.writeUInt32BE(4096, blockSizeOffset);
+  };
   const blkid = (): string =>
     execFileSync("blkid", ["-p", "-o", "export", image], { encoding: "utf8" });
 
@@ -153,7 +159,7 @@ describe("what a device holds", () => {
     });
     expect(blkid()).toContain("PTTYPE=PMBR");
     expect(await probeDeviceContent(image)).toBeUndefined();
-    noise((bytes) => bytes.write("H+", 1024));
+    noise(writeHfsPlusHeader);
     expect(blkid()).toContain("TYPE=hfsplus");
     expect(await probeDeviceContent(image)).toBeUndefined();
   });
@@ -163,7 +169,7 @@ describe("what a device holds", () => {
     "mkfs.ext4",
     "mkswap",
   )("a file system is recognised, even over random bytes", async () => {
-    noise((bytes) => bytes.write("H+", 1024));
+    noise(writeHfsPlusHeader);
     execFileSync("mkfs.ext4", ["-q", "-F", "-E", "nodiscard", "-m", "0", image]);
     expect(await probeDeviceContent(image)).toBe("ext4");
     noise();
