@@ -3,6 +3,10 @@
  * whatever m2's role allows.
  */
 
+import { randomUUID } from "node:crypto";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+
 import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
 import { withRecordCorrected } from "../../../scripts/agent/cluster/recordChanges.ts";
 import { attachArchivedLog } from "../../../scripts/agent/archive/list.ts";
@@ -62,7 +66,7 @@ describe("with an object that only m2 can decrypt", () => {
     });
     const s3 = () => Promise.resolve({ send: () => Promise.reject(error) });
     const bucket = new Bucket({ s3 } as unknown as AwsClients, "bucket");
-    const read = bucket.download(claimed.key, claimed.sha256, "/dev/null");
+    const read = bucket.download(claimed.key, claimed.sha256, join(tmpdir(), randomUUID()));
     await expect(read).rejects.toThrow(BadObjectError);
   });
 });
