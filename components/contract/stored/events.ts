@@ -16,6 +16,7 @@ export type ClusterEventKind =
   | "rollCall"
   | "restore"
   | "alarm"
+  | "defrag"
   | "change"
   | "command"
   | "dropped";

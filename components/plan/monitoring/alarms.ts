@@ -76,7 +76,7 @@ function defineQuorumAlarms({ size }: AlarmSettings): AlarmDefinition[] {
       severity: AlarmSeverity.warning,
       meaning: "The leader keeps changing. Writes stop during each election.",
       action:
-        "Check `fsync-slow` and the CPU load of the machines first, then the network between the zones. A rolling update of all members causes two changes at most, unless the database takes more than 2 s to hash.",
+        "Run `etcd-cluster events`: if an agent has moved the leader, a line `moved leadership` says why. For an election without such a line, look there for a crash or a new machine, and ask who ran `etcdctl move-leader`. Otherwise check `fsync-slow` and the CPU load of the machines, then the network between the zones. A rolling update of all members causes two changes at most, unless the database takes more than 2 s to hash.",
       metric: "leaderChanges",
       scope: "acrossMembers",
       statistic: "Sum",

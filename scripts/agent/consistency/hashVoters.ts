@@ -4,6 +4,7 @@
  */
 
 import type { ClientTls } from "../adapters/etcd/client.ts";
+import { moveLeadership } from "../adapters/etcd/leadership.ts";
 import { computeHashTimeoutMs, withHashLock } from "./hashLock.ts";
 import { requestPreload } from "../adapters/etcd/preloadRequests.ts";
 import { callVoter, queryVoters, type VoterAddress } from "../adapters/etcd/voters.ts";
@@ -132,10 +133,8 @@ async function hashInTurn({
       // Under an alarm no preload can be confirmed, so only the followers' time counts.
       const mayBeSlow = isSlow || (uncached.includes(id) && status.errors.length === 0);
       if (status.leader === id && successor && mayBeSlow) {
-        logLine(
-          `handing leadership from ${name} to ${successor.name}, because hashing may be slow`,
-        );
-        await etcd.moveLeader(successor.id);
+        const because = `${name} has to hash its keys, which may be slow`;
+        await moveLeadership(etcd, { from: name, to: successor, because });
       }
       const started = performance.now();
       const isNewest = status.revision === revision;

@@ -8,10 +8,9 @@ import { existsSync } from "node:fs";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
+import { moveLeadership } from "../adapters/etcd/leadership.ts";
 import { loadCachedApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
-import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import { readLastGoodRecord } from "../adapters/machine/goodRecord.ts";
-import { logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import { confirmLeaderAndTerm } from "../archive/logArchiver.ts";
@@ -64,12 +63,14 @@ export function createArchiveWatchTick(
       if (!isFit) return;
       setPauseMs(recheckMs);
       if (!tracker.shouldTakeOver(backup.journalSeconds ?? Infinity, readClockSeconds())) return;
+      const move = {
+        from: leader.name,
+        to: { id: status.id, name: member },
+        because: `${leader.name} has uploaded no log for a minute`,
+      };
       // This fails if another follower was quicker, because only the leader can hand over.
-      await withEtcdClient(leader.address, etcdCallTimeoutMs, (from) => from.moveLeader(status.id));
+      await withEtcdClient(leader.address, etcdCallTimeoutMs, (from) => moveLeadership(from, move));
       tracker.recordTakeover();
-      const text = `took over from ${leader.name}, which has uploaded no log for a minute`;
-      logLine(text);
-      recordEvent("election", text);
     };
     await withEtcdClient(address, etcdCallTimeoutMs, watch);
   };

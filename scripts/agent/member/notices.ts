@@ -53,7 +53,7 @@ export class InstanceNoticeHandler {
     // Transfer leadership only once per notice: the next leader may have a notice too, and the two
     // must not pass leadership back and forth.
     if ((kind === "handOver" || kind === "endsSoon") && because !== this.#handedOver) {
-      if (await this.#handOver()) {
+      if (await this.#handOver(because)) {
         this.#handedOver = because;
       }
     }
@@ -66,15 +66,15 @@ export class InstanceNoticeHandler {
     if (kind === "leave") {
       await requestMachineReplacement(because);
       // The main loop hands over only after its wait for the lock, which the machine may not outlive.
-      await this.#handOver();
+      await this.#handOver(because);
     }
   }
 
   /** Hands leadership over; returns whether another member leads now. */
-  async #handOver(): Promise<boolean> {
+  async #handOver(because: string): Promise<boolean> {
     const { config } = await loadApprovedState(this.#machine);
     const { record } = await requireClusterRecord(this.#machine.bucket);
-    return transferLeadership(config, record);
+    return transferLeadership(config, record, because);
   }
 
   /** Runs `replace` in a child process, so that the memory it takes is freed afterwards. */

@@ -285,6 +285,7 @@ async function updateServingMember(
   return takeOutOfService({
     config,
     roster: record.roster,
+    because: `a rolling update has reached ${config.member}`,
     renewLock,
     findBlocker: installBetweenChecks,
     stop: () => activateUpdate(update, true),

@@ -7,6 +7,7 @@ import {
   withEtcdClient,
   type EtcdEndpoint,
 } from "../adapters/etcd/client.ts";
+import { moveLeadership } from "../adapters/etcd/leadership.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import type { RosterMember } from "../cluster/record.ts";
 import { chooseNextLeader } from "../decisions/rollout/nextLeader.ts";
@@ -23,6 +24,7 @@ const peerStatusTimeoutMs = 1000;
 export async function transferLeadership(
   config: MemberConfig,
   record: { readonly roster: readonly RosterMember[] },
+  because: string,
 ): Promise<boolean> {
   const tls = await readAgentTls();
   const transfer = async (endpoint: EtcdEndpoint): Promise<boolean> => {
@@ -40,9 +42,10 @@ export async function transferLeadership(
       const answer = answers.get(name);
       return answer !== undefined && !("failure" in answer) && answer.leader === id;
     });
-    const to = chooseNextLeader(config.member, record.roster, following);
+    const nextId = chooseNextLeader(config.member, record.roster, following);
+    const to = following.find((each) => each.id === nextId);
     if (to !== undefined) {
-      await endpoint.moveLeader(to);
+      await moveLeadership(endpoint, { from: config.member, to, because });
     }
     return to !== undefined;
   };

@@ -4,6 +4,7 @@ import type { MemberConfig } from "../../../components/contract/stored/memberCon
 import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
 import { requireClusterRecord, readClusterRecord } from "../adapters/aws/recordStore.ts";
 import { withEtcdClient } from "../adapters/etcd/client.ts";
+import { moveLeadership } from "../adapters/etcd/leadership.ts";
 import { readVolumeHangSeconds } from "../adapters/machine/agentState.ts";
 import {
   loadCachedApprovedState,
@@ -103,6 +104,7 @@ async function restartUnderUpdateLock(
       takeOutOfService({
         config,
         roster: record.roster,
+        because: `an operator restarts ${config.member}`,
         renewLock,
         findBlocker: () => findRestartBlocker(config, record),
         stop: () => restartEtcd().then(() => ({ kind: "done", needs: undefined })),
@@ -133,7 +135,9 @@ export async function takeLeadership(): Promise<AgentResponse<"move-leader">> {
   const listed = members.find((each) => each.id === leader);
   const from = listed && findMemberByPeerUrl(listed, await readRoster(machine, config));
   if (from === undefined) return { refusal: "no member is the leader now; try again" };
+  const to = { id, name: config.member };
+  const move = { from: from.name, to, because: "an operator ran `move-leader`" };
   if (leader !== id)
-    await withEtcdClient(from.address, etcdCallTimeoutMs, (etcd) => etcd.moveLeader(id));
+    await withEtcdClient(from.address, etcdCallTimeoutMs, (etcd) => moveLeadership(etcd, move));
   return { from: from.name };
 }

@@ -10,6 +10,8 @@ import type { UpdateBlocked } from "./updateLock.ts";
 export interface OutOfServiceSteps<T> {
   readonly config: MemberConfig;
   readonly roster: readonly RosterMember[];
+  /** Why the member stops, for the event of a leader's hand-over. */
+  readonly because: string;
   /** Whether the member has left the load balancer already. */
   readonly isDrained?: boolean;
   /** Renews the update lock, which may have expired during the drain. Throws if it is lost. */
@@ -36,7 +38,9 @@ export async function takeOutOfService<T extends { readonly kind: string }>(
     await steps.renewLock();
     const needs = await steps.findBlocker();
     if (needs !== undefined) return { kind: "wait", needs };
-    await withFailpoints("converge:handOver", () => transferLeadership(steps.config, steps));
+    await withFailpoints("converge:handOver", () =>
+      transferLeadership(steps.config, steps, steps.because),
+    );
     outcome = await steps.stop();
     return outcome;
   } finally {

@@ -52,6 +52,7 @@ export async function rebootIfAllowed(): Promise<RebootOutcome> {
       takeOutOfService({
         config,
         roster: record.roster,
+        because: `${config.member} reboots for an OS update`,
         renewLock,
         findBlocker: () => findRestartBlocker(config, record),
         stop: () => rebootMachine(config),

@@ -129,7 +129,15 @@ export async function drainAndTerminate(
   const isDrained = await hasLeftLoadBalancer();
   const renewLock = (): Promise<void> => tryTakeLock(config);
   const outcome = isActive
-    ? await takeOutOfService({ config, roster, isDrained, renewLock, findBlocker, stop })
+    ? await takeOutOfService({
+        config,
+        roster,
+        because: `${config.member} gets a new machine: ${because}`,
+        isDrained,
+        renewLock,
+        findBlocker,
+        stop,
+      })
     : await stop();
   if (outcome.kind === "wait") return postponeTermination(outcome.needs);
   await withFailpoints("leave:unmount", unmountDataVolume);

@@ -8,6 +8,7 @@ import {
   withEtcdClient,
   type EtcdEndpoint,
 } from "../adapters/etcd/client.ts";
+import { moveLeadership } from "../adapters/etcd/leadership.ts";
 import {
   loadApprovedState,
   loadMachineIdentity,
@@ -190,10 +191,16 @@ async function runResizeStep(
     case "drop":
       return withFailpoints("resize:drop", () => put(withMemberDropped(facts.record, next.name)));
     case "handOver": {
-      const leader = facts.members.find(({ id }) => id === next.from)?.name ?? "";
+      const names = new Map(facts.members.map(({ id, name }) => [id, name]));
+      const leader = names.get(next.from) ?? "";
+      const to = { id: next.to, name: names.get(next.to) ?? "" };
       return withFailpoints("resize:handOver", () =>
         withEtcdClient(addresses.get(leader) ?? "", etcdCallTimeoutMs, (endpoint) =>
-          endpoint.moveLeader(next.to),
+          moveLeadership(endpoint, {
+            from: leader,
+            to,
+            because: `${leader} is leaving the cluster`,
+          }),
         ),
       );
     }

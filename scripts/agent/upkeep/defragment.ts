@@ -16,7 +16,9 @@ import {
   type ClientTls,
   type EtcdEndpoint,
 } from "../adapters/etcd/client.ts";
+import { moveLeadership } from "../adapters/etcd/leadership.ts";
 import { readBackendQuota } from "../adapters/etcd/metrics.ts";
+import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { runOrThrow } from "../adapters/os/process.ts";
@@ -64,10 +66,10 @@ export async function runDefragAction(
     return (await defragmentMember(findDefragTarget(context, action.member), context.tls)).said;
   }
   const to = findDefragTarget(context, action.to);
-  await callMember(findDefragTarget(context, context.self), context.tls, (etcd) =>
-    etcd.moveLeader(to.id),
+  const because = `${context.self} is due for a routine defragmentation`;
+  return callMember(findDefragTarget(context, context.self), context.tls, (etcd) =>
+    moveLeadership(etcd, { from: context.self, to, because }),
   );
-  return `handed leadership to ${to.name}, so that this member can be defragmented`;
 }
 
 function findDefragTarget({ targets }: DefragContext, name: string): DefragTarget {
@@ -147,6 +149,7 @@ export async function defragmentMember(
   const seconds = ((performance.now() - started) / 1000).toFixed(1);
   const said = `defragmented ${target.name} in ${seconds} s: ${target.dbBytes} bytes became ${after.dbSizeBytes}`;
   logLine(said);
+  recordEvent("defrag", said);
   return { said, after };
 }
 

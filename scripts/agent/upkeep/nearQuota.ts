@@ -3,6 +3,7 @@
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { ensureDatabaseCached, preloadDatabase } from "../adapters/datadir/preload.ts";
 import { readAgentTls, withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
+import { moveLeadership } from "../adapters/etcd/leadership.ts";
 import { readCompactionState } from "../adapters/etcd/metrics.ts";
 import { loadCachedApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
@@ -180,8 +181,8 @@ export class NoSpacePreventer {
       const { id, leader, dbSizeBytes: dbBytes, dbInUseBytes } = await etcd.status();
       await requireSpaceToDefragment(this.#machine, name, dbInUseBytes);
       if (step.kind === "handOver") {
-        await etcd.moveLeader(step.to.id);
-        logLine(`handed leadership to ${step.to.name}, so that this member can be defragmented`);
+        const because = `${name} is near its quota, and has to be defragmented`;
+        await moveLeadership(etcd, { from: name, to: step.to, because });
         return { kind: "wait" };
       }
       if (leader === id && roster.length > 1) return { kind: "wait" };

@@ -14,6 +14,7 @@ import {
   withEtcdClient,
   type ClientTls,
 } from "../adapters/etcd/client.ts";
+import { moveLeadership } from "../adapters/etcd/leadership.ts";
 import { readBackendQuota } from "../adapters/etcd/metrics.ts";
 import { loadApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
@@ -179,11 +180,16 @@ export class NoSpaceClearer {
       step = await this.#chooseStep(config, tls);
     }
     if (step.kind === "handOver") {
-      const { id, name } = step.member;
+      const because = `${config.member} has to be defragmented to clear NOSPACE`;
+      const move = { from: config.member, to: step.member, because };
       await this.#stopSnapshot();
-      await withEtcdClient(config.address, etcdCallTimeoutMs, (etcd) => etcd.moveLeader(id), tls);
+      await withEtcdClient(
+        config.address,
+        etcdCallTimeoutMs,
+        (etcd) => moveLeadership(etcd, move),
+        tls,
+      );
       this.isStandby = true;
-      logLine(`NOSPACE: handed leadership to ${name}, which defragments this member`);
       return undefined;
     }
     await withEtcdClient(config.address, etcdCallTimeoutMs, disarmNoSpaceAlarms, tls);

@@ -362,7 +362,7 @@ export class EtcdEndpoint {
     await this.#client.kv.deleteRange({ key: name }, this.#bounded());
   }
 
-  /** Hands leadership to another member; only the leader can. */
+  /** Only the leader can hand over. Call `moveLeadership` instead, which records the reason. */
   async moveLeader(to: string): Promise<void> {
     await this.#client.maintenance.moveLeader({ targetID: toDecimalId(to) }, this.#bounded(10_000));
   }

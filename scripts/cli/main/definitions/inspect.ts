@@ -91,7 +91,7 @@ export function addInspectCommands(program: Command): void {
     readOnly: true,
     summary: "list the cluster's events",
     description:
-      "Lists elections, waits, replacements, roll calls, restores, etcd's alarms, changes, and who ran which command, oldest first. It reads the bucket, so it needs neither SSH nor a running member. Events are kept for 90 days.",
+      "Lists elections, why an agent moved the leader, defragmentations, waits, replacements, roll calls, restores, etcd's alarms, changes, and who ran which command, oldest first. It reads the bucket, so it needs neither SSH nor a running member. Events are kept for 90 days.",
     examples: ["events", "events --since 7d --json"],
   })
     .addOption(createTimeOption("--since", "start of the period").default("24h"))
