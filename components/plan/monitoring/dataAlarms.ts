@@ -54,7 +54,7 @@ export function defineDiskAlarms({ backendQuotaGiB }: AlarmSettings): AlarmDefin
       severity: AlarmSeverity.warning,
       meaning: `A member's database has reached 80 % of its quota (${backendQuotaGiB} GiB). At 100 % etcd accepts no writes.`,
       action:
-        "The leader's agent defragments members to give back free space. If the space in use grows, `etcd-cluster usage` shows which prefixes take it: delete keys if they are `LIVE`, and slow their writer or shorten `compaction` if they are `OLD` revisions. Or raise `backendQuotaGiB` (8 at most) and `volumeSizeGiB` with it.",
+        "After a single peak, the alarm clears by itself in one or two days: the leader's agent defragments a member once the space in use has stayed below 75 % of the quota for 26 hours. If the space in use grows or keeps peaking, `etcd-cluster usage` shows which prefixes take it: delete keys if they are `LIVE`, and slow their writer or shorten `compaction` if they are `OLD` revisions. Or raise `backendQuotaGiB` (8 at most) and `volumeSizeGiB` with it.",
       metric: "dbSize",
       scope: "cluster",
       statistic: "Maximum",

@@ -28,6 +28,7 @@ import {
   planDefragmentation,
   runsRegularDrills,
   shouldRunDrill,
+  trackDefragWaits,
   trackRole,
 } from "../decisions/upkeep/upkeepPlan.ts";
 import { isUpdateLockHeld, withUpdateLock } from "../rollout/updateLock.ts";
@@ -154,6 +155,7 @@ class UpkeepRun {
       ...this.#state,
       ...(newest === undefined ? {} : { newest: { key: newest.key, takenAt: newest.takenAt } }),
       ...trackRole(view, this.#state),
+      ...trackDefragWaits(view, this.#state),
     };
     if (newest !== undefined && counters?.logBytes !== undefined) {
       const { startedAt, logBytes: written } = counters;
@@ -268,8 +270,8 @@ class UpkeepRun {
     const view = await this.#look();
     const { address } = view.config;
     const action = planDefragmentation(view, this.#state);
-    if (action.kind !== "defragment") return this.#defragment(view);
-    if (await isUpdateLockHeld(address)) return;
+    if (action.kind === "idle" || (await isUpdateLockHeld(address))) return;
+    if (action.kind === "handOver") return this.#defragment(view);
     await withUpdateLock({ address, member: action.member }, async () => {
       const target = view.members.find(({ name }) => name === action.member);
       if (target?.status)
@@ -285,9 +287,10 @@ class UpkeepRun {
     if (action.kind === "idle" || tls === undefined) {
       return;
     }
+    // Record the attempt first, or one that fails would hold up clients every minute.
+    const member = action.kind === "defragment" ? action.member : this.#machine.member;
+    this.#state.defragmentedAt = { ...this.#state.defragmentedAt, [member]: Date.now() };
     if (action.kind === "defragment") {
-      // Record the attempt first, or a failing defragmentation would block the member every minute.
-      this.#state.defragmentedAt = { ...this.#state.defragmentedAt, [action.member]: Date.now() };
       const { status } = view.members.find(({ name }) => name === action.member) ?? {};
       await requireSpaceToDefragment(this.#machine, action.member, status?.dbInUseBytes ?? 0);
     }
@@ -298,7 +301,7 @@ class UpkeepRun {
         status === undefined ? [] : [{ name, address, id: status.id, dbBytes: status.dbSizeBytes }],
       ),
     });
-    this.#did(said);
+    this.#done.push(said);
     this.#state = { ...this.#state, defragmentation: { at: Date.now(), said } };
   }
 

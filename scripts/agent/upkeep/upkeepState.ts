@@ -12,6 +12,7 @@ import { paths } from "../adapters/os/paths.ts";
 import { logGrowthSchema } from "../decisions/backup/backupSchedule.ts";
 import { drillResultSchema } from "../decisions/backup/drill.ts";
 import { thinningInputsSchema } from "../decisions/backup/thinning.ts";
+import { oversizedFilesSchema } from "../decisions/space/defragment.ts";
 import { backupCopyStateSchema } from "./backupCopy.ts";
 import { dataLossStateSchema } from "./dataLoss.ts";
 
@@ -55,6 +56,9 @@ const upkeepStateSchema = z.object({
   /** The last defragmentation by this member. */
   defragmentation: z.object({ at: epochMsSchema, said: messageSchema }).optional(),
   defragmentedAt: z.record(z.string(), epochMsSchema),
+  /** The term in which this member leads, and when this machine first saw it. */
+  lead: z.object({ term: z.string(), since: epochMsSchema }).optional(),
+  oversized: oversizedFilesSchema.optional(),
   /** The access settings' hash, etcd's auth revision and its cluster id at the last sync. */
   access: z
     .object({

@@ -7,6 +7,8 @@
  * agent sees that the member being defragmented is not healthy, and waits.
  */
 
+import { z } from "zod";
+
 import { compareMemberNames, type EtcdAlarm } from "../../cluster/memberList.ts";
 
 /** Minimum size and free share for a defragmentation, as in OpenShift's cluster-etcd-operator. */
@@ -16,7 +18,26 @@ const minDefragFreeShare = 0.45;
 /** The share of the quota at which the alarm db-near-quota is raised. */
 const urgentQuotaShare = 0.8;
 
-const minDefragIntervalMs = 3_600_000;
+/** With at most this share of the quota in use, a defragmentation clears db-near-quota for good. */
+const clearingQuotaShare = 0.75;
+
+const hourMs = 3_600_000;
+
+/** Space counts as free for good after this long, which outlasts the pause of a daily job. */
+const minFreeMs = 26 * hourMs;
+
+/** A leader hands over only after leading for this long, because its successor restarts all leases. */
+const minLeadMs = 24 * hourMs;
+
+const defragRetryMs = hourMs;
+
+/** By member, the size of a file that is much larger than its data, and since when it has been. */
+export const oversizedFilesSchema = z.record(
+  z.string(),
+  z.object({ dbBytes: z.number(), since: z.number() }),
+);
+
+export type OversizedFiles = z.infer<typeof oversizedFilesSchema>;
 
 /** A member's role and database size, as its own etcd reports them. */
 export interface DefragMember {
@@ -37,7 +58,10 @@ export interface DefragFacts {
   /** Number of members in the roster. */
   readonly expected: number;
   readonly alarms: readonly EtcdAlarm[];
-  /** When members were last defragmented, as far as this machine knows. */
+  readonly oversized: OversizedFiles;
+  /** Since when this machine has seen its member lead without a break. */
+  readonly leadsSince: number;
+  /** When this machine last tried to defragment each member, or to hand over for its own. */
   readonly defragmentedAt: Readonly<Record<string, number>>;
   readonly now: number;
   /** Set while the maintenance window is closed: only a database near its quota cannot wait. */
@@ -57,6 +81,32 @@ function sortFollowersFirst(members: readonly DefragMember[]): DefragMember[] {
   return [...members].sort(
     (a, b) => Number(a.isLeader) - Number(b.isLeader) || compareMemberNames(a.name, b.name),
   );
+}
+
+/**
+ * Notes which files a defragmentation would shrink by enough. A file's wait restarts when its space
+ * is used again. It also restarts when the file grows, which reveals a peak between two looks.
+ */
+export function trackOversizedFiles(
+  before: OversizedFiles,
+  members: readonly DefragMember[],
+  quotaBytes: number,
+  now: number,
+): OversizedFiles {
+  const files = new Map(Object.entries(before));
+  for (const { name, dbBytes, inUseBytes } of members) {
+    const isMostlyFree = (dbBytes - inUseBytes) / dbBytes >= minDefragFreeShare;
+    const clearsAlarm =
+      dbBytes > urgentQuotaShare * quotaBytes && inUseBytes <= clearingQuotaShare * quotaBytes;
+    if (dbBytes >= minDefragDbBytes && (isMostlyFree || clearsAlarm)) {
+      const last = before[name];
+      const since = last?.dbBytes === dbBytes ? Math.min(last.since, now) : now;
+      files.set(name, { dbBytes, since });
+    } else {
+      files.delete(name);
+    }
+  }
+  return Object.fromEntries(files);
 }
 
 /** Decides what the leader's agent does next about the members' database space. */
@@ -81,21 +131,25 @@ export function chooseDefragAction(facts: DefragFacts): DefragAction {
   if (next === undefined) {
     return skipDefrag("no database has enough free space to give back");
   }
-  const successor = sortFollowersFirst(members).find(({ isLeader }) => !isLeader);
-  return next.isLeader && successor !== undefined
-    ? { kind: "handOver", to: successor.name }
-    : { kind: "defragment", member: next.name };
+  if (!next.isLeader || members.length === 1) return { kind: "defragment", member: next.name };
+  if (facts.now - facts.leadsSince < minLeadMs) {
+    return skipDefrag("this member has not led for a day yet");
+  }
+  // A successor with an oversized file would have to hand over again.
+  const successor = sortFollowersFirst(members).find(({ name }) => !(name in facts.oversized));
+  return successor === undefined
+    ? skipDefrag("no follower is defragmented yet")
+    : { kind: "handOver", to: successor.name };
 }
 
 function isWorthDefragmenting(
-  { name, dbBytes, inUseBytes }: DefragMember,
-  { defragmentedAt, now, outsideWindow }: DefragFacts,
+  { name, dbBytes }: DefragMember,
+  { oversized, defragmentedAt, now, outsideWindow }: DefragFacts,
 ): boolean {
   const last = defragmentedAt[name];
   return (
-    dbBytes >= minDefragDbBytes &&
+    now - (oversized[name]?.since ?? now) >= minFreeMs &&
     dbBytes >= urgentQuotaShare * (outsideWindow?.quotaBytes ?? 0) &&
-    (dbBytes - inUseBytes) / dbBytes >= minDefragFreeShare &&
-    (last === undefined || now < last || now - last >= minDefragIntervalMs)
+    (last === undefined || now < last || now - last >= defragRetryMs)
   );
 }

@@ -10,7 +10,13 @@ import {
   type BackupScheduleFacts,
   type LogGrowth,
 } from "../backup/backupSchedule.ts";
-import { chooseDefragAction, type DefragAction, type DefragMember } from "../space/defragment.ts";
+import {
+  chooseDefragAction,
+  trackOversizedFiles,
+  type DefragAction,
+  type DefragMember,
+  type OversizedFiles,
+} from "../space/defragment.ts";
 import { isDrillDue, leaderDrillIntervalHours, type DrillResult } from "../backup/drill.ts";
 import { findWindowStart } from "../rollout/maintenanceWindow.ts";
 
@@ -54,6 +60,8 @@ export interface UpkeepHistory {
   readonly logGrowth?: LogGrowth | undefined;
   readonly drilled?: DrillResult | undefined;
   readonly dataLoss?: { readonly times: readonly number[] } | undefined;
+  readonly lead?: { readonly term: string; readonly since: number } | undefined;
+  readonly oversized?: OversizedFiles | undefined;
   readonly defragmentedAt: Readonly<Record<string, number>>;
 }
 
@@ -100,10 +108,36 @@ function toDefragMember({ name, status, healthy }: ObservedMember): DefragMember
   return { name, healthy, id, isLearner, isLeader: leader === id, dbBytes, inUseBytes };
 }
 
+const readQuotaBytes = ({ config }: UpkeepFacts): number =>
+  Number(config.etcd.environment["ETCD_QUOTA_BACKEND_BYTES"] ?? 0);
+
+/**
+ * Advances the waits before a routine defragmentation. Followers watch all files too, so that a new
+ * leader can defragment the old one at once.
+ */
+export function trackDefragWaits(
+  facts: UpkeepFacts,
+  { lead, oversized: before = {} }: UpkeepHistory,
+): Pick<UpkeepHistory, "lead" | "oversized"> {
+  const {
+    own: { status },
+    now,
+  } = facts;
+  const members = facts.members.flatMap(toDefragMember);
+  const oversized = trackOversizedFiles(before, members, readQuotaBytes(facts), now);
+  if (status === undefined) return { oversized, lead };
+  if (status.leader !== status.id) return { oversized, lead: undefined };
+  // Only the term shows that leadership has left and come back between two looks.
+  const term = `${status.clusterId}/${status.raftTerm}`;
+  return {
+    oversized,
+    lead: { term, since: lead?.term === term ? Math.min(lead.since, now) : now },
+  };
+}
+
 export function planDefragmentation(facts: UpkeepFacts, history: UpkeepHistory): DefragAction {
   const { config, own, members, alarms, now } = facts;
   const isOpen = findWindowStart(config.maintenanceWindow, now) !== undefined;
-  const quotaBytes = Number(config.etcd.environment["ETCD_QUOTA_BACKEND_BYTES"] ?? 0);
   return alarms === undefined || confirmedGeneration(facts) === undefined
     ? { kind: "idle", reason: "the alarms cannot be read, or this is not the cluster's data" }
     : chooseDefragAction({
@@ -112,8 +146,10 @@ export function planDefragmentation(facts: UpkeepFacts, history: UpkeepHistory):
         now,
         expected: members.length,
         members: members.flatMap(toDefragMember),
+        oversized: history.oversized ?? {},
+        leadsSince: history.lead?.since ?? now,
         defragmentedAt: history.defragmentedAt,
-        outsideWindow: isOpen ? undefined : { quotaBytes },
+        outsideWindow: isOpen ? undefined : { quotaBytes: readQuotaBytes(facts) },
       });
 }
 

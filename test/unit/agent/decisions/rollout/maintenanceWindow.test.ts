@@ -87,7 +87,9 @@ it.each([
     marker: { generation: 1 },
     now: at(now),
   };
-  expect(planDefragmentation(facts as unknown as UpkeepFacts, { defragmentedAt: {} }).kind).toBe(
-    kind,
-  );
+  const history = {
+    defragmentedAt: {},
+    oversized: { m1: { dbBytes: status.dbSizeBytes, since: 0 } },
+  };
+  expect(planDefragmentation(facts as unknown as UpkeepFacts, history).kind).toBe(kind);
 });

@@ -2,12 +2,15 @@
 
 import {
   chooseDefragAction,
+  trackOversizedFiles,
   type DefragFacts,
   type DefragMember,
 } from "../../../../../scripts/agent/decisions/space/defragment.ts";
 
 const megabyte = 1_000_000;
-const now = 10_000_000;
+const hour = 3_600_000;
+const now = 1000 * hour;
+const quota = 1000 * megabyte;
 
 function member(name: string, changes: Partial<DefragMember> = {}): DefragMember {
   return {
@@ -25,9 +28,12 @@ function member(name: string, changes: Partial<DefragMember> = {}): DefragMember
 const idleMember = (name: string): DefragMember => member(name, { inUseBytes: 200 * megabyte });
 
 function facts(changes: Partial<DefragFacts> = {}): DefragFacts {
+  const { members = [member("m1"), member("m2"), member("m3")] } = changes;
   return {
     self: "m1",
-    members: [member("m1"), member("m2"), member("m3")],
+    members,
+    oversized: trackOversizedFiles({}, members, quota, now - 26 * hour),
+    leadsSince: now - 24 * hour,
     expected: 3,
     alarms: [],
     defragmentedAt: {},
@@ -46,8 +52,44 @@ describe("defragmentation", () => {
   });
 
   it("lets the leader hand over before its own turn, which comes last", () => {
-    const done = { defragmentedAt: { m2: now - 1, m3: now - 1 } };
-    expect(chooseDefragAction(facts(done))).toEqual({ kind: "handOver", to: "m2" });
+    const members = [member("m1"), idleMember("m2"), idleMember("m3")];
+    expect(chooseDefragAction(facts({ members }))).toEqual({ kind: "handOver", to: "m2" });
+  });
+
+  it("waits for a day of leadership before a hand-over, and before nothing else", () => {
+    const choose = (...members: DefragMember[]) =>
+      chooseDefragAction(
+        facts({ members, expected: members.length, leadsSince: now - 24 * hour + 1 }),
+      ).kind;
+    expect(choose(member("m1"), idleMember("m2"), idleMember("m3"))).toBe("idle");
+    expect(choose(member("m1"), member("m2"), idleMember("m3"))).toBe("defragment");
+    expect(choose(member("m1"))).toBe("defragment");
+  });
+
+  it("hands over only to a follower that needs no defragmentation", () => {
+    const defragmentedAt = { m2: now - 1, m3: now - 1 };
+    expect(chooseDefragAction(facts({ defragmentedAt })).kind).toBe("idle");
+    const members = [member("m1"), member("m2"), idleMember("m3")];
+    expect(chooseDefragAction(facts({ members, defragmentedAt }))).toEqual({
+      kind: "handOver",
+      to: "m3",
+    });
+  });
+
+  it("waits until the space has been free for 26 hours", () => {
+    const oversized = trackOversizedFiles({}, facts().members, quota, now - 26 * hour + 1);
+    expect(chooseDefragAction(facts({ oversized })).kind).toBe("idle");
+  });
+
+  it.each<[string, DefragMember[], number, number | undefined]>([
+    ["goes on while nothing changes", [member("m1")], 9, 5],
+    ["goes on while the member does not answer", [], 9, 5],
+    ["ends when the space is used again", [idleMember("m1")], 9, undefined],
+    ["restarts when the file has grown", [member("m1", { dbBytes: 201 * megabyte })], 9, 9],
+    ["restarts when the clock went back", [member("m1")], 3, 3],
+  ])("has a wait that %s", (_, members, at, since) => {
+    const before = trackOversizedFiles({}, [member("m1")], quota, 5);
+    expect(trackOversizedFiles(before, members, quota, at)["m1"]?.since).toBe(since);
   });
 
   it("takes the only member as it is", () => {
@@ -67,6 +109,13 @@ describe("defragmentation", () => {
     ["below that", { inUseBytes: 110 * megabyte + 1 }, false],
     ["at 100 MB", { dbBytes: 100 * megabyte, inUseBytes: 0 }, true],
     ["below that", { dbBytes: 100 * megabyte - 1, inUseBytes: 0 }, false],
+    ["if it clears db-near-quota", { dbBytes: 0.8 * quota + 1, inUseBytes: 0.75 * quota }, true],
+    ["not below that alarm", { dbBytes: 0.8 * quota, inUseBytes: 0.75 * quota }, false],
+    [
+      "not if the alarm would return",
+      { dbBytes: 0.9 * quota, inUseBytes: 0.75 * quota + 1 },
+      false,
+    ],
   ])("is worth it %s", (_, changes, worth) => {
     const members = [idleMember("m1"), member("m2", changes), idleMember("m3")];
     expect(chooseDefragAction(facts({ members })).kind).toBe(worth ? "defragment" : "idle");
