@@ -194,7 +194,7 @@ async function runResizeStep(
       const names = new Map(facts.members.map(({ id, name }) => [id, name]));
       const leader = names.get(next.from) ?? "";
       const to = { id: next.to, name: names.get(next.to) ?? "" };
-      return withFailpoints("resize:handOver", () =>
+      await withFailpoints("resize:handOver", () =>
         withEtcdClient(addresses.get(leader) ?? "", etcdCallTimeoutMs, (endpoint) =>
           moveLeadership(endpoint, {
             from: leader,
@@ -203,6 +203,7 @@ async function runResizeStep(
           }),
         ),
       );
+      return;
     }
     case "remove": {
       if ((await readReplacementRequest()) !== undefined) {

@@ -1,6 +1,7 @@
 /** Tests that a full or busy cluster is as safe as an empty one. SIZE selects cases. */
 
 import { addBurstCase } from "./cases/burst.ts";
+import { addCalmCases } from "./cases/calm.ts";
 import { addFullCases, addLargeCases } from "./cases/coldData.ts";
 import { addSteadyWritesCase } from "./cases/steadyWrites.ts";
 import { addQuotaCase } from "./cases/quota.ts";
@@ -14,6 +15,7 @@ process.env["WEATHER"] ??= "calm";
 
 // The order takes one lab for each instance type, and fills it once.
 addQuotaCase();
+addCalmCases();
 addSteadyWritesCase("dev");
 addFullCases();
 addLostVolumeCases();

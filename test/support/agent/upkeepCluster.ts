@@ -73,6 +73,8 @@ export class UpkeepCluster {
   readonly members: readonly RosterEntry[];
   /** Further variables of etcd in the desired state; set them before `start`. */
   readonly desiredEnvironment: Record<string, string> = {};
+  /** How far the clock is ahead in the agent processes that start from now on. */
+  clockAheadHours = 0;
   readonly clusterUid = randomUUID();
   readonly #base = mkdtempSync(join(tmpdir(), "etcd-upkeep-"));
   readonly #etcd: EtcdProcesses;
@@ -250,7 +252,11 @@ export class UpkeepCluster {
 
   /** Where the agent finds a member's machine, and the stand-in. */
   environment(name: string): Record<string, string> {
+    const shift = `const now = Date.now; Date.now = () => now() + ${Math.round(this.clockAheadHours * 3_600_000)}`;
     return {
+      ...(this.clockAheadHours !== 0 && {
+        NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(shift)}`,
+      }),
       ETCD_AGENT_ROOT: this.root(name),
       AWS_EC2_METADATA_SERVICE_ENDPOINT: this.cloud.endpoint,
       AWS_ENDPOINT_URL: this.cloud.endpoint,

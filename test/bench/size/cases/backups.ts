@@ -28,7 +28,7 @@ async function forgetDrills(member: LabMember): Promise<void> {
   await on(member, ["flock", "/run/etcd-cluster/upkeep-run.lock", "rm", "-f", stateFile], 1800);
 }
 
-async function runDrill(member: LabMember): Promise<DrillResult> {
+export async function runDrill(member: LabMember): Promise<DrillResult> {
   await forgetDrills(member);
   return eventually(
     async () => {

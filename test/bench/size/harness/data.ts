@@ -50,7 +50,7 @@ async function readField(cluster: Cluster, field: string, ...args: string[]): Pr
 
 export function readLeaderStatus(
   cluster: Cluster,
-  field: "DBSize" | "RaftIndex" | "Revision",
+  field: "DBSize" | "DBSizeInUse" | "RaftIndex" | "RaftTerm" | "Revision",
 ): Promise<number> {
   return readField(cluster, field, "endpoint", "status");
 }

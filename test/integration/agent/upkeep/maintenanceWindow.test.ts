@@ -227,6 +227,9 @@ test("a defragmentation waits for the window, and for the update lock", async (t
     60,
     200,
   );
+  single.clockAheadHours = -26;
+  assert.equal(await isDefragmented(), false);
+  single.clockAheadHours = 0;
   single.desireWindow(windowIn(60));
   assert.equal(await isDefragmented(), false);
   single.desireWindow(windowIn(-60));
