@@ -9,13 +9,15 @@ import { isDeepStrictEqual } from "node:util";
 
 import { scaleTimeoutSeconds } from "../../../components/contract/limits/dataTimeout.ts";
 import { describeReplayMismatch } from "../../../components/contract/api/replayMismatch.ts";
+import { withRetries } from "../../../components/contract/util/retry.ts";
 import { hashKeys } from "../adapters/datadir/keyHashes.ts";
-import { inspectRestoredData } from "../adapters/etcd/restoredEtcd.ts";
+import { inspectRestoredData, type RestoredKeysReader } from "../adapters/etcd/restoredEtcd.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { assertFreeSpace, withWorkFolder } from "../adapters/volume/scratch.ts";
 import {
+  proveOwnBackup,
   runBackupDrill,
   queryLiveKeyHash,
   restoreForDrill,
@@ -27,6 +29,7 @@ import { parseBackupKey, type BackupInfo } from "../cluster/backupKey.ts";
 import { findGaplessLog, selectLeaderUploads } from "../cluster/logArchive.ts";
 import type { KeyCountAndHash } from "../cluster/memberList.ts";
 import type { RevisionRangeHash } from "../cluster/memberReports.ts";
+import { ensureHashableRevision } from "../consistency/liveHash.ts";
 import {
   compareRestoredKeys,
   hasDrillPassed,
@@ -42,6 +45,9 @@ const drillReplayBatchBytes = 64 * 2 ** 20;
 /** Base of each replay's time limit: backups and routine defragmentation wait for the drill. */
 const logDrillTimeoutSeconds = 900;
 
+/** How long a drill waits for an entry to reach the bucket, in addition to `journalSeconds`. */
+const uploadWaitSeconds = 3;
+
 /**
  * Drills the newest backup and, if it passes, the archived log after it. A busy bucket, a full disk
  * or a killed etcd says nothing about the log, and leaves the backup proven.
@@ -55,21 +61,26 @@ export async function drillBackupAndLog(
   keep: (result: DrillResult) => Promise<void>,
 ): Promise<DrillResult> {
   const { config, generation, last } = drill;
-  const result = await runBackupDrill(drill);
+  let result = await runBackupDrill(drill);
   const backup = hasDrillPassed(result) ? parseBackupKey(result.newest) : undefined;
-  if (config.backup.journalSeconds === undefined || backup?.rank.generation !== generation) {
-    return result;
+  if (backup?.rank.generation !== generation) return result;
+  if (config.backup.journalSeconds !== undefined) {
+    await keep(
+      mergeLogDrillResult(result, { kind: "untried", reason: "the drill has not ended" }, last),
+    );
+    const log = await withWorkFolder("drill", (folder) =>
+      drillArchivedLog(drill, backup, roster, folder),
+    ).catch((error: unknown): LogDrillResult => ({
+      kind: "untried",
+      reason: describeError(error).slice(0, 1000),
+    }));
+    result = mergeLogDrillResult(result, log, last);
   }
-  await keep(
-    mergeLogDrillResult(result, { kind: "untried", reason: "the drill has not ended" }, last),
-  );
-  const log = await withWorkFolder("drill", (folder) =>
-    drillArchivedLog(drill, backup, roster, folder),
-  ).catch((error: unknown): LogDrillResult => ({
-    kind: "untried",
-    reason: describeError(error).slice(0, 1000),
-  }));
-  return mergeLogDrillResult(result, log, last);
+  await keep(result);
+  return proveOwnBackup(drill, result).catch((error: unknown) => {
+    logLine(`cannot restore a backup of this member: ${describeError(error)}`);
+    return result;
+  });
 }
 
 const failLogDrill = (reason: string): LogDrillResult => ({
@@ -94,7 +105,8 @@ async function drillArchivedLog(
   };
   const first = await list();
   // List again on a gap: a leader change between two members' listings looks like one.
-  const { end, gap, journal, leaders } = first.gap === undefined ? first : await list();
+  const listed = first.gap === undefined ? first : await list();
+  const { end, gap, leaders } = listed;
   if (gap !== undefined) {
     return failLogDrill(`entries ${gap.first} to ${gap.last} are missing before ${gap.before}`);
   }
@@ -105,11 +117,24 @@ async function drillArchivedLog(
     (await etcd.status()).dbSizeBytes,
   );
   await assertFreeSpace({ dbBytes, quotaBytes: getQuotaBytes(config), copies: 3 });
+  let live = await hashBeforeReplay(drill, end.index);
+  let { journal } = listed;
+  if (live !== undefined && live.index > end.index) {
+    const { index } = live;
+    const waitSeconds = uploadWaitSeconds + (config.backup.journalSeconds ?? 0);
+    const later = await withRetries(
+      { timeoutSeconds: waitSeconds, pauseMs: 1000, isPending: (log) => log.end.index < index },
+      list,
+    );
+    if (later.end.index < index) live = undefined;
+    else journal = later.journal;
+  }
   const timeoutSeconds = scaleTimeoutSeconds(logDrillTimeoutSeconds, dbBytes, 6);
   const replay: LogReplay = (prunes) => {
     const deadline = performance.now() + timeoutSeconds * 1000;
     const workDir = { folder, etcdFolder: paths.etcdFolder, log: logLine, prunes };
     return recoverFromArchive(bucket, { ...backup, journal }, end, workDir, {
+      upTo: live?.index ?? end.index,
       portionBytes: drillReplayBatchBytes,
       each: (entry) => {
         if (performance.now() > deadline)
@@ -118,13 +143,36 @@ async function drillArchivedLog(
       },
     });
   };
-  const result = await restoreAndCompare(drill, replay, folder);
+  const result = await restoreAndCompare(drill, replay, folder, live);
   // The replay proves only a backup by this member or the leader: a compromised follower could
   // forge values that the log later overwrites.
   const isTrusted = [machine.member, leaders.get(backup.rank.term)].includes(backup.member);
   return result.kind === "restored"
     ? { ...result, provesBackup: result.isCompared && isTrusted }
     : result;
+}
+
+/** The live keys at a revision, and an entry by which the log has reached that revision. */
+interface LiveKeys {
+  readonly index: number;
+  readonly revision: number;
+  readonly keys: KeyCountAndHash;
+}
+
+/**
+ * Hashes the live keys now, because a client may compact their revision during the replay.
+ * Undefined if that fails, or if the archive claims to be ahead of the cluster.
+ */
+async function hashBeforeReplay(
+  { etcd, config }: RestoreDrillContext,
+  archivedIndex: number,
+): Promise<LiveKeys | undefined> {
+  await ensureHashableRevision(etcd);
+  const revision = Number(await etcd.linearizableRead());
+  const index = Number((await etcd.status()).raftIndex);
+  if (index < archivedIndex) return undefined;
+  const keys = await queryLiveKeyHash(etcd, config, { key: "the log", revision });
+  return keys && { index, revision, keys };
 }
 
 /** Replays the drill's log into a snapshot, with or without dropping old revisions. */
@@ -135,13 +183,13 @@ type LogReplay = (prunes: boolean) => Promise<ArchiveReplayResult>;
  * hash covers old revisions too. So if the restore has dropped those, a second replay keeps them:
  * that one is compared with the live cluster, and its keys with those of the first.
  *
- * Compactions are replayed from the log, so the hashes are comparable unless the live member has
- * compacted during the drill, or up to this revision.
+ * @param early without it, the live keys are hashed after the replay, unless they are compacted
  */
 async function restoreAndCompare(
   { etcd, config }: RestoreDrillContext,
   replay: LogReplay,
   folder: string,
+  early: LiveKeys | undefined,
 ): Promise<LogDrillResult> {
   const { problems, recovered, mismatch, wasPruned } = await replay(true);
   if (problems.length > 0 || recovered === undefined) return failLogDrill(problems.join("; "));
@@ -150,22 +198,35 @@ async function restoreAndCompare(
   const now = await etcd.linearizableRead();
   if (now < revision)
     return failLogDrill(`it leads to revision ${revision}, but the cluster is only at ${now}`);
-  const live = await queryLiveKeyHash(etcd, config, { key: "the log", revision });
+  const live = early ?? {
+    revision,
+    keys: await queryLiveKeyHash(etcd, config, { key: "the log", revision }),
+  };
+  if (revision < live.revision)
+    return failLogDrill(
+      `it leads to revision ${revision}, but the cluster was at ${live.revision}`,
+    );
+  const readLikeLive = (readKeys: RestoredKeysReader): Promise<KeyCountAndHash> =>
+    readKeys(live.revision, Number(live.keys?.compactRevision ?? 0));
   let restored: KeyCountAndHash | undefined;
   if (wasPruned === true) {
     const pruned = await hashCurrentKeys(recovered);
-    const { keys } = await startEtcdOnSnapshot(recovered, folder);
+    const { keys } = await startEtcdOnSnapshot(recovered, folder, (readKeys) => readKeys(revision));
     const whole = await replay(false);
     if (whole.recovered === undefined) return failLogDrill(whole.problems.join("; "));
     const expected = await hashCurrentKeys(whole.recovered);
-    restored = await startEtcdOnSnapshot(whole.recovered, folder);
-    if (!isDeepStrictEqual([pruned, keys], [expected, restored.keys])) {
+    const found = await startEtcdOnSnapshot(whole.recovered, folder, async (readKeys) => ({
+      atEnd: await readKeys(revision),
+      likeLive: await readLikeLive(readKeys),
+    }));
+    if (!isDeepStrictEqual([pruned, keys], [expected, found.atEnd.keys])) {
       return failLogDrill(`dropping old revisions changes its keys at revision ${revision}`);
     }
+    restored = found.likeLive;
   }
-  restored ??= await startEtcdOnSnapshot(recovered, folder);
-  const { against, problem } = compareRestoredKeys(restored, [["live", live]]);
-  if (problem !== undefined) return failLogDrill(`${problem} at revision ${revision}`);
+  restored ??= await startEtcdOnSnapshot(recovered, folder, readLikeLive);
+  const { against, problem } = compareRestoredKeys(restored, [["live", live.keys]]);
+  if (problem !== undefined) return failLogDrill(`${problem} at revision ${live.revision}`);
   return { kind: "restored", revision, isCompared: against === "live" };
 }
 
@@ -178,16 +239,17 @@ async function hashCurrentKeys({
 }
 
 /** Asks an etcd that is restored from a snapshot for its keys. Removes the snapshot. */
-async function startEtcdOnSnapshot(
+async function startEtcdOnSnapshot<T>(
   { file, ...snapshot }: RecoveredSnapshot,
   folder: string,
-): Promise<KeyCountAndHash> {
+  use: (readKeys: RestoredKeysReader) => Promise<T>,
+): Promise<T> {
   const revision = Number(snapshot.revision);
   const dataDirectory = join(folder, "data");
   await restoreForDrill({ key: "the log", revision }, file, dataDirectory);
   await rm(file);
   const folders = { folder, dataDirectory, etcdFolder: paths.etcdFolder };
-  const answer = await inspectRestoredData(folders, revision);
+  const answer = await inspectRestoredData(folders, use);
   await rm(dataDirectory, { recursive: true });
   return answer;
 }

@@ -20,12 +20,14 @@ import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { assertFreeSpace, withWorkFolder } from "../adapters/volume/scratch.ts";
 import type { BackupInfo } from "../cluster/backupKey.ts";
+import type { LogPosition } from "../cluster/logPosition.ts";
 import type { KeyCountAndHash } from "../cluster/memberList.ts";
 import {
   checkDrillMemory,
-  compareRestoredKeys,
+  compareRestoredHashes,
   type DrillResult,
 } from "../decisions/backup/drill.ts";
+import { listOwnBackupsToProve } from "../decisions/backup/proof.ts";
 import {
   readBackupMetadata,
   fetchBackup,
@@ -50,6 +52,10 @@ export interface RestoreDrillContext {
   readonly generation: number;
   /** The result of the last restore drill on this machine. */
   readonly last: DrillResult | undefined;
+  /** When a drill of this member last failed. */
+  readonly failedAt: number | undefined;
+  /** The position of the backup that an earlier drill has proven. */
+  readonly provenRank: LogPosition | undefined;
 }
 
 /**
@@ -98,6 +104,36 @@ export async function runBackupDrill(drill: RestoreDrillContext): Promise<DrillR
   };
 }
 
+/**
+ * Restores this member's newest backup that has a recorded hash, if the drill has proven no backup
+ * so far. Without a log archive, that is a follower's only proof once the cluster has compacted.
+ */
+export async function proveOwnBackup(
+  drill: RestoreDrillContext,
+  result: DrillResult,
+): Promise<DrillResult> {
+  const {
+    machine: { bucket, member },
+    generation,
+    failedAt,
+    provenRank,
+  } = drill;
+  const backups = await listBackups(bucket, generation);
+  for (const backup of listOwnBackupsToProve(result, { member, failedAt }, backups, provenRank)) {
+    const { key } = backup;
+    if (getRecordedKeyHash(await readBackupMetadata(bucket, key)) === undefined) continue;
+    try {
+      const { against, isOutvoted } = await testRestoreBackup(drill, backup);
+      const corrupt = isOutvoted ? [describeOutvotedData(member)] : [];
+      return { ...result, own: { proven: key, against }, corrupt };
+    } catch (error) {
+      if (!(error instanceof BadObjectError)) throw error;
+      return { ...result, corrupt: [{ key, reason: describeError(error).slice(0, 500) }] };
+    }
+  }
+  return result;
+}
+
 const describeOutvotedData = (member: string): CorruptBackup => ({
   key: `the data of ${member}`,
   reason: "a majority has the backup's keys, and this member has others: run `etcd-cluster verify`",
@@ -126,18 +162,22 @@ async function testRestoreBackup(
       await rm(dataDirectory, { recursive: true, force: true });
       await restoreForDrill(backup, file, dataDirectory);
       const folders = { folder, dataDirectory, etcdFolder: paths.etcdFolder };
-      const answer = await inspectRestoredData(folders, backup.revision);
-      const { against, problem } = compareRestoredKeys(answer, [
-        [
-          "live",
-          backup.rank.generation === generation
-            ? await queryLiveKeyHash(etcd, config, backup)
-            : undefined,
-        ],
-        ["recorded", getRecordedKeyHash(await readBackupMetadata(machine.bucket, backup.key))],
+      const live =
+        backup.rank.generation === generation
+          ? await queryLiveKeyHash(etcd, config, backup)
+          : undefined;
+      const recorded = getRecordedKeyHash(await readBackupMetadata(machine.bucket, backup.key));
+      const compactions = [live, recorded].map((each) => Number(each?.compactRevision ?? 0));
+      const hashes = await inspectRestoredData(folders, async (readKeys) => [
+        await readKeys(backup.revision, Math.min(...compactions)),
+        await readKeys(backup.revision, Math.max(...compactions)),
+      ]);
+      const { against, problem, restored } = compareRestoredHashes(hashes, [
+        ["live", live],
+        ["recorded", recorded],
       ]);
       if (problem === undefined) return { against, isOutvoted: false };
-      if (against === "live" && (await isBackupOfMajority(etcd, backup, answer))) {
+      if (against === "live" && restored && (await isBackupOfMajority(etcd, backup, restored))) {
         return { against, isOutvoted: true };
       }
       throw new BadObjectError(`${backup.key}: ${problem} (${against})`);

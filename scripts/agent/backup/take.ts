@@ -23,7 +23,7 @@ import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import { assertFreeSpace, withWorkFolder } from "../adapters/volume/scratch.ts";
 import { buildBackupKey, parseBackupKey, type BackupInfo } from "../cluster/backupKey.ts";
 import type { VolumeMarker } from "../cluster/volumeMarker.ts";
-import { hashLiveKeys } from "../consistency/liveHash.ts";
+import { ensureHashableRevision, hashLiveKeys } from "../consistency/liveHash.ts";
 import { buildCopyMetadata } from "./store.ts";
 import { NonRetryableError } from "../../../components/contract/util/retry.ts";
 import { noteUnprovenBackup } from "./unproven.ts";
@@ -79,9 +79,9 @@ async function snapshotAndUpload(machine: Machine, reason: string): Promise<Back
     });
     return withWorkFolder("backup", async (folder) => {
       const file = join(folder, "snapshot.db");
+      await ensureHashableRevision(etcd);
       await withFailpoints("backup:snapshot", () => saveSnapshot(config.address, file));
       const sha256 = await verifySnapshotHash(file);
-      const doubt = await checkSnapshotPages(file);
       const facts = await readDatabase(file);
       const backup = describeSnapshotAsBackup(machine.member, marker, facts, sha256);
       const metadata = {
@@ -91,6 +91,8 @@ async function snapshotAndUpload(machine: Machine, reason: string): Promise<Back
         ...buildCopyMetadata(config),
         ...(await buildKeyHashMetadata(etcd, config, backup.revision)),
       };
+      // The check takes minutes, so it follows the hash, which has to beat the next compactions.
+      const doubt = await checkSnapshotPages(file);
       const unproven = doubt === undefined ? undefined : new UnprovenBackupError(backup, doubt);
       if (unproven) await noteUnprovenBackup({ key: backup.key, reason: unproven.message });
       await uploadAndVerifyBackup(machine, etcd, marker, backup, file, metadata);

@@ -23,6 +23,7 @@ import { describeError } from "../adapters/os/log.ts";
 import { cacheAsync, memoizeAsync } from "../adapters/os/memoize.ts";
 import { ProgramFailed, runProgram } from "../adapters/os/process.ts";
 import { EtcdServiceWatch, type ServiceState } from "../adapters/os/systemd.ts";
+import { describeStalledExpiry } from "../decisions/backup/proof.ts";
 import { hasDefragmentationFile } from "../upkeep/defragment.ts";
 import { readNoSpaceState, readUpkeepState, type UpkeepState } from "../upkeep/upkeepState.ts";
 import { queryEtcdStatus } from "./etcdStatus.ts";
@@ -130,6 +131,7 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
     existsSync(paths.rebootRequired) ? reboot : [],
     updateFailure === undefined ? [] : `Debian's last updates failed: ${updateFailure}`,
     bootScript ?? [],
+    describeStalledExpiry(upkeep?.drillTimes, config.backup.drillEveryHours, Date.now()) ?? [],
     isMemoryLow ? `its memory in use has reached ${memoryPercent} %` : [],
     describeOversizedDatabase(volume?.database?.size ?? 0, readMachineMemoryMiB(config)) ?? [],
   ].flat();

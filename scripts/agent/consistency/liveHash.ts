@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
+import { smallDatabaseBytes } from "../adapters/datadir/preload.ts";
 import { readAgentTls, withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { computeHashTimeoutMs, withHashLock } from "./hashLock.ts";
 import { requestPreload } from "../adapters/etcd/preloadRequests.ts";
@@ -12,6 +13,18 @@ import type { MemberListEntry, KeyCountAndHash } from "../cluster/memberList.ts"
 import { quorumSize, type RosterMember } from "../cluster/record.ts";
 
 const followerCallTimeoutMs = 15_000;
+
+/**
+ * Adds a revision to a large database, which may be idle and compacted up to its newest one. etcd
+ * hashes a compacted revision only while it is the newest, and the preload and the hash lock write.
+ */
+export async function ensureHashableRevision(etcd: EtcdEndpoint): Promise<void> {
+  const { id, dbSizeBytes, errors } = await etcd.status();
+  if (dbSizeBytes <= smallDatabaseBytes || errors.length > 0) return;
+  await etcd.writeProbe(`etcd-cluster/probe/hash/${id}`, "probe").catch((error: unknown) => {
+    logLine(`cannot add a revision to hash: ${describeError(error)}`);
+  });
+}
 
 /**
  * A leader applies no write and renews no lease while it hashes, so it asks its followers, one at a
@@ -93,12 +106,13 @@ async function hashMemberKeys(
   const isCached = await requestPreload(member, dbSizeBytes, tls);
   if (needsCache && !isCached) throw new Error("hashing from disk would hold up its clients");
   return withHashLock([member.address], dbSizeBytes, tls, async () => {
-    const { id, leader } = await etcd.status();
+    const { id, leader, revision: newest } = await etcd.status();
     if (!isCached && leader === id) {
       throw new Error(
         `${member.name} is the leader, and would renew no lease while it hashes from disk`,
       );
     }
-    return { keys, ...(await etcd.hashKv(revision, computeHashTimeoutMs(dbSizeBytes))) };
+    const timeoutMs = computeHashTimeoutMs(dbSizeBytes);
+    return { keys, ...(await etcd.hashKv(revision, timeoutMs, newest === revision)) };
   });
 }

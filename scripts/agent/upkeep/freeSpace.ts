@@ -23,7 +23,7 @@ const freeSpaceReportTimingMs = { every: 4000, valid: 20_000 } as const;
 async function measureSpareBytes(): Promise<number> {
   const { bavail, bsize } = await statfs(paths.mount);
   const names = await readdir(paths.upkeep).catch(() => []);
-  const isBusy = names.some((name) => `${paths.upkeep}/${name}` !== paths.unprovenBackups);
+  const isBusy = names.some((name) => !name.endsWith(".json"));
   return Math.max(0, bavail * bsize - (isBusy ? 512 : 64) * 2 ** 20);
 }
 

@@ -2,7 +2,6 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { toCanonicalJson } from "../../../components/contract/util/canonicalJson.ts";
 import { readAgentTls, withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { requestPreload } from "../adapters/etcd/preloadRequests.ts";
 import {
@@ -15,15 +14,14 @@ import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { listDivergedCopies } from "../adapters/volume/divergedCopies.ts";
 import { removeWorkFolder } from "../adapters/volume/scratch.ts";
-import { tagArchiveForExpiry } from "../archive/list.ts";
-import { isBackupCopied, tagBackupsForExpiry } from "../backup/store.ts";
+import { isBackupCopied } from "../backup/store.ts";
 import { takeBackup, UnprovenBackupError } from "../backup/take.ts";
 import type { BackupInfo } from "../cluster/backupKey.ts";
 import { trackLogGrowth } from "../decisions/backup/backupSchedule.ts";
 import { formatDrillResult, type DrillResult } from "../decisions/backup/drill.ts";
 import {
   confirmedGeneration,
-  findProvenBackup,
+  planArchiveExpiry,
   planBackup,
   planDefragmentation,
   runsRegularDrills,
@@ -35,6 +33,7 @@ import { isUpdateLockHeld, withUpdateLock } from "../rollout/updateLock.ts";
 import { syncAuthIfDue, isAuthSyncDue } from "./accessTask.ts";
 import { runDefragAction } from "./defragment.ts";
 import { requireSpaceToDefragment } from "./freeSpace.ts";
+import { expireArchivedLog, thinOutBackups, updateDrillTimes } from "./retention.ts";
 import { readUpkeepState, writeUpkeepState, type UpkeepState } from "./upkeepState.ts";
 import { trackBackupCopy, type BackupCopyState } from "./backupCopy.ts";
 import { trackDataLoss } from "./dataLoss.ts";
@@ -103,12 +102,14 @@ class UpkeepRun {
     if (view.bucketProblem !== undefined) {
       this.#problems["backup"] = view.bucketProblem;
     }
+    this.#remember(await updateDrillTimes(view, this.#state));
     const accessIsDue = await this.#part("access", () => isAuthSyncDue(view, this.#state.access));
     const due =
       accessIsDue === true ||
       planBackup(view, this.#state) !== undefined ||
       planDefragmentation(view, this.#state).kind !== "idle" ||
-      shouldRunDrill(view, this.#state);
+      shouldRunDrill(view, this.#state) ||
+      planArchiveExpiry(view, this.#state) !== undefined;
     // While a task is due, keep the earlier problems: only the upkeep run can resolve them.
     const problems = due ? { ...this.#state.problems, ...this.#problems } : this.#problems;
     await writeUpkeepState({ ...this.#state, at: Date.now(), problems });
@@ -131,8 +132,12 @@ class UpkeepRun {
         await this.#part("defragmentation", async () => this.#defragmentInTurn());
       }
       await this.#part("drill", () => this.#drill(view));
-      await this.#part("thinning", () => this.#thinOut(view));
-      await this.#part("journal", () => this.#markArchive(view));
+      await this.#part("thinning", async () => {
+        this.#remember(await thinOutBackups(view, this.#state));
+      });
+      await this.#part("journal", async () => {
+        this.#remember(await expireArchivedLog(view, this.#state));
+      });
     } finally {
       ended.abort();
       await Promise.all(meanwhile);
@@ -238,23 +243,6 @@ class UpkeepRun {
     this.#state = { ...this.#state, own, logGrowth, newest: { key, takenAt } };
   }
 
-  /** Thins out this member's backups, up to the newest one that it has proven. */
-  async #thinOut(view: UpkeepObservation): Promise<void> {
-    const { newestSeen, thinned } = this.#state;
-    const { member, bucket } = this.#machine;
-    const proven = findProvenBackup(view, this.#state)?.rank ?? thinned?.proven;
-    const newest = newestSeen[member] ?? "";
-    if (proven === undefined || newest === "") {
-      return;
-    }
-    const now = { newest, proven, keepLast: view.config.backup.keepLast };
-    if (toCanonicalJson(now) !== toCanonicalJson(thinned ?? {})) {
-      const unproven = new Set((await listUnprovenBackups()).map(({ key }) => key));
-      await tagBackupsForExpiry(bucket, member, now, thinned, unproven);
-      this.#state = { ...this.#state, thinned: now };
-    }
-  }
-
   async #access(view: UpkeepObservation): Promise<void> {
     const access = await syncAuthIfDue(view, this.#state.access, (what) => {
       this.#did(what);
@@ -305,17 +293,6 @@ class UpkeepRun {
     this.#state = { ...this.#state, defragmentation: { at: Date.now(), said } };
   }
 
-  /** Lets this member's log expire up to the backup that it has proven. */
-  async #markArchive(view: UpkeepObservation): Promise<void> {
-    const backup = findProvenBackup(view, this.#state);
-    if (backup === undefined || backup.key === this.#state.journalMarkedUpTo) {
-      return;
-    }
-    if (await tagArchiveForExpiry(this.#machine.bucket, this.#machine.member, backup.rank)) {
-      this.#state = { ...this.#state, journalMarkedUpTo: backup.key };
-    }
-  }
-
   async #drill(view: UpkeepObservation): Promise<void> {
     // Delete the files of an interrupted drill. That is safe, as only one run exists at a time.
     await removeWorkFolder("drill");
@@ -327,7 +304,9 @@ class UpkeepRun {
     if (!due || generation === undefined || tls === undefined) {
       return;
     }
-    const last = this.#state.drilled;
+    this.#remember(await updateDrillTimes(view, this.#state));
+    const { drilled: last, drillTimes, thinned } = this.#state;
+    const earlier = { last, failedAt: drillTimes?.failedAt, provenRank: thinned?.proven };
     const keep = async (drilled: DrillResult): Promise<void> => {
       const drill = { ...formatDrillResult(drilled), by: this.#machine.member };
       this.#state = { ...this.#state, drill, drilled };
@@ -337,11 +316,20 @@ class UpkeepRun {
     const { drillBackupAndLog } = await import("../archive/drill.ts");
     const roster = view.members.map(({ name }) => name);
     const runDrill = (etcd: EtcdEndpoint): Promise<DrillResult> =>
-      drillBackupAndLog({ machine: this.#machine, config, etcd, generation, last }, roster, keep);
+      drillBackupAndLog(
+        { machine: this.#machine, config, etcd, generation, ...earlier },
+        roster,
+        keep,
+      );
     const drilled = await withEtcdClient(config.address, drillCallTimeoutMs, runDrill, tls);
     await keep(drilled);
+    this.#remember(await updateDrillTimes(view, this.#state));
     if (!formatDrillResult(drilled).ok) recordEvent("alarm", "a restore drill has failed");
     this.#did(`drill: ${formatDrillResult(drilled).said}`);
+  }
+
+  #remember(changes: Partial<UpkeepState>): void {
+    this.#state = { ...this.#state, ...changes };
   }
 
   #did(what: string): void {

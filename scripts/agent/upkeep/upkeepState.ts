@@ -11,6 +11,7 @@ import { etcdCountersSchema } from "../adapters/etcd/metrics.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { logGrowthSchema } from "../decisions/backup/backupSchedule.ts";
 import { drillResultSchema } from "../decisions/backup/drill.ts";
+import { drillTimesSchema } from "../decisions/backup/proof.ts";
 import { thinningInputsSchema } from "../decisions/backup/thinning.ts";
 import { oversizedFilesSchema } from "../decisions/space/defragment.ts";
 import { backupCopyStateSchema } from "./backupCopy.ts";
@@ -53,6 +54,7 @@ const upkeepStateSchema = z.object({
     .object({ at: epochMsSchema, ok: z.boolean(), by: z.string(), said: messageSchema })
     .optional(),
   drilled: drillResultSchema.optional(),
+  drillTimes: drillTimesSchema.optional(),
   /** The last defragmentation by this member. */
   defragmentation: z.object({ at: epochMsSchema, said: messageSchema }).optional(),
   defragmentedAt: z.record(z.string(), epochMsSchema),
@@ -81,7 +83,12 @@ const emptyUpkeepState: UpkeepState = {
   defragmentedAt: {},
 };
 
-async function readStateFile<T>(file: string, schema: z.ZodType<T>, fallback: T): Promise<T> {
+/** Returns `fallback` for a file that is missing or damaged. */
+export async function readStateFile<T>(
+  file: string,
+  schema: z.ZodType<T>,
+  fallback: T,
+): Promise<T> {
   try {
     return schema.parse(JSON.parse((await readFileIfExists(file)) ?? "null"));
   } catch {

@@ -83,7 +83,11 @@ test.each<[string, number, () => Promise<unknown>]>([
   ["the command restart", 6, runRestartCommand],
   ["a check", 7, () => load("adapters/datadir/database").checkDatabase(file, root)],
   ["a restore", 13, () => load("adapters/etcd/snapshot").restoreSnapshot(restore)],
-  ["a drill", 2, () => load("adapters/etcd/restoredEtcd").inspectRestoredData(folders, 1)],
+  [
+    "a drill",
+    2,
+    () => load("adapters/etcd/restoredEtcd").inspectRestoredData(folders, (read) => read(1)),
+  ],
   ["a replay", 5, () => load("adapters/etcd/replay").replayWalInSandbox({ ...folders, index: 1n })],
 ])("%s gets the time to read a full database %d times from gp3", async (_what, passes, run) => {
   const empty = await readLimitSeconds(run, 0);

@@ -28,6 +28,7 @@ const hashKvOutputSchema = z
   .array(
     z.object({
       HashKV: z.object({
+        header: z.object({ revision: z.int() }),
         hash: z.int().min(0).default(0),
         compact_revision: z.int().default(0),
       }),
@@ -35,14 +36,25 @@ const hashKvOutputSchema = z
   )
   .length(1);
 
+type Etcdctl = (format: "json" | "fields", ...args: readonly string[]) => Promise<string>;
+
 /** etcd exited because of the restored data, not for lack of resources. */
 export class RestoredEtcdStartError extends BadObjectError {}
 
-/** Starts etcd on a restored data directory, reads what it has at a revision, and stops it. */
-export async function inspectRestoredData(
-  folders: SandboxFolders,
+/**
+ * Counts and hashes the restored keys at a revision. etcd's hash depends on the last compaction, so
+ * the data is first compacted up to `compactRevision`, if that is later than its own.
+ */
+export type RestoredKeysReader = (
   revision: number,
-): Promise<KeyCountAndHash> {
+  compactRevision?: number,
+) => Promise<KeyCountAndHash>;
+
+/** Runs etcd on a restored data directory during `use`. */
+export async function inspectRestoredData<T>(
+  folders: SandboxFolders,
+  use: (readKeys: RestoredKeysReader) => Promise<T>,
+): Promise<T> {
   const flags = [
     `--listen-client-urls=unixs://${drillSocketName}`,
     "--client-cert-auth",
@@ -51,22 +63,21 @@ export async function inspectRestoredData(
     `--key-file=${serverKey}`,
   ];
   return withSandboxedEtcd({ ...folders, name: drillMemberName, flags, isDrill: true }, (signal) =>
-    queryKeyCountAndHash(folders, revision, signal),
+    connectKeysReader(folders, signal).then(use),
   ).catch((error: unknown) => {
     const isDataBad = error instanceof SandboxExitError && isInputFailure(error.ran);
     throw isDataBad ? new RestoredEtcdStartError(error.message) : error;
   });
 }
 
-async function queryKeyCountAndHash(
+async function connectKeysReader(
   { folder, etcdFolder, dataDirectory }: SandboxFolders,
-  revision: number,
   signal: AbortSignal,
-): Promise<KeyCountAndHash> {
+): Promise<RestoredKeysReader> {
   const dbBytes = await readFileSize(join(dataDirectory, "member", "snap", "db"));
   const etcdStartTimeoutSeconds = scaleTimeoutSeconds(300, dbBytes, 2);
   const etcdctlTimeoutSeconds = scaleTimeoutSeconds(120, dbBytes, 2);
-  const etcdctl = async (format: "json" | "fields", ...args: readonly string[]): Promise<string> =>
+  const etcdctl: Etcdctl = async (format, ...args) =>
     runOrThrow(
       join(etcdFolder, "etcdctl"),
       [
@@ -92,6 +103,27 @@ async function queryKeyCountAndHash(
   );
   // Snapshots contain alarms, and CORRUPT would make etcd refuse every read.
   await etcdctl("json", "alarm", "disarm");
+  let last: { readonly revision: number; readonly answer: KeyCountAndHash } | undefined;
+  return async (revision, compactRevision = 0) => {
+    if (last?.revision !== revision) {
+      last = { revision, answer: await queryKeyCountAndHash(etcdctl, revision) };
+    }
+    const compacted = Math.max(0, Number(last.answer.compactRevision));
+    if (compacted < compactRevision && compactRevision <= revision) {
+      await etcdctl("json", "compaction", "--physical", String(compactRevision));
+      const answer = await queryKeyCountAndHash(etcdctl, revision, compactRevision === revision);
+      last = { revision, answer };
+    }
+    return last.answer;
+  };
+}
+
+/** @param bypassesCache asks for the newest revision, for the reason given at `EtcdEndpoint.hashKv` */
+async function queryKeyCountAndHash(
+  etcdctl: Etcdctl,
+  revision: number,
+  bypassesCache = false,
+): Promise<KeyCountAndHash> {
   const at = String(revision);
   // etcdctl prints a key count only in the `fields` format.
   const counted = await etcdctl(
@@ -105,11 +137,13 @@ async function queryKeyCountAndHash(
     at,
   );
   const keys = /^"Count" : (\d+)$/m.exec(counted)?.[1];
-  const printed = await etcdctl("json", "endpoint", "hashkv", "--rev", at);
+  const printed = await etcdctl("json", "endpoint", "hashkv", "--rev", bypassesCache ? "0" : at);
   const [found] = hashKvOutputSchema.parse(JSON.parse(printed));
   if (found === undefined || keys === undefined) {
     throw new Error("etcdctl printed no count or no hash");
   }
-  const { hash, compact_revision: compacted } = found.HashKV;
+  const { header, hash, compact_revision: compacted } = found.HashKV;
+  // A lease that expires in the restored etcd adds a revision.
+  if (bypassesCache && header.revision !== revision) return queryKeyCountAndHash(etcdctl, revision);
   return { keys: Number(keys), hash: String(hash), compactRevision: String(compacted) };
 }

@@ -171,6 +171,8 @@ export const paths = {
   stagedData: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/staged.data`,
   /** The backups of this member whose check did not finish. */
   unprovenBackups: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/unproven.json`,
+  /** When this member's drills last proved a backup, and last failed. */
+  drillTimes: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/drills.json`,
   /** Held while a backup is taken. */
   backupLock: `${agentRootFolder}${backupLockPath}`,
   /** Held while the log archive is replayed for an operator. */

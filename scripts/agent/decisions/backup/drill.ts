@@ -8,6 +8,8 @@ import { computeEtcdBudgetMiB } from "../../../../components/contract/limits/mem
 
 const epochMsSchema = z.int().min(0);
 
+const comparisonSchema = z.enum(["live", "recorded", "revision"]);
+
 const logDrillResultSchema = z.discriminatedUnion("kind", [
   z.strictObject({
     kind: z.literal("restored"),
@@ -34,7 +36,9 @@ export const drillResultSchema = z.strictObject({
    * What the restored data was compared with: the live cluster, the hash recorded when the backup
    * was taken, or only its revision.
    */
-  against: z.enum(["live", "recorded", "revision"]).optional(),
+  against: comparisonSchema.optional(),
+  /** A backup of this member that was restored too, because the newest one gave no proof. */
+  own: z.strictObject({ proven: z.string().max(200), against: comparisonSchema }).optional(),
   /** Absent if there is no log after the backup, or the backup failed. */
   log: logDrillResultSchema.optional(),
   /** When a backup last passed a drill, with its log. */
@@ -64,12 +68,19 @@ export function mergeLogDrillResult(
   if (log === undefined) return backup;
   if (log.kind === "restored") {
     // The cluster has often compacted since the backup. Then only replaying the log can prove that
-    // the backup matches the live data, and thinning needs that proof.
+    // the backup matches the live data.
     return { ...backup, log, ...(log.provesBackup === true ? { against: "live" } : {}) };
   }
   const staysBad =
     log.kind === "untried" && last?.log?.kind === "bad" && last.proven === backup.proven;
   return { ...backup, log: staysBad ? last.log : log, provenAt: last?.provenAt };
+}
+
+type ExpectedKeys = readonly ["live" | "recorded", KeyCountAndHash | undefined];
+
+interface KeyComparison {
+  readonly against: z.infer<typeof comparisonSchema>;
+  readonly problem?: string;
 }
 
 /**
@@ -79,8 +90,8 @@ export function mergeLogDrillResult(
  */
 export function compareRestoredKeys(
   restored: KeyCountAndHash,
-  expectations: readonly (readonly ["live" | "recorded", KeyCountAndHash | undefined])[],
-): { readonly against: "live" | "recorded" | "revision"; readonly problem?: string } {
+  expectations: readonly ExpectedKeys[],
+): KeyComparison {
   for (const [against, expected] of expectations) {
     if (expected?.compactRevision === restored.compactRevision) {
       const problems = [
@@ -97,6 +108,24 @@ export function compareRestoredKeys(
     }
   }
   return { against: "revision" };
+}
+
+/** Judges a backup by its hashes after several compactions. No match makes up for a mismatch. */
+export function compareRestoredHashes(
+  hashes: readonly KeyCountAndHash[],
+  expectations: readonly ExpectedKeys[],
+): KeyComparison & { readonly restored?: KeyCountAndHash } {
+  const results = hashes
+    .map((restored) => ({ ...compareRestoredKeys(restored, expectations), restored }))
+    .filter(({ against }) => against !== "revision");
+  const mismatches = results.filter(({ problem }) => problem !== undefined);
+  return (
+    // A majority can outvote a live mismatch, so one with the recorded hash comes first.
+    mismatches.find(({ against }) => against === "recorded") ??
+    mismatches[0] ??
+    results.find(({ against }) => against === "live") ??
+    results[0] ?? { against: "revision" }
+  );
 }
 
 /**
@@ -121,6 +150,14 @@ export interface DrillScheduleFacts {
 
 const hourMs = 3_600_000;
 
+/**
+ * Shortens the interval by up to a twelfth, or drills would keep their distance from the backups,
+ * and never replay a long log. The last drill's milliseconds serve as the random number.
+ */
+function jitterDrillInterval(everyHours: number, { at }: DrillResult): number {
+  return everyHours * hourMs * (1 - (at % 997) / 997 / 12);
+}
+
 export function isDrillDue(situation: DrillScheduleFacts): boolean {
   const { isOurs, generation, newest, last, everyHours, now } = situation;
   if (!isOurs || generation === undefined || newest === undefined) {
@@ -131,7 +168,7 @@ export function isDrillDue(situation: DrillScheduleFacts): boolean {
     return newest.rank.generation === generation;
   }
   const age = now - last.at;
-  if (age < 0 || age >= everyHours * hourMs) {
+  if (age < 0 || age >= jitterDrillInterval(everyHours, last)) {
     return true;
   }
   // Test the next backup soon after a failed drill, or if the log could not be tested.
@@ -157,16 +194,19 @@ const drillComparisonLabels = {
 
 /** Formats a drill's result for `etcd-cluster status`. */
 export function formatDrillResult(result: DrillResult): { at: number; ok: boolean; said: string } {
-  const { at, proven, against, seconds, corrupt, log } = result;
+  const { at, proven, against, seconds, corrupt, log, own } = result;
   const good =
     proven === undefined
       ? "no backup could be restored"
       : `${proven} was restored; it matches ${drillComparisonLabels[against ?? "revision"]} (${seconds} s)`;
+  const second = own
+    ? `; ${own.proven} was restored too; it matches ${drillComparisonLabels[own.against]}`
+    : "";
   const bad = corrupt.map(({ key, reason }) => `; ${key} is not good: ${reason}`).join("");
   return {
     at,
     ok: hasDrillPassed(result),
-    said: `${good}${bad}${formatLogDrillResult(log)}`.slice(0, 2000),
+    said: `${good}${bad}${formatLogDrillResult(log)}${second}`.slice(0, 2000),
   };
 }
 

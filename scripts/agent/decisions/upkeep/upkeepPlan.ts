@@ -1,7 +1,7 @@
 /** Decides which upkeep tasks are due, from one observation and the results of earlier runs. */
 
 import type { MemberConfig } from "../../../../components/contract/stored/memberConfig.ts";
-import { parseBackupKey, type BackupInfo } from "../../cluster/backupKey.ts";
+import type { BackupInfo } from "../../cluster/backupKey.ts";
 import type { EtcdAlarm, MemberStatus } from "../../cluster/memberList.ts";
 import type { VolumeMarker } from "../../cluster/volumeMarker.ts";
 import { mayBeCorrupt } from "../consistency/alarms.ts";
@@ -18,6 +18,7 @@ import {
   type OversizedFiles,
 } from "../space/defragment.ts";
 import { isDrillDue, leaderDrillIntervalHours, type DrillResult } from "../backup/drill.ts";
+import { findDrillProof, type DrillTimes } from "../backup/proof.ts";
 import { findWindowStart } from "../rollout/maintenanceWindow.ts";
 
 /** A roster member's status, as this machine sees it. */
@@ -59,6 +60,8 @@ export interface UpkeepHistory {
   readonly own?: BackupScheduleFacts["own"];
   readonly logGrowth?: LogGrowth | undefined;
   readonly drilled?: DrillResult | undefined;
+  readonly drillTimes?: DrillTimes | undefined;
+  readonly journalMarkedUpTo?: string | undefined;
   readonly dataLoss?: { readonly times: readonly number[] } | undefined;
   readonly lead?: { readonly term: string; readonly since: number } | undefined;
   readonly oversized?: OversizedFiles | undefined;
@@ -174,13 +177,22 @@ export function shouldRunDrill(facts: UpkeepFacts, history: UpkeepHistory): bool
   });
 }
 
-/** The backup that this member last restored in a drill, if it matched the live cluster. */
+/** The backup that this member's last drill has proven, if that was in the current generation. */
 export function findProvenBackup(
+  facts: UpkeepFacts,
+  { drilled, drillTimes }: UpkeepHistory,
+): BackupInfo | undefined {
+  return drilled && drilled.generation === confirmedGeneration(facts)
+    ? findDrillProof(drilled, { member: facts.own.name, failedAt: drillTimes?.failedAt })
+    : undefined;
+}
+
+/** The backup up to which this member's log has yet to be tagged. A long log takes several runs. */
+export function planArchiveExpiry(
   facts: UpkeepFacts,
   history: UpkeepHistory,
 ): BackupInfo | undefined {
-  const { proven = "", against, generation } = history.drilled ?? {};
-  return against === "live" && generation === confirmedGeneration(facts)
-    ? parseBackupKey(proven)
-    : undefined;
+  if (facts.bucketProblem !== undefined) return undefined;
+  const backup = findProvenBackup(facts, history);
+  return backup?.key === history.journalMarkedUpTo ? undefined : backup;
 }

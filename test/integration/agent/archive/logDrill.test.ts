@@ -65,7 +65,7 @@ async function drill(): Promise<State["drill"]> {
     proven: cloud.backups().at(-1),
     against: "live",
   });
-  assert.deepEqual(readdirSync(join(cluster.root("m1"), "var/lib/etcd/upkeep")), []);
+  assert.deepEqual(readdirSync(join(cluster.root("m1"), "var/lib/etcd/upkeep")), ["drills.json"]);
   return state().drill;
 }
 

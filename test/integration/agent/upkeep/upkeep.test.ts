@@ -107,7 +107,7 @@ describe("upkeep", { timeout: scaleDeadline(600_000) }, () => {
     assert.equal(metadata["keys"], "20");
     assert.equal(cloud.tags.get(key), undefined);
     const left = readdirSync(join(cluster.root(leader), "var/lib/etcd/upkeep"));
-    assert.deepEqual(left, []);
+    assert.deepEqual(left, ["drills.json"]);
   });
 
   it("does not back up again before it is time", async () => {
@@ -447,7 +447,7 @@ describe("upkeep", { timeout: scaleDeadline(600_000) }, () => {
     assert.equal(existsSync(left), false);
     for (const { name } of cluster.members) {
       const folder = join(cluster.root(name), "var/lib/etcd/upkeep");
-      assert.deepEqual(existsSync(folder) ? readdirSync(folder) : [], []);
+      assert.deepEqual(readdirSync(folder), ["drills.json"]);
     }
   });
 });

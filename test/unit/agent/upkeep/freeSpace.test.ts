@@ -10,7 +10,7 @@ jest.mock("node:fs/promises", () => ({
 
 test.each([
   [[], 936],
-  [["unproven.json"], 936],
+  [["drills.json", "unproven.json"], 936],
   [["backup"], 488],
   [["drill", "unproven.json"], 488],
 ])("with %j in the upkeep folder, %i of 1000 MiB are spare", async (names, spareMiB) => {

@@ -116,7 +116,9 @@ describe("a drill is due", () => {
 
   it.each<[string, Partial<DrillScheduleFacts>, boolean]>([
     ["once a day", {}, true],
-    ["not a moment before", { now: noon + 24 * hour - 1 }, false],
+    ["not a moment before, at the latest", { last: { ...last, at: 0 }, now: 24 * hour - 1 }, false],
+    ["up to two hours early", { last: { ...last, at: 996 }, now: 22.01 * hour }, true],
+    ["never earlier", { last: { ...last, at: 996 }, now: 22 * hour }, false],
     ["when the last one is from the future", { now: noon - 1 }, true],
     ["at once after the first backup", { last: undefined, now: noon }, true],
     ["not before the first backup", { last: undefined, newest: undefined }, false],

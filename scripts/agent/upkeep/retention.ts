@@ -1,0 +1,60 @@
+/** Lets this member's backups and archived log expire, up to the backup that it has proven. */
+
+import { toCanonicalJson } from "../../../components/contract/util/canonicalJson.ts";
+import { writeFileDurably } from "../adapters/os/files.ts";
+import { describeError, logLine } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { tagArchiveForExpiry } from "../archive/list.ts";
+import { tagBackupsForExpiry } from "../backup/store.ts";
+import { listUnprovenBackups } from "../backup/unproven.ts";
+import { drillTimesSchema, trackDrillTimes } from "../decisions/backup/proof.ts";
+import {
+  confirmedGeneration,
+  findProvenBackup,
+  planArchiveExpiry,
+} from "../decisions/upkeep/upkeepPlan.ts";
+import type { UpkeepObservation } from "./observe.ts";
+import { readStateFile, type UpkeepState } from "./upkeepState.ts";
+
+/** Keeps the drills' times on the data volume too, because weekly reboots would hide a bad week. */
+export async function updateDrillTimes(
+  view: UpkeepObservation,
+  state: UpkeepState,
+): Promise<Pick<UpkeepState, "drillTimes">> {
+  if (confirmedGeneration(view) === undefined) return {};
+  const before =
+    state.drillTimes ??
+    (await readStateFile(paths.drillTimes, drillTimesSchema.optional(), undefined));
+  const drillTimes = trackDrillTimes(before, state.drilled, view.own.name, Date.now());
+  await writeFileDurably(paths.drillTimes, JSON.stringify(drillTimes)).catch((error: unknown) => {
+    logLine(`cannot save the times of the last drills: ${describeError(error)}`);
+  });
+  return { drillTimes };
+}
+
+export async function thinOutBackups(
+  view: UpkeepObservation,
+  state: UpkeepState,
+): Promise<Pick<UpkeepState, "thinned">> {
+  const { newestSeen, thinned } = state;
+  const { member, bucket } = view.machine;
+  const proven = findProvenBackup(view, state)?.rank ?? thinned?.proven;
+  const newest = newestSeen[member] ?? "";
+  if (proven === undefined || newest === "") return {};
+  const now = { newest, proven, keepLast: view.config.backup.keepLast };
+  if (toCanonicalJson(now) === toCanonicalJson(thinned ?? {})) return {};
+  const unproven = new Set((await listUnprovenBackups()).map(({ key }) => key));
+  await tagBackupsForExpiry(bucket, member, now, thinned, unproven);
+  return { thinned: now };
+}
+
+export async function expireArchivedLog(
+  view: UpkeepObservation,
+  state: UpkeepState,
+): Promise<Pick<UpkeepState, "journalMarkedUpTo">> {
+  const { member, bucket } = view.machine;
+  const backup = planArchiveExpiry(view, state);
+  return backup && (await tagArchiveForExpiry(bucket, member, backup.rank))
+    ? { journalMarkedUpTo: backup.key }
+    : {};
+}
