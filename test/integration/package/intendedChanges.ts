@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 
 /** The recorded releases, oldest first. */
-const releases = ["8a4a535", "a4414f4", "5541cc0", "85d36b6", "61e7819", "7ea6435"];
+const releases = ["8a4a535", "a4414f4", "5541cc0", "85d36b6", "61e7819", "7ea6435", "2c5b149"];
 
 /** Whether a release is `last`, or an earlier one. */
 export function isUpTo(release: string, last: string): boolean {
@@ -28,19 +28,13 @@ interface Intended {
  * here with its reason.
  */
 const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
-  "7ea6435": [
-    {
-      op: "create",
-      type: "aws:s3/bucketObjectv2:BucketObjectv2",
-      names: /^etcd-backup-key-record$/,
-      reason: "it lets a run notice that the state is older than the cluster",
-    },
+  "2c5b149": [
     {
       op: "update",
       type: "aws:cloudwatch/metricAlarm:MetricAlarm",
-      names: /-(no-leader|drill-failed|possible-data-loss)$/,
+      names: /-(leader-changes|db-near-quota)$/,
       only: ["alarmDescription"],
-      reason: "their texts name one more cause",
+      reason: "their texts say what the agents do",
     },
     {
       op: "replace",
@@ -71,6 +65,21 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
       type: "aws:s3/bucketObjectv2:BucketObjectv2",
       names: /^etcd-m[123]-wanted$/,
       reason: "it names the new document",
+    },
+  ],
+  "7ea6435": [
+    {
+      op: "create",
+      type: "aws:s3/bucketObjectv2:BucketObjectv2",
+      names: /^etcd-backup-key-record$/,
+      reason: "it lets a run notice that the state is older than the cluster",
+    },
+    {
+      op: "update",
+      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
+      names: /-(no-leader|drill-failed|possible-data-loss)$/,
+      only: ["alarmDescription"],
+      reason: "their texts name one more cause",
     },
   ],
   "61e7819": [
