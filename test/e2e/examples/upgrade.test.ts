@@ -18,7 +18,7 @@ import { createPeople, findMachinePid, listOperators } from "./people/shop.ts";
 import { readEtcdStarts, readOutputs, runFrom, type ShopOutputs } from "./people/shop.ts";
 import { startWriter } from "./people/writer.ts";
 
-const release = { commit: "7ea64359", version: "0.1.0", etcdVersion: "3.7.3" } as const;
+const release = { commit: "2c5b1495", version: "0.2.0", etcdVersion: "3.7.4" } as const;
 
 /** The project has the checkout's name, and the lab already has that project's stack `dev`. */
 const stackName = "upgrade";
