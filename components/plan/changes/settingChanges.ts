@@ -1,6 +1,7 @@
 /** Says how a run differs from the last completed one, and decides whether it only renews. */
 
 import { getTopLevelSetting, type SettingProblem } from "../../contract/util/problems.ts";
+import { takesAccessAway } from "./accessChanges.ts";
 import { changeEffectBySetting } from "./immutableSettings.ts";
 import type { RecordedClusterState, RunDescription } from "./runRecords.ts";
 import type { FlatSettings } from "../settings/flatten.ts";
@@ -117,10 +118,14 @@ export function describeSettingChanges(
   const hasBastion = lastCompleted?.settings["bastion.create"] === "true";
   const touchesBastion = ({ path }: SettingChange): boolean =>
     findEffect(path) === "bastion" || ["machines.bootScript", "amiId"].includes(path);
+  const before = { ...lastCompleted?.settings };
+  const after = { ...before, ...Object.fromEntries(changes.map(({ path, to }) => [path, to])) };
   return [
     changes.length > 0 && `This run changes ${formatSettingChanges(changes)}.`,
     undone.length > 0 && `This run takes back an unfinished change of ${undone.join(", ")}.`,
     describeEffectOnMembers([...all, ...listHiddenChanges(lastCompleted)], memberNames.length),
+    takesAccessAway(before, after) &&
+      "This takes access away, so each member closes its clients' connections, and all clients have to reconnect.",
     all.some(({ path }) => path === "size") && "Members join or leave, one at a time.",
     hasBastion && all.some(touchesBastion) && "The bastion may restart or be replaced.",
   ]

@@ -123,7 +123,11 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
       ? `an update asks for a reboot, which follows in ${turn}, when all members are healthy`
       : "an update asks for a reboot: set rebootForUpdates, and run `pulumi up`";
   const isRootFull = (await settle("rootDisk", isRootDiskFull())) === true;
+  const failedPid = await settle("connections", readFileIfExists(paths.failedDisconnect));
   const notices = [
+    failedPid === String(service?.pid)
+      ? `clients that have lost access may still be connected, because its agent cannot close connections: \`etcd-cluster restart ${config.member}\` ends them`
+      : [],
     (await settle("recoveryStep", describeRecoveryStep())) ?? [],
     isRootFull ? fullRootDiskMessage : [],
     getDnsFailure() ?? [],

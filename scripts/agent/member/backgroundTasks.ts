@@ -8,6 +8,7 @@ import { createLoginsTick } from "../adapters/machine/sshd.ts";
 import type { LogArchiver } from "../archive/logArchiver.ts";
 import { frozenEtcdProbePolicy } from "../decisions/member/frozenEtcd.ts";
 import { NoSpaceClearer } from "../upkeep/noSpace.ts";
+import { accessWatchIntervalMs, watchAccess } from "./accessWatch.ts";
 import { createFrozenEtcdTick } from "./frozenWatch.ts";
 import { createMemoryTick } from "./memoryWatch.ts";
 import { InstanceNoticeHandler } from "./notices.ts";
@@ -45,6 +46,14 @@ export function listBackgroundTasks(
     ["watch the memory", "etcdStarted", 0, 3000, createMemoryTick(machine, service), "logOnce"],
     ["record crashes", "etcdStarted", 0, 3000, createCrashTick(machine, service), "logOnce"],
     ["revoke clients", "etcdStarted", 10_000, 60_000, () => applyRevokedClients(machine)],
+    [
+      "enforce lost access",
+      "etcdStarted",
+      0,
+      accessWatchIntervalMs,
+      (pause) => watchAccess(machine, pause),
+      "logOnce",
+    ],
     ["do upkeep", "etcdStarted", 5000, upkeepIntervalMs, (pause) => tickUpkeep(machine, pause)],
     ["follow AWS's notices", "etcdStarted", 0, 60_000, (pause) => notices.tick(pause), "logOnce"],
     ["update and reboot the OS", "etcdStarted", 0, 60_000, createOsUpdateTick(machine)],

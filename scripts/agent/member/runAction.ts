@@ -1,5 +1,6 @@
 /** Maps each action of decisions/member/nextAction.ts to the code that does it. */
 
+import { resetEnforcedPermissions } from "../adapters/machine/enforcedAccess.ts";
 import { createClusterRecord } from "../adapters/aws/recordStore.ts";
 import { readAgentTls } from "../adapters/etcd/client.ts";
 import { publishAgentState } from "../adapters/machine/agentState.ts";
@@ -54,7 +55,9 @@ export async function runAction(action: AgentAction, context: ActionContext): Pr
       return bootstrapInitialMember(context, action.record);
     case "restore": {
       const joined = await restoreMemberData(context, action.record);
-      return joined === undefined ? undefined : installAndStartEtcd(context, joined, "existing");
+      if (joined === undefined) return undefined;
+      await resetEnforcedPermissions();
+      return installAndStartEtcd(context, joined, "existing");
     }
     case "rejoin":
       return rejoinAsLearner(context, action.record);

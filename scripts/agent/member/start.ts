@@ -26,6 +26,7 @@ import {
   writeJoinIntent,
   writeVolumeMarker,
 } from "../adapters/volume/filesystem.ts";
+import { resetEnforcedPermissions } from "../adapters/machine/enforcedAccess.ts";
 import { growFileSystem } from "../adapters/volume/grow.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
 import type { AgentAction } from "../decisions/facts.ts";
@@ -127,6 +128,7 @@ export async function bootstrapInitialMember(
     markMemberJoined(context.machine.bucket, getStartingMember(context), record.generation),
   );
   await withFailpoints("formFirst:marker", () => writeVolumeMarker({ ...identity, instanceId }));
+  await resetEnforcedPermissions();
   await installAndStartEtcd(context, joined, "new");
 }
 

@@ -61,9 +61,9 @@ export async function readUsers({
   return users;
 }
 
-async function readAuthState(
+export async function readAuthState(
   { auth, bounded }: AuthCalls,
-  desired: AccessControlConfig,
+  desired: Pick<AccessControlConfig, "enabled">,
   enabled: boolean,
 ): Promise<EtcdAuthState> {
   if (enabled && !desired.enabled) {

@@ -5,7 +5,6 @@ import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { scaleTimeoutSeconds } from "../../../components/contract/limits/dataTimeout.ts";
-import { tcpPorts } from "../../../components/contract/names/ports.ts";
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { isOperationalError, withRetries } from "../../../components/contract/util/retry.ts";
 import type { DefragAction } from "../decisions/space/defragment.ts";
@@ -16,12 +15,12 @@ import {
   type ClientTls,
   type EtcdEndpoint,
 } from "../adapters/etcd/client.ts";
+import { disconnectClients } from "../adapters/etcd/connections.ts";
 import { moveLeadership } from "../adapters/etcd/leadership.ts";
 import { readBackendQuota } from "../adapters/etcd/metrics.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
-import { runOrThrow } from "../adapters/os/process.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
 import type { RosterMember } from "../cluster/record.ts";
 import { readUpdateLockHolder } from "../rollout/updateLock.ts";
@@ -180,12 +179,9 @@ export async function disconnectClientsDuringDefrag(
     const holders = others.map((member) => readUpdateLockHolder(member.address));
     if ((await Promise.any(holders).catch(() => undefined)) !== name) return;
   }
-  // Spare the members' connections: the leader's agent is waiting for the result on one of them.
-  const spared = roster.flatMap((member) => ["and", "not", "dst", member.address]);
-  const filter = ["src", `${address}:${tcpPorts.client}`, ...spared];
   // Ask etcd whether it is defragmenting: a failed attempt may have left the temporary file behind.
   while ((await readBackendQuota(address, tls)) === "defragmenting") {
-    await runOrThrow("ss", ["--kill", "--tcp", "--numeric", "state", "established", ...filter]);
+    await disconnectClients(address, roster);
     await sleep(disconnectIntervalMs);
   }
 }

@@ -142,6 +142,10 @@ class UpkeepRun {
       ended.abort();
       await Promise.all(meanwhile);
     }
+    // The agent skips its check during a run, so a change of access could wait for two minutes.
+    if (Date.now() - view.now > minuteMs / 2) {
+      await this.#part("access", async () => this.#access(await this.#look()));
+    }
     await writeUpkeepState({ ...this.#state, at: Date.now(), problems: this.#problems });
     return { member: this.#machine.member, done: this.#done, problems: this.#problems };
   }

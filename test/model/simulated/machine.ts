@@ -16,6 +16,7 @@ export const installArtifacts = nothing;
 export const growFileSystem = nothing;
 export const runOrThrow = nothing;
 export const fetchRevokedClients = nothing;
+export const resetEnforcedPermissions = nothing;
 export const refreshRevocationList = nothing;
 export const installPrivateKeys = nothing;
 export const loadPrivateKeys = (): Promise<object> => done({});

@@ -2,7 +2,7 @@
 
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
@@ -44,7 +44,7 @@ export class BootedAgent {
     { runsUpkeep = false, program = cluster.agentProgram } = {},
   ) {
     this.#root = cluster.root(name);
-    mkdirSync(this.at("bin"));
+    mkdirSync(this.at("bin"), { recursive: true });
     writeFileSync(
       this.at("bin/systemctl"),
       `#!/bin/sh\necho "systemctl $*" >> ${this.at("calls.log")}\ncase $* in show*) cat ${this.at("systemd")};; "stop etcd.service") sed -i 's/=active/=inactive/; s/PID=.*/PID=0/' ${this.at("systemd")};; esac\n`,
@@ -60,7 +60,7 @@ export class BootedAgent {
     writeFileSync(this.at("run/etcd-cluster/permit"), "");
     const approved = readFileSync(this.at("etc/etcd-cluster/approved"));
     writeFileSync(this.at("etc/etcd-cluster/applied"), approved);
-    fakeMountedVolume(this.#root, `vol-0000000${name.slice(1)}`);
+    if (!existsSync(this.at("dev"))) fakeMountedVolume(this.#root, `vol-0000000${name.slice(1)}`);
     this.setEtcdUnitState("active", cluster.pidOf(name));
     this.#program = program;
     this.#environment = {

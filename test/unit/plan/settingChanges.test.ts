@@ -29,6 +29,24 @@ test.each([
   );
 });
 
+test.each([
+  ["revokedClientKeys.shop", "1", "2", true],
+  ["revokedClientKeys.shop", undefined, "0", false],
+  ["certificateAuthorities", "1", "1+2", false],
+  ["certificateAuthorities", "1+2", "2+1", false],
+  ["certificateAuthorities", "2+1", "2", true],
+  ["certificateAuthorities", "1+2", "1", true],
+  ["accessControl.enabled", "false", "true", true],
+  ["accessControl.enabled", "true", "false", false],
+])("%s from %s to %s makes clients reconnect: %s", (path, from, to, reconnects) => {
+  const settings = from === undefined ? {} : { [path]: from };
+  const message = describeSettingChanges([{ path, from, to }], {
+    ...state,
+    lastCompleted: { settings, inputs: {} },
+  });
+  expect(message?.endsWith("all clients have to reconnect.")).toBe(reconnects);
+});
+
 test("only taking back an unfinished change has a message without a change", () => {
   expect(describeSettingChanges([], state)).toBeUndefined();
   expect(describeSettingChanges([], { ...state, unfinishedChanges: ["logLevel"] })).toBe(

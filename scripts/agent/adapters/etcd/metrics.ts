@@ -155,6 +155,12 @@ export async function readCompactionState(
   return { compactRevision: BigInt(revision), isSnapshotOpen: toClients + toPeers > 0 };
 }
 
+/** Reads the auth revision of this machine's etcd. Turning access control on does not change it. */
+export async function readAuthRevision(address: string): Promise<string> {
+  const lines = (await fetchOwnMetrics(address)).split("\n");
+  return String(findMetricValue("etcd_debugging_auth_revision", lines));
+}
+
 async function fetchOwnMetrics(address: string): Promise<string> {
   const response = await sendHttpRequest(`http://${address}:${tcpPorts.metrics}/metrics`, {
     signal: AbortSignal.timeout(metricsTimeoutMs),

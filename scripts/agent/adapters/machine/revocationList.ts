@@ -86,3 +86,24 @@ export function buildRevocationList(serials: readonly string[]): Buffer {
     encodeDerElement(derTags.bitString, Buffer.from([0, 0])),
   );
 }
+
+/** The contents of the DER elements that follow each other in `bytes`. */
+function splitDerElements(bytes: Buffer = Buffer.alloc(0)): Buffer[] {
+  const contents: Buffer[] = [];
+  for (let at = 0; at < bytes.length;) {
+    const first = bytes.readUInt8(at + 1);
+    const sizeBytes = first < 0x80 ? 0 : first - 0x80;
+    const start = at + 2 + sizeBytes;
+    at = start + (sizeBytes === 0 ? first : bytes.readUIntBE(at + 2, sizeBytes));
+    contents.push(bytes.subarray(start, at));
+  }
+  return contents;
+}
+
+/** The serial numbers in a list that `buildRevocationList` has made, as DER integers in hex. */
+export function parseRevocationList(der: Buffer): string[] {
+  const [list] = splitDerElements(splitDerElements(der)[0]);
+  // The entries follow the version, the algorithm, the issuer and the time.
+  const entries = splitDerElements(splitDerElements(list)[4]);
+  return entries.flatMap((entry) => splitDerElements(entry)[0]?.toString("hex") ?? []);
+}

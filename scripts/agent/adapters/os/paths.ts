@@ -86,6 +86,11 @@ export const paths = {
   sharedHashes: `${agentRootFolder}/run/etcd-cluster/hashes.json`,
   /** Id of the etcd process whose keys were found to equal a majority's after its start. */
   comparedEtcd: `${agentRootFolder}/run/etcd-cluster/compared-etcd`,
+  /** The revoked serial numbers and the permissions that all open connections are subject to. */
+  enforcedRevocations: `${agentRootFolder}/run/etcd-cluster/enforced-revocations.json`,
+  enforcedPermissions: `${agentRootFolder}/run/etcd-cluster/enforced-permissions.json`,
+  /** Id of the etcd process whose connections could not be closed after access was taken away. */
+  failedDisconnect: `${agentRootFolder}/run/etcd-cluster/failed-disconnect`,
   statusSocket: `${agentRootFolder}${statusSocketPath}`,
   /** The latest status, which the launcher prints when the running agent is too busy to answer. */
   savedStatus: `${agentRootFolder}/run/etcd-cluster/status.json`,

@@ -140,8 +140,9 @@ function planUserPermissions(
   );
   return [
     ...(roles.has(role) ? [] : [{ kind: "addRole", role } as const]),
-    ...revoked.map((permission) => ({ kind: "revoke", role, permission }) as const),
+    // Grant first, or a user whose prefix is widened would lose its access for a moment.
     ...granted.map((permission) => ({ kind: "grant", role, permission }) as const),
+    ...revoked.map((permission) => ({ kind: "revoke", role, permission }) as const),
     ...planUserWithRole(users, name, role),
   ];
 }

@@ -7,7 +7,10 @@ import { join } from "node:path";
 
 import fc from "fast-check";
 
-import { buildRevocationList } from "../../../../../scripts/agent/adapters/machine/revocationList.ts";
+import {
+  buildRevocationList,
+  parseRevocationList,
+} from "../../../../../scripts/agent/adapters/machine/revocationList.ts";
 import { testWith } from "../../../../support/programs.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "revoked-"));
@@ -56,4 +59,9 @@ describe("a revocation list", () => {
   test.each(["", "0", "00", "xyz", "12 34"])("%j is not a serial number", (wrong) => {
     expect(() => buildRevocationList([wrong])).toThrow("is not a serial number");
   });
+});
+
+it.each([0, 1, 5, 1000])("a list of %d serial numbers is read back", (count) => {
+  const serials = Array.from({ length: count }, (_, at) => `7${String(at).padStart(31, "0")}`);
+  expect(parseRevocationList(buildRevocationList(serials))).toEqual(serials);
 });

@@ -1,0 +1,110 @@
+/**
+ * Makes all clients reconnect once this member enforces a change that takes access away. etcd checks
+ * a certificate only at the handshake, and a watch's permission only at its start.
+ */
+
+import { readFile, rm } from "node:fs/promises";
+
+import { z } from "zod";
+
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
+import { queryAuthStatus, withEtcdClient } from "../adapters/etcd/client.ts";
+import { disconnectClientsOrThrow } from "../adapters/etcd/connections.ts";
+import { readAuthRevision } from "../adapters/etcd/metrics.ts";
+import { loadCachedApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
+import { recordEvent } from "../adapters/machine/eventSpool.ts";
+import { parseRevocationList } from "../adapters/machine/revocationList.ts";
+import { loadCachedWantedAccess } from "../adapters/machine/wantedState.ts";
+import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
+import { logLine } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { EtcdServiceWatch } from "../adapters/os/systemd.ts";
+import {
+  describeAccessLoss,
+  enforcedPermissionsSchema,
+  resolvePermissions,
+  type EnforcedPermissions,
+} from "../decisions/upkeep/accessLoss.ts";
+import { readAuthState } from "../upkeep/accessControl.ts";
+import { readRoster } from "../upkeep/quotaUsage.ts";
+import { readStateFile } from "../upkeep/upkeepState.ts";
+
+export const accessWatchIntervalMs = 10_000;
+
+/** Until the permissions were read once, a change would go unnoticed, so that is retried soon. */
+const firstReadRetryMs = 1000;
+
+const etcdCallTimeoutMs = 5000;
+
+const serialsSchema = z.array(z.string()).optional();
+const permissionsSchema = enforcedPermissionsSchema.optional();
+
+/** The first look after a boot or an upgrade disconnects no client: it only takes note. */
+export async function watchAccess(
+  machine: Machine,
+  setPauseMs: (ms: number) => void,
+): Promise<void> {
+  const { config } = await loadCachedApprovedState(machine);
+  const before = await readStateFile(paths.enforcedPermissions, permissionsSchema, undefined);
+  // A revocation must not wait for the permissions, which need a quorum.
+  const [read] = await Promise.allSettled([readPermissions(machine, config, before)]);
+  const now = read.status === "fulfilled" ? read.value : before;
+  const serials = parseRevocationList(await readFile(paths.pkiFiles.revoked));
+  const known = new Set(
+    (await readStateFile(paths.enforcedRevocations, serialsSchema, undefined)) ?? serials,
+  );
+  let loss = before && now && now !== before ? describeAccessLoss(before, now) : undefined;
+  if (serials.some((serial) => !known.has(serial))) loss = "a certificate was revoked";
+  if (loss !== undefined) await endOpenConnections(machine, config, loss);
+  await writeFileDurably(paths.enforcedRevocations, JSON.stringify(serials));
+  if (now !== before) await writeFileDurably(paths.enforcedPermissions, JSON.stringify(now));
+  // Members look at the same moments, or a client that moves to another would be cut off again.
+  const pauseMs = accessWatchIntervalMs - (Date.now() % accessWatchIntervalMs);
+  setPauseMs(now === undefined ? firstReadRetryMs : pauseMs);
+  if (read.status === "rejected") throw read.reason;
+}
+
+/**
+ * Reads what this member's etcd enforces; returns `before` if that is unchanged, or is changing now.
+ * Each auth call is an entry in raft's log, which costs an upload, so none is made without a reason.
+ */
+async function readPermissions(
+  machine: Machine,
+  config: MemberConfig,
+  before: EnforcedPermissions | undefined,
+): Promise<EnforcedPermissions | undefined> {
+  if (typeof before === "object") {
+    if ((await readAuthRevision(config.address)) === before.revision) return before;
+  } else if (!(await loadCachedWantedAccess(machine, config)).enabled) {
+    return "off";
+  }
+  return withEtcdClient(config.address, etcdCallTimeoutMs, async ({ access }) => {
+    const { enabled, revision } = await queryAuthStatus(access);
+    if (!enabled) return "off";
+    const state = await readAuthState(access, { enabled }, enabled);
+    const isStable = (await queryAuthStatus(access)).revision === revision;
+    return isStable ? resolvePermissions(state, revision) : before;
+  });
+}
+
+/** After a failure, `status` names the restart, until a later attempt or that restart has helped. */
+async function endOpenConnections(
+  machine: Machine,
+  config: MemberConfig,
+  because: string,
+): Promise<void> {
+  const pid = String((await new EtcdServiceWatch().look()).pid);
+  try {
+    await disconnectClientsOrThrow(config.address, await readRoster(machine, config));
+    const text = `closed the clients' connections, because ${because}`;
+    logLine(text);
+    recordEvent("change", text);
+  } catch (error) {
+    const hasRestarted = ((await readFileIfExists(paths.failedDisconnect)) ?? pid) !== pid;
+    if (!hasRestarted) {
+      await writeFileDurably(paths.failedDisconnect, pid);
+      throw error;
+    }
+  }
+  await rm(paths.failedDisconnect, { force: true });
+}
