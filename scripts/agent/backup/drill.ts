@@ -54,6 +54,8 @@ export interface RestoreDrillContext {
   readonly last: DrillResult | undefined;
   /** When a drill of this member last failed. */
   readonly failedAt: number | undefined;
+  /** Records a mismatch at once, because the rest of the drill may fail or be killed. */
+  readonly noteMismatch: () => Promise<void>;
   /** The position of the backup that an earlier drill has proven. */
   readonly provenRank: LogPosition | undefined;
 }
@@ -140,7 +142,7 @@ const describeOutvotedData = (member: string): CorruptBackup => ({
 });
 
 async function testRestoreBackup(
-  { machine, config, etcd, generation }: RestoreDrillContext,
+  { machine, config, etcd, generation, noteMismatch }: RestoreDrillContext,
   backup: BackupInfo,
 ): Promise<{ against: "live" | "recorded" | "revision"; isOutvoted: boolean }> {
   const { bytes } = await machine.bucket.head(backup.key);
@@ -158,14 +160,15 @@ async function testRestoreBackup(
     const file = join(folder, "backup.db");
     const dataDirectory = join(folder, "data");
     await fetchBackup(machine.bucket, backup, file, paths.etcdFolder);
+    let live: KeyCountAndHash | undefined;
     return checkDownloadedFile(file, backup.sha256, async () => {
       await rm(dataDirectory, { recursive: true, force: true });
       await restoreForDrill(backup, file, dataDirectory);
       const folders = { folder, dataDirectory, etcdFolder: paths.etcdFolder };
-      const live =
-        backup.rank.generation === generation
-          ? await queryLiveKeyHash(etcd, config, backup)
-          : undefined;
+      if (backup.rank.generation === generation) {
+        // A compaction before the second attempt must not hide the first one's mismatch.
+        live = (await queryLiveKeyHash(etcd, config, backup)) ?? live;
+      }
       const recorded = getRecordedKeyHash(await readBackupMetadata(machine.bucket, backup.key));
       const compactions = [live, recorded].map((each) => Number(each?.compactRevision ?? 0));
       const hashes = await inspectRestoredData(folders, async (readKeys) => [
@@ -177,6 +180,7 @@ async function testRestoreBackup(
         ["recorded", recorded],
       ]);
       if (problem === undefined) return { against, isOutvoted: false };
+      await noteMismatch();
       if (against === "live" && restored && (await isBackupOfMajority(etcd, backup, restored))) {
         return { against, isOutvoted: true };
       }

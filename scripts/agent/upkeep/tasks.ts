@@ -316,12 +316,17 @@ class UpkeepRun {
       this.#state = { ...this.#state, drill, drilled };
       await writeUpkeepState(this.#state);
     };
+    const noteMismatch = async (): Promise<void> => {
+      this.#remember({ drillTimes: drillTimes && { ...drillTimes, failedAt: Date.now() } });
+      this.#remember(await updateDrillTimes(view, this.#state));
+      await writeUpkeepState(this.#state);
+    };
     // Imported lazily, to keep the agent's memory small.
     const { drillBackupAndLog } = await import("../archive/drill.ts");
     const roster = view.members.map(({ name }) => name);
     const runDrill = (etcd: EtcdEndpoint): Promise<DrillResult> =>
       drillBackupAndLog(
-        { machine: this.#machine, config, etcd, generation, ...earlier },
+        { machine: this.#machine, config, etcd, generation, noteMismatch, ...earlier },
         roster,
         keep,
       );

@@ -94,6 +94,8 @@ export function compareRestoredKeys(
 ): KeyComparison {
   for (const [against, expected] of expectations) {
     if (expected?.compactRevision === restored.compactRevision) {
+      // Without a live key, etcd's hash also depends on the rows that a compaction deletes.
+      if (expected.keys + restored.keys === 0 && expected.hash !== restored.hash) continue;
       const problems = [
         ...(expected.keys === restored.keys
           ? []

@@ -75,7 +75,8 @@ export function trackDrillTimes(
   member: string,
   now: number,
 ): DrillTimes {
-  const failedAt = drill && !hasDrillPassed(drill) ? drill.at : before?.failedAt;
+  const failedAt =
+    drill && !hasDrillPassed(drill) ? Math.max(drill.at, before?.failedAt ?? 0) : before?.failedAt;
   const provenAt =
     drill && findDrillProof(drill, { member, failedAt }) ? drill.at : before?.provenAt;
   return {

@@ -136,7 +136,9 @@ export function chooseDefragAction(facts: DefragFacts): DefragAction {
     return skipDefrag("this member has not led for a day yet");
   }
   // A successor with an oversized file would have to hand over again.
-  const successor = sortFollowersFirst(members).find(({ name }) => !(name in facts.oversized));
+  const fit = sortFollowersFirst(members).filter(({ name }) => !(name in facts.oversized));
+  // Further hand-overs go round the followers, because one whose agent is stopped defragments no file.
+  const successor = fit[Math.floor((facts.defragmentedAt[self] ?? 0) / minLeadMs) % fit.length];
   return successor === undefined
     ? skipDefrag("no follower is defragmented yet")
     : { kind: "handOver", to: successor.name };

@@ -232,6 +232,34 @@ for (const [name, { size, settings, result, prepare }] of Object.entries(situati
   });
 }
 
+it("a good backup of an empty keyspace passes, whatever etcd has cached at a compaction", async (context) => {
+  const { client, write, compact, backUp, drill } = await createCluster(context, 1);
+  await compact(await write());
+  await client.delete().all();
+  await compact(String((await backUp()).revision));
+  await write();
+  assert.deepEqual((await drill()).corrupt, []);
+});
+
+it("a recorded hash does not override the live mismatch of a drill that broke off", async (context) => {
+  const { cluster, write, compact, backUp, changeValue, drill } = await createCluster(context, 1);
+  const { cloud } = cluster;
+  const key = changeValue(await backUp());
+  const [, hash = ""] = /the hash (\d+)/.exec((await drill()).corrupt[0]?.reason ?? "") ?? [];
+  cloud.objectMetadata.set(key, { ...cloud.objectMetadata.get(key), hash });
+  cluster.forget("m1");
+  rmSync(join(cluster.root("m1"), "var/lib/etcd/upkeep/drills.json"));
+  // S3 fails when the drill turns to an older backup.
+  cloud.asked = (asked) => {
+    if (asked.endsWith(".db") && asked !== key) cloud.storeIsDown = true;
+  };
+  assert.ok("drill" in (await cluster.upkeep("m1")).problems);
+  [cloud.asked, cloud.storeIsDown] = [undefined, false];
+  await compact(await write());
+  assert.equal((await drill()).against, "recorded");
+  assert.deepEqual([...cloud.tags.keys()], []);
+});
+
 it("status says after a week without a proof that backups do not expire, also after a reboot", async (context) => {
   const { cluster, drill } = await createCluster(context, 1);
   const readNoticeAt = async (hours: number) => {

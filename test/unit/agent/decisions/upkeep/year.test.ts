@@ -92,10 +92,16 @@ it.each([3, 5])(
   "with one of %d agents stopped, bursts move the leader at most once a day",
   (size) => {
     const year = simulateYear(bursts, { size, stoppedAgent: "m1" });
-    expect(year.routineMoves.length).toBeGreaterThan(1);
+    expect(Math.min(...year.defragmentations)).toBeGreaterThan(0);
     expectOneMoveADayAtMost(year);
   },
 );
+
+it("a stopped agent does not keep the leader's file from shrinking", () => {
+  const load = { liveBytes: (time: number) => (time < day ? gibibyte : 1e6) };
+  const { days } = simulateYear(load, { size: 3, stoppedAgent: "m1", reboots: false, days: 6 });
+  expect(days.at(-1)?.largestFile).toBe(1e6);
+});
 
 it("drills replay long logs too", () => {
   const { drilledAges } = simulateYear(steadyLoads.Patroni, { size: 3, reboots: false });

@@ -167,6 +167,7 @@ export function simulateYear(load: Load, scenario: Scenario) {
     if (plan.planBackup(facts, history) !== undefined) takeBackup(own);
     const action = plan.planDefragmentation(facts, history);
     if (action.kind === "handOver") {
+      Object.assign(history.defragmentedAt, { [own.name]: now });
       seen.routineMoves.push(time);
       elect(findMember(action.to));
     } else if (action.kind === "defragment") {
