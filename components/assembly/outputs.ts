@@ -29,8 +29,9 @@ export function collectClusterOutputs(
   monitoring: ClusterMonitoring | undefined,
 ) {
   const { options, etcdVersion } = context;
+  const alarmDays = options.monitoring.certificateDaysLeft;
   const client = authority.issueOperator();
-  bucket.recordCertificateExpiry("operator", client.endsAt);
+  bucket.recordCertificateExpiry("operator", client, alarmDays);
   const endpoints = {
     clientEndpoints: pulumi
       .all(nodes.identities.map(({ address }) => address))
@@ -40,7 +41,7 @@ export function collectClusterOutputs(
   };
   const buildGatewayConnection = (user: string): pulumi.Output<GatewayConnection> => {
     const { issued, login } = authority.issueGatewayClient(user);
-    bucket.recordCertificateExpiry(`gateway-${user}`, issued.endsAt);
+    bucket.recordCertificateExpiry(`gateway-${user}`, issued, alarmDays);
     return pulumi
       .all([buildEtcdConnection(endpoints, issued), login])
       .apply(([connection, credentials]) => ({ ...connection, ...credentials }));
@@ -52,7 +53,7 @@ export function collectClusterOutputs(
   const cluster = { ...endpoints, keyArn: bucket.keyArn, tags: context.tags };
   const deliverConnections = createConnectionDelivery(context.name, cluster, context.inside);
   authority.forEachConsumer((consumer) => {
-    bucket.recordCertificateExpiry(`consumer-${consumer.name}`, consumer.issued.endsAt);
+    bucket.recordCertificateExpiry(`consumer-${consumer.name}`, consumer.issued, alarmDays);
     deliverConnections(consumer, gatewayConnections.get(consumer.name));
   });
   const roles = [

@@ -7,6 +7,7 @@ import * as aws from "../engine/aws.ts";
 import { requireMockedValue } from "../engine/mockedValues.ts";
 import type { HashedArtifactFile } from "../plan/machine/artifacts.ts";
 import { bucketKeys } from "../contract/names/storage.ts";
+import { formatExpiryMarker, formatUtcDay } from "../contract/stored/expiryMarker.ts";
 import { keyRecordResourceName } from "../contract/stored/runRecords.ts";
 import type { BucketOwner } from "../plan/policies/bucketDenials.ts";
 import { buildBackupBucketPolicy } from "../plan/policies/resourcePolicies.ts";
@@ -14,6 +15,7 @@ import { createPrivateBucket } from "./privateBucket.ts";
 import { waitForResources } from "../engine/order.ts";
 import { buildBucketLifecycleRules } from "../plan/bucketLifecycle.ts";
 import type { ExtraTags, InputTags } from "./tags.ts";
+import type { IssuedCertificateWithKeys } from "./tlsAuthority.ts";
 import { constructLateChild } from "../engine/lateResource.ts";
 
 export interface BucketResourcesArgs {
@@ -137,16 +139,26 @@ export class BucketResources {
 
   /**
    * Stores a marker with a client certificate's expiry date, so that the members' certificate alarm
-   * covers it.
+   * covers it and those that it has replaced.
    */
-  recordCertificateExpiry(client: string, endsAt: pulumi.Output<string>): void {
-    const time = requireMockedValue(endsAt).apply((text) =>
-      new Date(text).toISOString().slice(0, 10),
-    );
+  recordCertificateExpiry(
+    client: string,
+    { endsAt, readReplaced }: IssuedCertificateWithKeys,
+    alarmDays: number,
+  ): void {
+    const key = requireMockedValue(endsAt).apply(async (time) => {
+      const { days, needsReminder } = await readReplaced();
+      return formatExpiryMarker({
+        name: client,
+        day: formatUtcDay(time),
+        replacedDays: days,
+        remindWithinDays: needsReminder ? alarmDays : undefined,
+      });
+    });
     this.store(
       `expiry-${client}`,
       {
-        key: pulumi.interpolate`${bucketKeys.certificates}${time}/${client}`,
+        key,
         contentType: "text/plain",
         content: pulumi.interpolate`The certificate of ${client} expires at ${endsAt}.\n`,
       },

@@ -17,6 +17,14 @@ import {
   type ClientLedger,
   type LedgerCertificate,
 } from "../plan/changes/revocation.ts";
+import {
+  describeRenewals,
+  listReplacedDays,
+  needsReminder,
+  updateLedgerCertificates,
+  type ClientParameters,
+  type CurrentCertificate,
+} from "../plan/changes/renewals.ts";
 import { buildLostRecordProblem } from "../plan/changes/runRecords.ts";
 import type { CaHierarchy } from "./certificateAuthorities.ts";
 import type { KeyRecordReader } from "../guards/keyRecord.ts";
@@ -30,6 +38,7 @@ export interface ClientLedgerArgs {
   revokedClientKeys: Readonly<Record<string, number>>;
   /** Whether another record shows that an earlier run has stored the ledger. */
   hasLedger?: pulumi.Input<boolean>;
+  getParameterName: (client: string) => string | undefined;
 }
 
 export class ClientLedgerStore {
@@ -47,14 +56,20 @@ export class ClientLedgerStore {
   private readonly before: pulumi.Output<ClientLedger>;
   private readonly stored: Promise<void>;
   private trustedRoots: CaHierarchy["roots"] = [];
-  private readonly issued: pulumi.Output<LedgerCertificate>[] = [];
+  private readonly issued: pulumi.Output<CurrentCertificate>[] = [];
   private readonly keyOwners: ClientLedger["keyOwners"] = [];
   private trustedCas: CaHierarchy["trusted"] = [];
   private isClosed = false;
+  /** The clients at the time when the ledger was closed. */
+  private clients: ClientParameters = new Map();
+  private readonly getParameterName: ClientLedgerArgs["getParameterName"];
+  private readonly parent: pulumi.Resource;
 
   constructor(name: string, args: ClientLedgerArgs, parent: pulumi.Resource) {
     const { revokedClientKeys: revokedKeys, allowed, hasLedger = false } = args;
     const store = new RunStateStore("Issued", `${name}-issued`, clientLedgerSchema, parent);
+    this.getParameterName = args.getParameterName;
+    this.parent = parent;
     this.readStored = () => store.readPrevious();
     this.checkPrevious = async (isExpected) => {
       const previous = await store.readPrevious();
@@ -98,6 +113,33 @@ export class ClientLedgerStore {
     return [...new Set(this.keyOwners.map(([, client]) => client))];
   }
 
+  /** What a certificate of this run has replaced, and whether the alarm must remind of that. */
+  async readReplaced(
+    certificate: pulumi.Output<CurrentCertificate>,
+  ): Promise<{ days: string[]; needsReminder: boolean }> {
+    const known = await resolveIfKnown({ current: certificate, ledger: this.closed });
+    if (known === undefined) return { days: [], needsReminder: false };
+    const { current, ledger } = known;
+    return {
+      days: listReplacedDays(current, ledger.certificates, await this.readTrustedCaPems()),
+      needsReminder: needsReminder(current.client, this.clients),
+    };
+  }
+
+  /** Leaves out a CA that is only planned, which cannot have signed an earlier certificate. */
+  private async readTrustedCaPems(): Promise<string[]> {
+    const cas = [...this.trustedRoots, ...this.trustedCas];
+    const pems = await Promise.all(cas.map(({ certificatePem }) => resolveIfKnown(certificatePem)));
+    return pems.filter((pem) => pem !== undefined);
+  }
+
+  /** The certificates of earlier runs, even those that have long expired. */
+  private async readRecordedCertificates(): Promise<LedgerCertificate[]> {
+    const stored = await this.readStored();
+    const inBucket = await this.keyRecord?.readFor(stored);
+    return mergeLedgers(stored ?? clientLedgerSchema.parse({}), inBucket).certificates;
+  }
+
   /** Renders the key record once the ledger is stored, so that it is never ahead of the state. */
   renderKeyRecord(
     run: pulumi.Output<Parameters<typeof updateKeyRecord>[2]>,
@@ -124,7 +166,7 @@ export class ClientLedgerStore {
   /** Adds a certificate of this run, and the resource names of the client's keys. */
   recordCertificate(
     client: string,
-    certificate: pulumi.Output<LedgerCertificate>,
+    certificate: pulumi.Output<CurrentCertificate>,
     keyResources: readonly string[],
   ): void {
     if (this.isClosed) {
@@ -163,9 +205,15 @@ export class ClientLedgerStore {
     const firstRoot =
       before.firstRoot ?? (await resolveIfKnown(this.trustedRoots[0]?.certificatePem ?? ""));
     this.isClosed = true;
+    this.clients = new Map(this.listClients().map((each) => [each, this.getParameterName(each)]));
     const issued = await Promise.all(this.issued.map((each) => resolveIfKnown(each)));
-    const all = [...before.certificates, ...issued.filter((each) => each !== undefined)];
-    const certificates = pruneCertificates(all, Date.now());
+    const current = issued.filter((each) => each !== undefined);
+    const recorded = await this.readRecordedCertificates();
+    const certificates = updateLedgerCertificates(recorded, current, Date.now());
+    const trustedCaPems = await this.readTrustedCaPems();
+    const facts = { current, recorded, trustedCaPems, clients: this.clients };
+    const message = describeRenewals(facts, Date.now());
+    if (message !== undefined) await pulumi.log.info(message, this.parent);
     const authorities = await updateAuthorities(before.authorities, this.trustedCas);
     const roots = await updateAuthorities(before.roots, this.trustedRoots);
     return { ...before, certificates, authorities, roots, keyOwners: this.keyOwners, firstRoot };

@@ -67,6 +67,8 @@ export interface IssuedCertificateWithKeys extends IssuedCertificate {
   privateKeyPems: ReadonlyMap<CaGeneration, pulumi.Output<string>>;
   /** When the certificate expires, in RFC 3339. */
   endsAt: pulumi.Output<string>;
+  /** The last days of the client's earlier certificates that are not revoked. */
+  readReplaced: () => Promise<{ days: string[]; needsReminder: boolean }>;
 }
 
 export interface CertificateRequest {
@@ -148,7 +150,9 @@ export class CertificateIssuer {
     const roots = parseCaRotationOrThrow(args.roots);
     this.signer = { root: roots.signer, ca: authorities.signer };
     this.trusted = roots.trusted.flatMap((root) => authorities.trusted.map((ca) => ({ root, ca })));
-    this.ledger = new ClientLedgerStore(name, args, parent);
+    const getParameterName = (client: string): string | undefined =>
+      this.consumers.get(client)?.options.parameterName;
+    this.ledger = new ClientLedgerStore(name, { ...args, getParameterName }, parent);
     const createKey = this.createKey.bind(this);
     const shared = { clusterName: args.clusterName, roots, authorities, name, parent, createKey };
     const client = createCaHierarchy("client", shared);
@@ -342,8 +346,9 @@ export class CertificateIssuer {
       },
       { parent: this.parent },
     );
+    const { validityDays } = lifetime;
+    const entry = pulumi.output({ client: commonName, key: keyNumber, endsAt, pem, validityDays });
     if (client !== undefined) {
-      const entry = pulumi.output({ client: commonName, key: keyNumber, endsAt, pem });
       this.ledger.recordCertificate(commonName, entry, this.trusted.map(formatName));
     }
     const chain = leafOnly ? pem : pulumi.concat(pem, authority.certificatePem);
@@ -351,6 +356,7 @@ export class CertificateIssuer {
       certificatePem: client === undefined ? chain : this.ledger.waitUntilStored(chain),
       privateKeyPem: pulumi.secret(key.privateKeyPemPkcs8),
       endsAt,
+      readReplaced: () => this.ledger.readReplaced(entry),
       privateKeyPems: new Map(
         [...keys].map(([generation, each]) => [generation, pulumi.secret(each.privateKeyPemPkcs8)]),
       ),

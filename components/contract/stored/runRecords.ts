@@ -152,7 +152,7 @@ const ledgerAuthoritiesSchema = z
 
 /** `Issued`: the ledger of the clients' certificates. */
 export const clientLedgerSchema = z.object({
-  /** The clients' unexpired certificates. `key` counts a client's keys, from 1. */
+  /** The clients' unexpired or last replaced certificates. `key` counts a client's keys, from 1. */
   certificates: z
     .array(z.object({ client: z.string(), key: z.number(), endsAt: z.string(), pem: z.string() }))
     .default([]),

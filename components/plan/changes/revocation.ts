@@ -23,13 +23,14 @@ export function countRevokedKeys(revokedKeys: ClientLedger["revokedKeys"], clien
   return Object.hasOwn(revokedKeys, client) ? (revokedKeys[client] ?? 0) : 0;
 }
 
-/** Drops duplicates and long-expired certificates, and keeps the order of the rest. */
+/** Drops duplicates and long-expired certificates that are not needed, and keeps the order of the rest. */
 export function pruneCertificates(
   certificates: readonly LedgerCertificate[],
   now: number,
+  isNeeded: (certificate: LedgerCertificate) => boolean = () => false,
 ): LedgerCertificate[] {
   return [...new Map(certificates.map((each) => [each.pem, each])).values()].filter(
-    ({ endsAt }) => Date.parse(endsAt) + expiryGraceMs > now,
+    (each) => Date.parse(each.endsAt) + expiryGraceMs > now || isNeeded(each),
   );
 }
 

@@ -229,7 +229,7 @@ export function defineBackupAlarms({ monitoring, backup }: AlarmSettings): Alarm
       key: "certificate-ending",
       severity: AlarmSeverity.warning,
       meaning:
-        "A member's or a client's certificate expires soon. Once it has expired, its owner cannot connect.",
+        "A member's or a client's certificate expires soon. Once it has expired, its owner cannot connect. A client's certificate that has been replaced raises this alarm twice, for up to a day: nothing is wrong if the client has the new one.",
       action:
         "`etcd-cluster status` names the certificate. `pulumi up` renews every certificate that expires within `certificateRenewalDays`, without restarting etcd; then give the clients their new ones. If an authority's certificate is the one expiring, follow docs/runbooks/certificates.md#rotate-a-certificate-authority.",
       metric: "certificateDaysLeft",

@@ -4,30 +4,51 @@
  */
 
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
+import {
+  parseExpiryMarkers,
+  type ExpiryMarker,
+} from "../../../components/contract/stored/expiryMarker.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 
 /** How long the listing is cached; the expiry alarm clears up to this long after a renewal. */
 const expiryCacheTtlMs = 600_000;
+const dayMs = 86_400_000;
 
-let cachedEarliestExpiry: { readonly at: number; readonly end: number | undefined } | undefined;
+let cachedListing: { readonly at: number; readonly markers: ExpiryMarker[] } | undefined;
 
-/** The earliest expiry in ms since 1970; undefined without certificates or a successful listing. */
+/**
+ * No member can tell whether a client has its renewed certificate, so the replaced one counts only
+ * twice, for a day: with 28 and 7 days left, if the threshold is 30. A threshold below three days
+ * has no room for that and a pause, so each reminder takes a third of it.
+ */
+function isReminderDue(leftMs: number, thresholdDays: number): boolean {
+  const lengthMs = Math.min(dayMs, (thresholdDays * dayMs) / 3);
+  const first = Math.max(2, Math.floor(thresholdDays) - 2);
+  return [first, Math.floor(first / 4)].includes(Math.floor(leftMs / lengthMs));
+}
+
+/** The earliest expiry that counts at `now`, in ms since 1970; undefined without certificates. */
+export function findClientCertificateExpiry(
+  markers: readonly ExpiryMarker[],
+  now: number,
+): number | undefined {
+  const ends = markers.flatMap(({ day, replacedDays, remindWithinDays: within }) => [
+    Date.parse(day),
+    ...replacedDays
+      .map((each) => Date.parse(each))
+      .filter((end) => within !== undefined && isReminderDue(end - now, within)),
+  ]);
+  return ends.length === 0 ? undefined : Math.min(...ends);
+}
+
+/** Uses the last successful listing while the bucket cannot be read. */
 export async function readClientCertificateExpiry(
   bucket: Pick<Bucket, "keys">,
+  now: number,
 ): Promise<number | undefined> {
-  if (
-    cachedEarliestExpiry === undefined ||
-    performance.now() - cachedEarliestExpiry.at > expiryCacheTtlMs
-  ) {
+  if (cachedListing === undefined || performance.now() - cachedListing.at > expiryCacheTtlMs) {
     const keys = await bucket.keys(bucketKeys.certificates).catch(() => undefined);
-    if (keys === undefined) return cachedEarliestExpiry?.end;
-    const ends = keys
-      .map((key) => Date.parse(key.slice(bucketKeys.certificates.length).split("/")[0] ?? ""))
-      .filter(Number.isFinite);
-    cachedEarliestExpiry = {
-      at: performance.now(),
-      end: ends.length === 0 ? undefined : Math.min(...ends),
-    };
+    if (keys) cachedListing = { at: performance.now(), markers: parseExpiryMarkers(keys) };
   }
-  return cachedEarliestExpiry.end;
+  return findClientCertificateExpiry(cachedListing?.markers ?? [], now);
 }

@@ -176,7 +176,7 @@ const dayMs = 86_400_000;
 async function certificateDaysLeft({ bucket }: Machine, now: number): Promise<number | undefined> {
   const [own, clients = Infinity] = await Promise.all([
     readEarliestCertificateExpiry(),
-    readClientCertificateExpiry(bucket),
+    readClientCertificateExpiry(bucket, now),
   ]);
   return own === undefined ? undefined : Math.floor((Math.min(own, clients) - now) / dayMs);
 }

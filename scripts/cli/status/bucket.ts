@@ -14,6 +14,7 @@ import {
 import { getAwsClientConfig } from "../aws/credentials.ts";
 import { getProxyAgents } from "../aws/proxyAgent.ts";
 import { requireBackupBucket, type ClusterStackOutputs } from "../stack/outputs.ts";
+import { listReplacedCertificates, type ReplacedCertificate } from "./certificates.ts";
 import { readPossibleDataLoss, type PossibleDataLoss } from "./dataLoss.ts";
 
 /** The period that `restore --at` accepts, in epoch milliseconds. The log archive may have gaps. */
@@ -22,7 +23,8 @@ export interface RestorablePeriod {
   readonly latest: number;
 }
 
-type BucketFact = "withoutQuorum" | "lastBackupAt" | "restorable" | "possibleDataLoss";
+type BucketFact =
+  "withoutQuorum" | "lastBackupAt" | "restorable" | "possibleDataLoss" | "replacedCertificates";
 
 /** The cluster's status according to its bucket, or the error that prevented reading it. */
 export type BackupBucketStatus =
@@ -35,6 +37,8 @@ export type BackupBucketStatus =
       readonly restorable: RestorablePeriod | null;
       /** The last week's automatic steps that may have lost acknowledged writes, newest first. */
       readonly possibleDataLoss: readonly PossibleDataLoss[];
+      /** Clients' certificates that are renewed but still trusted; absent if there are none. */
+      readonly replacedCertificates?: readonly ReplacedCertificate[];
       /** Why a fact could not be read. Its field is then null, or an incomplete list. */
       readonly unknown?: Readonly<Partial<Record<BucketFact, string>>>;
     }
@@ -89,11 +93,19 @@ export async function readBucketStatus(stack: ClusterStackOutputs): Promise<Back
       );
       return findRestorablePeriod(backups, (await Promise.all(ends)).flat());
     });
-    const [[newest] = [], restorable = null, possibleDataLoss = []] = await Promise.all([
-      listing.catch(markUnknown("lastBackupAt")),
-      period.catch(markUnknown("restorable")),
-      readPossibleDataLoss(client, bucket, record).catch(markUnknown("possibleDataLoss")),
-    ]);
+    const replaced = listBucketObjects(client, bucket, bucketKeys.certificates).then((markers) =>
+      listReplacedCertificates(
+        markers.map(({ Key = "" }) => Key),
+        Date.now(),
+      ),
+    );
+    const [[newest] = [], restorable = null, possibleDataLoss = [], replacedCertificates = []] =
+      await Promise.all([
+        listing.catch(markUnknown("lastBackupAt")),
+        period.catch(markUnknown("restorable")),
+        readPossibleDataLoss(client, bucket, record).catch(markUnknown("possibleDataLoss")),
+        replaced.catch(markUnknown("replacedCertificates")),
+      ]);
     const withoutQuorum = (await Promise.all(reports)).flat();
     return {
       generation,
@@ -102,6 +114,7 @@ export async function readBucketStatus(stack: ClusterStackOutputs): Promise<Back
       withoutQuorum,
       lastBackupAt: newest === undefined ? null : Date.parse(newest.takenAt),
       possibleDataLoss,
+      ...(replacedCertificates.length === 0 ? {} : { replacedCertificates }),
       ...(Object.keys(unknown).length === 0 ? {} : { unknown }),
     };
   } catch (error) {

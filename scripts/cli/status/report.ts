@@ -7,7 +7,7 @@ import {
   type SuggestedCommand,
 } from "./advice.ts";
 import type { BackupBucketStatus } from "./bucket.ts";
-import { formatCertificateExpiry } from "./certificates.ts";
+import { describeReplacedCertificates, formatCertificateExpiry } from "./certificates.ts";
 import type {
   ClusterDiagnosis,
   MemberStatusWithInstance,
@@ -109,6 +109,13 @@ function describePossibleDataLoss({ bucket }: ClusterStatusFacts, verbose: boole
         `possible data loss at ${formatUtcSecond(at)}: ${what}. May be missing: ${missing}.`,
     )
     .map((note) => (verbose ? note : shortenHashes(note)));
+}
+
+function describeRenewals({ bucket }: ClusterStatusFacts, verbose: boolean): string[] {
+  if (bucket === undefined || "problem" in bucket) return [];
+  const problem = bucket.unknown?.replacedCertificates;
+  if (problem !== undefined) return [`replaced certificates: not known: ${problem}`];
+  return describeReplacedCertificates(bucket.replacedCertificates ?? [], verbose);
 }
 
 function describeBucketStatus({ members, bucket }: ClusterStatusFacts, now: number): string[] {
@@ -216,6 +223,7 @@ export function formatStatusDetails(
     ...describeBucketStatus(findings, now),
     ...(deletionProtection === undefined ? [] : [`deletion protection is ${protection}`]),
     ...(expiry === undefined ? [] : [formatCertificateExpiry(expiry, now)]),
+    ...describeRenewals(findings, verbose),
   ];
   const steps = ["Next:", ...next.map(({ command, why }) => `  ${command}\n      ${why}`)];
   return [

@@ -37,6 +37,13 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
       reason: "their texts say what the agents do",
     },
     {
+      op: "update",
+      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
+      names: /-certificate-ending$/,
+      only: ["alarmDescription"],
+      reason: "its text explains the reminders of a replaced certificate",
+    },
+    {
       op: "replace",
       type: "command:remote:Command",
       names: /^etcd-resize$/,

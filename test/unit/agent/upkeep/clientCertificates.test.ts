@@ -6,7 +6,9 @@ it("takes the first day, lists every ten minutes, and keeps its answer while the
   const keys = jest.fn<Promise<string[]>, [string]>();
   const at = async (minutes: number) => {
     jest.spyOn(performance, "now").mockReturnValue(minutes * 60_000);
-    return new Date((await readClientCertificateExpiry({ keys })) ?? 0).toISOString().slice(0, 10);
+    return new Date((await readClientCertificateExpiry({ keys }, 0)) ?? 0)
+      .toISOString()
+      .slice(0, 10);
   };
   keys.mockResolvedValueOnce([
     "certificates/2031-05-01/operator",

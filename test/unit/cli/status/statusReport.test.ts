@@ -371,13 +371,13 @@ test("the volume in use and the facts that are not known are named", async () =>
 });
 
 /** A bucket with a month of backups, whose listings all begin with an empty page. */
-function fillBucket(failingPrefix = "none"): void {
+function fillBucket(failingPrefix = "none", moreKeys: readonly string[] = []): void {
   const position = (day: string) => `g000001-t0000000002-i${day.padStart(16, "0")}`;
   const keys = ["01", "29"].flatMap((day) => [
     `backups/m1/${position(day)}-r${"1".repeat(16)}-202601${day}T000000Z-${"a".repeat(64)}.db`,
     `journal/m1/${position(day)}-n1-202601${day}T000000000Z-abc.log`,
   ]);
-  keys.push(buildLossNoticeKey({ member: "m1", at: Date.now(), generation: 1 }));
+  keys.push(buildLossNoticeKey({ member: "m1", at: Date.now(), generation: 1 }), ...moreKeys);
   const record = { clusterUid: randomUUID(), generation: 1, source: { kind: "new" } };
   shell.replies.set("GET", ({ url = "" }) => {
     const { searchParams } = new URL(url, "http://s3");
@@ -403,6 +403,26 @@ test("an empty, truncated page does not end a listing", async () => {
   const { text } = await showStatus();
   assert.match(text, wholeMonth);
   assert.match(text, /^possible data loss at /m);
+});
+
+test("replaced certificates get one note until they expire, and leave the exit code", async () => {
+  deploy(healthy);
+  shell.results.set("DescribeAlarms", alarm("OK"));
+  fillBucket("none", [
+    "certificates/3001-01-01/consumer-a/replaces/2999-01-01_2999-02-01_2999-03-01",
+    "certificates/3001-01-01/consumer-b/replaces/2000-01-01_3000-01-01/remind/30",
+    "certificates/3001-01-01/operator/replaces/2999-01-01",
+  ]);
+  const { result, text } = await showStatus();
+  assert.equal(result, 0);
+  assert.deepEqual(text.replaceAll("\n  ", " ").match(/^replaced.*/gm), [
+    "replaced certificates, still trusted: consumer-b until 3000-01-01; consumer-a, operator until 2999-01-01; consumer-a until 2999-02-01; 1 more with --verbose",
+  ]);
+  assert.match((await showStatus(true)).text, /; consumer-a until 2999-03-01$/m);
+  fillBucket("none", ["certificates/3001-01-01/operator/replaces/2000-01-01/remind/30"]);
+  assert.doesNotMatch((await showStatus()).text, /^replaced/m);
+  fillBucket("certificates/");
+  assert.match((await showStatus()).text, /^replaced certificates: not known: slow$/m);
 });
 
 test("a listing that times out hides no other fact of the bucket", async () => {
