@@ -2,9 +2,10 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { LineLogger } from "../toolchain/progress.ts";
+import { findLabCluster, type ClusterChoice } from "./fault/cluster.ts";
 import { type FaultKind, getFaultEffect } from "./fault/faultKind.ts";
 import { faultKinds } from "./fault/kinds.ts";
-import { findLeaderName, locateMembers, selectMembers, readStackMembers } from "./fault/members.ts";
+import { findLeaderName, locateMembers, selectMembers } from "./fault/members.ts";
 
 /** The KIND, MEMBER, SECONDS and HOW variables of `make fault`. */
 export interface FaultRequest {
@@ -46,6 +47,7 @@ export function formatFaultUsage(): string {
     ),
     "",
     "Without MEMBER the fault hits a follower, and `heal` applies to all members. A lasting fault ends after SECONDS (60), or with Ctrl-C.",
+    "It hits the checkout's cluster, or else the lab's only one. PROGRAM=<folder> and STACK=<name> choose another in the lab.",
     "Watch with: etcd-cluster status --watch, etcd-cluster verify, etcd-cluster logs",
   ].join("\n");
 }
@@ -53,7 +55,7 @@ export function formatFaultUsage(): string {
 /** Injects a fault, and prints what broke, how the cluster should react and how to watch it. */
 export async function runMakeFault(
   environment: Record<string, string>,
-  request: FaultRequest,
+  request: FaultRequest & ClusterChoice,
   log: LineLogger,
 ): Promise<void> {
   const kind = request.kind === undefined ? undefined : faultKinds[request.kind];
@@ -64,16 +66,17 @@ export async function runMakeFault(
   }
   const seconds = parseFaultSeconds(request.seconds);
   const { expect } = getFaultEffect(kind.variants, request.how);
-  const all = await locateMembers(await readStackMembers(environment));
+  const { members: declared, region, stack, folder } = await findLabCluster(environment, request);
+  const all = await locateMembers(declared);
   const selector = request.member ?? (request.kind === "heal" ? "all" : "follower");
   const members = selectMembers(selector, all, await findLeaderName(all));
-  const region = environment["AWS_REGION"] ?? "";
   const given = request.seconds === undefined ? undefined : seconds;
   const endFault = await kind.act({
     members,
     all,
     region,
-    environment,
+    environment: { ...environment, PULUMI_STACK: stack },
+    folder,
     how: request.how,
     seconds: given,
     log,

@@ -85,7 +85,7 @@ const commandHandlers: Record<string, () => Promise<void>> = {
     // Without KIND, `make fault` only lists the kinds, which needs no running lab.
     await runMakeFault(
       request.kind === undefined ? {} : await requireLabEnvironment(),
-      request,
+      { ...request, program: programFolder || undefined, stack: requestedStack || undefined },
       log,
     );
   },

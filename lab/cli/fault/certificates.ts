@@ -15,8 +15,9 @@ import { resolveMachinePath, type LabMember } from "./members.ts";
 export async function expireCertificates(
   members: readonly LabMember[],
   environment: Record<string, string>,
+  folder = ".",
 ): Promise<() => Promise<void>> {
-  const keys = await readStackPrivateKeys(environment);
+  const keys = await readStackPrivateKeys(environment, folder);
   const files: { path: string; valid: string; ended: string }[] = [];
   for (const member of members) {
     for (const name of ["server", "peer", "agent"]) {
@@ -37,10 +38,10 @@ export async function expireCertificates(
 }
 
 /** Reads all EC private keys from the stack's state, including the CAs' keys. */
-async function readStackPrivateKeys(env: Record<string, string>): Promise<string[]> {
+async function readStackPrivateKeys(env: Record<string, string>, cwd: string): Promise<string[]> {
   const args = ["stack", "export", "--show-secrets"];
   // Do not let execa throw: its error message would quote the output, which contains secrets.
-  const { stdout, stderr, failed } = await execa("pulumi", args, { env, reject: false });
+  const { stdout, stderr, failed } = await execa("pulumi", args, { env, cwd, reject: false });
   if (failed) throw new Error(`cannot read the stack's state: ${stderr}`);
   const keys = stdout.match(/-----BEGIN EC PRIVATE KEY-----.*?-----END EC PRIVATE KEY-----/g) ?? [];
   return [...new Set(keys.map((key) => key.replaceAll(/\\+n/g, "\n")))];

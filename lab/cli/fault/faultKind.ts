@@ -54,6 +54,8 @@ export interface FaultContext {
   readonly region: string;
   /** The environment for running `pulumi` on the cluster's stack. */
   readonly environment: Record<string, string>;
+  /** Where to run it; by default, in the current folder. */
+  readonly folder?: string;
   readonly how: string | undefined;
   /** The value of SECONDS=, if the user set it. */
   readonly seconds: number | undefined;

@@ -283,8 +283,8 @@ export const faultKinds: Readonly<Record<string, FaultKind>> = {
       "away",
       "the majority serves; the member says why it waits, and continues with valid certificates",
     ),
-    act: async ({ members, environment, log }) => {
-      const end = await expireCertificates(members, environment);
+    act: async ({ members, environment, folder, log }) => {
+      const end = await expireCertificates(members, environment, folder);
       log(`the certificates of ${formatMemberNames(members)} have expired`);
       return end;
     },

@@ -19,7 +19,7 @@ const stateResourceSchema = z.looseObject({
 
 const pendingOperationSchema = z.looseObject({ resource: stateResourceSchema, type: z.string() });
 
-const checkpointSchema = z.looseObject({
+export const checkpointSchema = z.looseObject({
   deployment: z.looseObject({
     resources: z.array(stateResourceSchema).optional(),
     pending_operations: z.array(pendingOperationSchema).optional(),

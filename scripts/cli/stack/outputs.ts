@@ -59,7 +59,7 @@ export function getClusterName({ members: [first] }: Pick<ClusterStackOutputs, "
   return first?.groupName.slice(0, -`-${first.name}`.length) ?? "";
 }
 
-function listMembersInState(cluster: ClusterStateResources): StackMember[] | undefined {
+export function listMembersInState(cluster: ClusterStateResources): StackMember[] | undefined {
   return stackOutputsSchema.shape.members.safeParse(deriveOutputsFromState(cluster)["members"])
     .data;
 }
