@@ -13,6 +13,7 @@ import { locateAgentBundle, resolveArtifact } from "../artifacts/machineFiles.ts
 import { buildPhysicalNames } from "../contract/names/names.ts";
 import { flattenSettings, omitSecrets, type FlatSettings } from "../plan/settings/flatten.ts";
 import { listMemoryWarnings } from "../plan/settings/memoryWarnings.ts";
+import { listAccessWarnings } from "../plan/settings/accessWarnings.ts";
 import { listUnusedSettingWarnings } from "../plan/settings/unused.ts";
 import { listAdminCidrWarnings } from "../plan/settings/validateAccess.ts";
 import { watchIgnoredConfig } from "../guards/ignoredConfig.ts";
@@ -85,6 +86,7 @@ export function createClusterContext(
   const { options } = checked;
   const agent = locateAgentBundle();
   for (const text of listUnusedSettingWarnings(checked.args)) void pulumi.log.warn(text, component);
+  for (const text of listAccessWarnings(options)) void pulumi.log.warn(text, component);
   for (const text of listMemoryWarnings(options)) void pulumi.log.warn(text, component);
   // Unit tests under Pulumi's mocks connect to nothing, so a placeholder address suits them.
   if (pulumi.runtime.getEngine() !== undefined) {

@@ -237,6 +237,11 @@ export async function runEtcdctlCommand(
       : [requireMember(stack, member).name];
   for (const host of candidates) {
     const code = await runEtcdctlOnMember(session, stack, host, call);
+    if (code === 0 && call.enablesAuth && stack.hasAccessControl !== true) {
+      printProgress(
+        "warning: the leader's agent turns authentication off again within about a minute, unless accessControl.enabled is true: set it in the program, and run `pulumi up`",
+      );
+    }
     if (code !== undefined) return code;
     if (session.refusals.findReasonForAll() !== undefined) break;
   }

@@ -24,6 +24,7 @@ export interface EtcdctlInvocation {
   readonly offlinePath: string | undefined;
   /** Whether this is a `defrag` of running members. */
   readonly defragments: boolean;
+  readonly enablesAuth: boolean;
   /** The program that `etcdctl lock` or `watch` runs. If there is one, `args` keeps its `--`. */
   readonly program: readonly string[];
 }
@@ -100,6 +101,7 @@ export function parseEtcdctlArguments(typed: readonly string[]): EtcdctlInvocati
     offlinePath: isOffline ? names[2] : getFlagValue("--data-dir"),
     defragments:
       is("defrag") && !is("del") && names.length === 1 && !wantsHelp && !has(/^--data-dir=/),
+    enablesAuth: is("auth", "enable") && !wantsHelp,
     program: program.map((at) => words[at] ?? ""),
   };
 }

@@ -27,6 +27,8 @@ export const stackOutputsSchema = z.object({
     .optional()
     .catch(undefined),
   deletionProtection: z.boolean().optional().catch(undefined),
+  /** Set if the last completed run had `accessControl.enabled`. Only the state tells. */
+  hasAccessControl: z.literal(true).optional().catch(undefined),
   caCertificate: z.string().optional().catch(undefined),
   issued: z.record(z.string(), z.string()).optional().catch(undefined),
   clientCertificate: z.string().optional().catch(undefined),

@@ -153,6 +153,7 @@ export function deriveOutputsFromState(cluster: ClusterStateResources): Record<s
     deletionProtection: cluster
       .filter(({ type }) => type === "aws:ebs/volume:Volume" || type === "aws:s3/bucket:Bucket")
       .every((each) => each["retainOnDelete"] === true),
+    ...(hasAccessControl(cluster) && { hasAccessControl: true }),
     caCertificate: readResourceProperty(authority[0], "caBundlePem") ?? deriveCaBundle(authority),
     issued: collectIssuedCertificates(authority),
     clientCertificate: operator?.certificate,
@@ -161,6 +162,14 @@ export function deriveOutputsFromState(cluster: ClusterStateResources): Record<s
       Object.entries(consumers).map(([name, pair]) => [name.slice("consumer-".length), pair]),
     ),
   };
+}
+
+function hasAccessControl(cluster: ClusterStateResources): boolean {
+  const record = readRunRecord(
+    cluster.find(({ type }) => type === buildComponentType("Transition")),
+  );
+  return z.object({ "accessControl.enabled": z.literal("true") }).safeParse(record["settings"])
+    .success;
 }
 
 /** Joins the self-signed certificates of the clients' intermediate CAs. */

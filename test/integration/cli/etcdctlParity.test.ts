@@ -118,6 +118,8 @@ interface Setup {
   /** Sends SIGINT once the output has this text. */
   readonly stopAt?: string;
   readonly env?: Record<string, string>;
+  /** What our command adds to stderr. */
+  readonly warning?: string;
 }
 
 /** Hides what differs between any two etcds or runs: ids, addresses, times, sizes and the log. */
@@ -225,7 +227,14 @@ const table: readonly (readonly [string, number, Setup?])[] = [
   ["user grant-role app reader", 0],
   ["user get app", 0],
   ["user list", 0],
-  ["auth enable", 0],
+  [
+    "auth enable",
+    0,
+    {
+      warning:
+        "warning: the leader's agent turns authentication off again within about a minute, unless accessControl.enabled is true: set it in the program, and run `pulumi up`\n",
+    },
+  ],
   ["get t", 1],
   ["get t --cert ../app.crt --key=../app.key", 0],
   ["auth status --user root", 0, { input: "pw\n" }],
@@ -244,7 +253,7 @@ describe("etcdctl and ours", () => {
     it(line, async () => {
       const [wanted, got] = await Promise.all([run(plain, line, setup), run(ours, line, setup)]);
       assert.equal(wanted.code, code, wanted.stderr);
-      assert.deepEqual(got, wanted);
+      assert.deepEqual(got, { ...wanted, stderr: wanted.stderr + (setup.warning ?? "") });
       assert.deepEqual(readdirSync(join(ends.folder, "member")), []);
     });
   }
