@@ -11,7 +11,7 @@ export interface ExpiryMarker {
   readonly name: string;
   /** The UTC day on which the certificate expires, as YYYY-MM-DD. */
   readonly day: string;
-  /** The same for the certificates that it has replaced, and that nobody has revoked. */
+  /** The same for the certificates that it has replaced, and that are not revoked. */
   readonly replacedDays: readonly string[];
   /** The alarm's threshold in days; undefined if the replaced certificates get no reminder. */
   readonly remindWithinDays: number | undefined;

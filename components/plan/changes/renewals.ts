@@ -92,7 +92,7 @@ export function describeRenewals(facts: RenewalFacts, now: number): string | und
     const [parameter, day] = [clients.get(each.client), formatUtcDay(replaced.endsAt)];
     const task =
       parameter === undefined
-        ? `deliver it${needsReminder(each.client, clients) ? "" : " to whoever has a copy"}`
+        ? `deliver it${needsReminder(each.client, clients) ? "" : " to each holder of a copy"}`
         : `the client must read ${parameter}${isForGateway ? ".gateway" : ""} again`;
     const deadline =
       Date.parse(replaced.endsAt) > now

@@ -32,7 +32,15 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
     {
       op: "update",
       type: "aws:cloudwatch/metricAlarm:MetricAlarm",
-      names: /-(leader-changes|db-near-quota)$/,
+      names: /-leader-changes$/,
+      only: ["alarmDescription", ...[0, 1, 2, 3].map((at) => `metricQueries[${at}].period`)],
+      reason:
+        "its text begins with the events; in an update, the provider also lists unset periods",
+    },
+    {
+      op: "update",
+      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
+      names: /-(db-near-quota)$/,
       only: ["alarmDescription"],
       reason: "their texts say what the agents do",
     },

@@ -143,7 +143,7 @@ test("the run names each renewed certificate and its deadline, once", async () =
     );
   expect(describeAfter(recorded)?.split("\n")).toEqual([
     "This run renews the certificates of these clients:",
-    "  operator: deliver it to whoever has a copy before 2031-01-01, when the old one expires",
+    "  operator: deliver it to each holder of a copy before 2031-01-01, when the old one expires",
     "  shop: deliver it now: the old one expired on 2030-06-15",
     "  till (gateway): the client must read /till/etcd.gateway again before 2031-01-01, when the old one expires",
     "  till: the client must read /till/etcd again before 2031-01-01, when the old one expires",
