@@ -40,9 +40,9 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
     {
       op: "update",
       type: "aws:cloudwatch/metricAlarm:MetricAlarm",
-      names: /-(db-near-quota)$/,
+      names: /-db-near-quota$/,
       only: ["alarmDescription"],
-      reason: "their texts say what the agents do",
+      reason: "its text says when it clears by itself",
     },
     {
       op: "update",
