@@ -23,10 +23,10 @@ if [ "${1:-}" = --debian ]; then
 else
   bash lab/cli/preflight.sh
 fi
-if ! command -v shellcheck >/dev/null || ! command -v flake8 >/dev/null; then
-  printf '== apt: shellcheck flake8\n'
+if ! command -v shellcheck >/dev/null || ! command -v flake8 >/dev/null || ! command -v jq >/dev/null; then
+  printf '== apt: shellcheck flake8 jq\n'
   apt-get update -qq
-  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends shellcheck flake8 >/dev/null
+  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends shellcheck flake8 jq >/dev/null
 fi
 if [ ! -x /usr/sbin/sshd ]; then
   # The tests of remote commands start an sshd of their own, on loopback. Installing it must not start the system's.

@@ -10,86 +10,31 @@ import { setPacketDrops } from "../../../lab/cli/fault/actions.ts";
 import { listLabMachines } from "../../../lab/cli/fault/members.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 import { waitFor } from "../../support/poll.ts";
-import { control, inside } from "../lab/support.ts";
+import { control } from "../lab/support.ts";
 import { example, type Body } from "./harness/example.ts";
 import type { ExampleStack } from "./harness/stack.ts";
+import { testRenewalAndRevocation } from "./patroni/certificates.ts";
+import {
+  ask,
+  leaderOf,
+  machineNamed,
+  outputSchema,
+  patronictl,
+  pidAt,
+  readPatroniLog,
+  rows,
+  sql,
+  whole,
+  type Outputs,
+  type Row,
+} from "./patroni/machines.ts";
 import { Writer, type SshSession } from "./patroni/writer.ts";
-
-const machinesSchema = z.array(
-  z.object({ name: z.string(), address: z.string(), instanceId: z.string() }),
-);
-/** What the test needs of the stack's outputs. */
-const outputSchema = z.object({
-  connectionString: z.string(),
-  password: z.string(),
-  machines: machinesSchema,
-  otherClusters: z.record(z.string(), z.object({ machines: machinesSchema })),
-  etcdMembers: z.array(z.object({ name: z.string(), address: z.string() })),
-});
-type Outputs = z.infer<typeof outputSchema>;
-
-/** A row of `patronictl list`. */
-const rowSchema = z.object({
-  Member: z.string(),
-  Role: z.string(),
-  State: z.string(),
-  TL: z.union([z.number(), z.literal("")]).optional(),
-});
-type Row = z.infer<typeof rowSchema>;
 
 /**
  * After its key has ended in etcd, the standbys compare what they have, and one of them is
  * promoted.
  */
 const raceSeconds = scaleDeadline(5);
-
-const patronictl = ["patronictl", "-c", "/etc/patroni/config.yml"];
-
-async function pidAt(address: string): Promise<number> {
-  const machine = (await listLabMachines()).find((each) => each.address === address);
-  assert.ok(machine?.leaderPid !== undefined, `no machine runs at ${address}`);
-  return machine.leaderPid;
-}
-
-async function ask(address: string, argv: readonly string[], input = ""): Promise<string> {
-  const outcome = await inside(await pidAt(address), argv, { input, timeoutSeconds: 30 });
-  assert.equal(outcome.code, 0, `${argv.join(" ")}: ${outcome.stdout}${outcome.stderr}`);
-  return outcome.stdout;
-}
-
-async function rows(address: string): Promise<Row[]> {
-  const text = await ask(address, [...patronictl, "list", "--format", "json"]);
-  return z.array(rowSchema).parse(JSON.parse(text));
-}
-
-const leaderOf = (all: readonly Row[]): Row | undefined =>
-  all.find(({ Role, State }) => Role === "Leader" && State === "running");
-
-/** SQL on a machine, as its superuser; one value per row. */
-async function sql(address: string, text: string, database = "app"): Promise<string[]> {
-  const psql = ["psql", "-qAtX", "-v", "ON_ERROR_STOP=1", "-d", database];
-  const answer = await ask(address, ["runuser", "-u", "postgres", "--", ...psql], text);
-  return answer.split("\n").filter((each) => each !== "");
-}
-
-/** Waits until all are there, one leads, and the others stream. */
-async function whole(outputs: Outputs, from: string): Promise<Row[]> {
-  const { value } = await waitFor("a primary with two standbys that stream", 180, async () => {
-    const all = await rows(from);
-    const streaming = all.filter(({ State }) => State === "streaming");
-    const complete =
-      leaderOf(all) !== undefined && streaming.length === outputs.machines.length - 1;
-    if (!complete) throw new Error(JSON.stringify(all));
-    return all;
-  });
-  return value;
-}
-
-function machineNamed(outputs: Outputs, name: string): Outputs["machines"][number] {
-  const found = outputs.machines.find((each) => each.name === name);
-  assert.ok(found, name);
-  return found;
-}
 
 /** A writer, and the promise that ends when all that it says was heard. */
 interface Writing {
@@ -265,9 +210,6 @@ async function etcdLeader(outputs: Outputs): Promise<Outputs["etcdMembers"][numb
   return value;
 }
 
-const readPatroniLog = async (address: string): Promise<string> =>
-  ask(address, ["journalctl", "--unit=patroni", "--output=cat"]);
-
 /** The member of etcd that the Patroni at this address talks to, after its next cycle. */
 async function findMemberInUse({ etcdMembers }: Outputs, address: string): Promise<string> {
   const before = (await readPatroniLog(address)).length;
@@ -374,6 +316,7 @@ const testFailover: Body = async (stack, context) => {
     "CREATE TABLE written (number integer PRIMARY KEY); ALTER TABLE written OWNER TO app",
   );
   await secretsAreSilent(outputs);
+  await testRenewalAndRevocation(stack, outputs, context);
   await leaseIsRevoked(stack, outputs);
   await storeLosesItsLeader(stack, outputs, context);
   await assertClustersIsolated(outputs);

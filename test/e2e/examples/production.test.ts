@@ -34,7 +34,11 @@ export const volumeId = new ebs.Volume("database", { availabilityZone: "eu-centr
 const networkProgram = `import { OurNetwork } from "./network";
 export const { vpcId, subnets } = new OurNetwork("ours", ["a", "b", "c"].map((letter) => "eu-central-1" + letter));
 `;
-const outputSchema = z.object({ clientId: z.string(), volumeId: z.string(), backupBucket: z.string() });
+const outputSchema = z.object({
+  clientId: z.string(),
+  volumeId: z.string(),
+  backupBucket: z.string(),
+});
 
 function writeProgram({ folder }: ExampleStack, ...additions: string[]): void {
   const program = readBlock("import", page).replace('adminCidrs: ["203.0.113.7/32"]', labSettings);
@@ -52,7 +56,9 @@ async function createNetwork(stack: ExampleStack): Promise<void> {
   await network.pulumi(["stack", "init", "dev"]);
   await network.up();
   const subnet = z.object({ privateSubnetId: z.string(), publicSubnetId: z.string() });
-  const { vpcId, subnets } = z.object({ vpcId: z.string(), subnets: z.array(subnet) }).parse(await network.outputs());
+  const { vpcId, subnets } = z
+    .object({ vpcId: z.string(), subnets: z.array(subnet) })
+    .parse(await network.outputs());
   const ids = [vpcId, ...subnets.flatMap((each) => [each.privateSubnetId, each.publicSubnetId])];
   const command = readBlock("pulumi config set network", page);
   await stack.shell(command.replace(/(vpc|subnet)-\w+/g, () => ids.shift() ?? ""));
@@ -87,15 +93,23 @@ async function readDeliveredSerial(): Promise<string> {
 /** Waits until the application has started exactly once with each of these certificates. */
 async function waitForStarts(stack: ExampleStack, serials: readonly string[]): Promise<void> {
   await waitFor("the application to present its certificate", 180, async () => {
-    const [, ...pems] = (await stack.etcdctl("get", "--prefix", "/starts/")).split(/^\/starts\/\d+\n/m);
-    assert.deepEqual(pems.map((pem) => new X509Certificate(pem).serialNumber), serials);
+    const [, ...pems] = (await stack.etcdctl("get", "--prefix", "/starts/")).split(
+      /^\/starts\/\d+\n/m,
+    );
+    assert.deepEqual(
+      pems.map((pem) => new X509Certificate(pem).serialNumber),
+      serials,
+    );
     return true;
   });
 }
 
 /** The ETags of the expiry markers of the application's certificate. */
 async function listMarkers(Bucket: string): Promise<unknown[]> {
-  const { Contents = [] } = await new S3({ forcePathStyle: true }).listObjectsV2({ Bucket, Prefix: bucketKeys.certificates });
+  const { Contents = [] } = await new S3({ forcePathStyle: true }).listObjectsV2({
+    Bucket,
+    Prefix: bucketKeys.certificates,
+  });
   return Contents.filter(({ Key }) => Key?.endsWith("/consumer-app")).map(({ ETag }) => ETag);
 }
 
@@ -118,7 +132,10 @@ const testRenewal: Body = async (stack, context) => {
 
   await stack.shell(`${readJobCommand()} --expect-no-changes`, 600);
   const { Volumes = [] } = await new EC2().describeVolumes({ VolumeIds: [volumeId] });
-  assert.deepEqual(Volumes.map(({ State }) => State), ["available"]);
+  assert.deepEqual(
+    Volumes.map(({ State }) => State),
+    ["available"],
+  );
   await waitForStarts(stack, [first, second]);
   // This command fails if the last run left out a change to the cluster.
   await stack.shell("npx --no -- etcd-cluster settings size=3");

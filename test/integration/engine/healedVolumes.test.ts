@@ -13,6 +13,7 @@ import {
   type Settings,
 } from "../../support/engine/standInStack.ts";
 import { readDesiredState, volumeType, type Fields } from "../../support/engine/world.ts";
+import { listJobTargets } from "../../support/renewals.ts";
 import { repetition } from "../../support/repetitions.ts";
 
 let stack: StandInStack;
@@ -98,7 +99,8 @@ void test(
     await succeed({ resourceOptions });
     heal("m2", "deleted");
     const env = { ETCD_CLUSTER_RENEW_ONLY: "1" };
-    await succeed({ resourceOptions, env, command: ["up", "--yes"] });
+    const args = listJobTargets().flatMap((target) => ["--target", target]);
+    await succeed({ resourceOptions, env, args, command: ["up", "--yes"] });
     await assertAdopted(false);
   },
 );

@@ -142,7 +142,9 @@ test("the programs of docs/production.md preview, and only their placeholder get
     })),
   );
   const file = { path: import.meta.filename };
-  const { blocks } = readPage(repositoryRoot, "docs/production.md");
+  const blocks = readPage(repositoryRoot, "docs/production.md").blocks.filter(
+    ({ language }) => language === "ts",
+  );
   assert.equal(blocks.length, 2);
   for (const [index, { text }] of blocks.entries()) {
     const name = `production-${index}`;

@@ -4,7 +4,10 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { SSM } from "@aws-sdk/client-ssm";
-import { getStateResources, type PulumiCheckpoint } from "../../../../scripts/cli/stack/deployment.ts";
+import {
+  getStateResources,
+  type PulumiCheckpoint,
+} from "../../../../scripts/cli/stack/deployment.ts";
 import type { ExampleStack } from "./stack.ts";
 
 const dayMs = 86_400_000;

@@ -1,0 +1,98 @@
+/** Tests what the shipped job's target reaches, and what it leaves alone. */
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { getStateResources } from "../../../scripts/cli/stack/deployment.ts";
+import type { RunOptions } from "../../support/engine/standInStack.ts";
+import { listJobTargets } from "../../support/renewals.ts";
+import { repetition } from "../../support/repetitions.ts";
+import { ownStack } from "./ownedStack.ts";
+
+/** `NEWER` adds a resource that the job's checkout lacks. */
+const withCluster: RunOptions["program"] = ({ EtcdCluster, Topic, settings }) => {
+  const cluster = new EtcdCluster("etcd", settings);
+  const newer = process.env["NEWER"];
+  new Topic("delivery", { name: "delivery", displayName: cluster.clientCertificate });
+  if (newer === "apart") new Topic("newer", { name: "newer" });
+  if (newer === "dependent") new Topic("newer", { name: "newer", displayName: cluster.vpcId });
+  if (newer === "child") new Topic("newer", { name: "newer" }, { parent: cluster });
+  return cluster;
+};
+
+const { stack, succeed, refuse, empty } = await ownStack(
+  { size: 1, clientCertificates: { app: { parameterName: "/app/etcd" } } },
+  { program: withCluster },
+);
+const job = {
+  command: ["up", "--yes", ...listJobTargets().flatMap((target) => ["--target", target])],
+  env: { ETCD_CLUSTER_RENEW_ONLY: "1" },
+};
+
+/** The stand-in has no clock, but replaces a certificate whose stored inputs differ. */
+async function makeDue(urns = /-(consumer-app|operator)$/): Promise<void> {
+  const state = await stack.exportState();
+  for (const { type, urn, inputs = {} } of getStateResources(state)) {
+    if (type.endsWith(":LocallySignedCert") && urns.test(urn)) inputs["earlyRenewalHours"] = 1;
+  }
+  await stack.importState(state);
+}
+
+/** Runs Pulumi, and lists its commands and its changes to parameters and the user's resources. */
+async function listChanges(options: RunOptions): Promise<string[]> {
+  const { operations, said } = await succeed({}, options);
+  assert.doesNotMatch(said, /leaves out changes/);
+  return operations
+    .filter(({ type }) => /:(Command|Parameter|Topic)$/.test(type))
+    .map(({ kind, name }) => `${kind} ${name}`);
+}
+
+test("the job renews without SSH, and changes only the listed ones of the user's resources", async () => {
+  await succeed({}, { env: { NEWER: "apart" } });
+  await makeDue();
+  assert.deepEqual(await listChanges(job), ["update etcd-connection-/app/etcd"]);
+  const args = ["--target", "**:Topic::delivery"];
+  assert.deepEqual(await listChanges({ ...job, args }), ["update delivery"]);
+  assert.deepEqual((await succeed({}, { env: { NEWER: "apart" } })).operations, []);
+});
+
+test(
+  "the job fails without a change if it lacks a dependent of the cluster",
+  repetition,
+  async () => {
+    await succeed({}, { env: { NEWER: "dependent" } });
+    await refuse(/::newer' will be destroyed but was not specified in --target/, {}, job);
+  },
+);
+
+test("the job fails without a change if it lacks a protected cluster", repetition, async () => {
+  await refuse(/-deletion-protection" cannot be deleted/, {}, { ...job, program: () => ({}) });
+});
+
+test("a user's child of the cluster counts as the cluster", repetition, async () => {
+  await succeed({}, { env: { NEWER: "child" } });
+  assert.deepEqual(await listChanges(job), ["delete newer"]);
+});
+
+test("the job renews all certificates of standalone parts", repetition, async () => {
+  const program: RunOptions["program"] = ({ settings, ...etcd }) => {
+    const { region, adminCidrs, artifacts = {}, clientCertificates = {} } = settings;
+    const network = new etcd.Network("etcd", { region });
+    const { vpcId, subnetIds } = network;
+    const parts = {
+      network,
+      authority: new etcd.TlsAuthority("etcd", { clientCertificates }),
+      bucket: new etcd.BackupBucket("etcd", { region }),
+      balancer: new etcd.LoadBalancer("etcd", { vpcId, subnetIds }),
+    };
+    return new etcd.EtcdNodeGroup("etcd", { ...parts, adminCidrs, artifacts, size: 1 });
+  };
+  empty();
+  await succeed({}, { program });
+  await makeDue(/(?<!-ca)$/);
+  const changes = await listChanges({ ...job, program });
+  for (const change of ["update etcd-connection-/app/etcd", "create etcd-m1-converge"]) {
+    assert.ok(changes.includes(change), changes.join());
+  }
+  assert.deepEqual((await succeed({}, { program })).operations, []);
+});
