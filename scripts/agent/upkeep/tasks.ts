@@ -142,6 +142,10 @@ class UpkeepRun {
       ended.abort();
       await Promise.all(meanwhile);
     }
+    // The agent skips its check during a run, so a change of access could wait for two minutes.
+    if (Date.now() - view.now > minuteMs / 2) {
+      await this.#part("access", async () => this.#access(await this.#look()));
+    }
     await writeUpkeepState({ ...this.#state, at: Date.now(), problems: this.#problems });
     return { member: this.#machine.member, done: this.#done, problems: this.#problems };
   }
@@ -312,12 +316,17 @@ class UpkeepRun {
       this.#state = { ...this.#state, drill, drilled };
       await writeUpkeepState(this.#state);
     };
+    const noteMismatch = async (): Promise<void> => {
+      this.#remember({ drillTimes: drillTimes && { ...drillTimes, failedAt: Date.now() } });
+      this.#remember(await updateDrillTimes(view, this.#state));
+      await writeUpkeepState(this.#state);
+    };
     // Imported lazily, to keep the agent's memory small.
     const { drillBackupAndLog } = await import("../archive/drill.ts");
     const roster = view.members.map(({ name }) => name);
     const runDrill = (etcd: EtcdEndpoint): Promise<DrillResult> =>
       drillBackupAndLog(
-        { machine: this.#machine, config, etcd, generation, ...earlier },
+        { machine: this.#machine, config, etcd, generation, noteMismatch, ...earlier },
         roster,
         keep,
       );
