@@ -11,7 +11,7 @@ import { EC2 } from "@aws-sdk/client-ec2";
 import { S3 } from "@aws-sdk/client-s3";
 import { z } from "zod";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
-import { parseExpiryMarker } from "../../../components/contract/stored/expiryMarker.ts";
+import { parseExpiryMarkers } from "../../../components/contract/stored/expiryMarker.ts";
 import { listLabMachines } from "../../../lab/cli/fault/members.ts";
 import { waitFor } from "../../support/poll.ts";
 import { listUnitCommands, readBlock, readJobCommand } from "../../support/renewals.ts";
@@ -111,7 +111,9 @@ async function listMarkers(Bucket: string): Promise<unknown[]> {
     Bucket,
     Prefix: bucketKeys.certificates,
   });
-  return Contents.filter(({ Key }) => parseExpiryMarker(Key ?? "")?.name === "consumer-app").map(({ ETag }) => ETag);
+  return Contents.filter(
+    ({ Key }) => parseExpiryMarkers([Key ?? ""])[0]?.name === "consumer-app",
+  ).map(({ ETag }) => ETag);
 }
 
 const testRenewal: Body = async (stack, context) => {
