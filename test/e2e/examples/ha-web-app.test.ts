@@ -22,6 +22,7 @@ import { inside, must, run } from "../lab/support.ts";
 import { example } from "./harness/example.ts";
 import { exampleFolder } from "./harness/project.ts";
 import type { ExampleStack } from "./harness/stack.ts";
+import { testRenewal } from "./webApp/renewal.ts";
 import type { Sent } from "./webApp/requests.ts";
 import { faults, succeeded, Traffic } from "./webApp/traffic.ts";
 
@@ -148,6 +149,10 @@ example(
       context.diagnostic(`${what}: ${faults(sent, since)}`);
     };
     assert.equal(zones.length, 2);
+
+    await context.test("the job's renewal reaches both machines", () =>
+      testRenewal(stack, Object.values(outputs.machines)),
+    );
 
     await context.test("another release, machine by machine: no request fails", async () => {
       const began = Date.now();
