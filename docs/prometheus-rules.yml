@@ -31,7 +31,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "The leader keeps changing. Writes stop during each election."
-          description: "Check `fsync-slow` and the CPU load of the machines first, then the network between the zones. A rolling update of all members causes two changes at most, unless the database takes more than 2 s to hash."
+          description: "Run `etcd-cluster events`: if an agent has moved the leader, a line `moved leadership` says why. For an election without such a line, look there for a crash or a new machine, and ask who ran `etcdctl move-leader`. Otherwise check `fsync-slow` and the CPU load of the machines, then the network between the zones. A rolling update of all members causes two changes at most, unless the database takes more than 2 s to hash."
           runbook: "docs/operations.md#leader-changes"
       - alert: EtcdMembersUnexpected
         expr: "abs(etcdcluster_member_count_maximum{cluster=\"etcd\",member=\"\"} - 3) > 0"
@@ -151,7 +151,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "A member's database has reached 80 % of its quota (2 GiB). At 100 % etcd accepts no writes."
-          description: "The leader's agent defragments members to give back free space. If the space in use grows, `etcd-cluster usage` shows which prefixes take it: delete keys if they are `LIVE`, and slow their writer or shorten `compaction` if they are `OLD` revisions. Or raise `backendQuotaGiB` (8 at most) and `volumeSizeGiB` with it."
+          description: "After a single peak, the alarm clears by itself in one or two days: the leader's agent defragments a member once the space in use has stayed below 75 % of the quota for 26 hours. If the space in use grows or keeps peaking, `etcd-cluster usage` shows which prefixes take it: delete keys if they are `LIVE`, and slow their writer or shorten `compaction` if they are `OLD` revisions. Or raise `backendQuotaGiB` (8 at most) and `volumeSizeGiB` with it."
           runbook: "docs/operations.md#db-near-quota"
       - alert: EtcdNoSpace
         expr: "max(etcdcluster_no_space_maximum{cluster=\"etcd\",member=\"\"}) > 0 or (max without(etcd_cluster) (max(etcd_mvcc_db_total_size_in_bytes{job=\"etcd\",etcd_cluster=\"etcd\"} / etcd_server_quota_backend_bytes{job=\"etcd\",etcd_cluster=\"etcd\"}) >= 1 or (max(etcd_mvcc_db_total_size_in_bytes{job=\"etcd\",etcd_cluster=\"etcd\"} / etcd_server_quota_backend_bytes{job=\"etcd\",etcd_cluster=\"etcd\"}) > 0.9 and sum(rate(grpc_server_handled_total{job=\"etcd\",etcd_cluster=\"etcd\",grpc_code=\"ResourceExhausted\"}[5m])) > 0)) and on() present_over_time(up{job=\"etcd\",etcd_cluster=\"etcd\"}[1d])) or ((max(etcd_mvcc_db_total_size_in_bytes{job=\"etcd\",etcd_cluster=\"\"} / etcd_server_quota_backend_bytes{job=\"etcd\",etcd_cluster=\"\"}) >= 1 or (max(etcd_mvcc_db_total_size_in_bytes{job=\"etcd\",etcd_cluster=\"\"} / etcd_server_quota_backend_bytes{job=\"etcd\",etcd_cluster=\"\"}) > 0.9 and sum(rate(grpc_server_handled_total{job=\"etcd\",etcd_cluster=\"\",grpc_code=\"ResourceExhausted\"}[5m])) > 0)) unless on() present_over_time(up{job=\"etcd\",etcd_cluster=\"etcd\"}[1d]))"
@@ -240,7 +240,7 @@ groups:
           severity: warning
           cluster: "etcd"
         annotations:
-          summary: "A member's or a client's certificate expires soon. Once it has expired, its owner cannot connect."
+          summary: "A member's or a client's certificate expires soon. Once it has expired, its owner cannot connect. A client's certificate that has been replaced raises this alarm twice, for up to a day: nothing is wrong if the client has the new one."
           description: "`etcd-cluster status` names the certificate. `pulumi up` renews every certificate that expires within `certificateRenewalDays`, without restarting etcd; then give the clients their new ones. If an authority's certificate is the one expiring, follow docs/runbooks/certificates.md#rotate-a-certificate-authority."
           runbook: "docs/operations.md#certificate-ending"
       - alert: EtcdAgentsSilent
