@@ -5,6 +5,8 @@ import type { FlatSettings } from "../settings/flatten.ts";
 
 type Settings = Partial<FlatSettings>;
 
+const caSettings = ["certificateAuthorities", "rootAuthorities"] as const;
+
 /** Lists reading and writing apart, because two permissions may together replace one. */
 function listPermissions(settings: Settings): { user: string; access: string; prefix: string }[] {
   return Object.entries(settings).flatMap(([path, prefix = ""]) => {
@@ -36,11 +38,13 @@ export function takesAccessAway(before: Settings, after: Settings): boolean {
     ([path, count]) =>
       path.startsWith("revokedClientKeys") && Number(count) > Number(before[path] ?? 0),
   );
-  const trustsTwoCas = (settings: Settings): boolean =>
-    settings["certificateAuthorities"]?.includes("+") === true;
-  return (
-    revokesKey ||
-    (trustsTwoCas(before) && !trustsTwoCas(after)) ||
-    narrowsPermissions(before, after)
+  const dropsCa = caSettings.some(
+    (path) => before[path]?.includes("+") === true && after[path]?.includes("+") !== true,
   );
+  return revokesKey || dropsCa || narrowsPermissions(before, after);
+}
+
+/** Whether a setting can give a client access. */
+export function isAccessSetting(path: string): boolean {
+  return [...caSettings, "accessControl", "grpcGateway"].some((name) => path.startsWith(name));
 }

@@ -1,7 +1,7 @@
 /** Says how a run differs from the last completed one, and decides whether it only renews. */
 
 import { getTopLevelSetting, type SettingProblem } from "../../contract/util/problems.ts";
-import { takesAccessAway } from "./accessChanges.ts";
+import { isAccessSetting, takesAccessAway } from "./accessChanges.ts";
 import { changeEffectBySetting } from "./immutableSettings.ts";
 import type { RecordedClusterState, RunDescription } from "./runRecords.ts";
 import type { FlatSettings } from "../settings/flatten.ts";
@@ -107,6 +107,26 @@ function listHiddenChanges(before: RunDescription | undefined): SettingChange[] 
   return before.inputs["amiId"] === secretOutputMarker ? [{ path: "amiId", from: "", to: "" }] : [];
 }
 
+function describeEffectOnClients(
+  changes: readonly SettingChange[],
+  unfinishedChanges: readonly string[],
+  lastCompleted: RunDescription | undefined,
+): string | undefined {
+  const before = { ...lastCompleted?.settings };
+  const after = { ...before, ...Object.fromEntries(changes.map(({ path, to }) => [path, to])) };
+  if (!takesAccessAway(before, after)) {
+    // An unfinished run may have granted access, and its values are not recorded.
+    return unfinishedChanges.some(isAccessSetting) ? "Clients may have to reconnect." : undefined;
+  }
+  const effect =
+    "This takes access away, so each member closes its clients' connections, and all clients have to reconnect.";
+  return [...changes, ...listHiddenChanges(lastCompleted)].some(
+    ({ path }) => path === "package.sha256",
+  )
+    ? `${effect} If this run upgrades from 0.2 or older, the connections may stay open: then run \`etcd-cluster restart\` for each member.`
+    : effect;
+}
+
 /** The message of a run that changes settings; undefined if it changes none. */
 export function describeSettingChanges(
   changes: readonly SettingChange[],
@@ -118,14 +138,11 @@ export function describeSettingChanges(
   const hasBastion = lastCompleted?.settings["bastion.create"] === "true";
   const touchesBastion = ({ path }: SettingChange): boolean =>
     findEffect(path) === "bastion" || ["machines.bootScript", "amiId"].includes(path);
-  const before = { ...lastCompleted?.settings };
-  const after = { ...before, ...Object.fromEntries(changes.map(({ path, to }) => [path, to])) };
   return [
     changes.length > 0 && `This run changes ${formatSettingChanges(changes)}.`,
     undone.length > 0 && `This run takes back an unfinished change of ${undone.join(", ")}.`,
     describeEffectOnMembers([...all, ...listHiddenChanges(lastCompleted)], memberNames.length),
-    takesAccessAway(before, after) &&
-      "This takes access away, so each member closes its clients' connections, and all clients have to reconnect.",
+    describeEffectOnClients(changes, unfinishedChanges, lastCompleted) ?? false,
     all.some(({ path }) => path === "size") && "Members join or leave, one at a time.",
     hasBastion && all.some(touchesBastion) && "The bastion may restart or be replaced.",
   ]

@@ -35,12 +35,12 @@ const readFiles = (): string =>
 /** `reloadedWith` is the content of the files at each reload. */
 function runRecipe(
   value: string,
-  { readCode = 0, reloadCode = 0 } = {},
+  { readCode = 0, reloadCode = 0, name = "/app/etcd" } = {},
 ): { failed: boolean; reloadedWith: string } {
   const reload = ["sh", "-c", `cd current && cat ${names.join(" ")}; exit ${reloadCode}`];
   const { status, stdout, stderr } = spawnSync(
     join(folder, "recipe"),
-    ["/app/etcd", join(folder, "files"), ...reload],
+    [name, join(folder, "files"), ...reload],
     {
       encoding: "utf8",
       env: { PATH: `${folder}:${process.env["PATH"] ?? ""}`, VALUE: value, CODE: `${readCode}` },
@@ -69,6 +69,12 @@ void test("a change replaces all files, reloads once, and leaves only the new ke
   assert.deepEqual(runRecipe(renderConnection(2)), { failed: false, reloadedWith: renderFiles(2) });
   assert.equal(readdirSync(join(folder, "files")).length, 2);
   assert.equal(statSync(join(folder, "files/current/client.key")).mode & 0o777, 0o640);
+});
+
+void test("a gateway client gets its login too", () => {
+  runRecipe(renderConnection(2, { username: "u", password: "p" }), { name: "/app/etcd.gateway" });
+  const read = (name: string) => readFileSync(join(folder, "files/current", name), "utf8");
+  assert.deepEqual(["username", "password"].map(read), ["u\n", "p\n"]);
 });
 
 for (const [what, value, readCode] of [

@@ -36,6 +36,7 @@ test.each([
   ["certificateAuthorities", "1+2", "2+1", false],
   ["certificateAuthorities", "2+1", "2", true],
   ["certificateAuthorities", "1+2", "1", true],
+  ["rootAuthorities", "2+1", "2", true],
   ["accessControl.enabled", "false", "true", true],
   ["accessControl.enabled", "true", "false", false],
 ])("%s from %s to %s makes clients reconnect: %s", (path, from, to, reconnects) => {
@@ -45,6 +46,24 @@ test.each([
     lastCompleted: { settings, inputs: {} },
   });
   expect(message?.endsWith("all clients have to reconnect.")).toBe(reconnects);
+});
+
+test("a revocation in an upgrade names the restarts", () => {
+  const changes = ["revokedClientKeys.shop", "package.sha256"].map((path) => ({
+    path,
+    from: "1",
+    to: "2",
+  }));
+  expect(describeSettingChanges(changes, state)).toMatch(
+    /`etcd-cluster restart` for each member\.$/,
+  );
+});
+
+test("taking back an unfinished grant may disconnect clients", () => {
+  const path = "accessControl.users.app[0].prefix";
+  expect(describeSettingChanges([], { ...state, unfinishedChanges: [path] })).toBe(
+    `This run takes back an unfinished change of ${path}. ${nothing} Clients may have to reconnect.`,
+  );
 });
 
 test("only taking back an unfinished change has a message without a change", () => {

@@ -14,6 +14,7 @@ import { etcdctl, memberNow } from "../../faults/harness/machine.ts";
 import type { LabMachine } from "../../lab/cluster/shared.ts";
 import { control, inside, must } from "../../lab/support.ts";
 import { withFrozenMember } from "../harness/freeze.ts";
+import type { PulumiUp } from "../harness/pulumiUp.ts";
 import { bringTo, rolls } from "../harness/roll.ts";
 import type { RollStack, Settings } from "../harness/stack.ts";
 import { traces } from "./trace.ts";
@@ -164,23 +165,29 @@ export function addLostAccessRoll(): void {
     await checkWatchesEnd(context, "poor", { [accessKey]: { enabled: true, users } }, () =>
       stack.apply(),
     );
-    await withFrozenMember(await memberNow(stack.cluster, "m3"), async () => {
-      // The load balancer has to notice first, or it would send a new client to m3.
-      await sleep(30_000);
-      const runUp = () => stack.refusedUp(/m3/);
-      await checkWatchesEnd(
-        context,
-        "narrowed",
-        { [accessKey]: { enabled: true, users: { ...users, narrowed: [] } } },
-        runUp,
-      );
-      await checkWatchesEnd(
-        context,
-        "leaked",
-        { "etcd-cluster:revokedClientKeys": { leaked: 1 } },
-        runUp,
-      );
-    });
+    const changes = {
+      narrowed: { [accessKey]: { enabled: true, users: { ...users, narrowed: [] } } },
+      leaked: { "etcd-cluster:revokedClientKeys": { leaked: 1 } },
+    };
+    for (const [user, change] of Object.entries(changes)) {
+      let running: PulumiUp | undefined;
+      await withFrozenMember(await memberNow(stack.cluster, "m3"), async () => {
+        // The load balancer has to notice first, or it would send a new client to m3.
+        await sleep(30_000);
+        await checkWatchesEnd(context, user, change, async () => {
+          running = stack.start();
+          await running.until("the new desired state", 300, (steps) =>
+            steps.some(
+              ({ name, when, op }) =>
+                name === "etcd-m1-wanted" && when === "ends" && op === "update",
+            ),
+          );
+          return running;
+        });
+      });
+      // The run has failed at m3, or has waited for it.
+      if ((await running?.end())?.code !== 0) await stack.apply();
+    }
     assert.deepEqual((await listEtcds()).slice(0, 2), before.slice(0, 2));
     context.diagnostic(await stack.cluster.runCli("events"));
     await bringTo(stack, { [accessKey]: { enabled: false, users } });

@@ -21,7 +21,12 @@ jest.mock("../../../../scripts/agent/adapters/machine/desiredState.ts", () => ({
   loadMachineIdentity: jest.fn(),
   loadCachedApprovedState: () =>
     Promise.resolve({
-      config: { member: "m1", volume: { id: "vol-1" }, etcd: { environment: {} } },
+      config: {
+        member: "m1",
+        volume: { id: "vol-1" },
+        etcd: { environment: {} },
+        backup: { drillEveryHours: 24 },
+      },
     }),
 }));
 jest.mock("../../../../scripts/agent/adapters/os/files.ts", () => ({
