@@ -113,8 +113,10 @@ async function checkWatchesEnd(
   const [children, ending] = [[] as ChildProcess[], new AbortController()];
   let ticks = 0;
   const ticking = (async () => {
-    for (; !ending.signal.aborted; await sleep(500))
+    while (!ending.signal.aborted) {
       await etcdctl(writer, "put", key, String((ticks += 1)));
+      await sleep(500);
+    }
   })();
   try {
     const { watches, keptWatch, keptLock } = await startClients(stack, user, children);

@@ -60,7 +60,7 @@ it("the agent and the preview see a loss exactly if some request is no longer al
     );
   const flatten = ({ enabled, permissions }: Access) => {
     const args = { accessControl: { enabled, users: { "my.app": permissions } } };
-    return flattenSettings(args as never, args as never);
+    return flattenSettings(args, args as never);
   };
   const check = (before: Access, after: Access) => {
     const isNarrower = prefixes.some((key) =>
