@@ -63,6 +63,7 @@ async function compileStackProgram() {
     external: ["@pulumi/*"],
     platform: "node",
     format: "cjs",
+    minifySyntax: true,
     define: { "import.meta.url": "__filename" },
     logLevel: "warning",
     plugins: [
