@@ -7,7 +7,8 @@ set -o errexit -o nounset -o pipefail
 cd "$(dirname "$0")/../.."
 readonly mode="${1:-install}"
 readonly cache="${XDG_CACHE_HOME:-$HOME/.cache}/etcd-cluster"
-readonly memory_mib_wanted=4096
+# A machine with 4 GiB shows less, because its firmware and kernel keep a part.
+readonly memory_mib_wanted=3584
 readonly recipe="To get a disposable Debian machine: docs/lab.md#a-disposable-debian-machine"
 export PATH="$PATH:/usr/local/sbin:/usr/sbin:/sbin"
 problems=()
@@ -106,7 +107,7 @@ RULES
 check_size() {
   local memory disk
   memory=$(awk '/^MemTotal/ {print int($2 / 1024)}' /proc/meminfo)
-  [ "$memory" -ge "$memory_mib_wanted" ] || problem "memory: $memory MiB; the lab with three members needs $memory_mib_wanted MiB."
+  [ "$memory" -ge "$memory_mib_wanted" ] || problem "memory: $memory MiB; the lab with three members needs a machine with 4 GiB."
   mkdir -p "$cache"
   disk=$(df --output=avail -m "$cache" | tail -n 1 | tr -d ' ')
   [ "$disk" -ge "$disk_mib_wanted" ] || problem "disk: $disk MiB free at $cache; needed: $disk_mib_wanted MiB. Free some, or set XDG_CACHE_HOME."

@@ -62,6 +62,13 @@ export function moveToCgroup(name: string, pid: number): void {
     writeFileSync(join(folder, "cgroup.procs"), `${pid}`);
 }
 
+/** In cgroup v2, a cgroup has a controller's files only if all its ancestors enable it. */
+function enableController(unified: string, controller: "memory" | "io"): void {
+  for (const folder of [unified, join(unified, getLabMarkers().group)]) {
+    writeFileSync(join(folder, "cgroup.subtree_control"), `+${controller}`);
+  }
+}
+
 /**
  * Limits a cgroup's memory from the host, because limits set inside a container are not always
  * enforced. Returns false if the host does not support it.
@@ -77,9 +84,7 @@ export function limitCgroupMemory(name: string, mebibytes: number): boolean {
       return true;
     }
     if (unified === undefined) return false;
-    for (const folder of [unified, join(unified, group)]) {
-      writeFileSync(join(folder, "cgroup.subtree_control"), "+memory");
-    }
+    enableController(unified, "memory");
     writeFileSync(join(unified, group, name, "memory.max"), bytes);
     return true;
   } catch {
@@ -92,11 +97,7 @@ function enableIoController(name: string): { folder: string; isUnified: boolean 
   const { unified = "", legacy } = getCgroupHierarchies();
   const blkio = legacy.get("blkio");
   const { group } = getLabMarkers();
-  if (blkio === undefined) {
-    for (const folder of [unified, join(unified, group)]) {
-      writeFileSync(join(folder, "cgroup.subtree_control"), "+io");
-    }
-  }
+  if (blkio === undefined) enableController(unified, "io");
   return { folder: join(blkio ?? unified, group, name), isUnified: blkio === undefined };
 }
 
@@ -189,10 +190,17 @@ export function forceOutOfMemory(name: string, pid: number): () => void {
   }
   // With cgroup v2, limit the cgroup that the machine's systemd put the process in.
   const own = /^0::(.+)$/m.exec(readFileSync(`/proc/${pid}/cgroup`, "utf8"))?.[1] ?? "";
-  const limit = join(unified, own, "memory.max");
-  writeFileSync(limit, "0");
+  enableController(unified, "memory");
+  // With swap, the kernel would page the process out instead of killing it.
+  const swapLimit = join(unified, own, "memory.swap.max");
+  const limits = [...(existsSync(swapLimit) ? [swapLimit] : []), join(unified, own, "memory.max")];
+  for (const limit of limits) writeFileSync(limit, "0");
   return () => {
-    writeFileSync(limit, "max");
+    try {
+      for (const limit of limits) writeFileSync(limit, "max");
+    } catch {
+      // systemd has removed the dead service's cgroup, and the limits with it.
+    }
   };
 }
 

@@ -15,6 +15,19 @@ join() {
   done
 }
 
+# cgroup v2 admits no process to a cgroup that passes controllers on to its children, which is how
+# systemd-nspawn leaves the machine's. The limits of that cgroup itself stay.
+reset_cgroups() {
+  local group controller
+  for group in $MACHINE_GROUPS; do
+    [ -e "$group/cgroup.subtree_control" ] || continue
+    find "$group" -mindepth 1 -type d -delete
+    for controller in $(<"$group/cgroup.subtree_control"); do
+      echo "-$controller" >"$group/cgroup.subtree_control"
+    done
+  done
+}
+
 finish() {
   # A dead machine must be silent, but its network namespace would answer with TCP resets.
   local link
@@ -45,6 +58,7 @@ mkdir -p "$FOLDER/disk/upper" "$FOLDER/disk/work"
 mount -t overlay overlay -o "lowerdir=$LOWER,upperdir=$FOLDER/disk/upper,workdir=$FOLDER/disk/work" "$FOLDER/root" || finish 1
 
 while :; do
+  reset_cgroups
   (
     join "$MACHINE_GROUPS" "$BASHPID"
     # A machine sets its own network parameters and routing rules, as root does on EC2.

@@ -89,7 +89,8 @@ export class ContainerManager {
     removeCgroup(id);
     createCgroup(id);
     createCgroup(supervisorCgroup);
-    limitCgroupMemory(id, machine.memoryMiB);
+    if (!limitCgroupMemory(id, machine.memoryMiB))
+      this.#log(`${id} has no memory limit: this host's cgroups do not offer that controller`);
     writeFileSync(join(folder, "started"), new Date().toISOString());
     const console = openSync(join(folder, "console.log"), "a", 0o600);
     const guard = spawn(
