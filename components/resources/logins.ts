@@ -9,6 +9,7 @@ import { waitForResources } from "../engine/order.ts";
 import { computeSha256Hex } from "../plan/machine/artifacts.ts";
 import {
   formatBastionLoginsCommand,
+  formatCloudInitCommand,
   formatMemberLoginsCommand,
 } from "../plan/machine/remoteCommands.ts";
 
@@ -40,7 +41,10 @@ export function updateMemberLogins(name: string, target: LoginsTarget): void {
   );
 }
 
-/** The bastion needs no agent for this, because only Pulumi ever launches one. */
+/**
+ * Updates the logins of the cluster's own bastion, and makes it keep its host key across reboots.
+ * The bastion needs no agent for this, because only Pulumi ever launches one.
+ */
 export function updateBastionLogins(
   name: string,
   target: LoginsTarget,
@@ -53,7 +57,8 @@ export function updateBastionLogins(
       connection: target.connection,
       create: pulumi
         .all(memberAddresses)
-        .apply((addresses) => formatBastionLoginsCommand(target.operators, addresses)),
+        .apply((addresses) => formatBastionLoginsCommand(target.operators, addresses))
+        .apply((logins) => `${logins} && ${formatCloudInitCommand()}`),
       stdin: readMachineScript("logins.py"),
       addPreviousOutputInEnv: false,
       triggers: [bastionId, target.attempt],

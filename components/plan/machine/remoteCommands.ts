@@ -12,6 +12,7 @@ import {
 import { agentBinaryPath } from "../../contract/names/machinePaths.ts";
 import type { OperatorOptions } from "../../contract/access/operatorOptions.ts";
 import { listOperatorAccounts } from "../../contract/access/operators.ts";
+import { cloudInitSettings, cloudInitSettingsPath } from "../../contract/stored/cloudInit.ts";
 
 /**
  * Formats a shell command that runs the agent. Options are not quoted, so they must be plain words.
@@ -119,6 +120,20 @@ export function formatBastionLoginsCommand(
 ): string {
   const document = { operators: listOperatorAccounts(operators), members: memberAddresses };
   return `sudo -n python3 - '${JSON.stringify(document).replaceAll("'", "\\u0027")}'`;
+}
+
+/** Formats the command that lets the bastion reboot without the metadata service. */
+export function formatCloudInitCommand(): string {
+  const print = `printf ${JSON.stringify(cloudInitSettings)}`;
+  const steps = [
+    // A repeated run writes nothing, so that it passes on a full disk.
+    `${print} | cmp -s - $0 && exit`,
+    `${print} > $0.new`,
+    "sync $0.new",
+    "mv $0.new $0",
+    "sync -f $0",
+  ];
+  return `sudo -n sh -ec '${steps.join("; ")}' ${cloudInitSettingsPath}`;
 }
 
 /** A member that the cluster should have after a resize. */

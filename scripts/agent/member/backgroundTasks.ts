@@ -1,6 +1,7 @@
 /** The table of the tasks that run beside the main loop, in the order in which they start. */
 
 import { createPreloadTick } from "../adapters/etcd/preloadRequests.ts";
+import { configureCloudInit } from "../adapters/machine/cloudInit.ts";
 import { loadCachedApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
 import { uploadSpooledEvents } from "../adapters/machine/eventUpload.ts";
 import { applyRevokedClients } from "../adapters/machine/revokedClients.ts";
@@ -39,6 +40,7 @@ export function listBackgroundTasks(
     ["watch the volume", "booted", 0, 5000, () => probeVolumeOnce(machine)],
     ["upload events", "booted", 3000, 3000, () => uploadSpooledEvents(machine)],
     ["update the SSH keys", "booted", 0, 60_000, createLoginsTick(machine)],
+    ["configure cloud-init", "booted", 0, 600_000, configureCloudInit, "logOnce"],
     ["send clients to the other members", "etcdStarted", 500, 500, () => noSpace.redirectClients()],
     ["clear NOSPACE", "etcdStarted", 0, 5000, (pause) => noSpace.tick(pause)],
     ["check for a frozen etcd", "etcdStarted", probeMs, probeMs, createFrozenEtcdTick(machine)],

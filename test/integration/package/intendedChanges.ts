@@ -52,6 +52,13 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
       reason: "its text explains the reminders of a replaced certificate",
     },
     {
+      op: "update",
+      type: "command:remote:Command",
+      names: /^etcd-bastion-logins$/,
+      only: ["create"],
+      reason: "nothing at AWS: the bastion's reboots stop depending on the metadata service",
+    },
+    {
       op: "replace",
       type: "command:remote:Command",
       names: /^etcd-resize$/,
@@ -115,7 +122,7 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
       op: "update",
       type: "command:remote:Command",
       names: /^etcd-bastion-logins$/,
-      only: ["stdin"],
+      only: ["stdin", "create"],
       reason: "nothing at AWS: the bastion's sshd stops blocking an address after refused keys",
     },
     {

@@ -1,6 +1,7 @@
 /** Where the agent keeps its files. */
 
 import { bootScriptResultPath } from "../../../../components/contract/stored/bootScript.ts";
+import { cloudInitSettingsPath } from "../../../../components/contract/stored/cloudInit.ts";
 import {
   agentBinaryPath,
   etcdDataDirectory,
@@ -131,6 +132,7 @@ export const paths = {
   /** Why the last updates failed; absent if they succeeded. */
   osUpdateFailure: `${agentRootFolder}/var/cache/etcd-cluster/os-update-failure`,
   bootScriptResult: `${agentRootFolder}${bootScriptResultPath}`,
+  cloudInitSettings: `${agentRootFolder}${cloudInitSettingsPath}`,
   /** Exists while the data volume hangs. */
   hang: `${agentRootFolder}/run/etcd-cluster/hang.json`,
   /** Volumes by their ids, as udev shows them. */

@@ -96,6 +96,7 @@ export function rebootScenarios(): void {
               `${times[step].toFixed(1)}, and ${usual[step].toFixed(1)} with no fault`,
             );
           assert.ok(times.start - usual.start <= 15, JSON.stringify({ times, usual }));
+          assert.ok(times.cloudInit - usual.cloudInit <= 30, JSON.stringify({ times, usual }));
           if (name === "full") assert.match(await cluster.statusText(), /root disk is full/);
         } finally {
           await cluster.heal();

@@ -4,8 +4,12 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { inside, memberNamed, must, run, type MemberStatus } from "../support.ts";
-import { environment, members } from "./shared.ts";
+import {
+  cloudInitSettings,
+  cloudInitSettingsPath,
+} from "../../../../components/contract/stored/cloudInit.ts";
+import { control, inside, memberNamed, must, run, type MemberStatus } from "../support.ts";
+import { environment, type LabMachine, members } from "./shared.ts";
 
 /** Adds these tests, in their order. */
 export function isolationTests(): void {
@@ -31,6 +35,14 @@ export function isolationTests(): void {
       );
       assert.match(backing, new RegExp(`MEMBER=["']?${member.name}\\b`));
     }
+  });
+
+  test("cloud-init trusts its cache on the members and on the bastion", async () => {
+    const machines = (await control("GET", "machines")) as LabMachine[];
+    const found = machines.map(({ rootFolder }) =>
+      readFileSync(join(rootFolder, cloudInitSettingsPath), "utf8"),
+    );
+    assert.deepEqual(found, Array(4).fill(cloudInitSettings));
   });
 
   test("SSH reaches a member through the bastion only", async () => {
