@@ -14,25 +14,33 @@ import { panicKernel, resetMachine, stallDataDisk } from "./scenarios/crashes.ts
 import { backUpLargeDatabase, exhaustMemory } from "./scenarios/memory.ts";
 import * as reboots from "./scenarios/reboots.ts";
 
-/** `act` returns its figures. It finds the member on its saved disks, serving unless `off`. */
+/**
+ * `act` returns its figures. A boot takes minutes, so it continues on the last scenario's guest, if
+ * that has passed. `saved` starts from the saved disks instead, and `off` does not boot them.
+ */
 type Scenario = [
   name: string,
   result: string,
   act: (member: Member) => Promise<object>,
-  power?: "off",
+  start?: "saved" | "off",
 ];
 
 const scenarios: Scenario[] = [
+  ["stall", "etcd waits 90 s for its disk, without an I/O error", stallDataDisk],
   ["reset", "etcd starts on its own data", resetMachine],
   ["panic", "the machine reboots, and etcd starts on its own data", panicKernel],
-  ["stall", "etcd waits 90 s for its disk, without an I/O error", stallDataDisk],
+  ["first-boot", "it is repeated, and a larger root disk is used", reboots.repeatFirstBoot],
   ["update", "the agent reboots into the new kernel", reboots.updateKernel],
   ["metadata-member", "a reboot does not need it", reboots.rebootMemberWithoutMetadata],
-  ["metadata-bastion", "a reboot does not need it", reboots.rebootBastionWithoutMetadata, "off"],
-  ["first-boot", "it is repeated, and a larger root disk is used", reboots.repeatFirstBoot],
-  ["memory-read", "the kernel kills backups, then etcd, which serves again", exhaustMemory],
-  ["memory-database", "one larger than the memory is backed up", backUpLargeDatabase, "off"],
   ["cgroups", "the lab's machines work with only cgroup v2", runLabMachine],
+  ["metadata-bastion", "a reboot does not need it", reboots.rebootBastionWithoutMetadata, "off"],
+  [
+    "memory-read",
+    "the kernel kills backups, then etcd, which serves again",
+    exhaustMemory,
+    "saved",
+  ],
+  ["memory-database", "one larger than the memory is backed up", backUpLargeDatabase, "off"],
 ];
 const names = chosen(
   scenarios.map(([name]) => name),
@@ -54,9 +62,8 @@ async function runOnGuest<T>(name: string, act: () => Promise<T>): Promise<T> {
     return await act();
   } catch (error) {
     hasFailed = true;
-    throw error;
-  } finally {
     await member.cutPower();
+    throw error;
   }
 }
 
@@ -66,16 +73,19 @@ before(async () => {
   await runOnGuest("a new member", () => member.saveFirstBoot());
 });
 
-after(() => {
+after(async () => {
+  await member.cutPower();
   if (hasFailed) logToStderr(`The consoles and disks stay in ${folder}.`);
   else rmSync(folder, { recursive: true });
 });
 
-for (const [name, result, act, power] of scenarios.filter(([name]) => names.includes(name))) {
+for (const [name, result, act, start] of scenarios.filter(([name]) => names.includes(name))) {
   test(`${name}: ${result}`, (t) =>
     runOnGuest(name, async () => {
-      await member.restoreFirstBoot();
-      if (power !== "off") {
+      if (start !== undefined) await member.cutPower();
+      const isOff = member.monitor.hasExited();
+      if (isOff) await member.restoreFirstBoot();
+      if (isOff && start !== "off") {
         await member.powerOn();
         await member.waitUntilServing();
       }
