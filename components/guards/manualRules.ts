@@ -6,8 +6,8 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import { ownerTagKeys } from "../contract/names/tags.ts";
+import { formatProblem } from "../contract/util/problems.ts";
 import * as aws from "../engine/aws.ts";
-import { abortOnProblems } from "../engine/refusal.ts";
 import {
   checkDuplicateIngressRules,
   type ExistingSecurityGroupRule,
@@ -35,8 +35,11 @@ async function listUntaggedRules(
   );
 }
 
-/** Returns the security group ids after checking that no planned rule was already added by hand. */
-export function refuseDuplicateManualRules(
+/**
+ * Returns the security group ids after warning of each planned rule that was added by hand. Such a
+ * rule may stand in for one that is still in Pulumi's state, and then the run creates no duplicate.
+ */
+export function warnOfDuplicateManualRules(
   groupIds: Readonly<Record<SecurityGroupName, pulumi.Output<string>>>,
   planned: readonly FirewallRule[],
   { clusterName, region }: { readonly clusterName: string; readonly region: string },
@@ -47,7 +50,10 @@ export function refuseDuplicateManualRules(
     const existing = await listUntaggedRules(Object.values(ids), clusterName, { parent }).catch(
       () => [],
     );
-    abortOnProblems(checkDuplicateIngressRules(planned, ids, existing, region));
+    for (const problem of checkDuplicateIngressRules(planned, ids, existing, region)) {
+      // A full stop after the remedy would be pasted as part of the rule's id.
+      await pulumi.log.warn(formatProblem(problem).replace(/\.$/, ""));
+    }
     return ids;
   });
 }

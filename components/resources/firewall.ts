@@ -3,7 +3,7 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "../engine/aws.ts";
-import { refuseDuplicateManualRules } from "../guards/manualRules.ts";
+import { warnOfDuplicateManualRules } from "../guards/manualRules.ts";
 import {
   buildFirewallRules,
   securityGroupDescriptions,
@@ -75,7 +75,7 @@ export class Firewall extends pulumi.ComponentResource {
     };
     const closed = args.endpointSecurityGroupId !== undefined;
     const planned = buildFirewallRules({ ...args, closed });
-    const checked = refuseDuplicateManualRules(this.groupIds, planned, args, this);
+    const checked = warnOfDuplicateManualRules(this.groupIds, planned, args, this);
     this.rules = planned.map((rule) => {
       const isConfigured = rule.direction === "ingress" && rule.peer.kind === "cidr";
       return this.createRule(

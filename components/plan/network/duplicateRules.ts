@@ -38,8 +38,9 @@ export function checkDuplicateIngressRules(
       .map(({ securityGroupId, securityGroupRuleId, cidrIpv4 }) => ({
         path: setting,
         value: cidrIpv4,
-        rule: `the security group ${securityGroupId} has the same rule already, added by hand, and AWS refuses a second one`,
-        remedy: `remove it, and run \`pulumi up\` right afterwards: aws ec2 revoke-security-group-ingress --region ${region} --group-id ${securityGroupId} --security-group-rule-ids ${securityGroupRuleId}`,
+        rule: `the security group ${securityGroupId} has the same rule already, added by hand. Pulumi does not manage it, and AWS refuses a run that creates a second one`,
+        // Only a refresh creates a rule again that was deleted by hand, and is still in the state.
+        remedy: `remove it, and run \`pulumi up --refresh\` right afterwards: aws ec2 revoke-security-group-ingress --region ${region} --group-id ${securityGroupId} --security-group-rule-ids ${securityGroupRuleId}`,
       })),
   );
 }

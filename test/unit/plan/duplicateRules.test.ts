@@ -1,4 +1,4 @@
-/** Tests the refusal of a rule that was added by hand. */
+/** Tests the warning of a rule that was added by hand. */
 
 import { checkDuplicateIngressRules } from "../../../components/plan/network/duplicateRules.ts";
 import { buildFirewallRules } from "../../../components/plan/network/firewall.ts";
