@@ -14,6 +14,17 @@ import type { ApiRulesByOperation } from "../rule.ts";
  */
 const reservedSubnetAddressCount = 4;
 
+/** The addresses of deleted interfaces, by subnet id. */
+const releasedAddresses = new Map<string, Set<string>>();
+
+/** AWS picks addresses at random, so a new interface must not get a deleted one's by default. */
+export function recordReleasedAddress(subnetId: string, address: string): void {
+  releasedAddresses.set(
+    subnetId,
+    (releasedAddresses.get(subnetId) ?? new Set<string>()).add(address),
+  );
+}
+
 async function listUsedSubnetAddresses(
   clients: MotoClients,
   region: string,
@@ -36,7 +47,8 @@ async function getSubnetRange(clients: MotoClients, region: string, subnetId: st
 
 /**
  * Picks a new interface's address: the requested one if it is in the subnet, unreserved and free,
- * or by default the lowest free one. moto would pick at random, even reserved or taken addresses.
+ * or by default the lowest free one, those of deleted interfaces last. moto would pick at random,
+ * even reserved or taken addresses.
  */
 export async function choosePrivateAddress(
   clients: MotoClients,
@@ -70,10 +82,13 @@ export async function choosePrivateAddress(
     }
     return wanted;
   }
+  const released = releasedAddresses.get(subnetId) ?? new Set<string>();
   for (let number = first; number <= last; number += 1) {
     const text = formatIpv4Address(number);
-    if (!taken.has(text)) return text;
+    if (!taken.has(text) && !released.has(text)) return text;
   }
+  const reused = [...released].find((text) => !taken.has(text));
+  if (reused !== undefined) return reused;
   throw new AwsApiError(
     "InsufficientFreeAddressesInSubnet",
     `There are not enough free addresses in subnet '${subnetId}' to satisfy the requested number of instances.`,

@@ -4,7 +4,7 @@ import type { AwsApiCall } from "../call.ts";
 import { AwsApiError } from "../errors.ts";
 import type { MotoClients } from "../motoClients.ts";
 import { validationRule, type ApiRulesByOperation } from "../rule.ts";
-import { choosePrivateAddress } from "./addresses.ts";
+import { choosePrivateAddress, recordReleasedAddress } from "./addresses.ts";
 import { checkSecurityGroupsInVpc, getSubnetVpcId } from "./securityGroups.ts";
 
 async function findNetworkInterface({ params, region }: AwsApiCall, clients: MotoClients) {
@@ -51,5 +51,6 @@ export const networkInterfaceApiRules: ApiRulesByOperation = {
         `Network interface '${found.NetworkInterfaceId ?? ""}' is currently in use.`,
       );
     }
+    recordReleasedAddress(found?.SubnetId ?? "", found?.PrivateIpAddress ?? "");
   }),
 };

@@ -62,7 +62,7 @@ describe("what AWS does and moto does not", () => {
     assert.ok((await Body?.transformToString()) === head + tail);
   });
 
-  test("addresses: the lowest one that is neither reserved nor taken", async () => {
+  test("addresses: the lowest one that is not reserved, taken or released", async () => {
     const first = await makeInterface(aws, site.subnetB, site.groupId);
     const second = await makeInterface(aws, site.subnetB, site.groupId);
     assert.deepEqual([first.address, second.address], ["10.42.1.4", "10.42.1.5"]);
@@ -71,6 +71,9 @@ describe("what AWS does and moto does not", () => {
     await assert.rejects(request("10.42.1.5"), named("InvalidIPAddress.InUse"));
     await assert.rejects(request("10.42.1.3"), named("InvalidParameterValue", /reserved/));
     await assert.rejects(request("10.42.9.9"), named("InvalidParameterValue", /does not fall/));
+    await aws.ec2.deleteNetworkInterface({ NetworkInterfaceId: second.id });
+    assert.equal((await makeInterface(aws, site.subnetB, site.groupId)).address, "10.42.1.6");
+    await request(second.address);
   });
 
   test("interfaces and a balancer made at the same moment have addresses of their own", async () => {
