@@ -6,6 +6,7 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import type { ClusterMembers } from "../resources/members.ts";
+import { createDeletionLookup } from "../guards/deletedResources.ts";
 import { DeletionProtection } from "../guards/deletionProtection.ts";
 import type { ReplacementGuard } from "../guards/replacements.ts";
 import {
@@ -26,7 +27,7 @@ export function protectCluster(
 ): void {
   const { protect } = replacements.options;
   const registrations = replacements.listRegistrationsAfter(network.subnets);
-  const checkReplacements = replacements.createCheck();
+  const checkReplacements = replacements.createCheck(createDeletionLookup(options, component));
   const everything = replacements.listResourcesAfter(network.subnets);
   const ids = Promise.all([registrations, records.state]).then(async ([all, state]) => {
     const { resourceIds } = state;

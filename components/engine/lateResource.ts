@@ -4,10 +4,10 @@ import type * as pulumi from "@pulumi/pulumi";
 
 import { resolveIfKnown } from "./knownValues.ts";
 
-const lateChildren = new WeakMap<pulumi.Resource, Promise<pulumi.Resource>>();
+const lateChildren = new WeakMap<pulumi.Resource, Promise<pulumi.Resource>[]>();
 
 /**
- * Constructs a component's one late child once `input` has resolved. Unlike `apply`, it also does
+ * Constructs a component's late child once `input` has resolved. Unlike `apply`, it also does
  * so for an unknown input, so that the resource is never missing from a run.
  */
 export function constructLateChild<Value, Child extends pulumi.Resource>(
@@ -16,7 +16,7 @@ export function constructLateChild<Value, Child extends pulumi.Resource>(
   construct: (known: pulumi.Unwrap<Value> | undefined) => Child,
 ): Promise<Child> {
   const child = resolveIfKnown<Value>(input).then(construct);
-  lateChildren.set(parent, child);
+  lateChildren.set(parent, [...(lateChildren.get(parent) ?? []), child]);
   return child;
 }
 

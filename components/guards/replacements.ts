@@ -8,6 +8,9 @@ import { waitForLateChildren } from "../engine/lateResource.ts";
 import { filterByResult } from "../engine/order.ts";
 import { abortOnProblems, abortProgram } from "../engine/refusal.ts";
 import type { Registration } from "../engine/runOutcome.ts";
+import { describeWrongAddresses } from "../plan/changes/memberAddresses.ts";
+import type { InitialClusterMember } from "../plan/machine/initialMembers.ts";
+import type { DeletionLookup } from "./deletedResources.ts";
 
 /**
  * Resources that hold the whole cluster's data or identity, by type and name suffix. They must
@@ -54,6 +57,7 @@ const protectedComponents = new WeakSet<object>();
 /** A resource that holds data or identity of the cluster or of one member. */
 interface StatefulResource {
   readonly name: string;
+  readonly type: string;
   /** The member that owns the resource; undefined if it belongs to the whole cluster. */
   readonly member: string | undefined;
   readonly resource: pulumi.Resource;
@@ -121,7 +125,7 @@ export class ReplacementGuard {
       ([each, end]) => each === type && end.test(name),
     );
     if (member !== undefined || isShared) {
-      this.statefulResources.push({ name, member, resource });
+      this.statefulResources.push({ name, type, member, resource });
     }
     const { props, opts } = args;
     if (this.isUsersChild(args) || this.usersResources.has(opts.parent)) {
@@ -189,12 +193,18 @@ export class ReplacementGuard {
    * The returned check takes the member names of the last completed run, and rejects if too many
    * resources would be replaced.
    */
-  createCheck(): (lastCompletedMemberNames: readonly string[]) => Promise<void> {
+  createCheck(
+    isDeleted: DeletionLookup,
+  ): (lastCompletedMemberNames: readonly string[]) => Promise<void> {
     const holders = [this, ...this.parts].flatMap((each) => each.statefulResources);
     return async (lastCompletedMemberNames) => {
       const late = await waitForLateChildren(this.seen.map(({ resource }) => resource));
       const lateHolders = this.statefulResources.filter(({ resource }) => late.includes(resource));
-      await refuseUnsafeReplacements([...holders, ...lateHolders], lastCompletedMemberNames);
+      await refuseUnsafeReplacements(
+        [...holders, ...lateHolders],
+        lastCompletedMemberNames,
+        isDeleted,
+      );
     };
   }
 }
@@ -202,6 +212,7 @@ export class ReplacementGuard {
 async function refuseUnsafeReplacements(
   holders: readonly StatefulResource[],
   lastCompletedMemberNames: readonly string[],
+  isDeleted: DeletionLookup,
 ): Promise<void> {
   // An empty id reveals a replacement only in a preview. During an update,
   // `refuseVolumeReplacements` protects the data instead.
@@ -212,12 +223,26 @@ async function refuseUnsafeReplacements(
     ({ member }) => member === undefined || lastCompletedMemberNames.includes(member),
   );
   const ids = await Promise.all(guarded.map(({ resource }) => readResourceId(resource)));
+  const planned = guarded.filter((_, index) => ids[index] === "");
+  // A resource that a refresh has dropped has an empty id too, but creating it replaces nothing.
+  const deleted = await Promise.all(
+    planned.map(async ({ type, member }) => member !== undefined && isDeleted(type, member)),
+  );
   abortOnProblems(
     checkPlannedReplacements(
-      guarded.filter((_, index) => ids[index] === ""),
+      planned.filter((_, index) => deleted[index] !== true),
       lastCompletedMemberNames.length,
     ),
   );
+}
+
+/** Aborts if a member's network interface has another address than the recorded one. */
+export function refuseAddressChanges(
+  recorded: readonly InitialClusterMember[],
+  members: readonly InitialClusterMember[],
+): void {
+  const refusals = describeWrongAddresses(recorded, members);
+  if (refusals.length > 0) abortProgram(refusals.join("\n"));
 }
 
 /**

@@ -85,22 +85,12 @@ export class MemberIdentity extends pulumi.ComponentResource {
     this.member = args.member;
     this.zone = args.zone;
     const tags = buildMemberTags(args.tags, options.clusterName, args.member);
-    const fixedAddress = options.memberAddresses[args.member];
-    const networkInterface = new aws.ec2.NetworkInterface(
-      name,
-      {
-        subnetId: args.subnetId,
-        securityGroups: args.securityGroupIds,
-        ...(fixedAddress === undefined ? {} : { privateIps: [fixedAddress] }),
-        description: `etcd member ${args.member} of ${options.clusterName}`,
-        tags,
-      },
-      // Delete the old interface first: a fixed address can belong to only one interface at a
-      // time.
-      { parent: this, deleteBeforeReplace: true },
-    );
-    this.networkInterfaceId = networkInterface.id;
-    this.address = networkInterface.privateIp;
+    const networkInterface = constructLateChild(this, args.allowed, (allowed) => {
+      const recorded = allowed?.previousMembers.find((each) => each.name === args.member);
+      return this.createNetworkInterface(name, args, tags, recorded?.address);
+    });
+    this.networkInterfaceId = pulumi.output(networkInterface.then(({ id }) => id));
+    this.address = pulumi.output(networkInterface.then(({ privateIp }) => privateIp));
     const volume = constructLateChild(this, args.allowed, (allowed) =>
       this.createDataVolume(name, args, tags, allowed?.volumePlans[args.member]),
     );
@@ -210,6 +200,34 @@ export class MemberIdentity extends pulumi.ComponentResource {
     }
     this.bootDependencies = [...role.policies, ...parameters];
     this.registerOutputs({ address: this.address, volumeId: this.volumeId, hostKey: this.hostKey });
+  }
+
+  private createNetworkInterface(
+    name: string,
+    { member, options, subnetId, securityGroupIds }: MemberIdentityArgs,
+    tags: InputTags,
+    recordedAddress: string | undefined,
+  ): aws.ec2.NetworkInterface {
+    const address = recordedAddress ?? options.memberAddresses[member];
+    return new aws.ec2.NetworkInterface(
+      name,
+      {
+        subnetId,
+        securityGroups: securityGroupIds,
+        ...(address === undefined ? {} : { privateIps: [address] }),
+        description: `etcd member ${member} of ${options.clusterName}`,
+        tags,
+      },
+      {
+        parent: this,
+        // Delete the old interface first: a fixed address can belong to only one interface at a
+        // time.
+        deleteBeforeReplace: true,
+        // The recorded address is for an interface that was deleted. It must neither change nor
+        // replace one that exists.
+        ignoreChanges: recordedAddress === undefined ? [] : ["privateIps"],
+      },
+    );
   }
 
   private createDataVolume(

@@ -23,7 +23,7 @@ import type { NetworkResources } from "./network.ts";
 import { waitForResources, waitForSuccess } from "../engine/order.ts";
 import { buildPhysicalNames } from "../contract/names/names.ts";
 import { requireResizeBeforeDeletion } from "../guards/leavingMembers.ts";
-import { refuseVolumeReplacements } from "../guards/replacements.ts";
+import { refuseAddressChanges, refuseVolumeReplacements } from "../guards/replacements.ts";
 import { LaunchGuard } from "../guards/launches.ts";
 import { ownerTagKeys } from "../contract/names/tags.ts";
 
@@ -124,12 +124,13 @@ export class ClusterMembers {
       );
     });
     const names = buildPhysicalNames(options.clusterName, options.region);
-    // Check for replaced volumes first: every desired state, and the placement recorded for the
+    // Check volumes and addresses first: every desired state, and the placement recorded for the
     // next run, waits for this.
     const present = pulumi
       .all([pulumi.unsecret(allowed), pulumi.all(this.identities.map(getMemberPlacement))])
       .apply(([before, members]) => {
         refuseVolumeReplacements(before, members);
+        refuseAddressChanges(before.previousMembers, members);
         return members;
       });
     const homes = pulumi.all(

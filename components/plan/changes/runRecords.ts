@@ -13,6 +13,7 @@ import {
   previousRunSettingsSchema,
   runRecordVersion,
 } from "../../contract/stored/runRecords.ts";
+import { keepCompletedAddresses } from "./memberAddresses.ts";
 import { deriveOperatorGrants, type OperatorGrants } from "./operatorGrants.ts";
 import type { ExistingCluster } from "./placement.ts";
 import type { KeySettings } from "./transition.ts";
@@ -111,7 +112,8 @@ export function deriveRecordedState(records: StoredRunRecords): RecordedClusterS
   const isFinished = run === completed?.run;
   const unfinished = isFinished ? undefined : begun;
   const remembered = [...finished, ...(unfinished?.members ?? []), ...(places?.members ?? [])];
-  const members = [...new Map(remembered.map((member) => [member.name, member])).values()];
+  const latest = [...new Map(remembered.map((member) => [member.name, member])).values()];
+  const members = keepCompletedAddresses(latest, finished);
   const { vpcCidr, kmsKey, iamPath = "/" } = { ...completed, ...places };
   const shape = previousRunSettingsSchema.parse(completed ?? {});
   if (members.length > 0) {

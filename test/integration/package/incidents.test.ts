@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 
-import type { Instance, Volume } from "@aws-sdk/client-ec2";
+import type { Instance, NetworkInterface, Volume } from "@aws-sdk/client-ec2";
 
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { hungOnInstanceTagKey, ownerTagKeys } from "../../../components/contract/names/tags.ts";
@@ -29,6 +29,7 @@ import {
   labScope,
 } from "../../support/lab/deployRoles.ts";
 import { createIdleProject } from "../../support/lab/idleProject.ts";
+import { eventually } from "../../support/poll.ts";
 import { readCalls } from "../../e2e/security/recording.ts";
 import { RealEngine } from "../../support/lab/realEngine.ts";
 
@@ -42,6 +43,7 @@ const roster = new Map<string, string | undefined>();
 const settings: EtcdClusterArgs = {
   region,
   adminCidrs: ["198.51.100.0/24"],
+  clientCidrs: ["10.9.0.0/16"],
   egress: "nat",
   loadBalancer: false,
   monitoring: { enabled: false },
@@ -118,6 +120,62 @@ async function heal(member: string, old: "deleted" | "abandoned"): Promise<strin
   recordETag = ETag;
   return VolumeId;
 }
+
+async function getInterface(member: string): Promise<NetworkInterface> {
+  const Filters = [{ Name: `tag:${ownerTagKeys.member}`, Values: [member] }];
+  return (await aws.ec2.describeNetworkInterfaces({ Filters })).NetworkInterfaces?.[0] ?? {};
+}
+
+void test("deleted interfaces come back with their addresses, once those are free", async () => {
+  const listInterfaces = () => Promise.all(["m1", "m2", "m3"].map(getInterface));
+  const old = await listInterfaces();
+  for (const AutoScalingGroupName of ["etcd-m2", "etcd-m3"]) {
+    await aws.autoscaling.deleteAutoScalingGroup({ AutoScalingGroupName, ForceDelete: true });
+  }
+  for (const { NetworkInterfaceId } of old.slice(1)) {
+    await eventually(() => aws.ec2.deleteNetworkInterface({ NetworkInterfaceId }));
+  }
+  const { SubnetId, PrivateIpAddress } = old[1] ?? {};
+  const other = await aws.ec2.createNetworkInterface({ SubnetId, PrivateIpAddress });
+  // The preview must pass, although it creates the interfaces and groups of two members.
+  const { failed, said } = await engine.pulumi(place, ["up", "--yes", "--refresh"], {
+    SETTINGS: JSON.stringify(settings),
+  });
+  assert.ok(failed && said.includes(`address ${PrivateIpAddress ?? ""} is already in use`), said);
+  await aws.ec2.deleteNetworkInterface({
+    NetworkInterfaceId: other.NetworkInterface?.NetworkInterfaceId,
+  });
+  await run(up);
+  const now = await listInterfaces();
+  assert.deepEqual(
+    now.map((each) => each.PrivateIpAddress),
+    old.map((each) => each.PrivateIpAddress),
+  );
+  assert.equal(now[0]?.NetworkInterfaceId, old[0]?.NetworkInterfaceId);
+});
+
+void test("a rule that was put back by hand stops no run, and its remedy works", async () => {
+  const listRules = async () =>
+    ((await aws.ec2.describeSecurityGroupRules({})).SecurityGroupRules ?? []).filter(
+      ({ CidrIpv4 }) => CidrIpv4 === "10.9.0.0/16",
+    );
+  const [{ GroupId, SecurityGroupRuleId = "", CidrIpv4: CidrIp } = {}] = await listRules();
+  const revokeRule = (id: string) =>
+    aws.ec2.revokeSecurityGroupIngress({ GroupId, SecurityGroupRuleIds: [id] });
+  await revokeRule(SecurityGroupRuleId);
+  await aws.ec2.authorizeSecurityGroupIngress({
+    GroupId,
+    IpPermissions: [{ IpProtocol: "tcp", FromPort: 2379, ToPort: 2379, IpRanges: [{ CidrIp }] }],
+  });
+  const said = await run(up);
+  assert.doesNotMatch(said, /PromiseRejectionHandledWarning/);
+  const [, command = "", id = ""] =
+    /run `pulumi (.*)` right afterwards: .* --security-group-rule-ids (\S+)/.exec(said) ??
+    assert.fail(said);
+  await revokeRule(id);
+  assert.doesNotMatch(await run(`${command} --yes --skip-preview`), /same rule/);
+  assert.equal((await listRules()).length, 2);
+});
 
 void test("after a refresh, changes made by hand are kept or put back", async () => {
   const { VolumeId } = await getVolume("m1");

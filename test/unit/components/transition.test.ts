@@ -170,6 +170,37 @@ test("in a running cluster, a preview accepts a new copy of the bucket, but no n
   dryRun.mockRestore();
 });
 
+test("a preview accepts several new interfaces and groups only if the old ones are gone", async () => {
+  const dryRun = jest.spyOn(pulumi.runtime, "isDryRun").mockReturnValue(true);
+  const interfaces = "aws:ec2/getNetworkInterfaces:getNetworkInterfaces";
+  const group = "aws:autoscaling/getGroup:getGroup";
+  const fail = (): never => {
+    throw new Error("no answer");
+  };
+  const gone = { ...formed, [interfaces]: () => ({ ids: [] }), [group]: fail };
+  const preview = async (types: string, found: Answers = {}) =>
+    (await run({}, runs.last, { ...gone, ...found }, RegExp(`:(${types}) etcd-m[23]$`))).refusal;
+  const accepted = await preview("NetworkInterface|Group");
+  const refusals = [
+    await preview("NetworkInterface", { [interfaces]: () => ({ ids: ["eni-1"] }) }),
+    await preview("NetworkInterface", { [interfaces]: fail }),
+    await preview("Group", { [group]: () => ({ name: "etcd-m2" }) }),
+    await preview("Group", { "aws:ec2/getInstances:getInstances": () => ({ ids: ["i-1"] }) }),
+  ];
+  dryRun.mockRestore();
+  expect(accepted).toBe("");
+  for (const each of refusals) expect(each).toContain('the plan is ["etcd-m2","etcd-m3"]');
+});
+
+test("an address that only a failed run has recorded does not count", async () => {
+  const moved = members.map((each) => ({ ...each, address: `${each.address}0` }));
+  const remembered = { ...runs.last, "etcd-cluster:index:Places": { members: moved } };
+  const setAddress = async (m2: string) =>
+    (await run({ memberAddresses: { m2 } }, remembered, formed)).refusal;
+  expect(await setAddress("10.42.16.4")).toBe("");
+  expect(await setAddress("10.42.16.40")).toContain("set it to 10.42.16.4,");
+});
+
 describe("a run without a preview", () => {
   const two = /:Volume etcd-m[23]$/;
 
