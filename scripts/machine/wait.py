@@ -111,6 +111,9 @@ def find_machine_or_obstacle():
         machine = found.findtext(".//{*}Instances/{*}member/{*}InstanceId")
         if machine is not None:
             return machine, None
+        if found.findtext(".//{*}DesiredCapacity") == "0":
+            unfence = f"`etcd-cluster unfence {member}`"
+            return None, Obstacle(f"{unfence}, which you can run now", None, "It is fenced.", f"Run {unfence}")
         tried = ask("DescribeScalingActivities", AutoScalingGroupName=group).findall(".//{*}Activities/{*}member")
         launches = [each for each in tried if each.findtext("{*}Description", "").startswith("Launching")]
         failed = launches and launches[0].findtext("{*}StatusCode") in ("Failed", "Cancelled")

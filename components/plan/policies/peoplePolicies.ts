@@ -93,6 +93,7 @@ export function buildViewerPolicy(scope: PeoplePolicyScope): PolicyDocument {
         "ec2:DescribeInstances",
         "ec2:DescribeInstanceTypes",
         "ec2:DescribeLaunchTemplateVersions",
+        "ec2:DescribeNetworkInterfaces",
         "ec2:DescribeVolumeStatus",
         "elasticloadbalancing:DescribeTargetGroups",
         "elasticloadbalancing:DescribeTargetHealth",

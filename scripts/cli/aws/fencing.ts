@@ -7,8 +7,10 @@ import { AutoScaling, type AutoScalingGroup } from "@aws-sdk/client-auto-scaling
 import { EC2 } from "@aws-sdk/client-ec2";
 import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import type { StackMember } from "../stack/outputs.ts";
+import { formatCliCommand, formatPulumiCommand } from "../stack/pulumi.ts";
 import { pollWithProgress, type PollResult } from "../terminal/poll.ts";
 import { getAwsClientConfig } from "./credentials.ts";
+import { findDeletedResource } from "./deletedResources.ts";
 
 /** The state of a member's resources in AWS. */
 export interface FencingFacts {
@@ -41,7 +43,9 @@ async function findMemberGroup({
     AutoScalingGroupNames: [groupName],
   });
   const group = groups.AutoScalingGroups?.[0];
-  if (group === undefined) return `there is no group ${groupName}`;
+  if (group === undefined) {
+    return `there is no group ${groupName}; see \`${formatCliCommand("runbook", "something-was-deleted")}\``;
+  }
   const cluster = group.Tags?.find(({ Key }) => Key === ownerTagKeys.cluster)?.Value;
   return cluster === undefined
     ? `its group has no tag ${ownerTagKeys.cluster}`
@@ -93,12 +97,21 @@ export async function checkMemberFenced(member: StackMember): Promise<string | u
 
 /** Sets the capacity of a member's Auto Scaling group, without waiting for the instances. */
 async function setGroupCapacity(member: StackMember, count: 0 | 1): Promise<void> {
-  await new AutoScaling(getAwsClientConfig()).updateAutoScalingGroup({
-    AutoScalingGroupName: member.groupName,
-    MinSize: count,
-    MaxSize: 1,
-    DesiredCapacity: count,
-  });
+  try {
+    await new AutoScaling(getAwsClientConfig()).updateAutoScalingGroup({
+      AutoScalingGroupName: member.groupName,
+      MinSize: count,
+      MaxSize: 1,
+      DesiredCapacity: count,
+    });
+  } catch (error) {
+    const deleted = await findDeletedResource(member.groupName);
+    if (deleted === undefined) throw error;
+    throw new Error(
+      `${member.name}: its ${deleted} was deleted. Run \`${formatPulumiCommand("up", "--refresh")}\`, then this command again; see \`${formatCliCommand("runbook", "something-was-deleted")}\``,
+      { cause: error },
+    );
+  }
 }
 
 /** Returns one message for each member that is not fenced yet. */

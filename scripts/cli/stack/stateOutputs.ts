@@ -185,6 +185,10 @@ const recordedMembersSchema = z.array(
   z.object({ name: z.string(), zone: z.string(), volumeId: z.string() }),
 );
 
+const completedMembersSchema = z.array(
+  z.object({ name: z.string(), address: z.string(), groupName: z.string() }),
+);
+
 /** Returns an empty list for a member that has no Auto Scaling group yet. */
 function deriveMemberOutputs(
   name: string,
@@ -196,15 +200,23 @@ function deriveMemberOutputs(
   const remembered = cluster
     .flatMap(({ outputs }) => recordedMembersSchema.safeParse(outputs?.["members"]).data ?? [])
     .find((each) => each.name === name && isKnownValue(each));
+  // A member whose deleted interface or group a refresh has dropped is still a voter.
+  const record = readRunRecord(
+    cluster.find(({ type }) => type === buildComponentType("Transition")),
+  );
+  const completed = completedMembersSchema
+    .safeParse(record["members"])
+    .data?.find((each) => each.name === name && isKnownValue(each));
   const member = {
     name,
     zone: readResourceProperty(volume, "availabilityZone") ?? remembered?.zone,
-    address: readResourceProperty(
-      find("aws:ec2/networkInterface:NetworkInterface", name),
-      "privateIp",
-    ),
+    address:
+      readResourceProperty(find("aws:ec2/networkInterface:NetworkInterface", name), "privateIp") ??
+      completed?.address,
     volumeId: volume?.id ?? remembered?.volumeId,
-    groupName: readResourceProperty(find("aws:autoscaling/group:Group", name), "name"),
+    groupName:
+      readResourceProperty(find("aws:autoscaling/group:Group", name), "name") ??
+      completed?.groupName,
   };
   return Object.values(member).includes(undefined) ? [] : [member];
 }

@@ -110,6 +110,7 @@ export function describeMemberCondition({
 
 /** A sentence about the cause, from the agent or AWS, if there is one. */
 export function explainMemberCondition({ cause, row }: MemberDiagnosis): string | undefined {
+  if (row.deletedResource !== undefined) return `its ${row.deletedResource} was deleted`;
   if (cause === "booting") return `its boot is waiting: ${row.boot ?? ""}`;
   if (cause === "noMachine" || cause === "agentSlow" || cause === "unknown") return row.health;
   if (row.etcdFailure !== undefined) return `etcd cannot be executed: ${row.etcdFailure}`;
@@ -126,6 +127,12 @@ export function explainMemberCondition({ cause, row }: MemberDiagnosis): string 
 
 function suggestMemberCommands({ cause, row, isDispensable }: MemberDiagnosis): SuggestedCommand[] {
   const { name } = row;
+  if (row.deletedResource !== undefined) {
+    return [
+      { command: formatPulumiCommand("up", "--refresh"), why: "creates again what was deleted" },
+      suggestCommand("runbook something-was-deleted", "what to check first, and what follows"),
+    ];
+  }
   const logs = suggestCommand(`logs ${name}`, "what its agent and etcd have logged");
   const replace = isDispensable
     ? [suggestCommand(`replace ${name}`, "if it stays so: a new machine")]
@@ -294,7 +301,7 @@ export function listSuggestedCommands(
       ? [suggestCommand("runbook cluster-id-mismatch", "stop the clients first")]
       : []),
     ...(isMemorySuspect ? [suggestMemoryRunbook()] : []),
-    ...(members.every(({ cause }) => cause === "noSsh")
+    ...(members.every(({ cause, row }) => cause === "noSsh" && row.deletedResource === undefined)
       ? [
           suggestCommand("alarms", "what CloudWatch knows"),
           suggestCommand(

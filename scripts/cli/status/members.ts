@@ -13,6 +13,7 @@ import {
 import type { StackMember } from "../stack/outputs.ts";
 import { formatTimeAgo } from "../terminal/table.ts";
 import { getAwsClientConfig, formatAwsCommand } from "../aws/credentials.ts";
+import type { DeletedResource } from "../aws/deletedResources.ts";
 import { sendAgentCommand } from "../remote/agentCalls.ts";
 
 type AgentStatusAnswer = AgentResponse<"status">;
@@ -82,6 +83,8 @@ export interface MemberInstanceStatus {
   readonly isFenced?: boolean | undefined;
   readonly hasNoMachine?: boolean | undefined;
   readonly isLaunchSuspended?: boolean | undefined;
+  /** What was deleted in AWS, so that the member can get no machine. */
+  readonly deletedResource?: DeletedResource | undefined;
   readonly machineState?: string | undefined;
   /** What the instance's boot script is waiting for. */
   readonly boot?: string | undefined;
@@ -280,6 +283,12 @@ export function explainMissingInstance(
     : `no machine: ${said}`;
 }
 
+async function queryDeletedResource(groupName: string): Promise<MemberInstanceStatus> {
+  const { findDeletedResource } = await import("../aws/deletedResources.ts");
+  const deletedResource = await findDeletedResource(groupName);
+  return deletedResource === undefined ? {} : { deletedResource };
+}
+
 /**
  * Queries Auto Scaling for the group's current instance, or for why it has none. Returns an empty
  * object if AWS cannot be reached.
@@ -295,8 +304,14 @@ export async function queryGroupInstance(
       new sdk.DescribeAutoScalingGroupsCommand({ AutoScalingGroupNames: [groupName] }),
       limit,
     );
-    if (group === undefined) return {};
-    if (group.DesiredCapacity === 0) return { health: "no machine: fenced", isFenced: true };
+    if (group === undefined) return await queryDeletedResource(groupName);
+    if (group.DesiredCapacity === 0) {
+      return {
+        health: "no machine: fenced",
+        isFenced: true,
+        ...(await queryDeletedResource(groupName)),
+      };
+    }
     // During a replacement, the group lists the old instance beside the new one.
     const { Instances = [] } = group;
     const staying = Instances.find(({ LifecycleState }) => !LifecycleState?.startsWith("Terminat"));
@@ -307,7 +322,12 @@ export async function queryGroupInstance(
       limit,
     );
     const health = explainMissingInstance(group, Activities);
-    return { health, hasNoMachine: true, isLaunchSuspended: isLaunchProcessSuspended(group) };
+    return {
+      health,
+      hasNoMachine: true,
+      isLaunchSuspended: isLaunchProcessSuspended(group),
+      ...(await queryDeletedResource(groupName)),
+    };
   } catch {
     return {};
   }

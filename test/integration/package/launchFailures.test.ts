@@ -38,10 +38,14 @@ interface WaitOutcome {
   readonly lines: readonly string[];
 }
 
+/** In place of a failure: the group has the capacity 0. */
+const fenced = "fenced";
+
 function renderAnswer(action: string | null, [at, failure]: Launch): string {
   if (action === "DescribeAutoScalingGroups") {
     const instance = failure === undefined ? "<member><InstanceId>i-1</InstanceId></member>" : "";
-    return `<Result><Instances>${instance}</Instances></Result>`;
+    const capacity = `<DesiredCapacity>${failure === fenced ? 0 : 1}</DesiredCapacity>`;
+    return `<Result>${capacity}<Instances>${instance}</Instances></Result>`;
   }
   return `<Result><Activities><member>
     <Description>Launching a new EC2 instance</Description>
@@ -219,5 +223,13 @@ test("a machine that never shows its key has 600 s after the last failure that p
       "m1 (127.0.0.1): sshd did not show its host key within 600 s; seen: nothing.",
       'Its machine\'s boot messages, in which an early "Failed to start ssh.service" is harmless: `aws ec2 get-console-output --latest --output text --region eu-central-1 --instance-id i-1`',
     ],
+  });
+});
+
+test("a fenced member is waited for, with the command that ends the wait", async () => {
+  assert.deepEqual(await wait([[0, fenced], [150]], 180), {
+    exitCode: 0,
+    seconds: 180,
+    lines: ["m1 waits for `etcd-cluster unfence m1`, which you can run now. It is fenced."],
   });
 });

@@ -152,3 +152,13 @@ test("an unknown export is no host or bucket, and does not hide the default clus
   assert.throws(() => select("bastionHost"), /\(missing: bastionHost\)/);
   assert.equal(select("bastionHost", ...one, ...two).bastionHost, "203.0.113.8");
 });
+
+test("a member stays when a refresh has dropped its interface and its group", () => {
+  const { members } = selectClusterOutputs(stateOf(...one), undefined);
+  const type = "etcd-cluster:index:Transition";
+  const urn = `urn:pulumi:dev::etcd-cluster::${type}::etcd-transition`;
+  const record = { urn, type, parent: one[0]?.urn, outputs: { members } };
+  const left = one.filter((each) => !/:(NetworkInterface|Group)::etcd-m2$/.test(each.urn));
+  assert.equal(left.length, one.length - 2);
+  assert.deepEqual(selectClusterOutputs(stateOf(...left, record), undefined).members, members);
+});

@@ -191,6 +191,24 @@ for (const [summary, states, command] of clusters) {
   });
 }
 
+test("a member that lacks a resource is told to refresh, not to wait or unfence", () => {
+  const cases: [State[], string][] = [
+    [
+      onM3(silent({ isFenced: true, deletedResource: "network interface" })),
+      "m3: its network interface was deleted",
+    ],
+    [[silent({ deletedResource: "group" })], "m1: its group was deleted"],
+  ];
+  for (const [states, note] of cases) {
+    const report = examine(states);
+    assert.deepEqual(formatStatusDetails(report, 0, false).match(/^m\d: .*/gm), [note]);
+    assert.deepEqual(
+      report.next.map(({ command }) => shorten(command)),
+      ["pulumi up --refresh", "runbook something-was-deleted"],
+    );
+  }
+});
+
 test("who replaces the last member's machine", () => {
   const cases: [State[], string][] = [
     [well, "agent"],
