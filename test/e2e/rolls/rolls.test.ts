@@ -4,6 +4,7 @@ import { rolls } from "./harness/roll.ts";
 import { accessRolls } from "./rolls/accessControl.ts";
 import { bootScriptRolls } from "./rolls/bootScript.ts";
 import { caRolls } from "./rolls/caRotation.ts";
+import { addDeletionRolls } from "./rolls/deletions.ts";
 import { flagRolls } from "./rolls/flags.ts";
 import { interruptedRolls } from "./rolls/interrupted.ts";
 import { leafRolls } from "./rolls/leafRotation.ts";
@@ -33,6 +34,7 @@ releaseRolls();
 sizeRolls();
 quotaRolls();
 bootScriptRolls();
+addDeletionRolls();
 addProtectedRoll();
 // This one withdraws the default image.
 noSuccessorRolls();

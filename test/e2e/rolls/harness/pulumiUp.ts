@@ -43,12 +43,12 @@ export class PulumiUp {
   #output = "";
   #running = true;
 
-  constructor(program: string, environment: Record<string, string>) {
+  constructor(program: string, environment: Record<string, string>, flags: readonly string[] = []) {
     const started = performance.now();
     const log = join(this.#folder, "events.json");
     this.#child = spawn(
       "pulumi",
-      ["up", "--yes", "--skip-preview", "--color", "never", "--event-log", log],
+      ["up", "--yes", "--skip-preview", "--color", "never", "--event-log", log, ...flags],
       {
         cwd: program,
         env: { ...process.env, ...environment, PULUMI_DEBUG_COMMANDS: "true" },

@@ -113,8 +113,8 @@ export class RollStack {
   }
 
   /** Starts `pulumi up`. */
-  start(variables: Readonly<Record<string, string>> = {}): PulumiUp {
-    return new PulumiUp(this.#program, { ...this.cluster.environment, ...variables });
+  start(variables: Readonly<Record<string, string>> = {}, flags: readonly string[] = []): PulumiUp {
+    return new PulumiUp(this.#program, { ...this.cluster.environment, ...variables }, flags);
   }
 
   /** `pulumi up`, which must succeed. */
