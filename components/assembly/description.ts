@@ -15,7 +15,7 @@ import type { ClusterMachines } from "./machines.ts";
  * object, it precedes the bucket's versioning, for which the machines wait.
  */
 export function publishClusterDescription(
-  { options }: ClusterContext,
+  { options, artifacts }: ClusterContext,
   { bucket }: ClusterInfrastructure,
   { bastion, jumpHost, nodes }: ClusterMachines,
 ): void {
@@ -27,6 +27,9 @@ export function publishClusterDescription(
     ...(bastion === undefined &&
       jumpHost !== undefined && { bastionLogin: { port: jumpHost.port, user: jumpHost.user } }),
     deletionProtection: options.deletionProtection,
+    artifacts: Object.fromEntries(
+      Object.entries(artifacts).map(([name, file]) => [name, { sha256: file.sha256 }]),
+    ),
     operators: Object.fromEntries(
       Object.entries(options.operators).map(([name, { role, sshPublicKey }]) => [
         name,
@@ -41,8 +44,17 @@ export function publishClusterDescription(
 export function renderPeoplePolicies(
   { options: { clusterName: cluster, region }, partition, accountId }: ClusterContext,
   { bucketArn, keyArn }: ClusterInfrastructure["bucket"],
+  topicArn: pulumi.Output<string> | undefined,
 ): Record<"viewerPolicy" | "operatorPolicy", pulumi.Output<string>> {
-  const scope = pulumi.output({ cluster, region, partition, accountId, bucketArn, keyArn });
+  const scope = pulumi.output({
+    cluster,
+    region,
+    partition,
+    accountId,
+    bucketArn,
+    keyArn,
+    topicArn,
+  });
   return {
     viewerPolicy: scope.apply((known) => toCanonicalJson(buildViewerPolicy(known))),
     operatorPolicy: scope.apply((known) => toCanonicalJson(buildOperatorPolicy(known))),

@@ -101,7 +101,7 @@ export function collectClusterOutputs(
     alarmTopicArn: monitoring?.topicArn,
     dashboardUrl: monitoring?.dashboardUrl,
     prometheusRules: formatPrometheusRules(options),
-    ...renderPeoplePolicies(context, bucket),
+    ...renderPeoplePolicies(context, bucket, monitoring?.topicArn),
     health: nodes.health,
   };
 }

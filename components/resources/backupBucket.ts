@@ -58,6 +58,7 @@ export class BucketResources {
 
   private readonly parent: pulumi.Resource;
   private readonly stored: pulumi.Resource[] = [];
+  private uploads: pulumi.Resource[] = [];
   private readonly store: (
     what: string,
     object: Omit<aws.s3.BucketObjectv2Args, "bucket">,
@@ -100,7 +101,7 @@ export class BucketResources {
   uploadArtifacts(
     artifacts: Readonly<Record<string, pulumi.Input<HashedArtifactFile>>>,
   ): pulumi.Resource[] {
-    return Object.entries(artifacts).map(([what, artifact]) =>
+    this.uploads = Object.entries(artifacts).map(([what, artifact]) =>
       this.store(
         `artifact-${what}`,
         {
@@ -112,12 +113,14 @@ export class BucketResources {
         { retainOnDelete: true },
       ),
     );
+    return this.uploads;
   }
 
   /** Stores the description from which `etcd-cluster` works without the state. */
   storeDescription(content: pulumi.Output<string>): void {
     const object = { key: bucketKeys.description, contentType: "application/json", content };
-    this.store("description", object);
+    // `status` would report an artifact as missing that is described but still being uploaded.
+    this.store("description", object, { dependsOn: waitForResources(this.uploads) });
   }
 
   /**

@@ -14,7 +14,8 @@ const [bucketArn, keyArn] = [
   `arn:aws:s3:::${scope.bucket}`,
   formatArn("kms", `key/${scope.keyId}`),
 ];
-const common = { partition: "aws", accountId, region, cluster, bucketArn, keyArn };
+const topicArn = formatArn("sns", `${cluster}-alarms`);
+const common = { partition: "aws", accountId, region, cluster, bucketArn, keyArn, topicArn };
 const { bucket, key } = renderPolicyDocuments();
 const policies = {
   viewerPolicy: buildViewerPolicy(common),
@@ -40,6 +41,7 @@ const memberResourceByAction: Record<string, string> = {
 const sharedResourceByAction: Record<string, string> = {
   "cloudwatch:GetDashboard": `arn:aws:cloudwatch::${accountId}:dashboard/${cluster}`,
   "s3:ListBucket": bucketArn,
+  "sns:GetTopicAttributes": topicArn,
 };
 const memberTags = {
   "aws:resourcetag/etcd-cluster:cluster": [cluster],

@@ -1,4 +1,4 @@
-/** Decides whether a member's next machine is known not to launch. */
+/** Decides whether a member's next machine is known not to launch, or not to boot. */
 
 /** What AWS says about a member's group and its launch template. An unknown fact is left out. */
 export interface LaunchFacts {
@@ -11,9 +11,15 @@ export interface LaunchFacts {
 }
 
 export interface LaunchBlocker {
-  readonly kind: "suspended" | "image" | "key";
+  readonly kind: "suspended" | "image" | "key" | "missingObject" | "archivedObject";
   readonly reason: string;
   readonly remedy: string;
+}
+
+/** An object in the bucket that a machine needs to boot, and cannot read. */
+export interface UnreadableObject {
+  readonly key: string;
+  readonly state: "missing" | "archived";
 }
 
 /** A group needs all of these to notice a terminated instance, and to launch another. */
@@ -51,6 +57,34 @@ export function listLaunchBlockers(
       kind: "key",
       reason: `its KMS key is in the state ${keyState}`,
       remedy: repairs.join(", then ") || `restore the material or the key store of ${keyArn}`,
+    });
+  }
+  return blockers;
+}
+
+export function listBootObjectBlockers(
+  bucket: string,
+  objects: readonly UnreadableObject[],
+  formatAws: (...words: readonly string[]) => string,
+): LaunchBlocker[] {
+  const listKeys = (wanted: UnreadableObject["state"]): string[] =>
+    objects.flatMap(({ key, state }) => (state === wanted ? [key] : []));
+  const [archived, missing] = [listKeys("archived"), listKeys("missing")];
+  const blockers: LaunchBlocker[] = [];
+  if (archived.length > 0) {
+    // A refresh accepts any storage class, so Pulumi uploads only an object that is gone.
+    const removals = archived.map((key) => `\`${formatAws("s3", "rm", `s3://${bucket}/${key}`)}\``);
+    blockers.push({
+      kind: "archivedObject",
+      reason: `S3 has archived ${archived.join(", ")}, which it boots from`,
+      remedy: `run ${removals.join(", ")}, then \`pulumi up --refresh\``,
+    });
+  }
+  if (missing.length > 0) {
+    blockers.push({
+      kind: "missingObject",
+      reason: `the bucket lacks ${missing.join(", ")}, which it boots from`,
+      remedy: "run `pulumi up --refresh`",
     });
   }
   return blockers;

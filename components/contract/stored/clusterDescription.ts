@@ -35,6 +35,10 @@ export const clusterDescriptionSchema = z.object({
   /** Set only for a bastion that the cluster did not create. */
   bastionLogin: z.object({ port: z.int().min(1).max(65_535), user: loginNameSchema }).optional(),
   deletionProtection: z.boolean(),
+  /** The archives that the newest desired states name. Earlier releases omit them. */
+  artifacts: z
+    .record(z.string(), z.object({ sha256: z.string().regex(/^[0-9a-f]{64}$/) }))
+    .optional(),
   /** The named operators, by name. */
   operators: z.record(
     z.string(),

@@ -19,6 +19,8 @@ import {
 export interface PeoplePolicyScope extends PolicyScope {
   readonly bucketArn: string;
   readonly keyArn: string;
+  /** The topic that the alarms notify; undefined without alarms. */
+  readonly topicArn?: string | undefined;
 }
 
 /**
@@ -45,10 +47,13 @@ function allowKeyViaS3(
  * runbooks. It reads nothing that clients stored.
  */
 export function buildViewerPolicy(scope: PeoplePolicyScope): PolicyDocument {
-  const { partition, accountId, cluster, bucketArn, region } = scope;
+  const { partition, accountId, cluster, bucketArn, region, topicArn } = scope;
   const { dashboard, legacyDashboard } = buildPhysicalNames(cluster, region);
   const readable = [
     bucketKeys.description,
+    // A pointer holds only the name of a desired state.
+    bucketKeys.approved("*"),
+    bucketKeys.wanted("*"),
     bucketKeys.record,
     bucketKeys.report("*"),
     `${bucketKeys.events("*")}*`,
@@ -77,6 +82,16 @@ export function buildViewerPolicy(scope: PeoplePolicyScope): PolicyDocument {
     },
     allowKeyViaS3(scope, "DecryptObjects", "kms:Decrypt", readable),
     { Sid: "SeeKeyState", Effect: "Allow", Action: "kms:DescribeKey", Resource: scope.keyArn },
+    ...(topicArn === undefined
+      ? []
+      : [
+          {
+            Sid: "CountSubscribers",
+            Effect: "Allow",
+            Action: "sns:GetTopicAttributes",
+            Resource: topicArn,
+          } as const,
+        ]),
     {
       // These actions have no resource-level permissions, or, for alarms, none for a name prefix.
       Sid: "SeeMachinesAndMetrics",

@@ -37,6 +37,7 @@ import {
   type MemberChange,
   type MemberUpdateDecision,
 } from "../decisions/rollout/rollingUpdate.ts";
+import { requireBootObjects } from "./bootObjects.ts";
 import { refuseBadCaRotation, checkDroppedCaUnused } from "./caRotation.ts";
 import { withUpdateLock, type UpdateBlocked } from "./updateLock.ts";
 import { takeOutOfService } from "./outOfService.ts";
@@ -229,11 +230,13 @@ export function diffDesiredStates(
 
 /** Does the slow part of an update, while the member serves as before. */
 async function prepareUpdate(
-  { machine, desired: { config }, change }: MemberUpdate,
+  { machine, desired, change }: MemberUpdate,
   running: boolean,
 ): Promise<void> {
+  const { config } = desired;
   if (change.machine !== undefined) {
     await requireTerminatePermission(machine);
+    if (running) await requireBootObjects(machine, desired);
   }
   await fetchArtifacts(machine, config);
   const foreign = await findWrongArchitectureBinary(config);

@@ -19,6 +19,7 @@ const examplePolicyScope = {
   accountId: "123456789012",
   cluster: "etcd-dev",
   keyArn: "arn:aws:kms:eu-central-1:123456789012:key/KEY-ID",
+  topicArn: "arn:aws:sns:eu-central-1:123456789012:etcd-dev-alarms",
   member: "m1",
   zone: "eu-central-1a",
   bucketArn: "arn:aws:s3:::BUCKET",

@@ -3,6 +3,7 @@
 import { CloudWatch, paginateDescribeAlarms, type MetricAlarm } from "@aws-sdk/client-cloudwatch";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { getAwsClientConfig, type AwsRetryMode } from "./credentials.ts";
+import { hasConfirmedSubscriber } from "./subscribers.ts";
 import { sanitizeToOneLine } from "../terminal/untrustedText.ts";
 
 /**
@@ -48,11 +49,16 @@ export const runbookLinkPattern = /docs\/[\w/-]+\.md#([a-z0-9-]+)/g;
 export interface RaisedAlarms {
   /** The alarms' names have the cluster's prefix removed. */
   readonly raised?: readonly { readonly name: string; readonly runbook?: string | undefined }[];
+  /** Whether a confirmed subscriber would get an alarm; undefined if that is not known. */
+  readonly hasSubscriber?: boolean | undefined;
   readonly problem?: string;
 }
 
 /** Never throws: a CloudWatch error is returned as `problem`, for `status` to show. */
-export async function readRaisedAlarms(cluster: string): Promise<RaisedAlarms> {
+export async function readRaisedAlarms(
+  cluster: string,
+  { withSubscribers = false } = {},
+): Promise<RaisedAlarms> {
   try {
     const all = await listClusterAlarms(cluster, "quick");
     if (all.length === 0) return { problem: "the cluster has none" };
@@ -62,7 +68,8 @@ export async function readRaisedAlarms(cluster: string): Promise<RaisedAlarms> {
         name: sanitizeToOneLine(AlarmName.replace(`${cluster}-`, "")),
         runbook: [...AlarmDescription.matchAll(runbookLinkPattern)].at(-1)?.[1],
       }));
-    return { raised: raised.sort((a, b) => a.name.localeCompare(b.name)) };
+    const hasSubscriber = withSubscribers ? await hasConfirmedSubscriber(all) : undefined;
+    return { raised: raised.sort((a, b) => a.name.localeCompare(b.name)), hasSubscriber };
   } catch (error) {
     return { problem: sanitizeToOneLine(errorMessage(error)) };
   }

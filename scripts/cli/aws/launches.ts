@@ -12,11 +12,13 @@ import {
 } from "@aws-sdk/client-ec2";
 import { DescribeKeyCommand, KMSClient } from "@aws-sdk/client-kms";
 import {
+  listBootObjectBlockers,
   listLaunchBlockers,
   type LaunchBlocker,
   type LaunchFacts,
 } from "../../../components/contract/limits/launchBlockers.ts";
 import type { StackMember } from "../stack/outputs.ts";
+import { BootObjectCheck } from "./bootObjects.ts";
 import { formatAwsCommand, getAwsClientConfig } from "./credentials.ts";
 
 /** The time for all calls together. */
@@ -27,12 +29,14 @@ export type LaunchBlockersByMember = Readonly<Record<string, readonly LaunchBloc
 
 export async function readLaunchBlockers(
   members: readonly StackMember[],
+  bucket?: string,
 ): Promise<LaunchBlockersByMember> {
   const limit = { abortSignal: AbortSignal.timeout(timeoutMs) };
   const AutoScalingGroupNames = members.map(({ groupName }) => groupName);
   const groups = await new AutoScalingClient(getAwsClientConfig("quick"))
     .send(new DescribeAutoScalingGroupsCommand({ AutoScalingGroupNames }), limit)
     .catch(() => undefined);
+  const objects = bucket === undefined ? undefined : new BootObjectCheck(bucket, limit);
   const found = await Promise.all(
     members.map(async ({ name, groupName }) => {
       const group = groups?.AutoScalingGroups?.find(
@@ -43,11 +47,14 @@ export async function readLaunchBlockers(
       const suspendedProcesses = group.SuspendedProcesses?.flatMap(
         (each) => each.ProcessName ?? [],
       );
-      const template = await readTemplateFacts(group.LaunchTemplate ?? {}, limit).catch(() => ({}));
-      const blockers = listLaunchBlockers(
-        { groupName, suspendedProcesses, ...template },
-        formatAwsCommand,
-      );
+      const [template, unreadable = []] = await Promise.all([
+        readTemplateFacts(group.LaunchTemplate ?? {}, limit).catch(() => ({})),
+        objects?.listUnreadable(name),
+      ]);
+      const blockers = [
+        ...listLaunchBlockers({ groupName, suspendedProcesses, ...template }, formatAwsCommand),
+        ...listBootObjectBlockers(bucket ?? "", unreadable, formatAwsCommand),
+      ];
       return blockers.length === 0 ? [] : [[name, blockers] as const];
     }),
   );

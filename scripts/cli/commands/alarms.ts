@@ -3,6 +3,8 @@
 import type { MetricAlarm } from "@aws-sdk/client-cloudwatch";
 import { listClusterAlarms, runbookLinkPattern } from "../aws/alarms.ts";
 import { readClusterNameTag } from "../aws/fencing.ts";
+import { hasConfirmedSubscriber } from "../aws/subscribers.ts";
+import { describeSubscribers } from "../status/report.ts";
 import { readStackOutputs } from "../stack/outputs.ts";
 import { formatTimeAgo, formatTable } from "../terminal/table.ts";
 import { exitCodes, printResult, printJson } from "../terminal/output.ts";
@@ -61,7 +63,9 @@ export async function runAlarmsCommand(json = false): Promise<number> {
       description: AlarmDescription,
     }),
   );
-  if (json) printJson({ cluster, alarms: listed });
-  else printResult(formatAlarmTable(cluster, all, Date.now()));
+  const hasSubscriber = await hasConfirmedSubscriber(all);
+  const lines = [formatAlarmTable(cluster, all, Date.now()), ...describeSubscribers(hasSubscriber)];
+  if (json) printJson({ cluster, alarms: listed, hasSubscriber });
+  else printResult(lines.join("\n"));
   return listed.some(({ state }) => state === "ALARM") ? exitCodes.unhealthy : exitCodes.ok;
 }

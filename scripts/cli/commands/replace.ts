@@ -34,6 +34,7 @@ const verifyAttemptSeconds = 20;
 interface SelectedMember {
   readonly cluster: string;
   readonly member: StackMember;
+  readonly bucket: string | undefined;
   readonly session: SshSession;
   /** Diagnoses the member now. `rest` says whether the cluster keeps its quorum without it. */
   readonly examine: () => Promise<MemberDiagnosis & { readonly rest: string }>;
@@ -53,7 +54,7 @@ async function selectMember(wanted: string): Promise<SelectedMember> {
     if (own === undefined) throw new Error(`${member.name} was not examined`);
     return { ...own, rest: describeRemainingQuorum(diagnosis, [member.name]) };
   };
-  return { cluster: getClusterName(stack), member, session, examine };
+  return { cluster: getClusterName(stack), member, bucket: stack.backupBucket, session, examine };
 }
 
 /** Has the agent give up its machine, after its own safety checks; returns the instance id. */
@@ -129,9 +130,12 @@ function requireReplacementMethod(
 }
 
 /** Refuses to give up a machine that may be serving, if no other could launch. */
-async function requireSuccessor(member: StackMember, found: MemberDiagnosis): Promise<void> {
+async function requireSuccessor(
+  { member, bucket }: SelectedMember,
+  found: MemberDiagnosis,
+): Promise<void> {
   const { readLaunchBlockers } = await import("../aws/launches.ts");
-  const blockers = (await readLaunchBlockers([member]))[member.name];
+  const blockers = (await readLaunchBlockers([member], bucket))[member.name];
   if (blockers === undefined) return;
   const why = formatLaunchBlockers(blockers);
   if (isInQuorum(found) || isHealthUnknown(found)) {
@@ -155,14 +159,14 @@ export async function runReplaceCommand(
     requireReplacementMethod(found) === "agent"
       ? "hands leadership over, stops etcd and terminates its machine"
       : `is not healthy (${describeMemberCondition(found)}), so this command terminates its machine`;
-  await requireSuccessor(member, found);
+  await requireSuccessor(selected, found);
   printProgress(`${member.name} ${action}; the next machine takes over its volume and address`);
   printProgress(found.rest);
   if (!(await confirmation.ask(cluster, "replace it"))) return exitCodes.notConfirmed;
   // Check again: the member's health may have changed while the prompt was open.
   if (confirmation.isInteractive) {
     found = await selected.examine();
-    await requireSuccessor(member, found);
+    await requireSuccessor(selected, found);
   }
   const old =
     requireReplacementMethod(found) === "agent"

@@ -21,9 +21,13 @@ export async function runStatusCommand(json: boolean, verbose: boolean): Promise
   const cluster = getClusterName(stack);
   const [members, alarms, bucket, launchBlockers] = await Promise.all([
     gatherStatusesBySshOrMetrics(stack),
-    import("../aws/alarms.ts").then(async ({ readRaisedAlarms }) => readRaisedAlarms(cluster)),
+    import("../aws/alarms.ts").then(async (aws) =>
+      aws.readRaisedAlarms(cluster, { withSubscribers: true }),
+    ),
     import("../status/bucket.ts").then(async ({ readBucketStatus }) => readBucketStatus(stack)),
-    import("../aws/launches.ts").then(async (aws) => aws.readLaunchBlockers(stack.members)),
+    import("../aws/launches.ts").then(async (aws) =>
+      aws.readLaunchBlockers(stack.members, stack.backupBucket),
+    ),
   ]);
   const findings = {
     members,

@@ -95,8 +95,8 @@ export function formatPulumiCommand(...words: readonly string[]): string {
 export function addStackFlagsToCommands(message: string): string {
   return message
     .replace(
-      /`pulumi (up|destroy|refresh)`/g,
-      (_, verb: string) => `\`${formatPulumiCommand(verb)}\``,
+      /`pulumi (up|up --refresh|destroy|refresh)`/g,
+      (_, words: string) => `\`${formatPulumiCommand(...words.split(" "))}\``,
     )
     .replace(
       /`etcd-cluster (?![^`]*--(?:cwd|stack|cluster) )(?=([a-z-]*)[^`]*`)/g,

@@ -124,6 +124,19 @@ export function explainMemberCondition({ cause, row }: MemberDiagnosis): string 
   return isMisleading ? undefined : row.agent?.reason;
 }
 
+/** @param boot the last line of boot.sh, which reports a failed download as `KEY: STATUS` */
+function suggestBootCommands(member: string, boot = ""): SuggestedCommand[] {
+  const [, key, status] = /^((?:artifacts|config)\/\S+): (403|404)$/.exec(boot) ?? [];
+  if (key === undefined) return [suggestWaiting("its machine is starting")];
+  const runbook = suggestCommand("runbook a-boot-object-is-gone", "if it stays unreadable");
+  if (status === "403") return [runbook];
+  const why = "writes the missing object";
+  if (key !== `config/${member}/approved`)
+    return [{ command: formatPulumiCommand("up", "--refresh"), why }, runbook];
+  const url = `s3://${getTargetCluster().bucket ?? "BUCKET"}/${key}`;
+  return [{ command: `printf 'wanted\\n' | ${formatAwsCommand("s3", "cp", "-", url)}`, why }];
+}
+
 function suggestMemberCommands({ cause, row, isDispensable }: MemberDiagnosis): SuggestedCommand[] {
   const { name } = row;
   const logs = suggestCommand(`logs ${name}`, "what its agent and etcd have logged");
@@ -131,7 +144,6 @@ function suggestMemberCommands({ cause, row, isDispensable }: MemberDiagnosis): 
     ? [suggestCommand(`replace ${name}`, "if it stays so: a new machine")]
     : [];
   const restart = suggestCommand(`restart ${name}`, "restarts its etcd, which loses no data");
-  const pointer = `config/${name}/approved`;
   const waitsRunbook = suggestCommand("runbook waits-and-what-ends-them", "what ends each wait");
   const hangRunbook = suggestCommand(
     "runbook volume-hangs",
@@ -174,14 +186,7 @@ function suggestMemberCommands({ cause, row, isDispensable }: MemberDiagnosis): 
     // An agent that reports no quota is from an earlier release, which has no `restart` command.
     frozen: row.quotaBytes === null ? [...replace, logs] : [restart, ...replace],
     defragmenting: [suggestWaiting("it answers again when it has finished")],
-    booting: [
-      row.boot === `${pointer}: 404`
-        ? {
-            command: `printf 'wanted\\n' | ${formatAwsCommand("s3", "cp", "-", `s3://${getTargetCluster().bucket ?? "BUCKET"}/${pointer}`)}`,
-            why: "writes the missing object",
-          }
-        : suggestWaiting("its machine is starting"),
-    ],
+    booting: suggestBootCommands(name, row.boot),
     noSsh:
       row.loginProblem !== undefined
         ? [suggestCommand("runbook without-ssh", row.loginProblem)]

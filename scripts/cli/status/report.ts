@@ -156,6 +156,12 @@ function describeRaisedAlarms({ alarms }: ClusterStatusFacts): string[] {
   return [`alarms raised: ${alarms.raised.map(({ name }) => name).join(", ") || "none"}`];
 }
 
+export function describeSubscribers(hasSubscriber: boolean | undefined): string[] {
+  return hasSubscriber === false
+    ? ["alarms reach no one: confirm a subscription (`etcd-cluster runbook subscribe`)"]
+    : [];
+}
+
 function formatMemberTable({ members }: ClusterDiagnosis, verbose: boolean): string {
   const size = (count: number | null): string => (count === null ? "-" : formatByteSize(count));
   const more = ["ADDRESS", "ID", "VOLUME", "MACHINE", "VERSION", "REVISION"];
@@ -212,6 +218,7 @@ export function formatStatusDetails(
     ...listMembershipNotes(diagnosis),
     ...describeUnmanagedUsers(members),
     ...describeRaisedAlarms(findings),
+    ...describeSubscribers(findings.alarms?.hasSubscriber),
     ...describePossibleDataLoss(findings, verbose),
     ...(verbose
       ? listStatusNotes(members, now).map(fillCommandPlaceholders)

@@ -124,6 +124,8 @@ describe("the end of a machine", { timeout: scaleDeadline(600_000) }, () => {
     const machine = await rollout.loadMachineIdentity();
     const desired = await rollout.loadDesiredState(machine, approved.trim());
     const { node, agent, etcd } = desired.config.artifacts;
+    cluster.cloud.put(`config/${leader}/${desired.sha256}.json`, JSON.stringify(desired.config));
+    for (const { sha256 } of [node, agent, etcd]) cluster.cloud.put(`artifacts/${sha256}`, "tar");
     const stored = (path: string): string => at(`opt/etcd-cluster/store/${path}`);
     rmSync(stored(""), { recursive: true, force: true });
     for (const each of [`${node.sha256}/bin`, agent.sha256])
@@ -174,6 +176,18 @@ describe("the end of a machine", { timeout: scaleDeadline(600_000) }, () => {
     ]);
     calledOff(outcome);
     assert.match(calls(), /^stop etcd-leaving.service\n$/m, "it is a target again");
+  });
+
+  it("is refused if an artifact has expired, although this machine has a copy", async (t) => {
+    const { rollout, machine, desired, calls } = await beforeChange(t);
+    const key = `artifacts/${desired.config.artifacts.etcd.sha256}`;
+    cluster.cloud.objects.delete(key);
+    await assert.rejects(
+      rollout.convergeMember(machine, desired, "replace"),
+      RegExp(`keeps its machine, because no other could launch: the bucket lacks ${key}, which`),
+    );
+    assert.doesNotMatch(calls(), /^(restart|mask) /m);
+    assert.equal(await cluster.etcdctl(machine.member, "get", "--prefix", "etcd-cluster/turn"), "");
   });
 
   it("announced to a spot machine: leadership goes at once, etcd stops shortly before", async () => {

@@ -81,6 +81,12 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
       names: /^etcd-m[123]-wanted$/,
       reason: "it names the new document",
     },
+    {
+      op: "update",
+      type: "aws:s3/bucketObjectv2:BucketObjectv2",
+      names: /^etcd-backup-description$/,
+      reason: "it names the artifacts, which `status` looks for",
+    },
   ],
   "7ea6435": [
     {

@@ -55,6 +55,8 @@ export class FakeS3 {
   folder: string | undefined;
   /** Keys that are listed but not found, as in a bucket whose versioning was just enabled. */
   readonly hidden = new Set<string>();
+  /** Keys in an archive storage class. */
+  readonly archived = new Set<string>();
   /** More objects than fit into memory, made on demand, in the order of their keys. */
   series: Series = { length: 0, at: () => ["", Buffer.of()] };
   /** Number of requests so far. */
@@ -136,6 +138,8 @@ export class FakeS3 {
       this.#put(key, body, request, response);
     } else if (key === "") {
       this.#list(url, response);
+    } else if (request.method === "GET" && this.archived.has(key)) {
+      sendS3Error(response, 403, "InvalidObjectState");
     } else {
       if (request.method === "GET" && parseRange(request).start === 0) this.asked?.(key);
       this.#get(key, request, response);

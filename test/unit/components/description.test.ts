@@ -1,6 +1,7 @@
 /** Tests the description and the policies that a cluster publishes for people. */
 
 import { clusterDescriptionSchema } from "../../../components/contract/stored/clusterDescription.ts";
+import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import type { EtcdClusterArgs } from "../../../components/index.ts";
 import { recordCluster } from "../../support/cluster.ts";
 import { resolve } from "../../support/recordingMocks.ts";
@@ -13,11 +14,13 @@ async function publish(args: Partial<EtcdClusterArgs>) {
   const object = resources.find(({ inputs }) => inputs["key"] === "description.json");
   expect(object?.secretInputs).toEqual([]);
   const described = JSON.parse(String(object?.inputs["content"])) as Record<string, unknown>;
-  return { cluster: result, object, described };
+  const state = resources.find(({ inputs }) => /^config\/m1\/\w{64}/.test(String(inputs["key"])));
+  const { artifacts } = JSON.parse(String(state?.inputs["content"])) as MemberConfig;
+  return { cluster: result, object, described, artifacts };
 }
 
 test("the description has what the outputs have, no secret, and waits for no machine", async () => {
-  const { cluster, object, described } = await publish({
+  const { cluster, object, described, artifacts } = await publish({
     operators: { ada: { sshPublicKey, role: "admin" } },
   });
   expect(described).toEqual({
@@ -25,6 +28,7 @@ test("the description has what the outputs have, no secret, and waits for no mac
     memberHostKeys: (await resolve(cluster.memberHostKeys)).value,
     bastionHost: (await resolve(cluster.bastionHost)).value,
     bastionHostKey: (await resolve(cluster.bastionHostKey)).value,
+    artifacts: { ...artifacts, etcd: { sha256: artifacts.etcd.sha256 } },
     deletionProtection: true,
     operators: { ada: { sshPublicKey, role: "admin", login: "op-ada" } },
   });
@@ -35,6 +39,7 @@ test("the description has what the outputs have, no secret, and waits for no mac
   for (const policy of [cluster.viewerPolicy, cluster.operatorPolicy]) {
     const { value, secret } = await resolve(policy);
     expect(secret).toBe(false);
+    expect(value).toMatch(/"sns:GetTopicAttributes"[^}]+"arn:aws:sns:[^"]+-alarms"/);
     expect(value).toContain(`${(await resolve(cluster.backupBucket)).value}/description.json`);
   }
 });

@@ -12,7 +12,8 @@ const { accountId, region, cluster } = scope;
 const arn = (service: string, resource: string) =>
   `arn:aws:${service}:${region}:${accountId}:${resource}`;
 const [bucketArn, keyArn] = [`arn:aws:s3:::${scope.bucket}`, arn("kms", `key/${scope.keyId}`)];
-const common = { partition: "aws", accountId, region, cluster, bucketArn, keyArn };
+const topicArn = arn("sns", `${cluster}-alarms`);
+const common = { partition: "aws", accountId, region, cluster, bucketArn, keyArn, topicArn };
 const { member, bastion, bucket, key } = renderPolicyDocuments();
 const people = { viewer: buildViewerPolicy(common), operator: buildOperatorPolicy(common) };
 
@@ -85,7 +86,14 @@ const rows: [allowed: string, action: string, resource: string, context?: Contex
   [operator, "ec2:TerminateInstances", instance, ofMember(cluster)],
   [operator, "ec2:GetConsoleOutput", instance, ofMember(cluster)],
   [operator, "ec2:CreateTags", volume, { ...ofMember(cluster), ...retag("m1-abandoned") }],
-  [nobody, "s3:GetObject", object("config/m1/wanted")],
+  [both, "s3:GetObject", object("config/m1/wanted")],
+  [both, "s3:GetObject", object("config/m1/approved")],
+  [both, "kms:Decrypt", keyArn, viaS3("config/m1/approved")],
+  [nobody, "s3:GetObject", object(`config/m1/${"a".repeat(64)}.json`)],
+  [nobody, "s3:GetObject", object(`artifacts/${"a".repeat(64)}`)],
+  [both, "sns:GetTopicAttributes", topicArn],
+  [nobody, "sns:GetTopicAttributes", arn("sns", `${other}-alarms`)],
+  [nobody, "sns:ListSubscriptionsByTopic", topicArn],
   [nobody, "s3:GetObjectVersion", object("backups/m1/g1.db")],
   [nobody, "s3:PutObject", object("description.json")],
   [nobody, "s3:PutObject", object("config/m1/wanted")],
@@ -129,12 +137,13 @@ test("no machine can write, tag or delete the description", async () => {
   expect(await ask("s3:DeleteObject", "description.json")).toBe(nobody);
 });
 
-test("beyond listing and describing, a viewer reads only objects, metrics and the dashboard", () => {
+test("beyond listing and describing, a viewer reads only objects, the topic, metrics and the dashboard", () => {
   const actions = people.viewer.Statement.flatMap(({ Action }) => Action);
   expect(actions.filter((action) => !/:(Describe|List)\w+$/.test(action))).toEqual([
     "s3:GetObject",
     "s3:GetObjectVersion",
     "kms:Decrypt",
+    "sns:GetTopicAttributes",
     "cloudwatch:GetMetricData",
     "cloudwatch:GetMetricStatistics",
     "cloudwatch:GetDashboard",

@@ -130,6 +130,18 @@ export class Bucket implements ObjectStore {
     }
   }
 
+  /** Reads an object's first byte, because a HEAD request also succeeds for an archived object. */
+  async probe(key: string): Promise<"readable" | "missing" | "archived"> {
+    try {
+      await (await this.#object(key, { Range: "bytes=0-0" })).Body?.transformToByteArray();
+      return "readable";
+    } catch (error) {
+      if (isNoSuchKey(error)) return "missing";
+      if (error instanceof Error && error.name === "InvalidObjectState") return "archived";
+      throw error;
+    }
+  }
+
   async everExisted(key: string): Promise<boolean> {
     const { ListObjectVersionsCommand } = await import("./sdk/s3.ts");
     const s3 = await this.#clients.s3();

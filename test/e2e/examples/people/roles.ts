@@ -56,12 +56,14 @@ export async function refuseViewer(stack: ExampleStack, context: TestContext): P
   const s3 = new S3({ credentials, forcePathStyle: true });
   const ssm = new SSM({ credentials });
   const { Contents: [log] = [] } = await s3.listObjectsV2({ Bucket, Prefix: "journal/" });
+  const pointer = await s3.getObject({ Bucket, Key: "config/m1/wanted" });
+  const wanted = await pointer.Body?.transformToString();
   const fence = { AutoScalingGroupName: "shop-m1", MinSize: 0, DesiredCapacity: 0 };
   const byIam: Record<string, () => Promise<unknown>> = {
     "read a backup": () => s3.getObject({ Bucket, Key: backups[0]?.key }),
     "delete a backup": () => s3.deleteObject({ Bucket, Key: backups[0]?.key }),
     "read the log archive": () => s3.getObject({ Bucket, Key: log?.Key }),
-    "read a desired state": () => s3.getObject({ Bucket, Key: "config/m1/wanted" }),
+    "read a desired state": () => s3.getObject({ Bucket, Key: `config/m1/${wanted?.trim()}.json` }),
     "change the description": () => s3.putObject({ Bucket, Key: "description.json", Body: "{}" }),
     "read a member's key": () => ssm.getParameter({ Name: "/shop/m1/agent-key" }),
     "read a client's key": () => ssm.getParameter({ Name: "/app/etcd" }),

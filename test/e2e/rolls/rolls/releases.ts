@@ -70,6 +70,7 @@ export function releaseRolls(): void {
     preview: [
       ...membersChange(3),
       { op: "replace", resource: /^aws:s3\/\S+ etcd-backup-artifact-agent$/, count: 1 },
+      { op: "update", resource: /^aws:s3\/\S+ etcd-backup-description$/, count: 1 },
     ],
     ...unnoticed,
   });

@@ -25,6 +25,7 @@ export function versionChange(
     preview: [
       ...membersChange(3),
       { op: "replace", resource: /^aws:s3\/\S+ etcd-backup-artifact-etcd$/, count: 1 },
+      { op: "update", resource: /^aws:s3\/\S+ etcd-backup-description$/, count: 1 },
     ],
     check: async ({ stack, note }) => {
       for (const member of await stack.cluster.members()) {

@@ -309,7 +309,13 @@ void test("a topic with a key and a policy, and its subscription", async () => {
   assert.deepEqual((await provider.diff(subscription, heard, others)).replaces, ["endpoint"]);
   assert.deepEqual(await found(subscription, wants), [heard.id]);
   assert.deepEqual(await found(topic, args), [kept.id]);
+  const countConfirmed = async () =>
+    (await new SNS().getTopicAttributes({ TopicArn: kept.id })).Attributes?.[
+      "SubscriptionsConfirmed"
+    ];
+  assert.equal(await countConfirmed(), "1");
   await unmake(subscription, heard);
+  assert.equal(await countConfirmed(), "0");
   await unmake(topic, changed);
   assert.deepEqual(await found(topic, args), []);
   // The provider would repeat this call for two minutes.

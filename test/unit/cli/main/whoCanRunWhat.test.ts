@@ -76,6 +76,7 @@ beforeEach(() => {
   const alarm = {
     AlarmName: "dev-a",
     StateValue: "OK",
+    AlarmActions: ["arn:aws:sns:eu-central-1:111111111111:dev-alarms"],
     Dimensions: [{ Name: "Cluster", Value: "dev" }],
   };
   shell.results.set("DescribeAlarms", JSON.stringify({ MetricAlarms: [alarm] }));

@@ -330,3 +330,12 @@ test("members that could not be replaced are named once, with the remedy", () =>
     ["m1, m3 could not be replaced: it is gone. Remedy: set amiId"],
   );
 });
+
+test("waiting is not advised for a machine that cannot read what it boots from", () => {
+  const listSteps = (boot: string) =>
+    examine(onM3(silent({ boot }))).next.map(({ command }) => shorten(command));
+  const runbook = "runbook a-boot-object-is-gone";
+  assert.deepEqual(listSteps("artifacts/ab: 404"), ["pulumi up --refresh", runbook]);
+  assert.deepEqual(listSteps("config/m3/ab.json: 403"), [runbook]);
+  assert.deepEqual(listSteps("artifacts/ab: 503"), [wait]);
+});

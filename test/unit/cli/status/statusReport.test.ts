@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { after, mock, test } from "node:test";
+import { after, test } from "node:test";
 import { isClusterAlarm } from "../../../../scripts/cli/aws/alarms.ts";
 import { parseBootProgress } from "../../../../scripts/cli/aws/console.ts";
 import { runFenceCommand } from "../../../../scripts/cli/commands/fence.ts";
@@ -19,6 +19,7 @@ import { buildLossNoticeKey } from "../../../../components/contract/stored/lossN
 import { ownerTagKeys } from "../../../../components/contract/names/tags.ts";
 import { buildStateWithOutputs, hostKey, outputs } from "../../../support/operatorStack.ts";
 import { frozen, healthy, noQuorum, stopped } from "../agentAnswers.ts";
+import { capture } from "../capture.ts";
 import { member, outcome } from "../outcomes.ts";
 import { production, staging, startShell } from "../twoAccounts.ts";
 
@@ -45,21 +46,6 @@ function deploy(...answers: object[]): void {
   shell.reset(buildStateWithOutputs(stack).deployment.resources);
   const cases = answers.map((each, at) => `*" m${at + 1} "*) echo '${JSON.stringify(each)}';;`);
   shell.program("ssh", `case "$*" in ${cases.join(" ")} esac`);
-}
-
-/** Runs a command, and returns its exit code or error, and all that it wrote. */
-async function capture(command: () => Promise<number>) {
-  let text = "";
-  const mocks = [process.stdout, process.stderr].map((stream) => {
-    const write = stream.write.bind(stream);
-    // The test runner reports through the same stream, in buffers.
-    return mock.method(stream, "write", (chunk: string | Buffer) =>
-      typeof chunk === "string" ? Boolean((text += chunk)) : write(chunk),
-    );
-  });
-  const result = await command().catch((error: unknown) => error);
-  for (const each of mocks) each.mock.restore();
-  return { result, text };
 }
 
 const alarm = (StateValue: string) =>

@@ -1,0 +1,105 @@
+/** Tests that the agent keeps a serving machine if the next one could not read its boot objects. */
+
+import { convergeMember, type ConvergeMode } from "../../../../scripts/agent/rollout/converge.ts";
+import { FakeS3 } from "../../../support/agent/fakeS3.ts";
+import { config } from "../config.ts";
+
+const mockWorld = { config: config(), service: "", drift: undefined as string | undefined };
+
+jest.mock("etcd3", () => ({}));
+jest.mock("../../../../scripts/agent/adapters/os/files.ts", () => ({
+  readFileIfExists: () => "old",
+}));
+jest.mock("../../../../scripts/agent/adapters/os/systemd.ts", () => ({
+  queryEtcdServiceState: () => mockWorld.service,
+}));
+jest.mock("../../../../scripts/agent/adapters/aws/recordStore.ts", () => ({
+  requireClusterRecord: () => ({}),
+}));
+jest.mock("../../../../scripts/agent/adapters/machine/desiredState.ts", () => ({
+  loadDesiredState: () => mockWorld,
+}));
+jest.mock("../../../../scripts/agent/adapters/machine/tlsFiles.ts", () => ({
+  findFutureNotBefore: () => undefined,
+}));
+jest.mock("../../../../scripts/agent/adapters/volume/device.ts", () => ({
+  readVolumeIdInUse: () => undefined,
+}));
+jest.mock("../../../../scripts/agent/rollout/caRotation.ts");
+jest.mock("../../../../scripts/agent/rollout/observe.ts");
+jest.mock("../../../../scripts/agent/decisions/rollout/rollingUpdate.ts", () => ({
+  decideMemberUpdate: () => ({ kind: "apply" }),
+  requiresEtcdStop: () => false,
+}));
+jest.mock("../../../../scripts/agent/rollout/replaceMachine.ts", () => ({
+  readReplacementRequest: () => undefined,
+  requireTerminatePermission: () => undefined,
+  findReplacementReason: () => mockWorld.drift,
+}));
+jest.mock("../../../../scripts/agent/adapters/machine/artifacts.ts", () => ({
+  fetchArtifacts: () => Promise.reject(new Error("goes ahead")),
+}));
+
+const s3 = new FakeS3();
+beforeAll(() => s3.start());
+afterAll(() => s3.stop());
+
+const { artifacts, bucket, region } = mockWorld.config;
+const artifact = `artifacts/${artifacts.etcd.sha256}`;
+const [approved, wanted] = ["config/m1/approved", "config/m1/wanted"];
+
+beforeEach(() => {
+  Object.assign(mockWorld, { service: "active", drift: "another image" });
+  s3.archived.clear();
+  s3.storeIsDown = false;
+  for (const { sha256 } of Object.values(artifacts)) s3.put(`artifacts/${sha256}`, "archive");
+  for (const key of [approved, wanted, "config/m1/old.json", "config/m1/new.json"])
+    s3.put(key, "old\n");
+});
+
+function attemptUpdate(mode: ConvergeMode): Promise<unknown> {
+  const machine = { member: "m1", bucket: s3.bucket } as never;
+  const desired = { config: mockWorld.config, sha256: mode === "replace" ? "old" : "new" };
+  return convergeMember(machine, desired, mode).catch((error: unknown) => (error as Error).message);
+}
+
+const kept = "m1 keeps its machine, because no other could launch:";
+const lacks = (key: string) =>
+  `${kept} the bucket lacks ${key}, which it boots from. Remedy: run \`pulumi up --refresh\``;
+
+it.each<[ConvergeMode, string, boolean]>([
+  ["replace", artifact, true],
+  ["replace", approved, true],
+  ["replace", "config/m1/old.json", true],
+  ["replace", wanted, false],
+  ["converge", artifact, true],
+  ["converge", "config/m1/new.json", true],
+  ["converge", "config/m1/old.json", false],
+  ["converge", approved, false],
+])("%s without %s keeps the machine: %s", async (mode, key, isKept) => {
+  s3.objects.delete(key);
+  expect(await attemptUpdate(mode)).toBe(isKept ? lacks(key) : "goes ahead");
+});
+
+it("needs `wanted` if `approved` follows it", async () => {
+  s3.put(approved, "wanted\n");
+  s3.objects.delete(wanted);
+  expect(await attemptUpdate("replace")).toBe(lacks(wanted));
+});
+
+it.each([artifact, approved])("keeps the machine if %s is archived", async (key) => {
+  s3.archived.add(key);
+  expect(await attemptUpdate("replace")).toBe(
+    `${kept} S3 has archived ${key}, which it boots from. Remedy: run \`aws s3 rm s3://${bucket}/${key} --region ${region}\`, then \`pulumi up --refresh\``,
+  );
+});
+
+it.each([
+  ["the lookup fails", () => (s3.storeIsDown = true)],
+  ["etcd is down", () => (mockWorld.service = "failed")],
+  ["the machine stays", () => (mockWorld.drift = undefined)],
+])("blocks nothing if %s", async (_, arrange) => {
+  s3.objects.delete(artifact);
+  arrange();
+  expect(await attemptUpdate("converge")).toBe("goes ahead");
+});
