@@ -338,7 +338,7 @@ async function activateUpdate(
 
 async function restartWithNewSettings(config: MemberConfig, running: boolean): Promise<void> {
   if (running) {
-    await runOrRefuse(`${config.member}: etcd fails to start with the desired state`, () =>
+    await runOrRefuse(`${config.member}: the restart with the desired state failed`, () =>
       withFailpoints("converge:restart", restartEtcd),
     );
   } else if ((await readFileIfExists(paths.permit)) !== undefined) {

@@ -144,6 +144,7 @@ function suggestMemberCommands({ cause, row, isDispensable }: MemberDiagnosis): 
     ? [suggestCommand(`replace ${name}`, "if it stays so: a new machine")]
     : [];
   const restart = suggestCommand(`restart ${name}`, "restarts its etcd, which loses no data");
+  const downRunbook = suggestCommand("runbook member-down", "if it stays away");
   const waitsRunbook = suggestCommand("runbook waits-and-what-ends-them", "what ends each wait");
   const hangRunbook = suggestCommand(
     "runbook volume-hangs",
@@ -193,14 +194,14 @@ function suggestMemberCommands({ cause, row, isDispensable }: MemberDiagnosis): 
         : [
             suggestWaiting("a dead machine is replaced, and a cut-off one rejoins"),
             ...replace,
-            suggestCommand("runbook member-down", "if it stays away"),
+            downRunbook,
           ],
     agentSlow: [logs, ...replace],
     agentFails: [logs, ...replace],
     waiting: byWait[agentWaitLabels.get(row.agent?.wait ?? "")?.[1] ?? "runbook"],
     etcdDown:
       row.etcdFailure === undefined
-        ? [logs, ...replace]
+        ? [logs, ...replace, downRunbook]
         : [
             logs,
             suggestCommand(
@@ -208,9 +209,9 @@ function suggestMemberCommands({ cause, row, isDispensable }: MemberDiagnosis): 
               "a new machine installs etcd again, and keeps the data",
             ),
           ],
-    starting: [suggestWaiting("this ends by itself"), logs],
+    starting: [suggestWaiting("this ends by itself"), logs, downRunbook],
     catchingUp: [suggestWaiting("this ends by itself"), logs],
-    cutOff: [suggestWaiting("it rejoins when the network is back"), logs, ...replace],
+    cutOff: [suggestWaiting("it rejoins when the network is back"), logs, ...replace, downRunbook],
     noQuorum: [suggestCommand("runbook no-leader", "what brings a quorum back"), logs],
     noMetrics: withoutSsh,
     unknown: row.contact === "metrics" ? withoutSsh : [logs],

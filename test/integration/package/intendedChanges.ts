@@ -47,6 +47,13 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
     {
       op: "update",
       type: "aws:cloudwatch/metricAlarm:MetricAlarm",
+      names: /-member-down$/,
+      only: ["alarmDescription"],
+      reason: "its text names the rule for port 2380",
+    },
+    {
+      op: "update",
+      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
       names: /-certificate-ending$/,
       only: ["alarmDescription"],
       reason: "its text explains the reminders of a replaced certificate",

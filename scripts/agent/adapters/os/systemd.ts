@@ -11,7 +11,7 @@ import {
 } from "../../../../components/contract/limits/dataTimeout.ts";
 import { writeFileDurably, readFileSize } from "./files.ts";
 import { paths } from "./paths.ts";
-import { runOrThrow, runProgram } from "./process.ts";
+import { ProgramFailed, runOrThrow, runProgram } from "./process.ts";
 
 /** systemd's ActiveState of etcd.service. */
 export type ServiceState =
@@ -145,7 +145,17 @@ export async function startEtcd(): Promise<void> {
 export async function restartEtcd(): Promise<void> {
   const dbBytes = await readFileSize(paths.database);
   const timeoutSeconds = scaleTimeoutSeconds(120, dbBytes, etcdDataPasses.start);
-  await runOrThrow("systemctl", ["restart", "etcd.service"], { timeoutSeconds });
+  try {
+    await runOrThrow("systemctl", ["restart", "etcd.service"], { timeoutSeconds });
+  } catch (error) {
+    // systemctl waits for etcd's quorum, and is killed at the time limit.
+    if (!(error instanceof ProgramFailed) || error.ran.code !== -1) throw error;
+    const message =
+      (await queryEtcdService()).pid === 0
+        ? `etcd did not start in ${timeoutSeconds} s; see \`etcd-cluster status\``
+        : `etcd started, but did not rejoin its cluster in ${timeoutSeconds} s. It keeps trying. Check that the members reach each other on port 2380: \`etcd-cluster runbook member-down\``;
+    throw new Error(message, { cause: error });
+  }
 }
 
 const killArguments = ["kill", "--signal=KILL", "--kill-whom=main", "etcd.service"];

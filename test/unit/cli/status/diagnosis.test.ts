@@ -339,3 +339,10 @@ test("waiting is not advised for a machine that cannot read what it boots from",
   assert.deepEqual(listSteps("config/m3/ab.json: 403"), [runbook]);
   assert.deepEqual(listSteps("artifacts/ab: 503"), [wait]);
 });
+
+test("a member that cannot reach its peers leads to member-down, also after a restart", () => {
+  const starting = { ...crashing, agent: { state: "starting" } };
+  for (const state of [noQuorum, starting, { ...crashing, ...waitingFor("network") }]) {
+    assert.equal(shorten(examine(onM3(state)).next.at(-1)?.command), "runbook member-down");
+  }
+});
