@@ -86,7 +86,7 @@ async function fetchAndVerifyArtifact(
         path: `${at}.url`,
         value: redactUrl(url),
         rule: `it cannot be fetched: ${describeFailures(error, describeFetchError)}`,
-        remedy: `try again later, or download the file yourself and set ${at}.path to it. Behind a proxy, Node needs NODE_USE_ENV_PROXY=1`,
+        remedy: `try again later, or download the file yourself and set ${at}.path to it. Behind a proxy, set HTTPS_PROXY and NODE_USE_ENV_PROXY=1, which needs Node 22.21 or newer, but not 23; this is Node ${process.versions.node}`,
       },
     ];
   }

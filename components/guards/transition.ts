@@ -332,7 +332,7 @@ export class ChangeGuard {
       return [];
     }
     const bucket = buildPhysicalNames(clusterName, region).bucket(accountId);
-    return checkClusterNameUnused(clusterName, region, {
+    return checkClusterNameUnused(clusterName, region, accountId, {
       volumes: await this.aws.listTaggedVolumes(clusterName),
       inUse: await this.aws.listTaggedVolumes(clusterName, { inUse: true }),
       bucket: (await this.aws.hasClusterRecord(bucket).catch(() => false)) ? bucket : undefined,

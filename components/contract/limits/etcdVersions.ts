@@ -93,6 +93,12 @@ export function checkEtcdVersionSupported(version: string): EtcdVersionProblem |
     ? supportedEtcdMinors[match[1]]
     : undefined;
   if (minor === undefined) {
+    if (match[1] !== "3.8" && compareEtcdVersions(version, defaultEtcdVersion) > 0) {
+      return {
+        rule: `etcd ${match[1]} is newer than this package knows: it supports ${Object.keys(supportedEtcdMinors).join(", ")}`,
+        remedy: `choose ${defaultEtcdVersion}, or update the package`,
+      };
+    }
     const rule =
       match[1] === "3.8"
         ? "etcd 3.8 has no stable release, and drops settings this program relies on"

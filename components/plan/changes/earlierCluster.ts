@@ -19,6 +19,7 @@ export interface EarlierClusterResources {
 export function checkClusterNameUnused(
   name: string,
   region: string,
+  accountId: string,
   found: EarlierClusterResources,
 ): SettingProblem[] {
   const { volumes, inUse, bucket } = found;
@@ -46,7 +47,7 @@ export function checkClusterNameUnused(
           path,
           value: name,
           rule: `a cluster of this name was destroyed here, and its data was kept: ${kept.join(", ")}`,
-          remedy: `to bring the data back, follow docs/runbooks/destroy.md; to delete it for good: \`node <etcd-cluster's checkout>/scripts/operator/delete-kept.ts --cluster ${name} --region ${region}\``,
+          remedy: `to bring the data back, follow \`etcd-cluster runbook destroy-a-cluster-and-bring-its-data-back\`; to delete it for good: \`etcd-cluster purge ${name} --region ${region} --account ${accountId}\``,
         },
       ];
 }

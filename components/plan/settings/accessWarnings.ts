@@ -1,14 +1,27 @@
-/** Warns of access control settings that are valid, but rarely do what their author meant. */
+/** Warns of access settings that are valid, but rarely do what their author meant. */
 
 import type { AccessControlConfig } from "../../contract/access/accessControl.ts";
 import { CompactionMode } from "./choices.ts";
 
 interface AccessRelatedSettings {
   readonly accessControl: AccessControlConfig;
+  readonly bastion: { readonly hostKey?: string | undefined };
   readonly compaction: { readonly mode: CompactionMode };
 }
 
-export function listAccessWarnings({ accessControl, compaction }: AccessRelatedSettings): string[] {
+export function listAccessWarnings(settings: AccessRelatedSettings): string[] {
+  return [...listAccessControlWarnings(settings), ...listHostKeyWarnings(settings)];
+}
+
+/** An RSA host key is not refused, because an older sshd works with it. */
+function listHostKeyWarnings({ bastion: { hostKey = "" } }: AccessRelatedSettings): string[] {
+  if (!hostKey.startsWith("ssh-rsa ")) return [];
+  return [
+    "bastion.hostKey is an RSA key, for which Pulumi offers only the algorithm ssh-rsa, and OpenSSH 8.8 and newer reject that by default: copy type and key from the bastion's /etc/ssh/ssh_host_ed25519_key.pub",
+  ];
+}
+
+function listAccessControlWarnings({ accessControl, compaction }: AccessRelatedSettings): string[] {
   const ofPrefixes = accessControl.users.flatMap(({ name, permissions }) =>
     permissions
       .filter(({ prefix }) => prefix.includes("*"))

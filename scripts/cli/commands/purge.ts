@@ -3,6 +3,7 @@
 import { EC2, paginateDescribeVolumes } from "@aws-sdk/client-ec2";
 import { KMS, paginateListAliases } from "@aws-sdk/client-kms";
 import { paginateListBuckets, S3 } from "@aws-sdk/client-s3";
+import { buildPhysicalNames } from "../../../components/contract/names/names.ts";
 import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import { findClusterKmsKeys } from "../stateRepair/find.ts";
 import { listTaggedResources } from "../aws/inventory.ts";
@@ -50,6 +51,28 @@ export function filterClusterBuckets(
   );
 }
 
+/** The buckets that `backup.secondRegion` has created for a cluster, in any region. */
+export function filterRegionalCopies(
+  cluster: string,
+  region: string,
+  names: readonly string[],
+): string[] {
+  return names.filter((name) => {
+    const [, account = "", second = ""] =
+      /^-(\d{12})-(.+)-\w+$/.exec(name.slice(cluster.length)) ?? [];
+    return name === buildPhysicalNames(cluster, region).bucketCopy(account, second);
+  });
+}
+
+async function listBucketNames(cluster: string): Promise<string[]> {
+  const s3 = new S3(getAwsClientConfig());
+  const names: string[] = [];
+  for await (const { Buckets = [] } of paginateListBuckets({ client: s3 }, { Prefix: cluster })) {
+    names.push(...Buckets.map(({ Name = "" }) => Name));
+  }
+  return names;
+}
+
 async function listAttachedVolumeIds(client: EC2, cluster: string): Promise<string[]> {
   const Filters = [
     { Name: `tag:${ownerTagKeys.cluster}`, Values: [cluster] },
@@ -91,11 +114,6 @@ async function findRetainedResources(cluster: string, region: string): Promise<R
       `the key of ${cluster} (${keys.join(", ")}) is in use elsewhere: without it, ${others.slice(0, 5).join(", ")} could not be read. To keep the key, remove its tag ${ownerTagKeys.cluster} and run this again`,
     );
   }
-  const s3 = new S3(getAwsClientConfig());
-  const names: string[] = [];
-  for await (const { Buckets = [] } of paginateListBuckets({ client: s3 }, { Prefix: cluster })) {
-    names.push(...Buckets.map(({ Name = "" }) => Name));
-  }
   const aliases: string[] = [];
   for await (const { Aliases = [] } of paginateListAliases(
     { client: new KMS(getAwsClientConfig()) },
@@ -105,7 +123,7 @@ async function findRetainedResources(cluster: string, region: string): Promise<R
   }
   return {
     volumes: tagged,
-    buckets: filterClusterBuckets(cluster, region, names),
+    buckets: filterClusterBuckets(cluster, region, await listBucketNames(cluster)),
     aliases: aliases.filter((name) => name === `alias/etcd-cluster/${cluster}`),
     keys,
   };
@@ -172,6 +190,12 @@ export async function runPurgeCommand(
   if (inAccount === undefined) await assertOneShellAccount(account, region);
   printProgress(`target: ${describeTargetCluster({ cluster, account, region })}`);
   const retained = await findRetainedResources(cluster, region);
+  const copies = filterRegionalCopies(cluster, region, await listBucketNames(cluster));
+  for (const copy of copies) {
+    printProgress(
+      `the copy ${copy} stays: \`etcd-cluster runbook delete-the-second-regions-copy\``,
+    );
+  }
   const all = Object.values(retained).flat() as string[];
   if (all.length === 0) {
     process.stdout.write(`nothing is left of cluster ${cluster} in this account and ${region}\n`);
@@ -182,8 +206,10 @@ export async function runPurgeCommand(
     return exitCodes.notConfirmed;
   }
   await progressReporter.during("deleting", async () => deleteRetainedResources(retained));
+  const condition =
+    copies.length === 0 ? "" : "; for the same backup.secondRegion, delete the copy first";
   process.stdout.write(
-    `\ndeleted; AWS deletes the key in ${kmsDeletionWindowDays} days. The name ${cluster} can be used again\n`,
+    `\ndeleted; AWS deletes the key in ${kmsDeletionWindowDays} days. The name ${cluster} can be used again${condition}\n`,
   );
   return 0;
 }

@@ -84,6 +84,24 @@ test("a cluster whose parent is a protected part rolls, and is protected", repet
   await refuse(isProtected, {}, destroy);
 });
 
+test("destroy.md's steps spare the stack's other protected resources", repetition, async () => {
+  const program: RunOptions["program"] = ({ EtcdCluster, Topic, settings, options }) => {
+    new Topic("own", { name: "own" }, { protect: true });
+    return new EtcdCluster("etcd", settings, options);
+  };
+  const settings = { deletionProtection: true };
+  await succeed(settings, { program, resourceOptions: {} });
+  const [data, own] = [listData(), await findUrn("Topic::own")];
+  await stack.pulumi("state", "unprotect", "--yes", await findUrn("-deletion-protection"));
+  await succeed(settings, { ...destroy, program, args: ["--exclude-protected"] });
+  const left = getStateResources(await stack.exportState()).map(({ urn }) => urn);
+  assert.deepEqual(
+    left.filter((urn) => urn === own || urn.includes(":EtcdCluster")),
+    [own],
+  );
+  assert.deepEqual(listData(), data);
+});
+
 test("a user's own child may depend on its part", repetition, async () => {
   const program: RunOptions["program"] = ({ TlsAuthority, Topic, options }) => {
     const parent = new TlsAuthority("ca", {}, options);

@@ -96,6 +96,7 @@ test("a file with a wrong hash is refused: it is not kept, and no message shows 
       remedy: expect.stringContaining(`artifacts.${name}`) as string,
     })),
   );
+  expect(problems[0]?.remedy).toMatch(/NODE_USE_ENV_PROXY=1, which needs Node 22\.21 /);
   expect(asked.filter((path) => path === "/gone")).toHaveLength(1);
   expect(JSON.stringify(problems)).not.toContain("hunter2");
   for (const name of Object.keys(refused))

@@ -523,7 +523,7 @@ describe("a first cluster of its name", () => {
   test("nor over what is left of one that was destroyed", async () => {
     expect((await run({}, {}, found(["vol-1"], []))).refusal).toMatch(/was kept: vol-1/);
     expect((await run({}, {}, formed)).refusal).toMatch(
-      /was kept: the bucket etcd-123456789012-eu-central-1/,
+      /was kept: the bucket etcd-123456789012-eu-central-1.*`etcd-cluster purge etcd --region eu-central-1 --account 123456789012`/s,
     );
   });
 

@@ -23,3 +23,11 @@ test("compaction that is left to clients gets a warning only with access control
     expect.stringMatching(/^compaction.mode is off, .* only etcd's role root may compact/),
   ]);
 });
+
+test("a bastion's host key gets a warning only if it is RSA", () => {
+  const warnOf = (hostKey: string) => listWarnings({ bastion: { host: "b.example", hostKey } });
+  expect(warnOf("ssh-ed25519 AAAA")).toEqual([]);
+  expect(warnOf("ssh-rsa AAAA")).toEqual([
+    expect.stringMatching(/^bastion.hostKey is an RSA key.*ssh_host_ed25519_key.pub$/),
+  ]);
+});

@@ -12,6 +12,10 @@ refuses([
   [{ etcdVersion: "3.5.26" }, /oldest supported patch of 3\.5 is 3\.5\.33.*3\.5\.32/, /3\.5\.36/],
   [{ etcdVersion: "3.8.0" }, /no stable release/, /^choose 3\.7\.4, /],
   [{ etcdVersion: "3.4.45" }, /not supported/, /^choose 3\.7\.4, /],
+  [{ etcdVersion: "3.9.0" }, /is newer than this package knows/, /or update the package$/],
+  [{ etcdVersion: "3.10.0" }, /is newer than this package knows/, /or update the package$/],
+  [{ etcdVersion: "4.0.0" }, /is newer than this package knows/, /or update the package$/],
+  [{ etcdVersion: "2.9.0" }, /get no fixes/, /^choose 3\.7\.4, /],
   [{ etcdVersion: "3.6" }, /three numbers/, /^choose 3\.7\.4, /],
   [{ etcdVersion: "latest" }, /three numbers/, /^choose 3\.7\.4, /],
   [

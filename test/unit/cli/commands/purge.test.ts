@@ -2,9 +2,11 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { buildPhysicalNames } from "../../../../components/contract/names/names.ts";
 import {
   filterActiveResources,
   filterClusterBuckets,
+  filterRegionalCopies,
 } from "../../../../scripts/cli/commands/purge.ts";
 
 test("volumes that no machine has are all that a destroyed cluster leaves in EC2", () => {
@@ -22,4 +24,16 @@ test("a cluster's bucket is recognised by its whole name, not by its prefix", ()
     "orders-invoices-eu-central-1",
   ];
   assert.deepEqual(filterClusterBuckets("orders", "eu-central-1", names), [names[0]]);
+});
+
+test("a copy in a second region is told from those of clusters with similar names", () => {
+  const nameCopy = (cluster: string, region: string) =>
+    buildPhysicalNames(cluster, region).bucketCopy("123456789012", "eu-west-1");
+  const names = [
+    nameCopy("orders", "eu-central-1"),
+    nameCopy("orders", "eu-north-1"),
+    nameCopy("orders-eu", "eu-central-1"),
+    "orders-123456789012-eu-west-1",
+  ];
+  assert.deepEqual(filterRegionalCopies("orders", "eu-central-1", names), [names[0]]);
 });
