@@ -5,8 +5,8 @@ import { join, sep } from "node:path";
 import {
   bundleProgram,
   readFolderFiles,
-  readTextWithLf,
   repositoryRoot,
+  smallerZodPlugin,
   writeFileIfChanged,
 } from "./package/bundle.mjs";
 import { relinkForPackage } from "./package/links.mjs";
@@ -23,17 +23,6 @@ function readManualPages() {
   );
   return Object.fromEntries(files.map(([path, text]) => [path, relinkForPackage(path, text)]));
 }
-
-/** esbuild drops the unused parts of zod, such as translations, only from a namespace import. */
-const smallerZodPlugin = {
-  name: "smaller-zod",
-  setup(build) {
-    build.onLoad({ filter: /\.ts$/ }, ({ path }) => ({
-      contents: readTextWithLf(path).replace('import { z } from "zod"', 'import * as z from "zod"'),
-      loader: "ts",
-    }));
-  },
-};
 
 try {
   const { "lib/main.js": entry, ...rest } = await bundleProgram({

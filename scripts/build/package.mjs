@@ -6,6 +6,7 @@ import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { createRequire } from "node:module";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { smallerZodPlugin } from "./package/bundle.mjs";
 import { formatBundledLicenses } from "./package/licenses.mjs";
 
 const repositoryRoot = resolve(dirname(fileURLToPath(import.meta.url)), "..", "..");
@@ -67,6 +68,7 @@ async function compileStackProgram() {
     define: { "import.meta.url": "__filename" },
     logLevel: "warning",
     plugins: [
+      smallerZodPlugin,
       {
         name: "component",
         setup: (each) => each.onResolve({ filter: /^\.\/components\// }, toCompiledImport),

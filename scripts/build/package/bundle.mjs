@@ -24,6 +24,17 @@ const commonJsShimBanner = [
 /** Reads a text file with LF line endings, so that a checkout on Windows builds the same bundle. */
 export const readTextWithLf = (file) => readFileSync(file, "utf8").replaceAll("\r\n", "\n");
 
+/** esbuild drops the unused parts of zod, such as translations, only from a namespace import. */
+export const smallerZodPlugin = {
+  name: "smaller-zod",
+  setup(build) {
+    build.onLoad({ filter: /\.ts$/ }, ({ path }) => ({
+      contents: readTextWithLf(path).replace('import { z } from "zod"', 'import * as z from "zod"'),
+      loader: "ts",
+    }));
+  },
+};
+
 /**
  * Writes a file atomically and only if it differs, because it may be in use. The temporary file is
  * created next to the path `beside`.
