@@ -2,21 +2,18 @@
  * Writes to a migration's destination. A marker key shows that a migration is in progress. Every
  * transaction checks that the marker is as this run left it, and updates it. So each is applied
  * once, in order, and by one run at a time, even if a response is lost or a request arrives late.
+ * Every other revision is searched for clients' writes, which end the migration.
  */
 
-import { randomUUID } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { EtcdLeaseInvalidError, type ICompare, type IRequestOp, type ITxnRequest } from "etcd3";
-import {
-  agentKeyPrefix,
-  KeyspaceStatsCounter,
-} from "../../../components/contract/api/migrationData.ts";
+import { KeyspaceStatsCounter } from "../../../components/contract/api/migrationData.ts";
 import type { KeyWrite } from "./changes.ts";
+import { describeClientWrites, findForeignChanges, formatChangedKeys } from "./clientWrites.ts";
 import { isNoSpaceError, isTooLargeError, type FailoverEtcdClient } from "./failoverClient.ts";
 import { LeaseMirror } from "./leases.ts";
+import { migrationMarkerKey, readMigrationMarker, type MigrationMarker } from "./marker.ts";
 import { quotaReachedMessage, checkDestinationEmpty, describeOversizedKey } from "./preflight.ts";
-
-/** The marker lies under the agents' reserved prefix, so no migration copies it. */
-const migrationMarkerKey = Buffer.from(`${agentKeyPrefix}move`);
 
 /** Thrown when the migration has to start over and compare all keys again. */
 export class RestartMigrationError extends Error {}
@@ -24,25 +21,32 @@ export class RestartMigrationError extends Error {}
 /** Writes to the destination etcd, and locks out other migration runs. */
 export class DestinationWriter {
   readonly #etcd: FailoverEtcdClient;
-  /** The marker key's value: the source's cluster id and this run's id. */
-  readonly #value: Buffer;
+  readonly #from: string;
+  /** The start of the marker key's value: the source's cluster id and this run's id. */
+  readonly #owner: string;
+  readonly #say: (text: string) => void;
   readonly leases: LeaseMirror;
   /** The marker key's `mod_revision`. */
   #mark: string;
   #version: number;
+  /** The revision up to which the destination has been searched for clients' writes. */
+  #checked: bigint;
   #isOpen = false;
   #isDisturbed = false;
 
   private constructor(
     etcd: FailoverEtcdClient,
     source: FailoverEtcdClient,
-    from: string,
-    mark: MigrationMarker | undefined,
+    mark: MigrationMarker,
+    say: (text: string) => void,
   ) {
     this.#etcd = etcd;
-    this.#value = Buffer.from(`${from} ${randomUUID()}`);
-    this.#mark = mark?.revision ?? "0";
-    this.#version = mark?.version ?? 0;
+    this.#from = mark.from;
+    this.#owner = `${mark.from} ${randomBytes(9).toString("base64url")}`;
+    this.#say = say;
+    this.#mark = mark.revision;
+    this.#version = mark.version;
+    this.#checked = mark.checked;
     this.leases = new LeaseMirror(source, etcd);
   }
 
@@ -54,13 +58,17 @@ export class DestinationWriter {
     etcd: FailoverEtcdClient,
     source: FailoverEtcdClient,
     from: string,
+    say: (text: string) => void,
   ): Promise<DestinationWriter> {
+    const revision = await etcd.revision();
     const mark = await readMigrationMarker(etcd);
     const keys = mark === undefined ? await etcd.count() : 0;
     const problem = checkDestinationEmpty({ keys, filledFrom: mark?.from }, from);
     if (problem !== undefined) throw new Error(problem);
-    const target = new DestinationWriter(etcd, source, from, mark);
+    const absent = { from, checked: revision, revision: "0", version: 0 };
+    const target = new DestinationWriter(etcd, source, mark ?? absent, say);
     try {
+      await target.#checkRevisions(revision);
       await target.write([]);
     } catch (error) {
       target.close();
@@ -89,7 +97,38 @@ export class DestinationWriter {
     }
   }
 
-  /** Whether a client, an agent or an expiring lease has changed a key since the last call. */
+  /**
+   * Throws if a client has written, or another run has taken over. `write` detects both too, but a
+   * client's key may be overwritten by then.
+   */
+  async assertSoleWriter(): Promise<void> {
+    const { header, kvs } = await this.#etcd.ask(async (client) =>
+      client.kv.range({ key: migrationMarkerKey }),
+    );
+    if (kvs[0]?.mod_revision !== this.#mark) throw createTakeoverError();
+    await this.#checkRevisions(BigInt(header.revision));
+  }
+
+  async #checkRevisions(upTo: bigint): Promise<void> {
+    if (upTo <= this.#checked) return;
+    const revisions = { after: this.#checked, upTo, mark: BigInt(this.#mark) };
+    const { changes, hasHistory } = await findForeignChanges(this.#etcd, revisions);
+    const writes = changes.filter(({ kind }) => kind === "client");
+    if (writes.length > 0) throw new Error(describeClientWrites(writes, this.#from));
+    if (changes.length > 0) {
+      this.#say(
+        `a lease has expired at the new etcd, or a client has deleted its keys: ${formatChangedKeys(changes)} will be as in the old etcd again`,
+      );
+    }
+    if (!hasHistory) {
+      this.#say(
+        `the new etcd's history after revision ${this.#checked} has been compacted: if a client has deleted keys there, they are copied again`,
+      );
+    }
+    this.#checked = upTo;
+  }
+
+  /** Whether an agent or an expiring lease has changed a key since the last call. */
   async wasDisturbed(): Promise<boolean> {
     await this.write([]);
     const was = this.#isDisturbed;
@@ -114,9 +153,12 @@ export class DestinationWriter {
    * request carries all steps, and the marker key's version selects the next one.
    */
   async #transaction(steps: readonly (readonly IRequestOp[])[], isLast = false): Promise<bigint> {
-    const [key, value, first] = [migrationMarkerKey, this.#value, this.#version];
+    const [key, first] = [migrationMarkerKey, this.#version];
+    const value = Buffer.from(`${this.#owner} ${this.#checked}`);
     const isOurs: ICompare[] = [
-      { key, target: "Value", result: "Equal", value },
+      // These two match the values that begin with the owner and a space, which "!" follows.
+      { key, target: "Value", result: "Greater", value: Buffer.from(`${this.#owner} `) },
+      { key, target: "Value", result: "Less", value: Buffer.from(`${this.#owner}!`) },
       { key, target: "Version", result: "Less", version: first + steps.length },
     ];
     const ifNext = (success: readonly IRequestOp[], at: number): IRequestOp => ({
@@ -142,15 +184,20 @@ export class DestinationWriter {
       const there = succeeded ? undefined : responses[0]?.response_range.kvs[0];
       // A failed compare is fine if an earlier attempt, whose response was lost, applied the step.
       const wasMade = isLast ? there === undefined : there?.value.equals(value) === true;
-      if (!succeeded && !wasMade) throw new Error("another run has taken over, so this one stops");
+      if (!succeeded && !wasMade) throw createTakeoverError();
       const made = BigInt(there?.mod_revision ?? header.revision);
       if (made > revision) revision = made;
     }
     if (revision !== BigInt(this.#mark) + BigInt(steps.length)) this.#isDisturbed = true;
     [this.#mark, this.#version, this.#isOpen] = [String(revision), first + steps.length, true];
+    if (revision === this.#checked + BigInt(steps.length)) this.#checked = revision;
+    // The hand-over overwrites no key, and must not fail once it is made.
+    if (!isLast) await this.#checkRevisions(revision);
     return revision;
   }
 }
+
+const createTakeoverError = (): Error => new Error("another run has taken over, so this one stops");
 
 const createLostLeaseError = (): RestartMigrationError =>
   new RestartMigrationError(
@@ -170,22 +217,6 @@ function nestTxnOperations(operations: readonly IRequestOp[]): IRequestOp[] {
   return Array.from({ length: Math.ceil(operations.length / 64) }, (_, at) => ({
     request_txn: { success: operations.slice(at * 64, (at + 1) * 64) },
   }));
-}
-
-/** The marker key of an unfinished migration. `from` is the source's cluster id. */
-export interface MigrationMarker {
-  readonly from: string;
-  readonly revision: string;
-  readonly version: number;
-}
-
-export async function readMigrationMarker(
-  etcd: FailoverEtcdClient,
-): Promise<MigrationMarker | undefined> {
-  const [mark] = (await etcd.ask(async (client) => client.kv.range({ key: migrationMarkerKey })))
-    .kvs;
-  const from = mark?.value.toString().split(" ")[0] ?? "";
-  return mark && { from, revision: mark.mod_revision, version: Number(mark.version) };
 }
 
 /** An upper bound for the bytes that the marker key adds to a transaction. */

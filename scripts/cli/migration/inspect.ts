@@ -25,7 +25,8 @@ import {
   type MigrationSource,
 } from "./preflight.ts";
 import { listRaisedEtcdAlarms, probeAlarmPermission } from "./readOnly.ts";
-import { readMigrationMarker, sendNoOpWrite } from "./destinationWriter.ts";
+import { readMigrationMarker } from "./marker.ts";
+import { sendNoOpWrite } from "./destinationWriter.ts";
 
 /** Returns the call's result, or undefined if etcd's access control denies it. */
 async function ignorePermissionError<T>(answer: Promise<T>): Promise<T | undefined> {

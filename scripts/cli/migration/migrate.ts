@@ -67,8 +67,9 @@ export interface MigrationResult {
 export async function migrateKeys(request: MigrationRequest): Promise<MigrationResult> {
   const { from, to, report } = request;
   const { header } = await from.ask(async (client) => client.maintenance.status());
+  const sourceId = BigInt(header.cluster_id).toString(16);
   for (let attempt = 1; ; attempt += 1) {
-    const target = await DestinationWriter.open(to, from, BigInt(header.cluster_id).toString(16));
+    const target = await DestinationWriter.open(to, from, sourceId, report.say.bind(report));
     const at = await from.revision();
     const watch = new AllKeysWatch(from, at);
     try {
@@ -172,7 +173,11 @@ class MigrationAttempt {
 
   async #alignLeases(): Promise<void> {
     const { leases } = this.#target;
-    await leases.synchronize(async () => this.#catchUp());
+    await leases.synchronize(async () => {
+      await this.#catchUp();
+      // Leases that the source lacks are revoked next, which would delete a client's keys.
+      await this.#target.assertSoleWriter();
+    });
     if (this.#hasNamedLeases || leases.lengthened === 0) return;
     this.#hasNamedLeases = true;
     this.#request.report.say(
@@ -185,7 +190,10 @@ class MigrationAttempt {
   }
 
   async #write(groups: readonly (readonly KeyWrite[])[]): Promise<void> {
-    for (const each of packTransactions(groups)) await this.#target.write(each);
+    for (const each of packTransactions(groups)) {
+      await this.#target.assertSoleWriter();
+      await this.#target.write(each);
+    }
   }
 
   /** Creates the pending keys with a lease, in one transaction for each `create_revision`. */

@@ -1,18 +1,24 @@
-/** Watches all keys of a migration's source, from a given revision on. */
+/** Watches all keys of an etcd, from a given revision on. */
 
 import {
   castGrpcError,
   GRPCUnavailableError,
   type IDuplexStream,
+  type IKeyValue,
   type IWatchResponse,
 } from "etcd3";
 import { isTransientEtcdError, type FailoverEtcdClient } from "./failoverClient.ts";
 import type { KeyWrite } from "./changes.ts";
 
+interface WatchedChange extends KeyWrite {
+  /** A deleted key's lease; only with `readsDeletedKeys`. */
+  readonly leaseBeforeDeletion?: string | undefined;
+}
+
 /** The key changes of one etcd revision. */
 export interface WatchedRevision {
   readonly revision: bigint;
-  readonly changes: KeyWrite[];
+  readonly changes: WatchedChange[];
 }
 
 /** etcd3's type omits `pause` and `resume`, although the object is a Node stream. */
@@ -34,6 +40,7 @@ const allKeysBound = Buffer.of(0);
 /** A watch of all keys that survives the loss of a member. */
 export class AllKeysWatch {
   readonly #etcd: FailoverEtcdClient;
+  readonly #readsDeletedKeys: boolean;
   #after: bigint;
   #stream: PausableWatchStream | undefined;
   #waiting: WatchedRevision[] = [];
@@ -42,7 +49,8 @@ export class AllKeysWatch {
   #wake = (): void => undefined;
 
   /** @param after the watch starts at the revision after this one */
-  constructor(etcd: FailoverEtcdClient, after: bigint) {
+  constructor(etcd: FailoverEtcdClient, after: bigint, { readsDeletedKeys = false } = {}) {
+    this.#readsDeletedKeys = readsDeletedKeys;
     this.#etcd = etcd;
     this.#after = after;
   }
@@ -135,15 +143,18 @@ export class AllKeysWatch {
           range_end: allKeysBound,
           start_revision,
           fragment: true,
+          prev_kv: this.#readsDeletedKeys,
         },
       });
     });
   }
 
   #take({ events }: IWatchResponse): void {
-    for (const { type, kv } of events) {
+    for (const { type, kv, prev_kv } of events) {
       const revision = BigInt(kv.mod_revision);
-      const change = type === "Put" ? kv : { key: kv.key, value: undefined, lease: "0" };
+      const leaseBeforeDeletion = (prev_kv as IKeyValue | null)?.lease;
+      const change =
+        type === "Put" ? kv : { key: kv.key, value: undefined, lease: "0", leaseBeforeDeletion };
       const last = this.#waiting.at(-1);
       if (last?.revision === revision) last.changes.push(change);
       else this.#waiting.push({ revision, changes: [change] });

@@ -337,18 +337,6 @@ describe("a move", () => {
     );
   });
 
-  it("mends what a client has written to the new etcd before the switch", async () => {
-    const [old, fresh] = await both(100);
-    const report = createReportRecorder();
-    let isWanted = false;
-    const moving = move({ from: old.etcd, to: fresh.etcd, isWanted: () => isWanted, report });
-    await until("it follows", () => report.last.startsWith("following"));
-    await fresh.processes.put(fresh.member, "/registry/pods/0000001", "too early");
-    isWanted = true;
-    await moving;
-    assert.deepEqual(await dump(fresh), await dump(old));
-  });
-
   it("gives the old etcd back to its clients if the new one must not be handed over", async () => {
     const [old, fresh] = await both(100);
     const beforeHandOver = async (revision: bigint): Promise<void> =>

@@ -188,8 +188,9 @@ describe("a move that meets trouble", () => {
       play(fresh, "=early").then(async () => count(revision));
     await assert.rejects(
       migrateKeys(request),
-      /after 10 comparisons the new etcd still differs in 1 key \("early"\): stop the clients/,
+      /a client has changed 1 key \("early"\) in the new etcd/,
     );
+    assert.equal(await fresh.client.get("early").string(), "early");
   });
 
   it("logs in again when its token is out of date, and explains the loss of its rights", async () => {

@@ -1,0 +1,30 @@
+/** The key that shows that a migration into an etcd is unfinished. */
+
+import { agentKeyPrefix } from "../../../components/contract/api/migrationData.ts";
+import type { FailoverEtcdClient } from "./failoverClient.ts";
+
+/** The marker lies under the agents' reserved prefix, so no migration copies it. */
+export const migrationMarkerKey = Buffer.from(`${agentKeyPrefix}move`);
+
+/** The marker's value is `from`, a run's id and `checked`, separated by spaces. */
+export interface MigrationMarker {
+  /** The source's cluster id. */
+  readonly from: string;
+  /**
+   * The revision up to which no client's write needs protection. If the value has none, as when an
+   * operator has written it to give those writes up, it is the marker's own revision.
+   */
+  readonly checked: bigint;
+  readonly revision: string;
+  readonly version: number;
+}
+
+export async function readMigrationMarker(
+  etcd: FailoverEtcdClient,
+): Promise<MigrationMarker | undefined> {
+  const [mark] = await etcd.readKeys([migrationMarkerKey]);
+  if (mark === undefined) return undefined;
+  const [from = "", , noted = ""] = mark.value.toString().split(" ");
+  const checked = BigInt(/^\d+$/.test(noted) ? noted : mark.mod_revision);
+  return { from, checked, revision: mark.mod_revision, version: Number(mark.version) };
+}
