@@ -83,7 +83,7 @@ export async function runMainLoop(saveStatus: () => Promise<unknown>): Promise<s
       // Exit after a failed round too: an older agent may not parse a newer desired state.
       return "another agent was installed; systemd starts it";
     }
-    if (pace === "calm" && agent.hasActed) {
+    if (pace === "calm" && agent.isUpAfterAction) {
       return "the member is up; systemd starts an agent that only watches";
     }
     waited = pace === "waiting" || pace === "alert" ? waited + 1 : 0;
@@ -114,6 +114,7 @@ class MemberAgent {
   #sshIsOpen = false;
   #hasEtcdStarted = false;
   #hasActed = false;
+  #isServing = false;
   /** The volume whose first use is in the bucket, and when writing that was last tried. */
   #firstUse = { volumeId: "", triedAt: -Infinity };
 
@@ -125,9 +126,9 @@ class MemberAgent {
     this.#reach = new CommitIndexReporter(machine.bucket, this.#gatherer.processState);
   }
 
-  /** Whether this process has done more than observe. */
-  get hasActed(): boolean {
-    return this.#hasActed;
+  /** Whether this process has done more than observe, and etcd now answers and has a quorum. */
+  get isUpAfterAction(): boolean {
+    return this.#hasActed && this.#isServing;
   }
 
   async round(): Promise<PollPace> {
@@ -156,6 +157,7 @@ class MemberAgent {
     this.#setTaskCondition("archiveOn", this.#hasEtcdStarted && hasArchive);
     const gathered = await this.#gatherer.gather(basis);
     const { facts, live, desired } = gathered;
+    this.#isServing = facts.live.quorum && live.status !== undefined;
     const savedCommitIndex = await this.#keep(gathered);
     await recordObservedEvents(gathered);
     const action = nextAction(facts);
@@ -230,7 +232,7 @@ class MemberAgent {
     }
   }
 
-  #after(action: AgentAction, { facts, live }: GatheredFacts): PollPace {
+  #after(action: AgentAction, { facts }: GatheredFacts): PollPace {
     // Poll fast during an operator's restore: writes stop once a majority has stopped, and resume
     // only after the last member has stopped too.
     if (facts.self.restoreRequest?.isAbandoned === false) {
@@ -240,9 +242,7 @@ class MemberAgent {
     switch (action.kind) {
       case "idle":
         // Keep polling fast while etcd does not answer: it may be a learner that awaits promotion.
-        return (facts.live.quorum && live.status !== undefined) || facts.record.kind !== "present"
-          ? "calm"
-          : "alert";
+        return this.#isServing || facts.record.kind !== "present" ? "calm" : "alert";
       case "wait":
         return action.name === "starting"
           ? "soon"

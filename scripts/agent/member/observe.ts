@@ -26,7 +26,6 @@ import { paths } from "../adapters/os/paths.ts";
 import {
   RecentRestartCounter,
   EtcdServiceWatch,
-  stopEtcd,
   type EtcdServiceStatus,
 } from "../adapters/os/systemd.ts";
 import { VolumeFinder } from "../adapters/volume/attach.ts";
@@ -41,7 +40,7 @@ import {
 import { mountAndInspectVolume, readVolumeIdInUse } from "../adapters/volume/device.ts";
 import { attachArchivedLog } from "../archive/list.ts";
 import { listBackupFacts } from "../backup/store.ts";
-import { detectStaleVolume, type ReachedLogIndex } from "../cluster/memberReports.ts";
+import type { ReachedLogIndex } from "../cluster/memberReports.ts";
 import { getRoster, unreadRecord, type RecordReadResult } from "../cluster/record.ts";
 import type { VolumeContents } from "../cluster/volumeMarker.ts";
 import type { AgentFacts, OwnMemberFacts } from "../decisions/facts.ts";
@@ -53,7 +52,7 @@ import { LastGoodRecordKeeper } from "./goodRecord.ts";
 import { EtcdObserver, type EtcdObservation } from "./observeEtcd.ts";
 import { canPeersCommit } from "./peersCanCommit.ts";
 import type { DiskStartContext } from "./startFromDisks.ts";
-import type { WalFacts } from "../adapters/datadir/wal/log.ts";
+import { judgeUncheckedLog, noteUncheckedLog } from "./uncheckedLog.ts";
 
 /** How long the cluster record is cached while etcd runs with a quorum. */
 const recordCacheTtlMs = 10_000;
@@ -106,8 +105,6 @@ export class FactGatherer {
   #record: { readonly view: RecordReadResult; readonly at: number } | undefined;
   /** Hash of the approved state at the last start from the disks. */
   #startedFor: string | undefined;
-  /** The log as it was before a start from the disks that had no report to compare it with. */
-  #uncheckedLog: WalFacts | undefined;
   #hadQuorum = false;
   /** Whether the last inspection of the volume failed or did not finish. */
   #unreadable = false;
@@ -180,7 +177,7 @@ export class FactGatherer {
       facts: { self, disk, record, live, roll: unreadRollCall },
       inspectData: async (report) => {
         const damage = await findWalDamage(this.#log, report?.reached);
-        this.#uncheckedLog = report ? undefined : await this.#log.facts();
+        if (report === undefined) await noteUncheckedLog(await this.#log.facts());
         if (damage === undefined) return disk;
         await recordDataDamage(damage);
         return { ...disk, damage };
@@ -220,10 +217,13 @@ export class FactGatherer {
       log: this.#log,
     });
     this.#hadQuorum = running && live.facts.quorum;
+    // An ordinary round may start etcd without the bucket too.
+    if (!alive && disk.kind === "data" && record.kind !== "present")
+      await noteUncheckedLog(await this.#log.facts());
     const reached = (): Promise<ReachedLogIndex | undefined> =>
       this.#reached(config.member, record);
     if (
-      (record.kind === "present" && (await this.#judgeLateReport(disk, reached))) ||
+      (record.kind === "present" && (await judgeUncheckedLog(disk, reached))) ||
       (await this.#noteDamage(disk, isCrashLooping, live, reached))
     ) {
       // Gather again: facts that matter for damaged data, such as `othersAgree`, were not read.
@@ -350,21 +350,6 @@ export class FactGatherer {
       ),
       reportsEarly,
     };
-  }
-
-  /** Stops an etcd that has started on an older copy of its volume. Returns whether it did. */
-  async #judgeLateReport(
-    disk: VolumeContents,
-    reached: () => Promise<ReachedLogIndex | undefined>,
-  ): Promise<boolean> {
-    const log = disk.kind === "data" ? this.#uncheckedLog : undefined;
-    const reason = log && detectStaleVolume(log, await reached());
-    if (reason !== undefined) {
-      await recordDataDamage(reason);
-      await stopEtcd();
-    }
-    this.#uncheckedLog = undefined;
-    return reason !== undefined;
   }
 
   /** Records damaged files, or why etcd keeps crashing. Returns whether it found anything new. */

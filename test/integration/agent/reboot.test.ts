@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
+import { rmSync } from "node:fs";
 import { after, describe, it } from "node:test";
 import { readWal } from "../../../scripts/agent/adapters/datadir/wal/log.ts";
 import { RebootedMachine } from "../../support/agent/rebootedMachine.ts";
@@ -171,11 +172,39 @@ describe("etcd does not start", { concurrency: 2 }, () => {
     await assertNoStart(await rebootOnOlderVolume(), `${data}.damage`, "999");
   });
 
+  const hasStopped = (machine: RebootedMachine) =>
+    /^stop etcd/m.test(machine.read("run/systemctl"));
+
+  for (const path of ["the disks", "an ordinary round"]) {
+    it(`again on an older volume, after a start from ${path} without S3 and a new agent`, async () => {
+      const machine = await rebootOnOlderVolume();
+      if (path !== "the disks") rmSync(`${machine.root}/etc/etcd-cluster/applied`);
+      machine.cloud.storeIsDown = true;
+      await start(machine);
+      machine.write("etc/etcd-cluster/applied", served.read("etc/etcd-cluster/applied"));
+      machine.write("run/systemctl", "");
+      machine.cloud.storeIsDown = false;
+      await machine.bootUntil(() => hasStopped(machine));
+      assert.match(machine.read(`${data}.damage`), /had reached entry 999/);
+      assert.equal(machine.countStarts(), 0);
+    });
+  }
+
+  it("again on an older volume: the agent does not exit as if a silent etcd were up", async () => {
+    const machine = await rebootOnOlderVolume();
+    machine.cloud.storeIsDown = true;
+    await machine.bootUntil(() => {
+      if (readState(machine).includes("does not answer yet")) machine.cloud.storeIsDown = false;
+      return hasStopped(machine);
+    }, 45);
+    assert.match(machine.read(`${data}.damage`), /had reached entry 999/);
+  });
+
   it("again, once a late report shows that its volume is older", async () => {
     const machine = await rebootOnOlderVolume();
     machine.cloud.chooseFault = (call) =>
       call.includes(bucketKeys.report("m1")) && machine.countStarts() === 0 ? 503 : undefined;
-    await machine.bootUntil(() => /^stop etcd/m.test(machine.read("run/systemctl")));
+    await machine.bootUntil(() => hasStopped(machine));
     assert.match(machine.read(`${data}.damage`), /had reached entry 999/);
     assert.equal(machine.countStarts(), 1);
   });

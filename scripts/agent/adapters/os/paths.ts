@@ -82,6 +82,8 @@ export const paths = {
   abandoning: `${agentRootFolder}/etc/etcd-cluster/abandoning`,
   /** What the agent is doing or waiting for, for `status`. */
   state: `${agentRootFolder}/run/etcd-cluster/state.json`,
+  /** Where the log ended at a start of etcd that had no report to compare it with. */
+  uncheckedLog: `${agentRootFolder}/run/etcd-cluster/unchecked-log.json`,
   /** The latest hashes of the members' keys. */
   sharedHashes: `${agentRootFolder}/run/etcd-cluster/hashes.json`,
   /** Id of the etcd process whose keys were found to equal a majority's after its start. */

@@ -1,0 +1,43 @@
+/**
+ * Compares a log with the member's last report after etcd has started without that report. The
+ * log's end is kept in a file, because the agent may restart before the bucket answers.
+ */
+
+import { existsSync } from "node:fs";
+import { rm } from "node:fs/promises";
+
+import { z } from "zod";
+
+import type { WalFacts } from "../adapters/datadir/wal/log.ts";
+import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
+import { paths } from "../adapters/os/paths.ts";
+import { stopEtcd } from "../adapters/os/systemd.ts";
+import { recordDataDamage } from "../adapters/volume/corruption.ts";
+import { detectStaleVolume, type ReachedLogIndex } from "../cluster/memberReports.ts";
+import type { VolumeContents } from "../cluster/volumeMarker.ts";
+
+const logEndSchema = z.object({ memberId: z.string().optional(), index: z.coerce.bigint() });
+
+/** Only the first start counts: after it, an older log may have grown past the reported index. */
+export async function noteUncheckedLog(log: WalFacts | undefined): Promise<void> {
+  if (log === undefined || existsSync(paths.uncheckedLog)) return;
+  const end = { memberId: log.memberId, index: String(log.index) };
+  await writeFileDurably(paths.uncheckedLog, JSON.stringify(end));
+}
+
+/** Stops an etcd that has started on an older copy of its volume. Returns whether it did. */
+export async function judgeUncheckedLog(
+  disk: VolumeContents,
+  readReached: () => Promise<ReachedLogIndex | undefined>,
+): Promise<boolean> {
+  const text = await readFileIfExists(paths.uncheckedLog);
+  if (text === undefined) return false;
+  const log = disk.kind === "data" ? logEndSchema.parse(JSON.parse(text)) : undefined;
+  const reason = log && detectStaleVolume(log, await readReached());
+  if (reason !== undefined) {
+    await recordDataDamage(reason);
+    await stopEtcd();
+  }
+  await rm(paths.uncheckedLog, { force: true });
+  return reason !== undefined;
+}
