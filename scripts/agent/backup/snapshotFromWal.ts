@@ -28,8 +28,6 @@ import {
   type RaftEntryId,
 } from "../cluster/logPosition.ts";
 import { SandboxExitError } from "../adapters/etcd/sandbox.ts";
-import { readCrashHistory } from "../adapters/machine/crashes.ts";
-import { findCrashLoop } from "../cluster/crashHistory.ts";
 
 /** A survivor's data, as one file from which a cluster can be restored. */
 export interface RecoveredSnapshot {
@@ -164,12 +162,8 @@ async function replayWalIntoDatabase(
   // If the WAL is behind the database, etcd would skip new entries as already applied, or apply
   // uncommitted ones. So the WAL is not replayed.
   const isShort = explainWalBehindDatabase(facts, applied) !== undefined;
-  // A member's database that has applied its whole log is what a backup would be. A rehearsal up to
-  // an entry, an assembled database and one under suspicion still have to show that etcd starts.
-  const needsNoStart = async (): Promise<boolean> =>
-    facts.damage !== undefined ||
-    (isCopy !== true && upTo === undefined && !(await isUnderSuspicion(dataDirectory)));
-  if (isShort || (applied.index === facts.index && (await needsNoStart()))) {
+  // An intact log is replayed even if it adds nothing: only etcd's start reads leases and users.
+  if (isShort || (applied.index === facts.index && facts.damage !== undefined)) {
     await copyDatabase();
     log(
       `${verboseLinePrefix}the log adds nothing to the database, which has the entries up to ${applied.index}`,
@@ -187,12 +181,6 @@ async function replayWalIntoDatabase(
   if (index > facts.snapshotIndex) await applyCopiedWal(how);
   await applyCopiedWal({ ...how, isForced: true });
   return { database, term: term ?? applied.term };
-}
-
-/** Whether the data is set aside or marked as damaged, or etcd keeps crashing on it. */
-export async function isUnderSuspicion(dataDirectory: string): Promise<boolean> {
-  if (dataDirectory !== paths.data || existsSync(paths.damage)) return true;
-  return findCrashLoop(await readCrashHistory()) !== undefined;
 }
 
 /** Applies a copied WAL with a sandboxed etcd. */
