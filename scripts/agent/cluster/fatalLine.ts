@@ -2,11 +2,13 @@
 
 import { z } from "zod";
 
+import { cutQuotedData, goCrashPattern } from "./etcdOutput.ts";
+
 export interface FatalLine {
   /** For people, viewers included: it has no key, value or user name. */
   readonly text: string;
-  /** The whole message and error, which may quote clients' data. */
-  readonly unredacted: string;
+  /** The message and error to their end, without what they quote. For matching, not for people. */
+  readonly unquoted: string;
   /** Whether etcd was applying an entry of its log. */
   readonly isApplying: boolean;
   /** Set if etcd has found that a compaction deleted a live key: the revision that wrote the key. */
@@ -36,21 +38,19 @@ export function findFatalLine(lines: readonly string[]): FatalLine | undefined {
     const parts = [msg, error ?? []].flat();
     return {
       text: parts.map(redactClientData).join(": ") + (caller === undefined ? "" : ` (${caller})`),
-      unredacted: parts.join(": "),
+      unquoted: parts.map(cutQuotedData).join(": "),
       isApplying: applyFramePattern.test(stacktrace),
       vanishedRevision: msg === vanishedKeyMessage ? logged["revision-main"] : undefined,
     };
   }
-  const at = lines.findIndex((line) =>
-    /^(panic: |fatal error: |unexpected fault address|SIG[A-Z]+: )/.test(line),
-  );
+  const at = lines.findIndex((line) => goCrashPattern.test(line));
   const [line] = at < 0 ? [] : lines.slice(at);
   if (line === undefined) return undefined;
   // Go prints the goroutine that has failed first.
   const [, failed = ""] = lines.slice(at).join("\n").split("\ngoroutine ");
   return {
     text: redactClientData(line),
-    unredacted: line,
+    unquoted: cutQuotedData(line),
     isApplying: applyFramePattern.test(failed),
   };
 }

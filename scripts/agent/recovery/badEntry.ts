@@ -4,7 +4,7 @@ import { readLastApplied } from "../adapters/datadir/database.ts";
 import { readWalOrEmpty } from "../adapters/datadir/wal/log.ts";
 import { SandboxExitError } from "../adapters/etcd/sandbox.ts";
 import { isInputFailure } from "../adapters/os/process.ts";
-import { findDamageLogLine } from "../adapters/volume/corruption.ts";
+import { isDamageMessage } from "../adapters/volume/corruption.ts";
 import { rehearseWalReplay, type SurvivorRecoveryOptions } from "../backup/snapshotFromWal.ts";
 
 export interface BadEntry {
@@ -54,7 +54,7 @@ export async function bisectLog(
 export function requireCrashCause(error: unknown): string {
   const exit = error instanceof Error ? error.cause : undefined;
   if (!(exit instanceof SandboxExitError) || exit.fatal === undefined) throw error;
-  if (!isInputFailure(exit.ran) || findDamageLogLine([exit.ran.stderr]) !== undefined) throw error;
+  if (!isInputFailure(exit.ran) || isDamageMessage(exit.ran.stderr)) throw error;
   // etcd gets past a vanished key at its next start.
   if (exit.fatal.vanishedRevision !== undefined) throw error;
   return exit.fatal.text;

@@ -5,6 +5,7 @@ import { join } from "node:path";
 
 import { z } from "zod";
 
+import { extractErrorOutput } from "../../cluster/etcdOutput.ts";
 import type { RaftEntryId } from "../../cluster/logPosition.ts";
 import { BboltReader, MalformedDatabase, type BboltBucket } from "./bbolt.ts";
 import { isErrno } from "../os/files.ts";
@@ -216,9 +217,10 @@ export async function checkDatabase(
   if (ran.code === sigkillExitCode && parseCpuSeconds(ran.stdout) >= seconds - 1) {
     return "etcdutl did not reach the end of its pages";
   }
+  const stderr = extractErrorOutput(ran.stderr);
   // A page that leads outside of the file makes etcdutl panic, with a stack of many lines.
-  const output = ran.stderr.trim().split("\n").slice(0, 3).join("; ").slice(0, 500);
-  if (!isInputFailure(ran)) {
+  const output = stderr.trim().split("\n").slice(0, 3).join("; ").slice(0, 500);
+  if (!isInputFailure({ code: ran.code, stderr })) {
     const malformed = await findMalformedPage(file).catch(() => undefined);
     if (malformed !== undefined) return malformed;
     throw new Error(`${file} could not be checked: etcdutl ended with ${ran.code}: ${output}`);

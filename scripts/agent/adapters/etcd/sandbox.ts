@@ -9,6 +9,7 @@ import { totalmem } from "node:os";
 import { join } from "node:path";
 
 import { lowPriorityPrefix, type ProgramResult } from "../os/process.ts";
+import { extractErrorOutput } from "../../cluster/etcdOutput.ts";
 import { findFatalLine, type FatalLine } from "../../cluster/fatalLine.ts";
 import { withReadAhead } from "../datadir/preload.ts";
 
@@ -52,11 +53,11 @@ export class SandboxExitError extends Error {
     const fatal = findFatalLine(lines);
     // etcd's other log lines may quote clients' data, and this message reaches viewers.
     const plain = lines.filter((line) => !line.includes('":'));
-    const reason = fatal?.text ?? plain.slice(-2).join("; ").slice(0, 1000);
+    const reason = fatal?.text ?? plain.slice(-2).map(extractErrorOutput).join("; ").slice(0, 1000);
     super(`etcd ended with ${code ?? signal ?? "?"}: ${reason}`);
     this.fatal = fatal;
     // Lines before the fatal one may say "permission denied" of a client's request.
-    this.ran = { code: code ?? -1, stderr: fatal?.unredacted ?? stderr };
+    this.ran = { code: code ?? -1, stderr: fatal?.unquoted ?? extractErrorOutput(stderr) };
   }
 }
 
@@ -90,8 +91,9 @@ export async function withSandboxedEtcd<T>(
   let output = "";
   child.stderr.setEncoding("utf8").on("data", (text: string) => {
     output += text;
-    // Keep only the last lines, which say why etcd exited.
-    if (output.length > 2 * keptOutputLength) output = output.slice(-keptOutputLength);
+    // Keep only the last lines, which say why etcd exited. Half a line may begin inside a value.
+    if (output.length > 2 * keptOutputLength)
+      output = output.slice(output.lastIndexOf("\n", output.length - keptOutputLength) + 1);
   });
   const exit = new AbortController();
   const abort = exit.abort.bind(exit);

@@ -8,6 +8,7 @@ import {
   etcdDataPasses,
   scaleTimeoutSeconds,
 } from "../../../../components/contract/limits/dataTimeout.ts";
+import { extractErrorOutput } from "../../cluster/etcdOutput.ts";
 import { BadObjectError } from "../aws/objectStore.ts";
 import { downgradeDatabaseVersions } from "../datadir/versions.ts";
 import { paths } from "../os/paths.ts";
@@ -115,8 +116,11 @@ export async function restoreSnapshot(options: SnapshotRestoreOptions): Promise<
     await withReadAhead(database, restore);
     await downgradeDatabaseVersions(database, etcdFolder);
   } catch (error) {
-    throw error instanceof ProgramFailed && isInputFailure(error.ran)
-      ? new BadObjectError(`it cannot be restored: ${error.message}`, { cause: error })
-      : error;
+    if (!(error instanceof ProgramFailed)) throw error;
+    const ran = { ...error.ran, stderr: extractErrorOutput(error.ran.stderr) };
+    const failure = new ProgramFailed("etcdutl snapshot restore", ran);
+    throw isInputFailure(ran)
+      ? new BadObjectError(`it cannot be restored: ${failure.message}`, { cause: failure })
+      : failure;
   }
 }

@@ -9,6 +9,7 @@ import { join } from "node:path";
 
 import { z } from "zod";
 
+import { listJournalErrors } from "../../cluster/etcdOutput.ts";
 import { explainWalBehindDatabase } from "../../cluster/logPosition.ts";
 import { detectStaleVolume, type ReachedLogIndex } from "../../cluster/memberReports.ts";
 import { checkDatabase, readLastApplied } from "../datadir/database.ts";
@@ -114,16 +115,17 @@ const damageLogPatterns: readonly RegExp[] = [
   /tocommit\(\d+\) is out of range \[lastIndex\(\d+\)\]/,
 ];
 
+/** @param message an error of etcd, without the data that it quotes */
+export function isDamageMessage(message: string): boolean {
+  return damageLogPatterns.some((pattern) => pattern.test(message));
+}
+
 /**
- * Finds the newest line of etcd's output that shows damaged data. Stack traces count; warnings do
- * not, because etcd repaired those problems, nor do bbolt's errors, which quote clients' text.
+ * Finds the newest error in etcd's output that shows damaged data. Warnings do not count, because
+ * etcd repaired those problems.
  */
 export function findDamageLogLine(lines: readonly string[]): string | undefined {
-  return lines
-    .filter(
-      (line) => !/"level":"(debug|info|warn)"|"level":"error".{0,60}"logger":"bbolt"/.test(line),
-    )
-    .find((line) => damageLogPatterns.some((pattern) => pattern.test(line)));
+  return listJournalErrors(lines).find(isDamageMessage);
 }
 
 /** Why etcd keeps crashing: its files are damaged, or its keys differ from a peer's. */
@@ -142,7 +144,8 @@ export async function diagnoseCrashLoop(log: CachedWalFacts): Promise<CrashCause
     (await checkDatabase(paths.database, paths.etcdFolder)) ??
     findDamageLogLine(output);
   if (reason !== undefined) return { kind: "damage", reason };
-  return output.some((line) => hashMismatchPattern.test(line)) ? { kind: "mismatch" } : undefined;
+  const hasMismatch = listJournalErrors(output).some((line) => hashMismatchPattern.test(line));
+  return hasMismatch ? { kind: "mismatch" } : undefined;
 }
 
 /**

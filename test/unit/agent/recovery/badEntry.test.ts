@@ -44,6 +44,11 @@ it.each([
   expect(() => requireCrashCause(error)).toThrow(error);
 });
 
+it.each(["permission denied", "crc mismatch"])("a key named %p does not hide the crash", (key) => {
+  expect(requireCrashCause(exit(1, fatal(`bad key "${key}"`)))).toBe("failed: bad key …");
+  expect(requireCrashCause(exit(2, `panic: bad key "${key}"`))).toBe("panic: bad key …");
+});
+
 it("an earlier request that was denied does not hide the crash", () => {
   const denied = JSON.stringify({ level: "warn", error: "auth: permission denied" });
   expect(requireCrashCause(exit(1, denied, fatal("key too large")))).toBe("failed: key too large");

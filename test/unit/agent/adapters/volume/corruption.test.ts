@@ -28,7 +28,13 @@ const words: [string, string][] = [
 ];
 
 it.each(words)("%s", (_, line) => {
-  expect(findDamageLogLine(["goroutine 1 [running]:", line, "older"])).toBe(line);
+  const { msg = line, error = [] } = JSON.parse(line.startsWith("{") ? line : "{}") as {
+    msg?: string;
+    error?: string;
+  };
+  expect(findDamageLogLine(["goroutine 1 [running]:", line, "older"])).toBe(
+    [msg, error].flat().join(": "),
+  );
 });
 
 it.each([

@@ -14,7 +14,7 @@ type Entry = Readonly<Record<string, unknown>>;
 
 const line = (level: string, msg: string): string => JSON.stringify({ level, msg });
 const unreadable = line("fatal", "failed to unmarshal mvccpb.KeyValue");
-const damage = { kind: "damage", reason: unreadable };
+const damage = { kind: "damage", reason: "failed to unmarshal mvccpb.KeyValue" };
 const cannotBind = line("fatal", "bind: cannot assign requested address");
 
 /** One run of the unit in the journal: systemd's own lines name it in another field than etcd's. */
@@ -58,6 +58,18 @@ it("the last crashes count, while the next run has only begun", async () => {
 it("a line that names no run counts with the run around it, and one that is not text is skipped", async () => {
   const last = [{ MESSAGE: unreadable }, { MESSAGE: [255, 0] }, ...runOf("d").slice(1)];
   expect(await examined(runOf("a"), runOf("b"), runOf("c"), last)).toEqual(damage);
+});
+
+const imitation = "crc mismatch, checkInitialHashKV failed";
+
+it.each([
+  ["a slow request", JSON.stringify({ level: "warn", msg: "slow", request: imitation })],
+  ["the rest of a line that the journal has split", `xxx ${imitation} xxx`],
+  ["a field of an error", JSON.stringify({ level: "error", msg: "failed", key: imitation })],
+  ["a quote in an error", line("fatal", `cannot put "${imitation}"`)],
+  ["a quote in a panic", `panic: cannot put "${imitation}"`],
+])("a client's text in %s is no cause", async (_, text) => {
+  expect(await examined(runOf("a", text, cannotBind))).toBeUndefined();
 });
 
 it("a failed check against a peer is a mismatch, and no damage", async () => {
