@@ -78,11 +78,9 @@ async function searchLiveKeys(
 ): Promise<ForeignChange[]> {
   const found: ForeignChange[] = [];
   for await (const page of etcd.pages()) {
-    for (const { key, lease, mod_revision } of page) {
+    for (const { key, mod_revision } of page) {
       const revision = BigInt(mod_revision);
-      // Between two checks, only keys with a lease are copied in more than one revision.
-      const isCopied = revision === mark || (revision < mark && lease !== "0");
-      if (revision > after && !isCopied)
+      if (revision > after && revision !== mark)
         found.push({ kind: "client", key: Buffer.from(key), revision });
     }
   }

@@ -154,7 +154,7 @@ export class DestinationWriter {
    */
   async #transaction(steps: readonly (readonly IRequestOp[])[], isLast = false): Promise<bigint> {
     const [key, first] = [migrationMarkerKey, this.#version];
-    const value = Buffer.from(`${this.#owner} ${this.#checked}`);
+    const value = Buffer.from(`${this.#owner} ${this.#checked} ${first}`);
     const isOurs: ICompare[] = [
       // These two match the values that begin with the owner and a space, which "!" follows.
       { key, target: "Value", result: "Greater", value: Buffer.from(`${this.#owner} `) },

@@ -6,7 +6,10 @@ import type { FailoverEtcdClient } from "./failoverClient.ts";
 /** The marker lies under the agents' reserved prefix, so no migration copies it. */
 export const migrationMarkerKey = Buffer.from(`${agentKeyPrefix}move`);
 
-/** The marker's value is `from`, a run's id and `checked`, separated by spaces. */
+/**
+ * The marker's value is `from`, a run's id, `checked`, and the marker's version at that revision,
+ * separated by spaces.
+ */
 export interface MigrationMarker {
   /** The source's cluster id. */
   readonly from: string;
@@ -24,7 +27,10 @@ export async function readMigrationMarker(
 ): Promise<MigrationMarker | undefined> {
   const [mark] = await etcd.readKeys([migrationMarkerKey]);
   if (mark === undefined) return undefined;
-  const [from = "", , noted = ""] = mark.value.toString().split(" ");
-  const checked = BigInt(/^\d+$/.test(noted) ? noted : mark.mod_revision);
-  return { from, checked, revision: mark.mod_revision, version: Number(mark.version) };
+  const [from = "", , noted = "", notedVersion] = mark.value.toString().split(" ");
+  const [revision, version] = [mark.mod_revision, Number(mark.version)];
+  const last = BigInt(/^\d+$/.test(noted) ? noted : revision);
+  // If every revision since then has put the marker, none of them is a client's.
+  const areAllOurs = Number(BigInt(revision) - last) === version - Number(notedVersion);
+  return { from, checked: areAllOurs ? BigInt(revision) : last, revision, version };
 }

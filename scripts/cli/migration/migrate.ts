@@ -151,7 +151,7 @@ class MigrationAttempt {
       if (differing === undefined) return;
       if (round === migrationRetryLimits.comparisons) {
         throw new Error(
-          `after ${round} comparisons the new etcd still differs in ${differing}: stop the clients that write to it`,
+          `after ${round} comparisons the new etcd still differs in ${differing}: check that no client revokes its leases, and that its members agree (\`etcdctl endpoint hashkv --cluster\`)`,
         );
       }
       await this.#catchUp();

@@ -113,6 +113,28 @@ it("a write between two runs is found, even after a compaction", async () => {
   assert.equal(await read("new"), "early");
 });
 
+it("a key with a lease that has stopped a run stops the next, even after a compaction", async () => {
+  await assert.rejects(
+    moveAround(async () => writeWithLease("new")),
+    matchRefusal("new"),
+  );
+  await compactHistory();
+  await assert.rejects(move(), matchRefusal("new"));
+  assert.equal(await read("new"), "early");
+});
+
+it("a run's last batch of ordered keys is not taken for a client's after a compaction", async () => {
+  const open = async () => DestinationWriter.open(fresh.etcd, old.etcd, "1", () => undefined);
+  const step = (key: string) => [{ key: Buffer.from(key), value: Buffer.of(), lease: "7" }];
+  const first = await open();
+  await first.write(step("a"), step("b"), step("c"));
+  first.close();
+  await compactHistory();
+  await assert.doesNotReject(async () => {
+    (await open()).close();
+  });
+});
+
 it("a compaction between two runs is only a warning", async () => {
   await interruptMove();
   await compactHistory();
