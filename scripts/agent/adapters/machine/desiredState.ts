@@ -130,7 +130,11 @@ export async function loadApprovedState(machine: Machine): Promise<DesiredState>
   try {
     const approved = await pointer(bucketKeys.approved(machine.member));
     follows = approved === followWantedPointer;
-    sha256 = follows ? await pointer(bucketKeys.wanted(machine.member)) : approved;
+    // Pulumi also creates a deleted pointer anew as `wanted`. A machine that has run etcd then
+    // keeps its last state, or it would apply the next change out of turn.
+    if (!follows) sha256 = approved;
+    else if ((await readFileIfExists(paths.applied)) === undefined)
+      sha256 = await pointer(bucketKeys.wanted(machine.member));
   } catch (error) {
     logLine(`cannot fetch the approved desired state, using the last one: ${describeError(error)}`);
   }

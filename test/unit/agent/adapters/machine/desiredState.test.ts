@@ -79,3 +79,19 @@ it("if the approved state is for another processor, the wanted state is used, wi
   expect(await loadApprovedState(machine)).toEqual(desired);
   expect(readFileSync(noted, "utf8")).toBe(there.sha256);
 });
+
+it("a machine that has run etcd keeps its state when its pointer is created anew", async () => {
+  const [own, next] = [written(config()), written(config({ rebootForUpdates: true }))];
+  const { machine } = await machineWith([
+    [bucketKeys.config("m1", own.sha256), own.text],
+    [bucketKeys.config("m1", next.sha256), next.text],
+    [bucketKeys.wanted("m1"), next.sha256],
+    [bucketKeys.approved("m1"), followWantedPointer],
+  ]);
+  const folder = join(root, "etc/etcd-cluster");
+  mkdirSync(folder, { recursive: true });
+  for (const name of ["approved", "applied"]) writeFileSync(join(folder, name), `${own.sha256}\n`);
+  const loaded = await loadApprovedState(machine);
+  rmSync(join(folder, "applied"));
+  expect(loaded).toEqual({ config: config(), sha256: own.sha256, follows: true });
+});
