@@ -131,7 +131,7 @@ export function formatCloudInitCommand(): string {
     `${print} > $0.new`,
     "sync $0.new",
     "mv $0.new $0",
-    "sync -f $0",
+    "sync $(dirname $0)",
   ];
   return `sudo -n sh -ec '${steps.join("; ")}' ${cloudInitSettingsPath}`;
 }

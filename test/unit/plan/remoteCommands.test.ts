@@ -1,6 +1,15 @@
 /** Tests the remote commands. */
 
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import {
+  cloudInitSettings,
+  cloudInitSettingsPath,
+} from "../../../components/contract/stored/cloudInit.ts";
+import {
+  formatCloudInitCommand,
   formatRolloutCommand,
   formatVerifyCommand,
   formatSshWaitCommand,
@@ -57,4 +66,20 @@ describe("commands", () => {
       "sudo -n /usr/local/bin/etcd-agent verify --timeout-seconds 90",
     );
   });
+});
+
+test("the bastion's command writes cloud-init's settings, and leaves equal ones alone", () => {
+  const cwd = mkdtempSync(join(tmpdir(), "etcd-cloud-init-"));
+  const command = formatCloudInitCommand()
+    .replace("sudo -n ", "")
+    .replace(cloudInitSettingsPath, "settings");
+  const run = () => {
+    execFileSync("sh", ["-c", command], { cwd });
+    const file = join(cwd, "settings");
+    return { text: readFileSync(file, "utf8"), inode: statSync(file).ino };
+  };
+  const [first, second] = [run(), run()];
+  rmSync(cwd, { recursive: true });
+  expect(first.text).toBe(cloudInitSettings);
+  expect(second).toEqual(first);
 });
