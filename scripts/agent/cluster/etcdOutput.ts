@@ -25,7 +25,9 @@ export function cutQuotedData(message: string): string {
 
 /** Returns a program's errors and unstructured lines, without data. */
 export function extractErrorOutput(stderr: string): string {
+  // etcdutl 3.5 ends with the raw bytes of what it takes for a bucket's name.
   return stderr
+    .replace(/^(Error: cannot (?:get hash of|write) bucket) [^]*/m, "$1 …")
     .split("\n")
     .flatMap((line) => (logLevelPattern.test(line) ? parseLoggedError(line) : cutQuotedData(line)))
     .join("\n");

@@ -12,6 +12,10 @@ it.each([
   ['Error: open "/db": permission denied', "Error: open …: permission denied"],
   ["key[0]=(hex)7365 on page(4), ancestor (6372)", "key[0]=(hex)… on page(4), ancestor (…)"],
   ["panic: misplaced bucket header: 7365 -> 6372", "panic: misplaced bucket header: … -> …"],
+  [
+    "Error: cannot get hash of bucket secret\npermission denied",
+    "Error: cannot get hash of bucket …",
+  ],
   [logged, "failed: …"],
   [logged.slice(0, logged.lastIndexOf("cret")), "failed: …"],
   [JSON.stringify({ level: "warn", msg: "failed", error: "auth: permission denied" }), ""],
