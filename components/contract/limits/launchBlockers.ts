@@ -4,6 +4,7 @@
 export interface LaunchFacts {
   readonly groupName: string;
   readonly suspendedProcesses?: readonly string[] | undefined;
+  readonly isTemplateDeleted?: boolean | undefined;
   readonly imageId?: string | undefined;
   readonly isImageAvailable?: boolean | undefined;
   readonly keyArn?: string | undefined;
@@ -11,7 +12,7 @@ export interface LaunchFacts {
 }
 
 export interface LaunchBlocker {
-  readonly kind: "suspended" | "image" | "key" | "missingObject" | "archivedObject";
+  readonly kind: "suspended" | "template" | "image" | "key" | "missingObject" | "archivedObject";
   readonly reason: string;
   readonly remedy: string;
 }
@@ -35,7 +36,14 @@ const keyRepairsByState: Readonly<Record<string, readonly string[]>> = {
 
 /** @param formatAws renders the words after `aws` as a command for the cluster's region */
 export function listLaunchBlockers(
-  { groupName, suspendedProcesses = [], keyArn = "", keyState = "", ...image }: LaunchFacts,
+  {
+    groupName,
+    suspendedProcesses = [],
+    keyArn = "",
+    keyState = "",
+    isTemplateDeleted,
+    ...image
+  }: LaunchFacts,
   formatAws: (...words: readonly string[]) => string,
 ): LaunchBlocker[] {
   const blockers: LaunchBlocker[] = [];
@@ -47,6 +55,10 @@ export function listLaunchBlockers(
       reason: `its group has suspended ${suspended.join(", ")}`,
       remedy: `run \`${formatAws("autoscaling", "resume-processes", ...flags)}\``,
     });
+  }
+  if (isTemplateDeleted === true) {
+    const remedy = "run `pulumi up --refresh`";
+    blockers.push({ kind: "template", reason: "its launch template was deleted", remedy });
   }
   if (image.isImageAvailable === false) blockers.push(buildImageBlocker(image.imageId ?? ""));
   const repairs = keyRepairsByState[keyState]?.map(

@@ -107,8 +107,9 @@ async function setGroupCapacity(member: StackMember, count: 0 | 1): Promise<void
   } catch (error) {
     const deleted = await findDeletedResource(member.groupName);
     if (deleted === undefined) throw error;
+    const caution = deleted === "group" ? " first, because the new group is not fenced" : "";
     throw new Error(
-      `${member.name}: its ${deleted} was deleted. Run \`${formatPulumiCommand("up", "--refresh")}\`, then this command again; see \`${formatCliCommand("runbook", "something-was-deleted")}\``,
+      `${member.name}: its ${deleted} was deleted. Run \`${formatPulumiCommand("up", "--refresh")}\`, then this command again; see \`${formatCliCommand("runbook", "something-was-deleted")}\`${caution}`,
       { cause: error },
     );
   }

@@ -48,7 +48,10 @@ export async function readLaunchBlockers(
         (each) => each.ProcessName ?? [],
       );
       const [template, unreadable = []] = await Promise.all([
-        readTemplateFacts(group.LaunchTemplate ?? {}, limit).catch(() => ({})),
+        readTemplateFacts(group.LaunchTemplate ?? {}, limit).catch((error: unknown) => ({
+          isTemplateDeleted:
+            error instanceof Error && error.name === "InvalidLaunchTemplateId.NotFound",
+        })),
         objects?.listUnreadable(name),
       ]);
       const blockers = [

@@ -141,8 +141,12 @@ function suggestBootCommands(member: string, boot = ""): SuggestedCommand[] {
 function suggestMemberCommands({ cause, row, isDispensable }: MemberDiagnosis): SuggestedCommand[] {
   const { name } = row;
   if (row.deletedResource !== undefined) {
+    const why =
+      row.deletedResource === "group"
+        ? "creates it again, without a fence: finish an eviction or a restore first"
+        : "creates again what was deleted";
     return [
-      { command: formatPulumiCommand("up", "--refresh"), why: "creates again what was deleted" },
+      { command: formatPulumiCommand("up", "--refresh"), why },
       suggestCommand("runbook something-was-deleted", "what to check first, and what follows"),
     ];
   }

@@ -40,6 +40,14 @@ const cases: [Record<string, object | undefined>, string?][] = [
   ],
   [{ Images: { Images: [] } }, "the image ami-1 is not available"],
   [{ Key: { KeyMetadata: { KeyState: "Disabled" } } }, "its KMS key is in the state Disabled"],
+  [
+    {
+      LaunchTemplateVersions: Object.assign(new Error(), {
+        name: "InvalidLaunchTemplateId.NotFound",
+      }),
+    },
+    "its launch template was deleted",
+  ],
   [{ AutoScalingGroups: undefined }],
   [{ Images: undefined, Key: undefined }],
   [
@@ -54,6 +62,7 @@ for (const [changes, reason] of cases) {
     for (const { prototype } of [AutoScalingClient, EC2Client, KMSClient]) {
       t.mock.method(prototype, "send", (command: object) => {
         const answer = answers[command.constructor.name.replaceAll(/Describe|Command/g, "")];
+        if (answer instanceof Error) return Promise.reject(answer);
         return answer ? Promise.resolve(answer) : Promise.reject(new Error("denied"));
       });
     }
