@@ -124,7 +124,7 @@ for (const [name, changes, reason] of bucketCases) {
 
 test("`replace` keeps the machine, and `status` has a remedy to paste", async () => {
   serveBucket(inClass("GLACIER"));
-  const { result } = await capture(() => runReplaceCommand("m1", 1, confirmByFlag("dev")));
+  const { result } = await capture(() => runReplaceCommand("m1", 1, confirmByFlag(true)));
   assert.ok(result instanceof CommandRefusedError);
   assert.match(result.message, /^m1 keeps its machine, because no other could launch: S3 has/);
   const { text } = await capture(() => runStatusCommand(false, true));
