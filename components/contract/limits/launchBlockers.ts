@@ -1,9 +1,10 @@
-/** Decides whether a member's next machine is known not to launch. */
+/** Decides whether a member's next machine is known not to launch, or not to boot. */
 
 /** What AWS says about a member's group and its launch template. An unknown fact is left out. */
 export interface LaunchFacts {
   readonly groupName: string;
   readonly suspendedProcesses?: readonly string[] | undefined;
+  readonly isTemplateDeleted?: boolean | undefined;
   readonly imageId?: string | undefined;
   readonly isImageAvailable?: boolean | undefined;
   readonly keyArn?: string | undefined;
@@ -11,9 +12,15 @@ export interface LaunchFacts {
 }
 
 export interface LaunchBlocker {
-  readonly kind: "suspended" | "image" | "key";
+  readonly kind: "suspended" | "template" | "image" | "key" | "missingObject" | "archivedObject";
   readonly reason: string;
   readonly remedy: string;
+}
+
+/** An object in the bucket that a machine needs to boot, and cannot read. */
+export interface UnreadableObject {
+  readonly key: string;
+  readonly state: "missing" | "archived";
 }
 
 /** A group needs all of these to notice a terminated instance, and to launch another. */
@@ -29,7 +36,14 @@ const keyRepairsByState: Readonly<Record<string, readonly string[]>> = {
 
 /** @param formatAws renders the words after `aws` as a command for the cluster's region */
 export function listLaunchBlockers(
-  { groupName, suspendedProcesses = [], keyArn = "", keyState = "", ...image }: LaunchFacts,
+  {
+    groupName,
+    suspendedProcesses = [],
+    keyArn = "",
+    keyState = "",
+    isTemplateDeleted,
+    ...image
+  }: LaunchFacts,
   formatAws: (...words: readonly string[]) => string,
 ): LaunchBlocker[] {
   const blockers: LaunchBlocker[] = [];
@@ -42,6 +56,10 @@ export function listLaunchBlockers(
       remedy: `run \`${formatAws("autoscaling", "resume-processes", ...flags)}\``,
     });
   }
+  if (isTemplateDeleted === true) {
+    const remedy = "run `pulumi up --refresh`";
+    blockers.push({ kind: "template", reason: "its launch template was deleted", remedy });
+  }
   if (image.isImageAvailable === false) blockers.push(buildImageBlocker(image.imageId ?? ""));
   const repairs = keyRepairsByState[keyState]?.map(
     (verb) => `run \`${formatAws("kms", verb, "--key-id", keyArn)}\``,
@@ -51,6 +69,34 @@ export function listLaunchBlockers(
       kind: "key",
       reason: `its KMS key is in the state ${keyState}`,
       remedy: repairs.join(", then ") || `restore the material or the key store of ${keyArn}`,
+    });
+  }
+  return blockers;
+}
+
+export function listBootObjectBlockers(
+  bucket: string,
+  objects: readonly UnreadableObject[],
+  formatAws: (...words: readonly string[]) => string,
+): LaunchBlocker[] {
+  const listKeys = (wanted: UnreadableObject["state"]): string[] =>
+    objects.flatMap(({ key, state }) => (state === wanted ? [key] : []));
+  const [archived, missing] = [listKeys("archived"), listKeys("missing")];
+  const blockers: LaunchBlocker[] = [];
+  if (archived.length > 0) {
+    // A refresh accepts any storage class, so Pulumi uploads only an object that is gone.
+    const removals = archived.map((key) => `\`${formatAws("s3", "rm", `s3://${bucket}/${key}`)}\``);
+    blockers.push({
+      kind: "archivedObject",
+      reason: `S3 has archived ${archived.join(", ")}, which it boots from`,
+      remedy: `run ${removals.join(", ")}, then \`pulumi up --refresh\``,
+    });
+  }
+  if (missing.length > 0) {
+    blockers.push({
+      kind: "missingObject",
+      reason: `the bucket lacks ${missing.join(", ")}, which it boots from`,
+      remedy: "run `pulumi up --refresh`",
     });
   }
   return blockers;

@@ -37,6 +37,7 @@ import {
   type MemberChange,
   type MemberUpdateDecision,
 } from "../decisions/rollout/rollingUpdate.ts";
+import { requireBootObjects } from "./bootObjects.ts";
 import { refuseBadCaRotation, checkDroppedCaUnused } from "./caRotation.ts";
 import { withUpdateLock, type UpdateBlocked } from "./updateLock.ts";
 import { takeOutOfService } from "./outOfService.ts";
@@ -229,11 +230,13 @@ export function diffDesiredStates(
 
 /** Does the slow part of an update, while the member serves as before. */
 async function prepareUpdate(
-  { machine, desired: { config }, change }: MemberUpdate,
+  { machine, desired, change }: MemberUpdate,
   running: boolean,
 ): Promise<void> {
+  const { config } = desired;
   if (change.machine !== undefined) {
     await requireTerminatePermission(machine);
+    if (running) await requireBootObjects(machine, desired);
   }
   await fetchArtifacts(machine, config);
   const foreign = await findWrongArchitectureBinary(config);
@@ -335,7 +338,7 @@ async function activateUpdate(
 
 async function restartWithNewSettings(config: MemberConfig, running: boolean): Promise<void> {
   if (running) {
-    await runOrRefuse(`${config.member}: etcd fails to start with the desired state`, () =>
+    await runOrRefuse(`${config.member}: the restart with the desired state failed`, () =>
       withFailpoints("converge:restart", restartEtcd),
     );
   } else if ((await readFileIfExists(paths.permit)) !== undefined) {

@@ -191,6 +191,24 @@ for (const [summary, states, command] of clusters) {
   });
 }
 
+test("a member that lacks a resource is told to refresh, not to wait or unfence", () => {
+  const cases: [State[], string][] = [
+    [
+      onM3(silent({ isFenced: true, deletedResource: "network interface" })),
+      "m3: its network interface was deleted",
+    ],
+    [[silent({ deletedResource: "group" })], "m1: its group was deleted"],
+  ];
+  for (const [states, note] of cases) {
+    const report = examine(states);
+    assert.deepEqual(formatStatusDetails(report, 0, false).match(/^m\d: .*/gm), [note]);
+    assert.deepEqual(
+      report.next.map(({ command }) => shorten(command)),
+      ["pulumi up --refresh", "runbook something-was-deleted"],
+    );
+  }
+});
+
 test("who replaces the last member's machine", () => {
   const cases: [State[], string][] = [
     [well, "agent"],
@@ -329,4 +347,20 @@ test("members that could not be replaced are named once, with the remedy", () =>
     formatStatusDetails({ findings, diagnosis, next: [] }, 0, false).match(/.*replaced.*/g),
     ["m1, m3 could not be replaced: it is gone. Remedy: set amiId"],
   );
+});
+
+test("waiting is not advised for a machine that cannot read what it boots from", () => {
+  const listSteps = (boot: string) =>
+    examine(onM3(silent({ boot }))).next.map(({ command }) => shorten(command));
+  const runbook = "runbook a-boot-object-is-gone";
+  assert.deepEqual(listSteps("artifacts/ab: 404"), ["pulumi up --refresh", runbook]);
+  assert.deepEqual(listSteps("config/m3/ab.json: 403"), [runbook]);
+  assert.deepEqual(listSteps("artifacts/ab: 503"), [wait]);
+});
+
+test("a member that cannot reach its peers leads to member-down, also after a restart", () => {
+  const starting = { ...crashing, agent: { state: "starting" } };
+  for (const state of [noQuorum, starting, { ...crashing, ...waitingFor("network") }]) {
+    assert.equal(shorten(examine(onM3(state)).next.at(-1)?.command), "runbook member-down");
+  }
 });

@@ -1,0 +1,36 @@
+/** The key that shows that a migration into an etcd is unfinished. */
+
+import { agentKeyPrefix } from "../../../components/contract/api/migrationData.ts";
+import type { FailoverEtcdClient } from "./failoverClient.ts";
+
+/** The marker lies under the agents' reserved prefix, so no migration copies it. */
+export const migrationMarkerKey = Buffer.from(`${agentKeyPrefix}move`);
+
+/**
+ * The marker's value is `from`, a run's id, `checked`, and the marker's version at that revision,
+ * separated by spaces.
+ */
+export interface MigrationMarker {
+  /** The source's cluster id. */
+  readonly from: string;
+  /**
+   * The revision up to which no client's write needs protection. If the value has none, as when an
+   * operator has written it to give those writes up, it is the marker's own revision.
+   */
+  readonly checked: bigint;
+  readonly revision: string;
+  readonly version: number;
+}
+
+export async function readMigrationMarker(
+  etcd: FailoverEtcdClient,
+): Promise<MigrationMarker | undefined> {
+  const [mark] = await etcd.readKeys([migrationMarkerKey]);
+  if (mark === undefined) return undefined;
+  const [from = "", , noted = "", notedVersion] = mark.value.toString().split(" ");
+  const [revision, version] = [mark.mod_revision, Number(mark.version)];
+  const last = BigInt(/^\d+$/.test(noted) ? noted : revision);
+  // If every revision since then has put the marker, none of them is a client's.
+  const areAllOurs = Number(BigInt(revision) - last) === version - Number(notedVersion);
+  return { from, checked: areAllOurs ? BigInt(revision) : last, revision, version };
+}
