@@ -47,6 +47,13 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
     {
       op: "update",
       type: "aws:cloudwatch/metricAlarm:MetricAlarm",
+      names: /-member-down$/,
+      only: ["alarmDescription"],
+      reason: "its text names the rule for port 2380",
+    },
+    {
+      op: "update",
+      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
       names: /-certificate-ending$/,
       only: ["alarmDescription"],
       reason: "its text explains the reminders of a replaced certificate",
@@ -80,6 +87,12 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
       type: "aws:s3/bucketObjectv2:BucketObjectv2",
       names: /^etcd-m[123]-wanted$/,
       reason: "it names the new document",
+    },
+    {
+      op: "update",
+      type: "aws:s3/bucketObjectv2:BucketObjectv2",
+      names: /^etcd-backup-description$/,
+      reason: "it names the artifacts, which `status` looks for",
     },
   ],
   "7ea6435": [

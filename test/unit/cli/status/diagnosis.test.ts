@@ -348,3 +348,19 @@ test("members that could not be replaced are named once, with the remedy", () =>
     ["m1, m3 could not be replaced: it is gone. Remedy: set amiId"],
   );
 });
+
+test("waiting is not advised for a machine that cannot read what it boots from", () => {
+  const listSteps = (boot: string) =>
+    examine(onM3(silent({ boot }))).next.map(({ command }) => shorten(command));
+  const runbook = "runbook a-boot-object-is-gone";
+  assert.deepEqual(listSteps("artifacts/ab: 404"), ["pulumi up --refresh", runbook]);
+  assert.deepEqual(listSteps("config/m3/ab.json: 403"), [runbook]);
+  assert.deepEqual(listSteps("artifacts/ab: 503"), [wait]);
+});
+
+test("a member that cannot reach its peers leads to member-down, also after a restart", () => {
+  const starting = { ...crashing, agent: { state: "starting" } };
+  for (const state of [noQuorum, starting, { ...crashing, ...waitingFor("network") }]) {
+    assert.equal(shorten(examine(onM3(state)).next.at(-1)?.command), "runbook member-down");
+  }
+});
