@@ -128,6 +128,10 @@ async function restoreResources(stage: Stage, janitor: Janitor): Promise<void> {
   const config = JSON.parse(
     await janitor.readObject(bucketKeys.config("m1", approved)),
   ) as MemberConfig;
+  await eventually(async () => {
+    const { stdout } = await run("etcd-cluster", ["alarms"], { env: cluster.environment });
+    assert.match(stdout, /alarms reach no one/);
+  });
   await janitor.deleteObject(bucketKeys.artifact(config.artifacts.agent.sha256));
   await waitForStatus(stack, /m1.* could not be replaced: .*artifacts\/.*pulumi up --refresh/);
   await assertCliFails(stack, `replace m1 --confirm ${cluster.name}`, /m1 keeps its machine/);
