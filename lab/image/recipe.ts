@@ -38,7 +38,6 @@ export const imagePackages: readonly string[] = [
   "tzdata",
   "udev",
   "unattended-upgrades",
-  "util-linux-extra",
   "xz-utils",
 ];
 
