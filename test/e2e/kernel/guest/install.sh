@@ -33,8 +33,9 @@ echo 'deb [trusted=yes] copy:/srv/updates ./' >/etc/apt/sources.list
 
 release=$(ls /usr/lib/modules)
 update-initramfs -c -k "$release"
-# All options but the first only save time under emulation.
-options='console=ttyS0,115200 mitigations=off no_timer_check tsc=reliable norandmaps init_on_alloc=0 cryptomgr.notests'
+# All options but the first only save time under emulation. lpj shortens the kernel's busy waits:
+# the five seconds between a panic and its reboot would take many minutes.
+options='console=ttyS0,115200 mitigations=off no_timer_check tsc=reliable norandmaps init_on_alloc=0 cryptomgr.notests lpj=20000'
 printf 'GRUB_TIMEOUT=0\nGRUB_TERMINAL=console\nGRUB_CMDLINE_LINUX="%s"\n' "$options" >/etc/default/grub
 cp -r /usr/lib/grub/i386-pc /boot/grub/
 printf 'linux /boot/vmlinuz-%s root=PARTUUID=0000ec20-01 ro %s\ninitrd /boot/initrd.img-%s\nboot\n' \

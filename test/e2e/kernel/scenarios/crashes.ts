@@ -7,7 +7,7 @@ import { runUnderWriter } from "../harness/writer.ts";
 
 async function crashMachine(member: Member, crash: () => Promise<void>): Promise<object> {
   const writes = await runUnderWriter(member, () => member.waitForBootAfter(crash));
-  assert.match(await member.run("dmesg"), /EXT4-fs \(nvme\dn1\): recovery complete/);
+  assert.match(await member.run("cat /run/initramfs/fsck.log"), /recovering journal/);
   return { writes, bootSeconds: await member.readStartSeconds("etcd") };
 }
 
