@@ -61,7 +61,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "The member sends no metrics, or does not answer a linearizable read."
-          description: "`etcd-cluster status` and `etcd-cluster logs <name>`. A dead machine is replaced by its auto scaling group; if the new one does not start, `etcd-cluster status` says why (docs/runbooks/diagnose.md#no-machine-starts)."
+          description: "`etcd-cluster status` and `etcd-cluster logs <name>`. A dead machine is replaced by its auto scaling group; if the new one does not start, `etcd-cluster status` says why (docs/runbooks/diagnose.md#no-machine-starts). If etcd runs but does not rejoin, the members' security group may have lost a rule for port 2380, which open connections hide until a restart: `pulumi up --refresh` puts it back."
           runbook: "docs/operations.md#member-down"
       - alert: EtcdMemberDistrusted
         expr: "etcdcluster_distrusted_maximum{cluster=\"etcd\",member!=\"\"} > 0"
