@@ -21,7 +21,7 @@ import type { GuestFiles } from "./setup.ts";
 /** The user's boot script adds a line to this file. */
 export const bootScriptLog = "/var/log/boot-script-runs";
 
-export const backendQuotaGiB = 2;
+const backendQuotaGiB = 2;
 
 export class Member extends Guest {
   readonly files: GuestFiles;
@@ -50,7 +50,6 @@ export class Member extends Guest {
   async restoreFirstBoot(): Promise<void> {
     await execa({ cwd: this.folder })`cp -rT saved disks`;
     this.cloud.objects.clear();
-    this.cloud.files.clear();
     for (const [key, body] of this.#savedObjects ?? []) this.cloud.objects.set(key, body);
   }
 
