@@ -113,6 +113,8 @@ describe("the agent", () => {
     const agent = startAgent();
     await eventually(() => etcdctl("get", "x", "--rev=5"));
     await agent.stop();
+    // Save the agent's writes, or the killed etcd's compactor may start before they are replayed.
+    await etcdctl("compact", "1", "--physical");
     // Only now, because so short a period would always note the revision before the agent does.
     await restartEtcd("--auto-compaction-retention=1s");
     await eventually(() => assert.rejects(etcdctl("get", "x", "--rev=2"), /been compacted/));
