@@ -18,6 +18,7 @@ import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
 import { withFailpoints } from "../adapters/os/failpoint.ts";
 import { withLock } from "../adapters/os/lock.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
+import { runAsFirstOomVictim } from "../adapters/os/oomScore.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import { assertFreeSpace, withWorkFolder } from "../adapters/volume/scratch.ts";
@@ -60,7 +61,8 @@ export async function takeBackup(machine: Machine, reason: string): Promise<Back
     throw new Error(`${reason} is not a reason for a backup`);
   }
   return withLock(
-    () => snapshotAndUpload(machine, reason),
+    // The backups of `pulumi up` run in no unit of ours that could set this.
+    () => runAsFirstOomVictim(() => snapshotAndUpload(machine, reason)),
     backupLockWaitSeconds,
     paths.backupLock,
   );

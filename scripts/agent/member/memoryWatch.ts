@@ -29,7 +29,7 @@ export function createMemoryTick(machine: Machine, service: EtcdServiceWatch): (
       etcdMiB: await readAnonymousMiB(pid),
     });
     const atMs = performance.now();
-    // The kernel kills the agent before etcd, so continue with the previous agent's peak.
+    // The kernel may kill the agent before etcd, so continue with the previous agent's peak.
     peak ??= { percent: (await readMemoryPeak()) ?? 0, atMs };
     peak = chooseMemoryPeak(peak, { percent, atMs }, state === "active");
     await writeFileDurably(paths.memoryPeak, `${peak.percent}\n`);

@@ -11,17 +11,18 @@ import { Member } from "./harness/member.ts";
 import { prepareGuestFiles } from "./harness/setup.ts";
 import { runLabMachine } from "./scenarios/cgroups.ts";
 import { panicKernel, resetMachine, stallDataDisk } from "./scenarios/crashes.ts";
+import { backUpLargeDatabase, exhaustMemory } from "./scenarios/memory.ts";
 import * as reboots from "./scenarios/reboots.ts";
 
 /**
  * `act` returns its figures. A boot takes minutes, so it continues on the last scenario's guest, if
- * that has passed. With `off`, it finds the member switched off.
+ * that has passed. `saved` starts from the saved disks instead, and `off` does not boot them.
  */
 type Scenario = [
   name: string,
   result: string,
   act: (member: Member) => Promise<object>,
-  start?: "off",
+  start?: "saved" | "off",
 ];
 
 const scenarios: Scenario[] = [
@@ -33,6 +34,13 @@ const scenarios: Scenario[] = [
   ["metadata-member", "a reboot does not need it", reboots.rebootMemberWithoutMetadata],
   ["cgroups", "the lab's machines work with only cgroup v2", runLabMachine],
   ["metadata-bastion", "a reboot does not need it", reboots.rebootBastionWithoutMetadata, "off"],
+  [
+    "memory-read",
+    "the kernel kills backups, then etcd, which serves again",
+    exhaustMemory,
+    "saved",
+  ],
+  ["memory-database", "one larger than the memory is backed up", backUpLargeDatabase, "off"],
 ];
 const names = chosen(
   scenarios.map(([name]) => name),
@@ -60,6 +68,7 @@ async function runOnGuest<T>(name: string, act: () => Promise<T>): Promise<T> {
 }
 
 before(async () => {
+  cloud.folder = folder;
   await cloud.listen(files.imageFolder);
   await runOnGuest("a new member", () => member.saveFirstBoot());
 });

@@ -92,12 +92,18 @@ describe("agent-boot.service", () => {
     "proc/sys/kernel/panic",
     "sys/module/nvme_core/parameters/io_timeout",
     "sys/block/nvme1n1/queue/io_timeout",
+    "sys/kernel/mm/lru_gen/min_ttl_ms",
   ];
-  const [defaults, never] = [["0", "30", "30000"], "4294967295"];
+  const [defaults, never] = [["0", "30", "30000", "0"], "4294967295"];
 
   it.each([
-    ["reboots after a panic, and never times out NVMe", "none", defaults, ["5", never, never]],
-    ["keeps what is set already", "none", ["-1", never, "1"], ["-1", never, "1"]],
+    [
+      "reboots after a panic, never times out NVMe, and ends thrashing",
+      "none",
+      defaults,
+      ["5", never, never, "500"],
+    ],
+    ["keeps what is set already", "none", ["-1", never, "1", "9"], ["-1", never, "1", "9"]],
     ["leaves the kernel of a container's host alone", "systemd-nspawn", defaults, defaults],
     ["leaves the kernel alone if it cannot tell", "", defaults, defaults],
   ])("%s", (_name, container, before, after) => {
@@ -152,6 +158,8 @@ describe("etcd-upkeep", () => {
     expect(service.get("Service.OOMPolicy")).toEqual(["continue"]);
     // Of the 125 MB/s that every volume has.
     expect(service.get("Service.IOWriteBandwidthMax")).toEqual([`${dataVolumeMountPoint} 60M`]);
-    expect(Number(service.get("Service.OOMScoreAdjust")?.[0])).toBeGreaterThan(0);
+    // Only a difference of 1000 outweighs any difference in size.
+    const scores = [service, etcd].map((each) => each.get("Service.OOMScoreAdjust"));
+    expect(scores).toEqual([["500"], ["-500"]]);
   });
 });

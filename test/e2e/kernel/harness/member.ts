@@ -21,7 +21,7 @@ import type { GuestFiles } from "./setup.ts";
 /** The user's boot script adds a line to this file. */
 export const bootScriptLog = "/var/log/boot-script-runs";
 
-const backendQuotaGiB = 2;
+export const backendQuotaGiB = 2;
 
 export class Member extends Guest {
   readonly files: GuestFiles;
@@ -50,6 +50,7 @@ export class Member extends Guest {
   async restoreFirstBoot(): Promise<void> {
     await execa({ cwd: this.folder })`cp -rT saved disks`;
     this.cloud.objects.clear();
+    this.cloud.files.clear();
     for (const [key, body] of this.#savedObjects ?? []) this.cloud.objects.set(key, body);
   }
 
@@ -61,8 +62,8 @@ export class Member extends Guest {
     return (await execa(program, [...flags, ...args], { cwd: this.folder, input })).stdout;
   }
 
-  async waitUntilServing(): Promise<void> {
-    await waitFor("etcd to serve", stepSeconds, () => this.etcdctl(["put", "/probe", "1"]), 1000);
+  async waitUntilServing(seconds = stepSeconds): Promise<void> {
+    await waitFor("etcd to serve", seconds, () => this.etcdctl(["put", "/probe", "1"]), 1000);
   }
 
   #uploadArtifact(name: keyof GuestFiles["archives"]): { sha256: string } {

@@ -36,6 +36,11 @@ it("a check that finds damage fails the backup", async () => {
   assert.deepEqual(cloud.backups(), []);
 });
 
+it("a backup outside of upkeep's unit dies before etcd too", async () => {
+  runBeforeCheck('echo "score $(cat /proc/self/oom_score_adj)." >&2; exit 1');
+  assert.match((await backUp()).stderr, /score 500\./);
+});
+
 it("a check that is killed leaves an unproven backup, with an alarm until the next", async () => {
   runBeforeCheck("kill -9 $$");
   await cluster.upkeep(leader);
