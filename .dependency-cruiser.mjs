@@ -182,12 +182,12 @@ export default {
     {
       name: "lab-knows-no-agent",
       comment:
-        "The lab stands in for AWS, so it sees machines only through their API calls. It shares only the IPv4 arithmetic.",
+        "The lab stands in for AWS, so it sees machines only through their API calls. It shares only the IPv4 arithmetic and the default etcd version.",
       severity: "error",
       from: { path: "^lab/" },
       to: {
         path: ["^scripts/agent/", "^components/"],
-        pathNot: "^components/plan/network/ipv4\\.ts$",
+        pathNot: "^components/(plan/network/ipv4|contract/limits/etcdVersions)\\.ts$",
       },
     },
   ],

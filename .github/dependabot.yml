@@ -3,19 +3,24 @@
 version: 2
 updates:
   - package-ecosystem: npm
-    directory: /
+    directories: ["/", "/examples/*"]
     schedule:
       interval: weekly
     groups:
       aws-sdk:
         patterns: ["@aws-sdk/*", "@aws-crypto/*", "@smithy/*"]
+      # The examples pin the checkout's versions, so one pull request changes them together.
+      pulumi:
+        patterns: ["@pulumi/*"]
       development:
         dependency-type: development
         exclude-patterns: ["@pulumi/*"]
         update-types: [minor, patch]
     ignore:
-      # The checkout tests the oldest supported SDK; the nightly workflow tests the newest.
-      - dependency-name: "@pulumi/pulumi"
+      # This alias stays at the oldest supported SDK, the lower bound in peerDependencies.
+      - dependency-name: "pulumi-oldest"
+      # The examples name this project's own next version.
+      - dependency-name: "etcd-cluster"
       # A provider's major version needs a release of this project.
       - dependency-name: "@pulumi/*"
         update-types: ["version-update:semver-major"]

@@ -190,8 +190,8 @@ export interface EtcdClusterArgs {
    */
   logLevel?: LogLevel;
   /**
-   * Version of etcd, changed by one minor at a time. Defaults to 3.7.4 for a new cluster, or to
-   * the version of `artifacts.etcd`; an existing cluster keeps its version. 3.5 and 3.6 get a
+   * Version of etcd, changed by one minor at a time. A new cluster gets the package's default,
+   * or the version of `artifacts.etcd`; an existing cluster keeps its version. 3.5 and 3.6 get a
    * warning, because they can lose acknowledged writes, and so do patches older than 3.7.3. Those
    * older than 3.5.33, 3.6.14 and 3.7.1 are refused.
    */

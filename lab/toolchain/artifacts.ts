@@ -3,6 +3,7 @@
 import { chmodSync, copyFileSync, existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
+import { defaultEtcdVersion } from "../../components/contract/limits/etcdVersions.ts";
 import { ensureCacheEntry, getCacheEntryPath, computeCacheKey } from "./cacheEntry.ts";
 import { runGoBuild, listGoModuleFiles, repositoryRoot } from "./engine.ts";
 import type { LineLogger } from "./progress.ts";
@@ -11,7 +12,7 @@ import type { LineLogger } from "./progress.ts";
 export const etcdGoModules = {
   "3.5.36": "etcd-3.5",
   "3.6.17": "etcd-3.6",
-  "3.7.4": "etcd-3.7",
+  [defaultEtcdVersion]: "etcd-3.7",
 } as const;
 
 /** One buildable etcd version for each supported minor release. */
@@ -31,7 +32,7 @@ export const goModuleByEtcdVersion: Readonly<Record<BuildableEtcdVersion, string
 };
 
 /** The etcd version for a stack that sets none. It matches the Pulumi program's default. */
-export const defaultLabEtcdVersion: EtcdVersion = "3.7.4";
+export const defaultLabEtcdVersion: EtcdVersion = defaultEtcdVersion;
 
 export function isBuildableEtcdVersion(version: string): version is BuildableEtcdVersion {
   return Object.hasOwn(goModuleByEtcdVersion, version);

@@ -1,5 +1,7 @@
 /** The stack of an acceptance run: its name and its settings. Pure. */
 
+import { defaultEtcdVersion } from "../../components/contract/limits/etcdVersions.ts";
+
 /** Identifies a process, so that a later run can check whether the process is still alive. */
 export interface ProcessIdentity {
   /** The process's host or container; the pid means nothing anywhere else. */
@@ -29,7 +31,7 @@ export const acceptanceInstanceTypes = { member: "t3.small", bastion: "t3.micro"
 export const acceptanceClusterSizes = { first: 3, last: 5 } as const;
 
 /** The etcd versions before and after the upgrade step: one minor release apart. */
-export const acceptanceEtcdVersions = { first: "3.6.17", next: "3.7.4" } as const;
+export const acceptanceEtcdVersions = { first: "3.6.17", next: defaultEtcdVersion } as const;
 
 const runNamePrefix = "accept-";
 

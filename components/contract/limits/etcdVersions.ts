@@ -1,5 +1,8 @@
 /** The supported etcd versions, and the upgrades and downgrades allowed between them. */
 
+/** The etcd version of a new cluster; existing clusters keep theirs. */
+export const defaultEtcdVersion = "3.7.4";
+
 /** A minimum patch version, with the reason to show the user. */
 interface MinimumPatch {
   readonly patch: number;
@@ -46,7 +49,7 @@ const supportedEtcdMinors: Readonly<Record<string, MinorVersionRules>> = {
       version: "3.5.32",
       reason: "with older ones, 3.6 can bring back removed members, or turn voters into learners",
     },
-    flaw: { consequence: divergenceConsequence, next: "3.7.4" },
+    flaw: { consequence: divergenceConsequence, next: defaultEtcdVersion },
     prefixLeakFixedIn: "3.6.18",
   },
   "3.7": {
@@ -63,9 +66,6 @@ const supportedEtcdMinors: Readonly<Record<string, MinorVersionRules>> = {
     },
   },
 };
-
-/** The etcd version of a new cluster; existing clusters keep theirs. */
-export const defaultEtcdVersion = "3.7.4";
 
 export type EtcdMinorVersion = "3.5" | "3.6" | "3.7";
 

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { defaultEtcdVersion } from "../../../components/contract/limits/etcdVersions.ts";
 import { findEtcdPid, killEtcd } from "../../../lab/cli/fault/actions.ts";
 import type { LabMember } from "../../../lab/cli/fault/members.ts";
 import type { PossibleDataLoss } from "../../../scripts/cli/status/dataLoss.ts";
@@ -183,7 +184,7 @@ export async function stopsNoHealthyMember(stack: RollStack, context: TestContex
     await eventually(async () => etcdctl(leader, "member", "remove", id));
     await untilHealthy(cluster);
     await disturbUntil(9);
-    stack.set({ "etcd-cluster:etcdVersion": "3.7.4" });
+    stack.set({ "etcd-cluster:etcdVersion": defaultEtcdVersion });
     await stack.apply();
     await disturbUntil(15);
     context.diagnostic(formatWriteRate(writer, since));

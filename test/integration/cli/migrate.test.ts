@@ -79,10 +79,10 @@ describe("a move", () => {
   const keys = Number(process.env["KEYS"] ?? 10_000);
   const pairs = allMinors
     ? ([
-        { from: "3.4.16", to: "3.7.4", keys },
+        { from: "3.4.16", to: defaultLabEtcdVersion, keys },
         { from: "3.5.36", to: "3.6.17", keys },
         { from: "3.6.17", to: "3.5.36", keys },
-        { from: "3.6.17", to: "3.7.4", keys },
+        { from: "3.6.17", to: defaultLabEtcdVersion, keys },
       ] as const)
     : [{ from: defaultLabEtcdVersion, to: defaultLabEtcdVersion, keys }];
   for (const { from, to, keys } of pairs) {

@@ -6,14 +6,15 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import type { IEvent, IKeyValue, IRequestOp } from "etcd3";
 import fc from "fast-check";
+import { defaultEtcdVersion } from "../../../components/contract/limits/etcdVersions.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 import { bytes, startArchivedCluster, prefixRange } from "../../support/etcd/archivedCluster.ts";
 import { allMinors } from "../../support/etcd/etcdPrograms.ts";
 import { until } from "../../support/poll.ts";
 
 const seed = Number(process.env["SEED"] ?? 1);
-/** The first version that refuses a transaction in a replay too. */
-const cluster = await startArchivedCluster("3.7.4");
+/** etcd 3.7 is the first version that refuses a transaction in a replay too. */
+const cluster = await startArchivedCluster(defaultEtcdVersion);
 after(async () => cluster.stop());
 
 const utf8 = (text: string) => Buffer.from(text).toString("latin1");

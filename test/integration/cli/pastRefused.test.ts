@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, describe, test } from "node:test";
+import { defaultEtcdVersion } from "../../../components/contract/limits/etcdVersions.ts";
 import { bytes, startArchivedCluster } from "../../support/etcd/archivedCluster.ts";
 
 type Cluster = Awaited<ReturnType<typeof startArchivedCluster>>;
@@ -141,7 +142,7 @@ describe("etcd 3.6, whose replay applies the transaction", async () => {
 });
 
 describe("etcd 3.7, after a compaction in the log", async () => {
-  const cluster = await startArchivedCluster("3.7.4");
+  const cluster = await startArchivedCluster(defaultEtcdVersion);
   after(async () => cluster.stop());
   const since = now();
   await cluster.put("/a", "1");

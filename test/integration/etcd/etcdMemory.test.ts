@@ -21,7 +21,7 @@ const budgetMiB = 256;
 
 const largeValue = Buffer.alloc(1_500_000, 1);
 
-for (const version of ["3.5.36", "3.6.17", "3.7.4"] as const) {
+for (const version of ["3.5.36", "3.6.17", defaultLabEtcdVersion] as const) {
   const skip = version !== defaultLabEtcdVersion && !allMinors && "in make test-etcd";
   test(
     `etcd ${version} stays within its memory under a log that is larger`,

@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
+import { defaultEtcdVersion } from "../../../components/contract/limits/etcdVersions.ts";
 import { buildEtcdEnvironment } from "../../../components/plan/machine/etcdEnvironment.ts";
 import {
   ensureEtcdBuilt,
@@ -62,6 +63,6 @@ for (const version of Object.keys(etcdGoModules) as EtcdVersion[]) {
 }
 
 test("another minor version's settings are detected", async () => {
-  const text = await output("3.7.4", rendered("3.5.36"));
+  const text = await output(defaultEtcdVersion, rendered("3.5.36"));
   assert.match(text, /unrecognized environment variable.*ETCD_EXPERIMENTAL/);
 });

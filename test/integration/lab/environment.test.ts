@@ -8,6 +8,7 @@ import { dirname, join } from "node:path";
 import { after, describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { parse } from "yaml";
+import { defaultEtcdVersion } from "../../../components/contract/limits/etcdVersions.ts";
 
 // Before the modules read them.
 const scratch = mkdtempSync(join(tmpdir(), "etcd-toolchain-"));
@@ -90,7 +91,7 @@ describe("the config that pulumi sees", () => {
   mkdirSync(dirname(salt), { recursive: true });
   writeFileSync(salt, "v1:s");
   const node = { path: "/n" };
-  const etcds: Readonly<Record<string, string>> = { "3.6.17": "/e6", "3.7.4": "/e7" };
+  const etcds: Readonly<Record<string, string>> = { "3.6.17": "/e6", [defaultEtcdVersion]: "/e7" };
 
   async function seen(args: readonly string[], folder: string, stack?: string): Promise<unknown> {
     const file = await refreshMergedConfig(args, folder, stack, (version) => {
@@ -170,7 +171,7 @@ describe("the config that pulumi sees", () => {
       outputs: { etcdVersion },
     });
     for (const resources of [
-      [of("Transition", "3.6.17"), of("Begun", "3.7.4")],
+      [of("Transition", "3.6.17"), of("Begun", defaultEtcdVersion)],
       [of("Transition"), of("Begun", "3.6.17")],
     ]) {
       writeFileSync(state, JSON.stringify({ checkpoint: { latest: { resources } } }));

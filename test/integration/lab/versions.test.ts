@@ -5,6 +5,8 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, test } from "node:test";
+import { defaultEtcdVersion } from "../../../components/contract/limits/etcdVersions.ts";
+import { goModuleByEtcdVersion } from "../../../lab/toolchain/artifacts.ts";
 import { selectLabEtcdVersion } from "../../../lab/cli/stackConfig.ts";
 import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
 import { isVersionAtLeast } from "../../../lab/toolchain/versions.ts";
@@ -15,15 +17,16 @@ after(() => {
 });
 
 test("the lab's default etcd is the program's", () => {
-  const plan = readFileSync(
-    join(repositoryRoot, "components/contract/limits/etcdVersions.ts"),
-    "utf8",
-  );
-  assert.match(
-    plan,
-    new RegExp(`^export const defaultEtcdVersion = "${selectLabEtcdVersion("", "any")}";$`, "m"),
-  );
+  assert.equal(selectLabEtcdVersion("", "any"), defaultEtcdVersion);
   assert.equal(selectLabEtcdVersion("config:\n  other:etcdVersion: 3.6.17\n", "other"), "3.6.17");
+});
+
+test("the lab builds each etcd version from a Go module that pins it", () => {
+  for (const [version, module] of Object.entries(goModuleByEtcdVersion)) {
+    const pins = readFileSync(join(repositoryRoot, "tools", module, "go.mod"), "utf8");
+    const pinned = pins.match(/(?<=etcd\/(server|etcdctl|etcdutl)\/v3 v)\S+/g);
+    assert.deepEqual([module, pinned], [module, [version, version, version]]);
+  }
 });
 
 describe("atLeast", () => {

@@ -1,5 +1,7 @@
 /** Tests the backup bucket. */
 
+import { agentNodeVersion } from "../../../components/plan/machine/artifacts.ts";
+import { defaultEtcdVersion } from "../../../components/contract/limits/etcdVersions.ts";
 import { publishedArchiveHashes } from "../../../components/plan/machine/releases.ts";
 import { cluster } from "./parts.ts";
 
@@ -105,8 +107,8 @@ describe("bucket", () => {
       .sort();
     expect(keys).toEqual([
       `etcd-backup-artifact-agent artifacts/${"a".repeat(64)}`,
-      `etcd-backup-artifact-etcd artifacts/${publishedArchiveHashes["etcd-v3.7.4-linux-amd64.tar.gz"]}`,
-      `etcd-backup-artifact-node artifacts/${publishedArchiveHashes["node-v24.22.3-linux-x64.tar.gz"]}`,
+      `etcd-backup-artifact-etcd artifacts/${publishedArchiveHashes[`etcd-v${defaultEtcdVersion}-linux-amd64.tar.gz`]}`,
+      `etcd-backup-artifact-node artifacts/${publishedArchiveHashes[`node-v${agentNodeVersion}-linux-x64.tar.gz`]}`,
     ]);
   });
 });

@@ -1,5 +1,7 @@
 /** Tests the resources for other images and for Graviton; the lab cannot run such machines. */
 
+import { agentNodeVersion } from "../../../components/plan/machine/artifacts.ts";
+import { defaultEtcdVersion } from "../../../components/contract/limits/etcdVersions.ts";
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { publishedArchiveHashes } from "../../../components/plan/machine/releases.ts";
 import { EtcdCluster } from "../../../components/index.ts";
@@ -29,8 +31,8 @@ test("members with Graviton have its image, its programs, and templates of their
   const { machine, artifacts } = JSON.parse(String(inputs["content"])) as MemberConfig;
   expect(machine).toMatchObject({ architecture: "arm64", instanceType: "m7g.large" });
   expect([artifacts.node.sha256, artifacts.etcd.sha256]).toEqual([
-    publishedArchiveHashes["node-v24.22.3-linux-arm64.tar.gz"],
-    publishedArchiveHashes["etcd-v3.7.4-linux-arm64.tar.gz"],
+    publishedArchiveHashes[`node-v${agentNodeVersion}-linux-arm64.tar.gz`],
+    publishedArchiveHashes[`etcd-v${defaultEtcdVersion}-linux-arm64.tar.gz`],
   ]);
   const bastion = recording.find("aws:ec2/instance:Instance", "etcd-bastion");
   expect(bastion.inputs["ami"]).toBe("ami-0debian13amd64000");

@@ -8,6 +8,7 @@ import { join } from "node:path";
 
 import * as pulumi from "@pulumi/pulumi";
 
+import { defaultEtcdVersion } from "../../../components/contract/limits/etcdVersions.ts";
 import { EtcdCluster, type EtcdClusterArgs } from "../../../components/index.ts";
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { publishedArchiveHashes } from "../../../components/plan/machine/releases.ts";
@@ -329,7 +330,7 @@ describe("etcd's version", () => {
   );
 
   test("a new cluster has the default; with the default of an earlier release it gets the warning", async () => {
-    expect(await asked({})).toEqual({ refusal: "", installed: ["3.7.4"], warnings: [] });
+    expect(await asked({})).toEqual({ refusal: "", installed: [defaultEtcdVersion], warnings: [] });
     expect(await asked({}, { etcdVersion: "3.6.14" })).toEqual(await asked(runs.last));
   });
 

@@ -1,5 +1,7 @@
 /** Tests etcd's version and the archives that machines download. */
 
+import { agentNodeVersion } from "../../../components/plan/machine/artifacts.ts";
+import { defaultEtcdVersion } from "../../../components/contract/limits/etcdVersions.ts";
 import { publishedArchiveHashes } from "../../../components/plan/machine/releases.ts";
 import { parseStackConfig } from "../../../config.ts";
 import { accepts, base, noFiles, raw, refuses } from "./settings.ts";
@@ -7,17 +9,19 @@ import { accepts, base, noFiles, raw, refuses } from "./settings.ts";
 const hash = "0".repeat(64);
 const sum = (archive: string): string => publishedArchiveHashes[`${archive}.tar.gz`] ?? "";
 
+const choosesDefault = new RegExp(`^choose ${defaultEtcdVersion}, `);
+
 refuses([
-  [{ etcdVersion: "3.6.13" }, /oldest supported patch of 3\.6 is 3\.6\.14/, /^choose 3\.7\.4, /],
+  [{ etcdVersion: "3.6.13" }, /oldest supported patch of 3\.6 is 3\.6\.14/, choosesDefault],
   [{ etcdVersion: "3.5.26" }, /oldest supported patch of 3\.5 is 3\.5\.33.*3\.5\.32/, /3\.5\.36/],
-  [{ etcdVersion: "3.8.0" }, /no stable release/, /^choose 3\.7\.4, /],
-  [{ etcdVersion: "3.4.45" }, /not supported/, /^choose 3\.7\.4, /],
+  [{ etcdVersion: "3.8.0" }, /no stable release/, choosesDefault],
+  [{ etcdVersion: "3.4.45" }, /not supported/, choosesDefault],
   [{ etcdVersion: "3.9.0" }, /is newer than this package knows/, /or update the package$/],
   [{ etcdVersion: "3.10.0" }, /is newer than this package knows/, /or update the package$/],
   [{ etcdVersion: "4.0.0" }, /is newer than this package knows/, /or update the package$/],
-  [{ etcdVersion: "2.9.0" }, /get no fixes/, /^choose 3\.7\.4, /],
-  [{ etcdVersion: "3.6" }, /three numbers/, /^choose 3\.7\.4, /],
-  [{ etcdVersion: "latest" }, /three numbers/, /^choose 3\.7\.4, /],
+  [{ etcdVersion: "2.9.0" }, /get no fixes/, choosesDefault],
+  [{ etcdVersion: "3.6" }, /three numbers/, choosesDefault],
+  [{ etcdVersion: "latest" }, /three numbers/, choosesDefault],
   [
     { etcdVersion: "3.6.99" },
     /known SHA-256.*none for https:\/\/github\.com\/etcd-io\/.*\/etcd-v3\.6\.99-linux-amd64\.tar\.gz$/,
@@ -53,12 +57,14 @@ refuses([
       instanceType: "m7g.large",
       artifacts: {
         node: {
-          url: "https://mirror.example/node-v24.22.3-linux-x64.tar.gz",
-          sha256: sum("node-v24.22.3-linux-x64"),
+          url: `https://mirror.example/node-v${agentNodeVersion}-linux-x64.tar.gz`,
+          sha256: sum(`node-v${agentNodeVersion}-linux-x64`),
         },
       },
     },
-    /hash of node-v24\.22\.3-linux-x64\.tar\.gz, but node-v24\.22\.3-linux-arm64\.tar\.gz is needed/,
+    new RegExp(
+      `hash of node-v${agentNodeVersion}-linux-x64.tar.gz, but node-v${agentNodeVersion}-linux-arm64.tar.gz is needed`,
+    ),
     /leave it out/,
   ],
   [{ artifacts: { node: { sha256: "abc" } } }, /64 lower-case/, /sha256sum/],

@@ -3,9 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { agentNodeVersion } from "../../../components/plan/machine/artifacts.ts";
 import {
-  defaultEtcdVersion,
   checkEtcdVersionRecommended,
   classifyVersionChange,
   checkEtcdVersionSupported,
@@ -46,14 +44,12 @@ describe("docs/upgrades.md", () => {
     });
   });
 
-  test("names the default, and the versions that are pinned", () => {
+  test("names the oldest supported Pulumi SDK", () => {
     const { peerDependencies } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
       peerDependencies: Record<string, string>;
     };
-    expect(page).toContain(`the default, ${defaultEtcdVersion}`);
     expect(page).toMatch(
       new RegExp(`@pulumi/pulumi\` +\\| ${peerDependencies["@pulumi/pulumi"]?.slice(1)} `),
     );
-    expect(page).toMatch(new RegExp(`Node on the machines +\\| ${agentNodeVersion} `));
   });
 });

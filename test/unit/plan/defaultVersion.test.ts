@@ -1,5 +1,6 @@
 /** Tests which etcd a new cluster gets when its program names no version. */
 
+import { defaultEtcdVersion } from "../../../components/contract/limits/etcdVersions.ts";
 import type { ArtifactSource } from "../../../components/plan/machine/artifacts.ts";
 import { selectDefaultEtcdVersion } from "../../../components/plan/machine/defaultVersion.ts";
 import { publishedArchiveHashes } from "../../../components/plan/machine/releases.ts";
@@ -8,8 +9,8 @@ const mirror = "https://mirror.example";
 const sha256 = "0".repeat(64);
 
 test.each<[string, ArtifactSource | undefined, string, string]>([
-  ["no archive", undefined, "", "3.7.4"],
-  ["an empty source", { url: undefined }, "", "3.7.4"],
+  ["no archive", undefined, "", defaultEtcdVersion],
+  ["an empty source", { url: undefined }, "", defaultEtcdVersion],
   [
     "a published hash, whatever the name",
     {

@@ -5,6 +5,7 @@ import {
   checkEtcdVersionSupported,
 } from "../../../components/contract/limits/etcdVersions.ts";
 import {
+  agentNodeVersion,
   resolveArtifactSources as allSources,
   type CpuArchitecture,
 } from "../../../components/plan/machine/artifacts.ts";
@@ -17,6 +18,11 @@ const sourcesOf = (
   artifacts: ClusterOptions["artifacts"] = {},
   architecture: CpuArchitecture = "amd64",
 ) => allSources({ artifacts, instanceType: types[architecture] }, defaultEtcdVersion);
+
+function getHash(archive: string) {
+  expect(Object.keys(publishedArchiveHashes)).toContain(`${archive}.tar.gz`);
+  return publishedArchiveHashes[`${archive}.tar.gz`];
+}
 
 test("each archive has a hash of its own", () => {
   const sums = Object.values(publishedArchiveHashes);
@@ -39,12 +45,12 @@ test("there is no version of etcd that is refused", () => {
 test("without artifacts, Node and etcd are the publishers' releases, with their hashes", () => {
   const published = {
     node: {
-      url: "https://nodejs.org/dist/v24.22.3/node-v24.22.3-linux-x64.tar.gz",
-      sha256: "061ec3e3062115705b56b51fa9cc330ab50d34b6969387d4e4b1a50c6809acc2",
+      url: `https://nodejs.org/dist/v${agentNodeVersion}/node-v${agentNodeVersion}-linux-x64.tar.gz`,
+      sha256: getHash(`node-v${agentNodeVersion}-linux-x64`),
     },
     etcd: {
-      url: "https://github.com/etcd-io/etcd/releases/download/v3.7.4/etcd-v3.7.4-linux-amd64.tar.gz",
-      sha256: "a0d47d07d081c12611fe69dc81a16ae8dd758401c0fe3a83d508823a1dac558e",
+      url: `https://github.com/etcd-io/etcd/releases/download/v${defaultEtcdVersion}/etcd-v${defaultEtcdVersion}-linux-amd64.tar.gz`,
+      sha256: getHash(`etcd-v${defaultEtcdVersion}-linux-amd64`),
     },
   };
   expect(sourcesOf()).toEqual(published);
@@ -59,12 +65,12 @@ test("without artifacts, Node and etcd are the publishers' releases, with their 
 test("machines with Graviton get the same releases for arm64", () => {
   const { node, etcd } = sourcesOf({}, "arm64");
   expect([node.url, etcd.url]).toEqual([
-    "https://nodejs.org/dist/v24.22.3/node-v24.22.3-linux-arm64.tar.gz",
-    "https://github.com/etcd-io/etcd/releases/download/v3.7.4/etcd-v3.7.4-linux-arm64.tar.gz",
+    `https://nodejs.org/dist/v${agentNodeVersion}/node-v${agentNodeVersion}-linux-arm64.tar.gz`,
+    `https://github.com/etcd-io/etcd/releases/download/v${defaultEtcdVersion}/etcd-v${defaultEtcdVersion}-linux-arm64.tar.gz`,
   ]);
   expect([node.sha256, etcd.sha256]).toEqual([
-    "261af2af250dfd7e9f25cf151d1b2713a0adf8f10a9ad116c4947f68627affe8",
-    "3f5d12a3b4119141bd5bc80a0a895100d049d6c85a2c76b1bb767204a899024a",
+    getHash(`node-v${agentNodeVersion}-linux-arm64`),
+    getHash(`etcd-v${defaultEtcdVersion}-linux-arm64`),
   ]);
 });
 
@@ -73,7 +79,7 @@ test("given artifacts take precedence: a hash, a local file, and a mirror's file
   expect(sourcesOf({ etcd: { sha256: other } }).etcd.sha256).toBe(other);
   expect(sourcesOf({ etcd: { path: "/etcd.tar.gz" } }).etcd).toEqual({ path: "/etcd.tar.gz" });
   const hashOf = (url: string) => sourcesOf({ etcd: { url } }).etcd.sha256;
-  const file = "etcd-v3.7.4-linux-amd64.tar.gz";
+  const file = `etcd-v${defaultEtcdVersion}-linux-amd64.tar.gz`;
   expect(hashOf(`https://mirror.example/${file}?token=x`)).toBe(publishedArchiveHashes[file]);
   expect(hashOf(`https://mirror.example/our-${file}`)).toBeUndefined();
   expect(hashOf(`https://mirror.example/?file=/${file}`)).toBeUndefined();

@@ -63,9 +63,9 @@ describe("the version of etcd", () => {
   });
 
   test.each([
-    ["3.5.36", "3.5", "3.6.17, run `pulumi up`, then to 3.7.4"],
-    ["3.6.17", "3.6", "3.7.4"],
-    ["3.6.99", "3.6", "3.7.4"],
+    ["3.5.36", "3.5", "3.6.17, run `pulumi up`, then to " + defaultEtcdVersion],
+    ["3.6.17", "3.6", defaultEtcdVersion],
+    ["3.6.99", "3.6", defaultEtcdVersion],
   ])("%s gets a warning with the consequence and the remedy", (version, minor, steps) => {
     expect(listEtcdVersionWarnings({ ...shape, etcdVersion: version }, false)).toEqual([
       `etcdVersion is ${version}: on etcd ${minor}, one transaction that etcd refuses can make the members diverge, and lose acknowledged writes in the cluster or in a restore; 3.7 does not have this bug. It is accepted; to upgrade, set etcdVersion to ${steps}, and replace or remove artifacts.etcd if it is set (docs/runbooks/changes.md#upgrade)`,

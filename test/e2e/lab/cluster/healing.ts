@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { defaultEtcdVersion } from "../../../../components/contract/limits/etcdVersions.ts";
 import { findEtcdPid } from "../../../../lab/cli/fault/actions.ts";
 import { locateMembers, readStackMembers } from "../../../../lab/cli/fault/members.ts";
 import { waitFor } from "../../../support/poll.ts";
@@ -81,7 +82,7 @@ export function healingTests(): void {
     assert.equal(after_.address, before_.address);
     assert.equal(after_.memberId, before_.memberId);
     const own = await inside(after_.lab.pid, [
-      "/opt/etcd-cluster/etcd/3.7.4/etcdctl",
+      `/opt/etcd-cluster/etcd/${defaultEtcdVersion}/etcdctl`,
       `--endpoints=https://${after_.address}:2379`,
       `--cacert=${pki}/client-ca.crt`,
       `--cert=${pki}/agent.crt`,

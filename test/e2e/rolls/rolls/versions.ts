@@ -59,7 +59,12 @@ function versionRoll(
  * Down from the default to the oldest minor and up again, with a patch upgrade on the way.
  */
 export function versionRolls(): void {
-  versionRoll("down-3.6", "back from 3.7 to 3.6: etcd is told first", "3.7.4", "3.6.17");
+  versionRoll(
+    "down-3.6",
+    "back from 3.7 to 3.6: etcd is told first",
+    defaultLabEtcdVersion,
+    "3.6.17",
+  );
   roll({
     ...versionChange("3.6.17"),
     name: "patch",
@@ -71,7 +76,7 @@ export function versionRolls(): void {
     const stack = await rolls.lab();
     await bringTo(stack, towards("3.5.36"));
     const before = stack.settings;
-    stack.set(versionSettings("3.7.4"));
+    stack.set(versionSettings(defaultLabEtcdVersion));
     const message = await stack.refusedPreview();
     stack.set(before);
     assert.match(
@@ -84,6 +89,6 @@ export function versionRolls(): void {
     "up-3.7",
     "from 3.6 to 3.7; after up-3.6, with entries of 3.5 in the log",
     "3.6.17",
-    "3.7.4",
+    defaultLabEtcdVersion,
   );
 }
