@@ -66,7 +66,8 @@ export async function bundleProgram(options) {
   const { outputFiles, warnings, metafile } = await build({
     absWorkingDir: repositoryRoot,
     chunkNames: "lib/[hash]",
-    outdir: "/",
+    // Nothing is written there. The path must be absolute, which "/" is not on Windows.
+    outdir: repositoryRoot,
     bundle: true,
     splitting: true,
     write: false,
@@ -85,7 +86,10 @@ export async function bundleProgram(options) {
     "package.json": JSON.stringify({ type: "module" }),
     "LICENSES.txt": formatBundledLicenses(metafile, repositoryRoot),
     ...Object.fromEntries(
-      outputFiles.map(({ path, contents }) => [relative("/", path).replaceAll(sep, "/"), contents]),
+      outputFiles.map(({ path, contents }) => [
+        relative(repositoryRoot, path).replaceAll(sep, "/"),
+        contents,
+      ]),
     ),
     ...readFolderFiles(join(etcd3, "proto"), "proto"),
   };
