@@ -27,6 +27,9 @@ function mockAddress(name: string): string {
   return member === undefined ? "10.42.128.9" : `10.42.0.1${member}`;
 }
 
+/** No clock will reach this time. The component forgets certificates that have long expired. */
+const mockCertificateExpiry = "9000-01-02T03:04:05Z";
+
 const noOutputs = () => ({});
 
 /** What a mocked verify prints. */
@@ -123,7 +126,7 @@ export const outputs: Outputs = {
   "tls:index/selfSignedCert:SelfSignedCert": (name) => ({ certPem: fakePem("CERTIFICATE", name) }),
   "tls:index/locallySignedCert:LocallySignedCert": (name) => ({
     certPem: fakePem("CERTIFICATE", name),
-    validityEndTime: "2030-01-02T03:04:05Z",
+    validityEndTime: mockCertificateExpiry,
   }),
   "pulumi:index:Stash": (_, inputs) => ({ output: inputs["input"] }),
   "command:local:Command": () => ({ stdout: "", stderr: "" }),

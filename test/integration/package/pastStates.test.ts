@@ -10,6 +10,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { VolumeType } from "@aws-sdk/client-ec2";
 import { parse, stringify } from "yaml";
 
+import { formatUtcDay } from "../../../components/contract/stored/expiryMarker.ts";
 import { mergeStackConfig } from "../../../lab/cli/stackConfig.ts";
 import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
 import {
@@ -214,6 +215,21 @@ function artifactOf({ deployment }: PastState, name: string): string {
   return String(object?.inputs?.["key"]).replace("artifacts/", "");
 }
 
+const today = Date.parse(formatUtcDay(new Date().toISOString()));
+
+/**
+ * Moves a recording's dates as if its first certificate had been issued yesterday, so that none is
+ * ever due for renewal. Earlier dates, such as the version of IAM's policy language, stay.
+ */
+function moveDatesToToday(text: string, state: PastState): string {
+  const issueDays = JSON.stringify(state).match(/(?<="validityStartTime":")[\d-]+/g);
+  const firstDay = issueDays?.sort()[0] ?? assert.fail("the state has no certificate");
+  const shiftMs = today - 86_400_000 - Date.parse(firstDay);
+  return text.replace(/(?<![\da-z-])\d{4}-\d\d-\d\d(?!\d)/g, (day) =>
+    day < firstDay ? day : formatUtcDay(new Date(Date.parse(day) + shiftMs).toISOString()),
+  );
+}
+
 /**
  * Gives the recorded cluster its place in this test's AWS, which chose other ids for what the
  * program looks up: volumes and prefix lists. The state's secrets are encrypted for this stack.
@@ -241,7 +257,7 @@ async function settled(past: PastCluster, salt: string): Promise<object> {
     Filters: [{ Name: "prefix-list-name", Values: [`com.amazonaws.${region}.s3`] }],
   });
   const here = (text: string): string =>
-    text
+    moveDatesToToday(text, past.state)
       .replace(
         /"hash":"[0-9a-f]+","path":"(node|etcd)\.tar\.gz"/g,
         (_all, name: string) => `"hash":"${sha256(name)}","path":"${name}.tar.gz"`,
