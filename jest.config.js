@@ -17,7 +17,10 @@ const stepwise = {
 const simulated = "<rootDir>/test/model/simulated";
 
 const testEnvironment = "<rootDir>/test/support/jestEnvironment.cjs";
-const setupFilesAfterEnv = ["<rootDir>/test/support/jestCost.ts"];
+const setupFilesAfterEnv = [
+  "<rootDir>/test/support/jestCost.ts",
+  "<rootDir>/test/support/jestLog.ts",
+];
 
 /** The pure functions, whose coverage is reported, and by folder. */
 const pure = ["scripts/agent/decisions", "components/plan", "components/contract"];

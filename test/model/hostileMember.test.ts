@@ -29,7 +29,7 @@ it.each([
       }
       ends[outcome.end] = (ends[outcome.end] ?? 0) + 1;
     }
-    process.stdout.write(`hostile member: ${JSON.stringify(ends)}\n`);
+    console.log(`hostile member: ${JSON.stringify(ends)}`);
     // Without an operator's restore.
     expect(ends["service"]).toBeGreaterThan(alone ? runs / 2 : 0);
   },

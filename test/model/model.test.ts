@@ -43,8 +43,8 @@ if (env["MODEL_SCENARIO"] === undefined) {
         check(runSeed(seed, steps, realRules, profile === undefined ? {} : { profile }));
       }
       const seconds = (performance.now() - started) / 1000;
-      process.stdout.write(
-        `model: ${JSON.stringify({ ...total, perSecond: Math.round(total.steps / seconds), ...Object.fromEntries(ends) })}\n`,
+      console.log(
+        `model: ${JSON.stringify({ ...total, perSecond: Math.round(total.steps / seconds), ...Object.fromEntries(ends) })}`,
       );
     },
     24 * 3_600_000,

@@ -1,7 +1,7 @@
 /** Runs one step of a test run, and counts its results. */
 
 import { existsSync, readFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { basename, join, resolve } from "node:path";
 import { execa } from "execa";
 import { nodeCompileCacheFolder } from "../../../lab/paths.ts";
 import {
@@ -66,6 +66,13 @@ function startProgress({ name }: TestStep, finishedList: string): NodeJS.Timeout
   }, progressIntervalMs);
 }
 
+/** Jest announces its report, which is a temporary file. */
+function dropMentionsOf(report: string): (line: unknown) => Generator<string> {
+  return function* (line) {
+    if (!String(line).endsWith(basename(report))) yield String(line);
+  };
+}
+
 /** @param folder takes the runner's report */
 export async function runTestStep(
   step: TestStep,
@@ -80,6 +87,7 @@ export async function runTestStep(
   const started = performance.now();
   console.log(`\n== ${name}`);
   const progress = step.isQuiet ? startProgress(step, finishedList) : undefined;
+  const stderr = step.isQuiet ? ([dropMentionsOf(report), "inherit"] as const) : "inherit";
   const result = await execa(program, [...args, ...listReportFlags(step, report), ...files], {
     cwd: repositoryRoot,
     preferLocal: true,
@@ -96,7 +104,8 @@ export async function runTestStep(
       ...step.env,
     },
     all: true,
-    ...(step.buffersOutput ? {} : ({ stdout: "inherit", stderr: "inherit" } as const)),
+    buffer: step.buffersOutput ?? false,
+    ...(step.buffersOutput ? {} : ({ stdout: "inherit", stderr } as const)),
   });
   clearInterval(progress);
   if (result.all) console.log(result.all);

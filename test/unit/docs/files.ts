@@ -1,7 +1,6 @@
 /** Lists the project's files for the tests of its pages and sources. */
 
 import { execFileSync } from "node:child_process";
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 /** The checkout's folder. */
@@ -12,10 +11,7 @@ export const root = join(import.meta.dirname, "../../..");
  * ignored.
  */
 export function filesMatching(...patterns: string[]): string[] {
-  return execFileSync("git", ["ls-files", "-co", "--exclude-standard", ...patterns], {
-    cwd: root,
-    encoding: "utf8",
-  })
-    .split("\n")
-    .filter((path) => path !== "" && existsSync(join(root, path)));
+  // Unlike `git ls-files`, this works in a source archive too. It leaves out empty files.
+  const args = ["grep", "--no-index", "--exclude-standard", "-l", "", "--", ...patterns];
+  return execFileSync("git", args, { cwd: root, encoding: "utf8" }).trimEnd().split("\n");
 }

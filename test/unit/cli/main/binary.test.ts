@@ -90,9 +90,8 @@ async function shownCommands(): Promise<string[]> {
     ":!docs/reference/cli.md",
   ];
   const pattern = "(^|[`(]|-- )etcd-cluster [a-z][^`|&#>;)]*";
-  const { stdout } = await execa("git", ["grep", "-ohE", pattern, "--", ...places], {
-    cwd: repositoryRoot,
-  });
+  const search = ["grep", "--no-index", "--exclude-standard", "-ohE", pattern, "--", ...places];
+  const { stdout } = await execa("git", search, { cwd: repositoryRoot });
   const examples = below(createCliProgram()).flatMap(
     ([, each]) => examplesByCommand.get(each) ?? [],
   );
