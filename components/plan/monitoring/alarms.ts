@@ -35,7 +35,7 @@ function defineQuorumAlarms({ size }: AlarmSettings): AlarmDefinition[] {
       meaning:
         "The cluster has no leader, or no member sends metrics. Without a leader, etcd accepts no writes and answers only serializable (possibly stale) reads.",
       action:
-        "`etcd-cluster status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, recovery starts once every member has reported: at once if a majority has lost its data, otherwise after `recovery.quorumLossSeconds`. If clients are still served, the zone of the only NAT gateway may be down, which silences the metrics.",
+        "`etcd-cluster status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, recovery starts once every member has written its state to the bucket: at once if a majority has lost its data, otherwise after `recovery.quorumLossSeconds`. If clients are still served, the zone of the only NAT gateway may be down, which silences the metrics.",
       metric: "hasLeader",
       missingData: "breaching",
       scope: "cluster",

@@ -179,7 +179,7 @@ export function defineBackupAlarms({ monitoring, backup }: AlarmSettings): Alarm
             key: "copy-behind",
             severity: AlarmSeverity.warning,
             meaning:
-              "A backup has not reached a copy in another region or account. If this one were lost now, recent writes could be lost with it.",
+              "A backup has not reached a copy in another region or account. If the cluster's own region or account were lost now, recent writes could be lost with it.",
             action:
               "`etcd-cluster status` shows the age of the copy's newest backup. Check that the bucket still has its replication rules, and that the role `<cluster>-backup-copy-<region>` may use all buckets and keys; `pulumi up --refresh` restores what was changed by hand. S3 does not retry a failed object, and does not copy older ones to a new copy, so finish with `etcd-cluster backup create`.",
             metric: "copyLag",
@@ -197,7 +197,7 @@ export function defineBackupAlarms({ monitoring, backup }: AlarmSettings): Alarm
       key: "drill-failed",
       severity: AlarmSeverity.critical,
       meaning:
-        "The newest backup, or the log after it, failed its restore drill. Or the backup is unproven, because its check could not finish. Or a member's data differs from the majority's backup.",
+        "The newest backup, or the log after it, failed its restore drill. Or the backup is unproven: it was uploaded, but the check of its database pages could not finish. Or a member's data differs from the majority's backup.",
       action:
         "`etcd-cluster status` shows the backup that failed, and the newest good one. Run `etcd-cluster backup create`: the drill is repeated after an hour if there is a newer backup. If that fails too, save a snapshot by hand and compare the members (`etcd-cluster verify`).",
       metric: "drillOk",

@@ -54,6 +54,13 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
     {
       op: "update",
       type: "aws:cloudwatch/metricAlarm:MetricAlarm",
+      names: /-(no-leader|drill-failed)$/,
+      only: ["alarmDescription"],
+      reason: "their texts explain a member's report and an unproven backup",
+    },
+    {
+      op: "update",
+      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
       names: /-certificate-ending$/,
       only: ["alarmDescription"],
       reason: "its text explains the reminders of a replaced certificate",
