@@ -21,6 +21,7 @@ const rows: readonly Row[] = [
   ["examples", { EXAMPLE: "ha-web-app" }],
   ["projects", { PROJECT: "template,pnpm" }],
   ["clients", { CLIENT: "go" }],
+  ["repetitions", {}],
 ];
 
 /**

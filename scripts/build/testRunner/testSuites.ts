@@ -49,6 +49,13 @@ const engineTests = [
   ),
 ];
 
+/** The slowest tests of the lab's own emulation, which only `make test-repetitions` runs. */
+const slowLabTests = [
+  ...listTestFiles("test/integration/lab/providers"),
+  "test/e2e/lab/machines.test.ts",
+  "test/e2e/lab/machinesCrash.test.ts",
+];
+
 function listProjectFiles(...patterns: string[]): string[] {
   const args = ["ls-files", "-zco", "--exclude-standard", ...patterns];
   return execaSync("git", args, { cwd: repositoryRoot })
@@ -122,9 +129,19 @@ function buildHostLintStep(program: string, ...patterns: string[]): TestStep {
 }
 
 /** The lab's files take turns, because they share the host's routes. */
-const labTestStep = buildNodeTestStep("lab tests", listTestFiles("test/e2e/lab"), [
-  "--test-concurrency=1",
-]);
+function buildHostLabStep(isIncluded: (file: string) => boolean): TestStep {
+  const files = listTestFiles("test/e2e/lab").filter(isIncluded);
+  return buildNodeTestStep("lab tests", files, ["--test-concurrency=1"]);
+}
+
+const labTestStep = buildHostLabStep((file) => !slowLabTests.includes(file));
+
+/** Downloads and builds what the integration tests need, because they have no route out. */
+const toolchainStep: TestStep = {
+  name: "toolchain",
+  command: ["node", "scripts/build/testToolchain.ts"],
+  skip,
+};
 
 /** The stages of `make test`, the cheapest first; without `labSteps`, of `make test-quick`. */
 function buildMakeTestStages(labSteps: readonly TestStep[] = [labTestStep]): TestStage[] {
@@ -160,7 +177,7 @@ function buildMakeTestStages(labSteps: readonly TestStep[] = [labTestStep]): Tes
   ];
   const files = ["test/integration", "test/e2e/clients"]
     .flatMap(listTestFiles)
-    .filter((file) => ![...packageBuildTests, ...engineTests].includes(file));
+    .filter((file) => ![...packageBuildTests, ...engineTests, ...slowLabTests].includes(file));
   const integration: TestStep = {
     // Integration tests wait for etcd and for timeouts half of the time.
     ...buildIntegrationStep("integration tests", files, 2 * cores),
@@ -171,12 +188,7 @@ function buildMakeTestStages(labSteps: readonly TestStep[] = [labTestStep]): Tes
   return [
     ...unitTestStages,
     { steps: checks.map((step) => ({ ...step, buffersOutput: true })), atOnce: cores },
-    {
-      steps: [
-        { name: "toolchain", command: ["node", "scripts/build/testToolchain.ts"], skip },
-        integration,
-      ],
-    },
+    { steps: [toolchainStep, integration] },
     {
       steps: [
         { ...engine, command: ["nice", "-n", "5", ...engine.command], isQuiet: true },
@@ -263,9 +275,14 @@ const moreScenariosStep: TestStep = {
 function buildRepetitionSteps(): TestStep[] {
   const search = ["grep", "--untracked", "-l", "support/repetitions.ts", "test/integration"];
   const files = execaSync("git", search, { cwd: repositoryRoot }).stdout.split("\n");
-  // The files take turns on the host's network, where they can download what they need.
-  const step = buildNodeTestStep("repetitions", files, ["--test-concurrency=1"]);
-  return [{ ...step, env: { ALL_REPETITIONS: "1" } }];
+  const labFiles = slowLabTests.filter((file) => file.startsWith("test/integration/"));
+  const step = buildIntegrationStep("repetitions", [...files, ...labFiles], cores);
+  return [
+    toolchainStep,
+    // Without root this must fail, because a release would count skipped tests as passed.
+    { ...step, skip: false, env: { ALL_REPETITIONS: "1" } },
+    buildHostLabStep((file) => slowLabTests.includes(file)),
+  ];
 }
 
 /** The suites whose runner in test/suites.tsv is `special`: they need more than a list of files. */

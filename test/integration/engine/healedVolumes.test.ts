@@ -14,7 +14,7 @@ import {
 } from "../../support/engine/standInStack.ts";
 import { readDesiredState, volumeType, type Fields } from "../../support/engine/world.ts";
 import { listJobTargets } from "../../support/renewals.ts";
-import { repetition } from "../../support/repetitions.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 let stack: StandInStack;
 let restore: () => void;
@@ -93,7 +93,7 @@ void test("an abandoned volume survives the run that turns deletion protection o
 
 void test(
   "the scheduled job of a protected cluster adopts a healed volume",
-  repetition,
+  beforeRelease,
   async () => {
     const resourceOptions = { protect: true };
     await succeed({ resourceOptions });

@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { getStateResources } from "../../../scripts/cli/stack/deployment.ts";
 import { unrelatedUrn, type Settings } from "../../support/engine/standInStack.ts";
 import { readObject } from "../../support/engine/world.ts";
-import { repetition } from "../../support/repetitions.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 import { listRevokedClientKeys } from "./judge.ts";
 import { ownStack } from "./ownedStack.ts";
 
@@ -73,12 +73,12 @@ test("the scheduled job refuses other settings", async () => {
   await refuse(/It would change size from 1 to 3\./, { size: 3 }, scheduled);
 });
 
-test("an older state with the older program is refused", repetition, async () => {
+test("an older state with the older program is refused", async () => {
   await fallBehind({ revokedClientKeys: { app: 1 } });
   await refuse(/state is older than the cluster/, { maxTxnOps: 256 });
 });
 
-test("a revocation without the key record takes effect, and warns", repetition, async () => {
+test("a revocation without the key record takes effect, and warns", beforeRelease, async () => {
   const revocation = { revokedClientKeys: { app: 1 } };
   const warning = /It also leaves out config\/pulumi\/keys.json/;
   const exclude = (name: string) => ({ args: ["--exclude", `**::${name}`] });
@@ -92,7 +92,7 @@ test("a revocation without the key record takes effect, and warns", repetition, 
   await refuse(/state is older than the cluster/);
 });
 
-test("a state from before the ledger existed erases no revocation", repetition, async () => {
+test("a state from before the ledger existed erases no revocation", async () => {
   await fallBehind({ revokedClientKeys: { app: 1 } });
   await dropLedger();
   await refuse(/has no record of the keys that were revoked since/);
@@ -100,7 +100,7 @@ test("a state from before the ledger existed erases no revocation", repetition, 
   await succeed({}, { args: ["--refresh"] });
 });
 
-test("a state from before the ledger existed forgets no certificate", repetition, async () => {
+test("a state from before the ledger existed forgets no certificate", beforeRelease, async () => {
   await fallBehind({ certificateValidityDays: 400, certificateAuthorities: "1+2" });
   await dropLedger();
   await succeed();
@@ -109,18 +109,22 @@ test("a state from before the ledger existed forgets no certificate", repetition
   assert.deepEqual([takenBackCas, listRevokedClientKeys(readApplied()).length], [2, 2]);
 });
 
-test("the state's ids tell which expiry markers an older state has left", repetition, async () => {
-  const listMarkers = (text: string) => text.match(/certificates\/\S+/g)?.sort() ?? [];
-  const listStored = () => listMarkers([...stack.world.resources.keys()].join(" "));
-  await fallBehind({ certificateValidityDays: 400 });
-  const stale = listStored();
-  // Another validity stands for a renewal on a later day.
-  await succeed({ certificateValidityDays: 410 });
-  const known = listMarkers(await stack.pulumi("stack", "--show-ids"));
-  assert.deepEqual([known.length, listStored()], [2, [...stale, ...known]]);
-});
+test(
+  "the state's ids tell which expiry markers an older state has left",
+  beforeRelease,
+  async () => {
+    const listMarkers = (text: string) => text.match(/certificates\/\S+/g)?.sort() ?? [];
+    const listStored = () => listMarkers([...stack.world.resources.keys()].join(" "));
+    await fallBehind({ certificateValidityDays: 400 });
+    const stale = listStored();
+    // Another validity stands for a renewal on a later day.
+    await succeed({ certificateValidityDays: 410 });
+    const known = listMarkers(await stack.pulumi("stack", "--show-ids"));
+    assert.deepEqual([known.length, listStored()], [2, [...stale, ...known]]);
+  },
+);
 
-test("an older state follows a rotation whose keys it has", repetition, async () => {
+test("an older state follows a rotation whose keys it has", beforeRelease, async () => {
   await succeed({ certificateAuthorities: "1+2" });
   await fallBehind({ certificateAuthorities: "2+1" }, { certificateAuthorities: "2" });
   await refuse(/which is at 2.\n.* set to 2 /, { certificateAuthorities: "2+1" });
@@ -129,7 +133,7 @@ test("an older state follows a rotation whose keys it has", repetition, async ()
   assert.equal(readApplied().certificates.revoked.length, 2);
 });
 
-test("an older state gives up the roots and SSH keys that it lacks", repetition, async () => {
+test("an older state gives up the roots and SSH keys that it lacks", beforeRelease, async () => {
   const newer = { rootAuthorities: "1+2", sshKeyGeneration: 2 };
   await fallBehind(newer);
   await refuse(/rootAuthorities.* set to 1 .*sshKeyGeneration.* set to 3 /s, newer);
@@ -138,7 +142,7 @@ test("an older state gives up the roots and SSH keys that it lacks", repetition,
   await succeed({ rootAuthorities: "1+2", sshKeyGeneration: 3 });
 });
 
-test("a state from a run that began a change has not got its keys", repetition, async () => {
+test("a state from a run that began a change has not got its keys", beforeRelease, async () => {
   const newer = { certificateAuthorities: "1+2", sshKeyGeneration: 2 };
   await succeed(newer, { args: ["--target", unrelatedUrn] });
   await fallBehind(newer);
@@ -147,7 +151,7 @@ test("a state from a run that began a change has not got its keys", repetition, 
   assert.equal(readApplied().certificates.revoked.length, 2);
 });
 
-test("an unreadable key record only warns", repetition, async () => {
+test("an unreadable key record only warns", beforeRelease, async () => {
   const readFields = () => stack.world.resources.get(keyRecord)?.fields ?? assert.fail();
   readFields()["content"] = "{";
   const { said } = await succeed({ revokedClientKeys: { app: 1 } });
@@ -160,7 +164,7 @@ test("an unreadable key record only warns", repetition, async () => {
 
 test(
   "a key record that a failed run has not written is not taken for newer",
-  repetition,
+  beforeRelease,
   async () => {
     const begun = { certificateAuthorities: "1+2" };
     await succeed(begun);
@@ -170,19 +174,19 @@ test(
   },
 );
 
-test("an older state does not bring back a root that was taken back", repetition, async () => {
+test("an older state does not bring back a root that was taken back", async () => {
   await succeed({ rootAuthorities: "1+2" });
   await fallBehind({});
   await refuse(/which is at 1.\n.* set to 1 /, { rootAuthorities: "1+2" });
   await succeed();
 });
 
-test("the scheduled job refuses an older state", repetition, async () => {
+test("the scheduled job refuses an older state", beforeRelease, async () => {
   await fallBehind({ clientCertificates: { app: {}, web: {} } });
   await refuse(/RENEW_ONLY is "1": Pulumi's state is older/, {}, scheduled);
 });
 
-test("an operator whom an older state lacks can be removed", repetition, async () => {
+test("an operator whom an older state lacks can be removed", async () => {
   const readLogins = () => readObject(stack.world, "config/m1/logins.json") ?? assert.fail();
   await fallBehind({ operators });
   assert.match(readLogins(), /op-oncall/);
@@ -195,24 +199,20 @@ test("an operator whom an older state lacks can be removed", repetition, async (
   await refuse(/RENEW_ONLY is "1": Pulumi's state is older/, {}, scheduled);
 });
 
-test(
-  "a state that lacks members is refused, unless the record is deleted",
-  repetition,
-  async () => {
-    const restore = stack.save();
-    assert.ok((await run({ size: 3 }, { failAt: "etcd-resize" })).failed);
-    await succeed();
-    restore();
-    await fallBehind({ size: 3 });
-    const refusal = /lacks 2 of its 3 members.*restore.md#when-the-state-is-lost/s;
-    await refuse(refusal, { revokedClientKeys: { app: 1 } });
-    await refuse(refusal, { size: 3 });
-    stack.world.resources.delete(keyRecord);
-    await succeed({}, { args: ["--refresh"] });
-  },
-);
+test("a state that lacks members is refused, unless the record is deleted", async () => {
+  const restore = stack.save();
+  assert.ok((await run({ size: 3 }, { failAt: "etcd-resize" })).failed);
+  await succeed();
+  restore();
+  await fallBehind({ size: 3 });
+  const refusal = /lacks 2 of its 3 members.*restore.md#when-the-state-is-lost/s;
+  await refuse(refusal, { revokedClientKeys: { app: 1 } });
+  await refuse(refusal, { size: 3 });
+  stack.world.resources.delete(keyRecord);
+  await succeed({}, { args: ["--refresh"] });
+});
 
-test("a copy from an unfinished roll brings back no root", repetition, async () => {
+test("a copy from an unfinished roll brings back no root", beforeRelease, async () => {
   const begun = { rootAuthorities: "1+2" };
   await succeed(begun);
   await fallBehindInRoll({ ...begun, maxTxnOps: 256 }, {});
@@ -221,19 +221,19 @@ test("a copy from an unfinished roll brings back no root", repetition, async () 
   assert.equal(readApplied().certificates.roots, undefined);
 });
 
-test("a copy from an unfinished roll is refused if it lacks members", repetition, async () => {
+test("a copy from an unfinished roll is refused if it lacks members", beforeRelease, async () => {
   await fallBehindInRoll({ maxTxnOps: 256 }, { size: 3 });
   await refuse(/lacks 2 of its 3 members/);
 });
 
-test("a copy from an unfinished growth is refused once that went on", repetition, async () => {
+test("a copy from an unfinished growth is refused once that went on", beforeRelease, async () => {
   await succeed({ size: 3 }, { args: ["--target", "**::etcd-backup-key-record"] });
   assert.match(readObject(stack.world, keyRecord) ?? "", /"size":\s*3/);
   await fallBehind({ size: 3 });
   await refuse(/lacks 2 of its 3 members/);
 });
 
-test("a run keeps the fields of a newer release", repetition, async () => {
+test("a run keeps the fields of a newer release", beforeRelease, async () => {
   await editRecords((outputs) => (outputs["later"] = { kept: [1] }));
   await succeed({ maxTxnOps: 256 });
   await editRecords((outputs) => {
@@ -241,7 +241,7 @@ test("a run keeps the fields of a newer release", repetition, async () => {
   });
 });
 
-test("what an older release has dropped from the records comes back", repetition, async () => {
+test("what an older release has dropped from the records comes back", async () => {
   await succeed({ certificateAuthorities: "1+2", operators });
   await succeed();
   const { revoked } = readApplied().certificates;
@@ -254,7 +254,7 @@ test("what an older release has dropped from the records comes back", repetition
   assert.deepEqual([readApplied().certificates.revoked, revoked.length], [revoked, 2]);
 });
 
-test("a lost state is sent to restore --from", repetition, async () => {
+test("a lost state is sent to restore --from", async () => {
   const { world } = stack;
   empty();
   stack.world = world;
@@ -264,7 +264,7 @@ test("a lost state is sent to restore --from", repetition, async () => {
   await succeed({ clusterName: "etcd-again" });
 });
 
-test("the scheduled job finishes only its own runs", repetition, async () => {
+test("the scheduled job finishes only its own runs", beforeRelease, async () => {
   const renewal = { args: ["--replace", "**LocallySignedCert::etcd-tls-m1-server"] };
   const failAt = "etcd-m1-converge";
   assert.deepEqual((await succeed({}, scheduled)).operations, []);
@@ -277,7 +277,7 @@ test("the scheduled job finishes only its own runs", repetition, async () => {
 });
 
 // This test comes last, because it changes files that no other test restores.
-test("the scheduled job refuses another package or artifact", repetition, async () => {
+test("the scheduled job refuses another package or artifact", beforeRelease, async () => {
   for (const file of ["etcd", "0/dist/wait.py"]) appendFileSync(join(stack.folder, file), "\n");
   await refuse(
     /change package.sha256 from \w{12} to \w{12}, artifacts.etcd.sha256 /,

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import type { RunOptions } from "../../support/engine/standInStack.ts";
-import { repetition } from "../../support/repetitions.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 import { ownStack, preview } from "./ownedStack.ts";
 
 const { stack, succeed, refuse, empty } = await ownStack({
@@ -23,7 +23,7 @@ function listReplaced(said: string): string[] {
   return [...said.matchAll(/^ \+- +((?:aws|pulumi):\S+ \S+)/gm)].map(([, what = ""]) => what);
 }
 
-test("one message names a change, and a run without changes has none", repetition, async () => {
+test("one message names a change, and a run without changes has none", beforeRelease, async () => {
   const { said } = await succeed({ maxTxnOps: 256 }, preview);
   assert.deepEqual(said.split("Diagnostics:")[1]?.match(/This run.*/g), [
     "This run changes maxTxnOps from 128 to 256. Members restart, one at a time, and keep their machines.",
@@ -32,7 +32,7 @@ test("one message names a change, and a run without changes has none", repetitio
   assert.doesNotMatch(same.said, /This run/);
 });
 
-test("the message shows no secret of the stack's config", repetition, async (t) => {
+test("the message shows no secret of the stack's config", async (t) => {
   await succeed({ tags: { owner: "first-secret" } });
   await stack.pulumi("config", "set", "--secret", "owner", "second-secret");
   t.after(() => stack.pulumi("config", "rm", "owner"));
@@ -66,7 +66,7 @@ const programs: Record<string, NonNullable<RunOptions["program"]>> = {
 };
 
 for (const [name, program] of Object.entries(programs)) {
-  test(`with ${name}, nothing is replaced, and the saved plan holds`, repetition, async () => {
+  test(`with ${name}, nothing is replaced, and the saved plan holds`, async () => {
     const [plan, env] = [join(stack.folder, "plan.json"), { PULUMI_EXPERIMENTAL: "true" }];
     const { said } = await succeed({}, { ...preview, program, env, args: ["--save-plan", plan] });
     assert.deepEqual(listReplaced(said), []);
@@ -78,7 +78,7 @@ for (const [name, program] of Object.entries(programs)) {
   });
 }
 
-test("with an unknown default tag, nothing is replaced", repetition, async () => {
+test("with an unknown default tag, nothing is replaced", beforeRelease, async () => {
   const program: RunOptions["program"] = ({ EtcdCluster, Provider, Topic, settings }) => {
     const { arn } = new Topic(process.env["TOPIC"] ?? "old", {});
     const provider = new Provider("own", {
@@ -93,7 +93,7 @@ test("with an unknown default tag, nothing is replaced", repetition, async () =>
   assert.deepEqual(listReplaced(said), []);
 });
 
-test("with unknown ids in standalone parts, nothing is replaced", repetition, async () => {
+test("with unknown ids in standalone parts, nothing is replaced", beforeRelease, async () => {
   const program: RunOptions["program"] = ({ Topic, settings, ...etcd }) => {
     const { region, adminCidrs, artifacts = {}, bastion = {} } = settings;
     const { arn } = new Topic(process.env["TOPIC"] ?? "old", {});
@@ -119,7 +119,7 @@ test("with unknown ids in standalone parts, nothing is replaced", repetition, as
   assert.match(said, /kmsKeyArn is not known yet/);
 });
 
-test("--replace of a key is refused, or says what it does not do", repetition, async () => {
+test("--replace of a key is refused, or says what it does not do", async () => {
   const replace = (...names: string[]) => ({
     ...preview,
     args: names.flatMap((name) => ["--replace", `**:PrivateKey::etcd-${name}`]),
@@ -134,7 +134,7 @@ test("--replace of a key is refused, or says what it does not do", repetition, a
   );
 });
 
-test("--replace cannot undo the revocation of a CA", repetition, async () => {
+test("--replace cannot undo the revocation of a CA", async () => {
   for (const certificateAuthorities of ["1+2", "2+1", "2"])
     await succeed({ certificateAuthorities });
   for (const name of [
@@ -149,7 +149,7 @@ test("--replace cannot undo the revocation of a CA", repetition, async () => {
   }
 });
 
-test("two clusters with one name are refused in the first preview", repetition, async () => {
+test("two clusters with one name are refused in the first preview", async () => {
   const program: RunOptions["program"] = ({ EtcdCluster, settings }) => {
     new EtcdCluster("other", { ...settings, clusterName: "etcd" });
     return new EtcdCluster("etcd", settings);

@@ -11,7 +11,7 @@ import { bridgeTerraformProvider } from "../../../lab/providers/terraform/bridge
 import { tlsProviderDefinition } from "../../../lab/providers/tls/definition.ts";
 import { quickRunVariables } from "../../support/engine/project.ts";
 import { StandInStack, type RunOptions, type Settings } from "../../support/engine/standInStack.ts";
-import { repetition } from "../../support/repetitions.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 import { preview } from "./ownedStack.ts";
 
 async function createStack(t: TestContext, base: Settings, baseOptions: RunOptions = {}) {
@@ -62,7 +62,7 @@ test("a renewal keeps the old certificates' days, and their expiry changes nothi
 
 test(
   "standalone parts remind of the operator's, until its CA is dropped",
-  repetition,
+  beforeRelease,
   async (t) => {
     const program: RunOptions["program"] = ({ settings, ...etcd }) => {
       const { region, adminCidrs, artifacts = {}, bastion = {} } = settings;

@@ -5,7 +5,7 @@ import { test } from "node:test";
 
 import { getStateResources } from "../../../scripts/cli/stack/deployment.ts";
 import type { RunOptions } from "../../support/engine/standInStack.ts";
-import { repetition } from "../../support/repetitions.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 import { destroy, ownStack, preview } from "./ownedStack.ts";
 
 const { stack, run, succeed, refuse, findUrn, empty } = await ownStack(
@@ -30,7 +30,7 @@ for (const [name, deletionProtection] of [
   ["protect", false],
   ["deletionProtection", true],
 ] as const) {
-  test(`with ${name} alone, no targeted destroy deletes data`, repetition, async () => {
+  test(`with ${name} alone, no targeted destroy deletes data`, async () => {
     await succeed({ deletionProtection }, { resourceOptions: { protect: !deletionProtection } });
     for (const end of ["Bucket::etcd-backup", "Key::etcd-key", "Volume::etcd-m1"]) {
       const args = ["--target", await findUrn(`:${end}`)];
@@ -45,7 +45,7 @@ for (const [name, deletionProtection] of [
   });
 }
 
-test("a stack whose every resource is protected gets out", repetition, async () => {
+test("a stack whose every resource is protected gets out", beforeRelease, async () => {
   const state = await stack.exportState();
   for (const each of getStateResources(state)) {
     if (each.urn.includes(":EtcdCluster")) Object.assign(each, { protect: true });
@@ -57,7 +57,7 @@ test("a stack whose every resource is protected gets out", repetition, async () 
   await refuse(isProtected, routine, destroy);
 });
 
-test("a user's own child, and a standalone part, stay protected", repetition, async () => {
+test("a user's own child, and a standalone part, stay protected", async () => {
   const program: RunOptions["program"] = ({ TlsAuthority, Topic, settings, options }) => {
     const { clientCertificates = {}, revokedClientKeys = {}, spot } = settings;
     const parent = new TlsAuthority("ca", { clientCertificates, revokedClientKeys }, options);
@@ -75,16 +75,20 @@ test("a user's own child, and a standalone part, stay protected", repetition, as
   await succeed({}, destroy);
 });
 
-test("a cluster whose parent is a protected part rolls, and is protected", repetition, async () => {
-  const program: RunOptions["program"] = ({ TlsAuthority, EtcdCluster, settings, options }) =>
-    new EtcdCluster("etcd", settings, { parent: new TlsAuthority("ca", {}, options) });
-  empty();
-  await succeed({}, { program });
-  await succeed(routine, { program });
-  await refuse(isProtected, {}, destroy);
-});
+test(
+  "a cluster whose parent is a protected part rolls, and is protected",
+  beforeRelease,
+  async () => {
+    const program: RunOptions["program"] = ({ TlsAuthority, EtcdCluster, settings, options }) =>
+      new EtcdCluster("etcd", settings, { parent: new TlsAuthority("ca", {}, options) });
+    empty();
+    await succeed({}, { program });
+    await succeed(routine, { program });
+    await refuse(isProtected, {}, destroy);
+  },
+);
 
-test("destroy.md's steps spare the stack's other protected resources", repetition, async () => {
+test("destroy.md's steps spare the stack's other protected resources", async () => {
   const program: RunOptions["program"] = ({ EtcdCluster, Topic, settings, options }) => {
     new Topic("own", { name: "own" }, { protect: true });
     return new EtcdCluster("etcd", settings, options);
@@ -102,7 +106,7 @@ test("destroy.md's steps spare the stack's other protected resources", repetitio
   assert.deepEqual(listData(), data);
 });
 
-test("a user's own child may depend on its part", repetition, async () => {
+test("a user's own child may depend on its part", beforeRelease, async () => {
   const program: RunOptions["program"] = ({ TlsAuthority, Topic, options }) => {
     const parent = new TlsAuthority("ca", {}, options);
     const own = new Topic("own", { name: "own" }, { parent, dependsOn: [parent] });
@@ -114,23 +118,19 @@ test("a user's own child may depend on its part", repetition, async () => {
   await refuse(isProtected, {}, destroy);
 });
 
-test(
-  "destroy --run-program passes once the protection is out of the state",
-  repetition,
-  async () => {
-    const [settings, options] = [{ deletionProtection: true }, { resourceOptions: {} }];
-    await succeed(settings, options);
-    const data = listData();
-    await unprotect();
-    await stack.pulumi("state", "delete", "--yes", await findUrn("-deletion-protection"));
-    await succeed(settings, { ...options, ...destroy, args: ["--run-program"] });
-    assert.deepEqual([listData(), stack.world.applied.size], [data, 0]);
-  },
-);
+test("destroy --run-program passes once the protection is out of the state", async () => {
+  const [settings, options] = [{ deletionProtection: true }, { resourceOptions: {} }];
+  await succeed(settings, options);
+  const data = listData();
+  await unprotect();
+  await stack.pulumi("state", "delete", "--yes", await findUrn("-deletion-protection"));
+  await succeed(settings, { ...options, ...destroy, args: ["--run-program"] });
+  assert.deepEqual([listData(), stack.world.applied.size], [data, 0]);
+});
 
 test(
   "five protected parts revoke a key, and notice an older program or state",
-  repetition,
+  beforeRelease,
   async () => {
     const program: RunOptions["program"] = ({ settings, options, ...etcd }) => {
       const { region, adminCidrs, artifacts = {}, revokedClientKeys = {}, spot } = settings;
@@ -165,7 +165,7 @@ test(
   },
 );
 
-test("retainOnDelete keeps the data, and names what stays behind", repetition, async () => {
+test("retainOnDelete keeps the data, and names what stays behind", async () => {
   const options = { resourceOptions: { retainOnDelete: true } };
   await succeed({ size: 3 }, options);
   const data = listData();
@@ -180,7 +180,7 @@ test("retainOnDelete keeps the data, and names what stays behind", repetition, a
   assert.deepEqual([listData(), data.length], [data, 5]);
 });
 
-test("a removed rule is named if, and only if, Pulumi retains it", repetition, async () => {
+test("a removed rule is named if, and only if, Pulumi retains it", beforeRelease, async () => {
   for (const [retainOnDelete, cidr, isRetained] of [
     [true, "203.0.113.0/24", false],
     [false, "192.0.2.0/24", true],
@@ -192,7 +192,7 @@ test("a removed rule is named if, and only if, Pulumi retains it", repetition, a
   }
 });
 
-test("retainOnDelete warns of what a failed run has created", repetition, async () => {
+test("retainOnDelete warns of what a failed run has created", beforeRelease, async () => {
   const options = { resourceOptions: { retainOnDelete: true } };
   await succeed({}, options);
   assert.ok((await run({ size: 3 }, { ...options, failAt: "etcd-resize" })).failed);
@@ -202,7 +202,7 @@ test("retainOnDelete warns of what a failed run has created", repetition, async 
   assert.doesNotMatch((await succeed({}, options)).said, /Because of retainOnDelete/);
 });
 
-test("a half-done rename is undone by the reverse alias", repetition, async () => {
+test("a half-done rename is undone by the reverse alias", beforeRelease, async () => {
   const program: RunOptions["program"] = ({ EtcdCluster, settings }) =>
     new EtcdCluster("main", settings, { aliases: [{ name: "etcd" }] });
   const back = { resourceOptions: { aliases: [{ name: "main" }] } };

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { getStateResources } from "../../../scripts/cli/stack/deployment.ts";
 import type { RunOptions } from "../../support/engine/standInStack.ts";
 import { listJobTargets } from "../../support/renewals.ts";
-import { repetition } from "../../support/repetitions.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 import { ownStack } from "./ownedStack.ts";
 
 /** `NEWER` adds a resource that the job's checkout lacks. */
@@ -58,23 +58,23 @@ test("the job renews without SSH, and changes only the listed ones of the user's
 
 test(
   "the job fails without a change if it lacks a dependent of the cluster",
-  repetition,
+  beforeRelease,
   async () => {
     await succeed({}, { env: { NEWER: "dependent" } });
     await refuse(/::newer' will be destroyed but was not specified in --target/, {}, job);
   },
 );
 
-test("the job fails without a change if it lacks a protected cluster", repetition, async () => {
+test("the job fails without a change if it lacks a protected cluster", async () => {
   await refuse(/-deletion-protection" cannot be deleted/, {}, { ...job, program: () => ({}) });
 });
 
-test("a user's child of the cluster counts as the cluster", repetition, async () => {
+test("a user's child of the cluster counts as the cluster", beforeRelease, async () => {
   await succeed({}, { env: { NEWER: "child" } });
   assert.deepEqual(await listChanges(job), ["delete newer"]);
 });
 
-test("the job renews all certificates of standalone parts", repetition, async () => {
+test("the job renews all certificates of standalone parts", beforeRelease, async () => {
   const program: RunOptions["program"] = ({ settings, ...etcd }) => {
     const { region, adminCidrs, artifacts = {}, clientCertificates = {} } = settings;
     const network = new etcd.Network("etcd", { region });

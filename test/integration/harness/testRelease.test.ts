@@ -47,7 +47,7 @@ afterEach(() => {
 test("it runs the rows of the release page, and a second run only repeats the table", async () => {
   const first = await runRelease();
   assert.equal(first.exitCode, 0);
-  assert.match(first.stdout, /\n10 passed, 0 failed$/);
+  assert.match(first.stdout, /\n11 passed, 0 failed$/);
   assert.deepEqual(
     first.stdout.match(/^make .*?(?= +passed)/gm),
     source("docs/contributing/releasing.md").match(/(?<=^\| `)make test-[^`]+/gm),
@@ -80,7 +80,7 @@ test("a failed row stops no other, and stays failed", async () => {
     await runRelease(),
   ]) {
     assert.equal(exitCode, 1);
-    assert.match(stdout, /^make test-faults \S+ +failed [^]*\n9 passed, 1 failed$/m);
+    assert.match(stdout, /^make test-faults \S+ +failed [^]*\n10 passed, 1 failed$/m);
   }
 });
 
@@ -89,18 +89,18 @@ test("after Ctrl-C it continues with the interrupted row, in a new lab", async (
   assert.deepEqual([first.exitCode, first.ran.length], [1, 3]);
   assert.match(first.stdout, /^Interrupted[^]*^make test-faults \S+ +not run$/m);
   const second = await runRelease();
-  assert.deepEqual([second.exitCode, second.ran.length], [0, 8]);
+  assert.deepEqual([second.exitCode, second.ran.length], [0, 9]);
   assert.match(second.stdout, /^lab removed\nran faults/m);
 });
 
 test("another commit or working tree reuses no result", async () => {
   await runRelease();
   await commitAll();
-  assert.equal((await runRelease()).ran.length, 10);
+  assert.equal((await runRelease()).ran.length, 11);
   for (const name of ["tracked", "untracked"]) {
     for (const text of ["one", "two"]) {
       writeFileSync(join(folder, name), text);
-      assert.equal((await runRelease()).ran.length, 10, `${name}: ${text}`);
+      assert.equal((await runRelease()).ran.length, 11, `${name}: ${text}`);
     }
   }
 });
@@ -110,5 +110,5 @@ test("a row during which the working tree changes does not count", async () => {
   assert.equal(exitCode, 1);
   assert.match(stdout, /working tree has changed[^]*\n2 passed, 0 failed$/);
   writeFileSync(join(folder, "tracked"), "");
-  assert.equal((await runRelease()).ran.length, 8);
+  assert.equal((await runRelease()).ran.length, 9);
 });

@@ -30,7 +30,7 @@ import {
 } from "../../support/lab/deployRoles.ts";
 import { createIdleProject } from "../../support/lab/idleProject.ts";
 import { eventually } from "../../support/poll.ts";
-import { repetition } from "../../support/repetitions.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 import { readCalls } from "../../e2e/security/recording.ts";
 import { RealEngine } from "../../support/lab/realEngine.ts";
 
@@ -127,7 +127,7 @@ async function getInterface(member: string): Promise<NetworkInterface> {
   return (await aws.ec2.describeNetworkInterfaces({ Filters })).NetworkInterfaces?.[0] ?? {};
 }
 
-void test("deleted interfaces get their addresses back, once free", repetition, async () => {
+void test("deleted interfaces get their addresses back, once free", beforeRelease, async () => {
   const listInterfaces = () => Promise.all(["m1", "m2", "m3"].map(getInterface));
   const old = await listInterfaces();
   for (const AutoScalingGroupName of ["etcd-m2", "etcd-m3"]) {

@@ -15,7 +15,7 @@ import { BootedAgent } from "../../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { connectToFirstMember } from "../../../support/agent/usageCommand.ts";
 import { eventually, until, waitFor } from "../../../support/poll.ts";
-import { repetition } from "../../../support/repetitions.ts";
+import { beforeRelease } from "../../../support/repetitions.ts";
 
 const quotaBytes = Number(process.env["QUOTA_MIB"] ?? 64) * 2 ** 20;
 const writeSeconds = Number(process.env["WRITE_SECONDS"] ?? 70);
@@ -116,7 +116,7 @@ describe("near the quota", { concurrency: true }, () => {
   ] as const) {
     it(
       `${what} refuses no overwrite, and keeps most of the history`,
-      size === 1 ? repetition : {},
+      size === 1 ? beforeRelease : {},
       async (context) => {
         const { cluster, client, readMetric, fillTo, startAgents } = await startStage(
           context,
