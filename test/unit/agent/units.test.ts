@@ -88,6 +88,27 @@ describe("agent-boot.service", () => {
     expect(unit("etcd.service").has("Unit.Requires")).toBe(false);
   });
 
+  /** Runs the unit's ExecStartPre lines on stand-ins for these files, and returns their contents. */
+  function runPreparations(container: string, files: string[], before: string[]) {
+    const cwd = mkdtempSync(join(tmpdir(), "etcd-kernel-"));
+    files.forEach((file, index) => {
+      mkdirSync(dirname(join(cwd, file)), { recursive: true });
+      writeFileSync(join(cwd, file), `${before[index] ?? ""}\n`);
+    });
+    for (const line of agent.get("Service.ExecStartPre") ?? []) {
+      const script = (/^-\/bin\/sh -c '(.*)'$/.exec(line)?.[1] ?? "")
+        .replaceAll("systemd-detect-virt --container", `echo ${container}`)
+        .replaceAll("systemctl show -P MainPID etcd.service", "echo 7")
+        .replaceAll(" /", " ./");
+      // An absolute path would change this host's kernel.
+      expect(script).not.toMatch(/(?<![\w.*])\/|sysctl|modprobe/);
+      spawnSync("sh", ["-c", script], { cwd });
+    }
+    const found = files.map((file) => readFileSync(join(cwd, file), "utf8").trim());
+    rmSync(cwd, { recursive: true });
+    return found;
+  }
+
   const kernelFiles = [
     "proc/sys/kernel/panic",
     "sys/module/nvme_core/parameters/io_timeout",
@@ -107,22 +128,14 @@ describe("agent-boot.service", () => {
     ["leaves the kernel of a container's host alone", "systemd-nspawn", defaults, defaults],
     ["leaves the kernel alone if it cannot tell", "", defaults, defaults],
   ])("%s", (_name, container, before, after) => {
-    const cwd = mkdtempSync(join(tmpdir(), "etcd-kernel-"));
-    kernelFiles.forEach((file, index) => {
-      mkdirSync(dirname(join(cwd, file)), { recursive: true });
-      writeFileSync(join(cwd, file), `${before[index] ?? ""}\n`);
-    });
-    for (const line of agent.get("Service.ExecStartPre") ?? []) {
-      const script = (/^-\/bin\/sh -c '(.*)'$/.exec(line)?.[1] ?? "")
-        .replaceAll("systemd-detect-virt --container", `echo ${container}`)
-        .replaceAll(" /", " ./");
-      // An absolute path would change this host's kernel.
-      expect(script).not.toMatch(/(?<![\w.*])\/|sysctl|modprobe/);
-      spawnSync("sh", ["-c", script], { cwd });
-    }
-    const found = kernelFiles.map((file) => readFileSync(join(cwd, file), "utf8").trim());
-    rmSync(cwd, { recursive: true });
-    expect(found).toEqual(after);
+    expect(runPreparations(container, kernelFiles, before)).toEqual(after);
+  });
+
+  it("gives an etcd that an earlier release started today's OOM score, and keeps a user's", () => {
+    const scores = ["-900", "-1000"].map((score) =>
+      runPreparations("none", ["proc/7/oom_score_adj"], [score]),
+    );
+    expect(scores).toEqual([unit("etcd.service").get("Service.OOMScoreAdjust"), ["-1000"]]);
   });
 
   it("starts with every boot and again after every end", () => {
