@@ -59,7 +59,7 @@ export class KeyRecordReader {
     if (record === undefined) {
       const failure = (await this.downloaded)?.failure;
       if (failure === undefined) return { state: stored, verdict: "current" };
-      const warning = `${bucketKeys.keyRecord} cannot be read from the bucket, so this run cannot tell whether Pulumi's state is older than the cluster. Allow the read; if the object is damaged, delete it and run \`pulumi up --refresh\`. The cause: ${failure}`;
+      const warning = `${bucketKeys.keyRecord} cannot be read from the bucket, so this run cannot tell whether Pulumi's state is older than the cluster. Allow the read; if the object is damaged and this state is the newest, delete it and run \`pulumi up --refresh\`. The cause: ${failure}`;
       return { state: stored, verdict: "unreadable", warning };
     }
     // If the state should have a ledger, the ledger's own check names `state repair`.

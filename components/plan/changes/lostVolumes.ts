@@ -99,7 +99,7 @@ function refuseDoubtful(lost: LostVolume, replacement: ReplacementVolume): Volum
     return refuseVolume(
       lost,
       `EC2's tags do not tell whether ${member} uses ${candidates.join(" or ")}`,
-      `leave the tag etcd-cluster:member=${member} only on the volume that \`etcd-cluster status --json\` shows, or run ${adoptCommand}`,
+      `leave the tag etcd-cluster:member=${member} only on the volume that \`etcd-cluster status --json\` shows while ${member} is healthy, or run ${adoptCommand}`,
     );
   }
   if (!replacement.isAsMembersCreate) {
