@@ -3,7 +3,7 @@
 version: 2
 updates:
   - package-ecosystem: npm
-    directories: ["/", "/examples/*"]
+    directories: ["/", "/examples/*", "/test/e2e/examples/programs/*"]
     schedule:
       interval: weekly
     groups:

@@ -78,7 +78,7 @@ test("an older state with the older program is refused", async () => {
   await refuse(/state is older than the cluster/, { maxTxnOps: 256 });
 });
 
-test("a revocation without the key record takes effect, and warns", beforeRelease, async () => {
+test("a revocation without the key record takes effect, and warns", async () => {
   const revocation = { revokedClientKeys: { app: 1 } };
   const warning = /It also leaves out config\/pulumi\/keys.json/;
   const exclude = (name: string) => ({ args: ["--exclude", `**::${name}`] });
@@ -100,7 +100,7 @@ test("a state from before the ledger existed erases no revocation", async () => 
   await succeed({}, { args: ["--refresh"] });
 });
 
-test("a state from before the ledger existed forgets no certificate", beforeRelease, async () => {
+test("a state from before the ledger existed forgets no certificate", async () => {
   await fallBehind({ certificateValidityDays: 400, certificateAuthorities: "1+2" });
   await dropLedger();
   await succeed();
@@ -212,7 +212,7 @@ test("a state that lacks members is refused, unless the record is deleted", asyn
   await succeed({}, { args: ["--refresh"] });
 });
 
-test("a copy from an unfinished roll brings back no root", beforeRelease, async () => {
+test("a copy from an unfinished roll brings back no root", async () => {
   const begun = { rootAuthorities: "1+2" };
   await succeed(begun);
   await fallBehindInRoll({ ...begun, maxTxnOps: 256 }, {});
@@ -221,12 +221,12 @@ test("a copy from an unfinished roll brings back no root", beforeRelease, async 
   assert.equal(readApplied().certificates.roots, undefined);
 });
 
-test("a copy from an unfinished roll is refused if it lacks members", beforeRelease, async () => {
+test("a copy from an unfinished roll is refused if it lacks members", async () => {
   await fallBehindInRoll({ maxTxnOps: 256 }, { size: 3 });
   await refuse(/lacks 2 of its 3 members/);
 });
 
-test("a copy from an unfinished growth is refused once that went on", beforeRelease, async () => {
+test("a copy from an unfinished growth is refused once that went on", async () => {
   await succeed({ size: 3 }, { args: ["--target", "**::etcd-backup-key-record"] });
   assert.match(readObject(stack.world, keyRecord) ?? "", /"size":\s*3/);
   await fallBehind({ size: 3 });

@@ -93,7 +93,7 @@ test("with an unknown default tag, nothing is replaced", beforeRelease, async ()
   assert.deepEqual(listReplaced(said), []);
 });
 
-test("with unknown ids in standalone parts, nothing is replaced", beforeRelease, async () => {
+test("with unknown ids in standalone parts, nothing is replaced", async () => {
   const program: RunOptions["program"] = ({ Topic, settings, ...etcd }) => {
     const { region, adminCidrs, artifacts = {}, bastion = {} } = settings;
     const { arn } = new Topic(process.env["TOPIC"] ?? "old", {});
