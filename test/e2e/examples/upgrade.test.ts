@@ -6,6 +6,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { listLabMachines } from "../../../lab/cli/fault/members.ts";
 import manifest from "../../../package.json" with { type: "json" };
 import { inside, must, repository } from "../lab/support.ts";
@@ -16,6 +17,7 @@ import type { ExampleStack } from "./harness/stack.ts";
 import { copyKeys, exportState, tryKeys } from "./people/copiedSecrets.ts";
 import { createPeople, findMachinePid, listOperators } from "./people/shop.ts";
 import { readEtcdStarts, readOutputs, runFrom, type ShopOutputs } from "./people/shop.ts";
+import { holdWatches } from "./people/watches.ts";
 import { startWriter } from "./people/writer.ts";
 
 const release = { commit: "2c5b1495", version: "0.2.0", etcdVersion: "3.7.4" } as const;
@@ -124,8 +126,12 @@ example(
     const from = await findMachinePid(outputs.members[0]?.address ?? "");
     const writer = await startWriter(stack, from);
     context.after(writer.stop);
+    const assertStillConnected = await holdWatches(stack, context);
     rmSync(join(earlier, "node_modules"), { recursive: true });
     await stack.up(1200);
+    // An agent that takes the upgrade for a loss of access closes the connections within 90 s.
+    await sleep(90_000);
+    await assertStillConnected();
     const { acknowledged, failed, retries, etcdctl } = await writer.stop();
     context.diagnostic(`${acknowledged.length} writes, ${retries} retries`);
 

@@ -4,11 +4,12 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SSM } from "@aws-sdk/client-ssm";
+import { ensureDefaultEtcd } from "../../../support/etcd/etcdPrograms.ts";
 import type { ExampleStack } from "../harness/stack.ts";
-import { etcdFolder, runFrom, type Connection } from "./shop.ts";
+import { runFrom, type Connection } from "./shop.ts";
 
 /** Plain etcdctl with the connection that the application's parameter holds now. */
-async function readEtcdctlCommand(stack: ExampleStack): Promise<string[]> {
+export async function readEtcdctlCommand(stack: ExampleStack): Promise<string[]> {
   const { Parameter } = await new SSM({}).getParameter({ Name: "/app/etcd", WithDecryption: true });
   const { endpoints, ...pems } = JSON.parse(Parameter?.Value ?? "") as Connection;
   const folder = mkdtempSync(join(stack.folder, "connection-"));
@@ -17,7 +18,11 @@ async function readEtcdctlCommand(stack: ExampleStack): Promise<string[]> {
     writeFileSync(join(folder, flag), text);
     return `--${flag}=${join(folder, flag)}`;
   });
-  return [join(etcdFolder, "etcdctl"), `--endpoints=${endpoints.join(",")}`, ...flags];
+  return [
+    join(await ensureDefaultEtcd(), "etcdctl"),
+    `--endpoints=${endpoints.join(",")}`,
+    ...flags,
+  ];
 }
 
 /** Writes a key a second from the application's machine, and tries each up to three times. */
