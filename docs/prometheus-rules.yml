@@ -11,7 +11,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "The cluster has no leader, or no member sends metrics. Without a leader, etcd accepts no writes and answers only serializable (possibly stale) reads."
-          description: "`etcd-cluster status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, recovery starts once every member has reported: at once if a majority has lost its data, otherwise after `recovery.quorumLossSeconds`. If clients are still served, the zone of the only NAT gateway may be down, which silences the metrics."
+          description: "`etcd-cluster status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, recovery starts once every member has written its state to the bucket: at once if a majority has lost its data, otherwise after `recovery.quorumLossSeconds`. If clients are still served, the zone of the only NAT gateway may be down, which silences the metrics."
           runbook: "docs/operations.md#no-leader"
       - alert: EtcdQuorumAtRisk
         expr: "(max without(etcd_cluster) (sum(up{job=\"etcd\",etcd_cluster=\"etcd\"}) < 3 or absent(up{job=\"etcd\",etcd_cluster=\"etcd\"})) and on() present_over_time(up{job=\"etcd\",etcd_cluster=\"etcd\"}[1d])) or ((sum(up{job=\"etcd\",etcd_cluster=\"\"}) < 3 or absent(up{job=\"etcd\",etcd_cluster=\"\"})) unless on() present_over_time(up{job=\"etcd\",etcd_cluster=\"etcd\"}[1d]))"
@@ -210,7 +210,7 @@ groups:
           severity: warning
           cluster: "etcd"
         annotations:
-          summary: "A backup has not reached a copy in another region or account. If this one were lost now, recent writes could be lost with it."
+          summary: "A backup has not reached a copy in another region or account. If the cluster's own region or account were lost now, recent writes could be lost with it."
           description: "`etcd-cluster status` shows the age of the copy's newest backup. Check that the bucket still has its replication rules, and that the role `<cluster>-backup-copy-<region>` may use all buckets and keys; `pulumi up --refresh` restores what was changed by hand. S3 does not retry a failed object, and does not copy older ones to a new copy, so finish with `etcd-cluster backup create`."
           runbook: "docs/operations.md#copy-behind"
       - alert: EtcdDrillFailed
@@ -220,7 +220,7 @@ groups:
           severity: critical
           cluster: "etcd"
         annotations:
-          summary: "The newest backup, or the log after it, failed its restore drill. Or the backup is unproven, because its check could not finish. Or a member's data differs from the majority's backup."
+          summary: "The newest backup, or the log after it, failed its restore drill. Or the backup is unproven: it was uploaded, but the check of its database pages could not finish. Or a member's data differs from the majority's backup."
           description: "`etcd-cluster status` shows the backup that failed, and the newest good one. Run `etcd-cluster backup create`: the drill is repeated after an hour if there is a newer backup. If that fails too, save a snapshot by hand and compare the members (`etcd-cluster verify`)."
           runbook: "docs/operations.md#drill-failed"
       - alert: EtcdDrillOld
