@@ -32,6 +32,8 @@ mv /build/Release .
 echo 'deb [trusted=yes] copy:/srv/updates ./' >/etc/apt/sources.list
 
 release=$(ls /usr/lib/modules)
+# The initramfs loads the network driver, or cloud-init may start before there is an interface.
+printf '%s\n' virtio_pci virtio_net >>/etc/initramfs-tools/modules
 update-initramfs -c -k "$release"
 # All options but the first only save time under emulation. lpj shortens the kernel's busy waits:
 # the five seconds between a panic and its reboot would take many minutes.
