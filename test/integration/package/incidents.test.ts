@@ -192,15 +192,17 @@ void test("after a refresh, changes made by hand are kept or put back", async ()
   await heal("m2", "deleted");
   const abandoned = await heal("m3", "abandoned");
   const template = { LaunchTemplateName: "etcd-m2" };
-  const [original] =
-    (await aws.ec2.describeLaunchTemplateVersions(template)).LaunchTemplateVersions ?? [];
+  // The test of deleted interfaces, if it has run, has added a version.
+  const { LaunchTemplateVersions: earlier = [] } =
+    await aws.ec2.describeLaunchTemplateVersions(template);
+  const original = earlier.at(-1);
   await aws.ec2.createLaunchTemplateVersion({
     ...template,
     LaunchTemplateData: { ...(original?.LaunchTemplateData as object), InstanceType: "c5.large" },
   });
   await aws.autoscaling.updateAutoScalingGroup({
     AutoScalingGroupName: "etcd-m2",
-    LaunchTemplate: { ...template, Version: "2" },
+    LaunchTemplate: { ...template, Version: String(earlier.length + 1) },
   });
   const bastion = await getBastion();
   const { InstanceId = "" } = bastion;
@@ -229,7 +231,7 @@ void test("after a refresh, changes made by hand are kept or put back", async ()
   assert.match(said, new RegExp(`The state keeps ${abandoned}`));
   assert.equal((await getVolume("m2")).Size, 30);
   const { LaunchTemplateVersions = [] } = await aws.ec2.describeLaunchTemplateVersions(template);
-  const [first, ...later] = LaunchTemplateVersions.map(
+  const [first, ...later] = LaunchTemplateVersions.slice(earlier.length - 1).map(
     (each) => each.LaunchTemplateData?.InstanceType,
   );
   assert.deepEqual(later, ["c5.large", first]);
