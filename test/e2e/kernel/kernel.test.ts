@@ -57,7 +57,7 @@ const member = new Member(folder, cloud, files);
 let hasFailed = false;
 
 async function runOnGuest<T>(name: string, act: () => Promise<T>): Promise<T> {
-  logToStderr(`== ${name}, a few minutes; the console is in ${folder}/console.log`);
+  logToStderr(`== ${name}; the console is in ${folder}/console.log`);
   try {
     return await act();
   } catch (error) {
