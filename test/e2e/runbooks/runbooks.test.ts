@@ -10,6 +10,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 import { chosen } from "../../../scripts/build/testRunner/chosen.ts";
 import { labEnvironment, make, repository, run, uninterrupted } from "../lab/support.ts";
 import { rehearsals, scriptsOf } from "./rehearsals.ts";
@@ -42,6 +43,12 @@ const scripts = scriptsOf(selected, "etcd-dev");
 /** The rehearsals kill, replace, add and remove members in quick succession. */
 const rehearsedAlarms = ["leader-changes", "quorum-at-risk", "members-unexpected"];
 
+/** The lab's shell, with the plain etcdctl that one rehearsal asks its reader to have. */
+async function buildReaderEnvironment() {
+  const env = await labEnvironment("dev");
+  return { ...env, PATH: `${env["PATH"] ?? ""}:${await ensureDefaultEtcd()}` };
+}
+
 let broken: string | undefined;
 for (const [at, { title }] of selected.entries()) {
   test(title, async (t) => {
@@ -53,7 +60,7 @@ for (const [at, { title }] of selected.entries()) {
     const script = join(scratch, `${String(at)}.sh`);
     writeFileSync(script, scripts[at] ?? "false");
     // The first one brings the lab up, by the page's own words.
-    const env = at === 0 ? {} : await labEnvironment("dev");
+    const env = at === 0 ? {} : await buildReaderEnvironment();
     const outcome = await run("bash", [script], { env, timeoutSeconds: 1200 });
     assert.equal(outcome.code, 0, `${outcome.stdout.slice(-8000)}\n${outcome.stderr.slice(-8000)}`);
     if (/^etcd-cluster (status|alarms)\b/m.test(scripts[at] ?? ""))
