@@ -17,10 +17,15 @@ const bboltErrorPattern = /^\{"level":"error".{0,60}"logger":"bbolt"/;
  * closing quote stays, because the machine's error may follow a quoted path.
  */
 export function cutQuotedData(message: string): string {
+  // `+` would overflow the stack on megabytes of digits once V8 stops optimizing patterns;
+  // `*` does not.
   return message
     .replace(/\\./g, "")
     .replace(/"[^"]*"?/g, "…")
-    .replace(/(?<=\(hex\)|ancestor \(|header: | -> )[0-9a-f]+\b|\b[0-9a-f]{20}[0-9a-f]*/g, "…");
+    .replace(
+      /(?<=\(hex\)|ancestor \(|header: | -> )[0-9a-f][0-9a-f]*\b|\b[0-9a-f]{20}[0-9a-f]*/g,
+      "…",
+    );
 }
 
 /** Returns a program's errors and unstructured lines, without data. */
