@@ -28,6 +28,8 @@ const pure = ["scripts/agent/decisions", "components/plan", "components/contract
 export default {
   // Jest's default leaves one core idle, which is half of two.
   maxWorkers: Math.min(availableParallelism(), 8),
+  // A worker with gigabytes of heap needs more than the default half second to exit.
+  workerGracefulExitTimeout: scaleDeadline(5000),
   collectCoverageFrom: pure.map((folder) => `${folder}/**/*.ts`),
   // Against tests that never end.
   testTimeout: scaleDeadline(60_000),
