@@ -1,128 +1,20 @@
 /** Tests the component against the state of an earlier run. */
 
-import { execFileSync } from "node:child_process";
-import { createHash, randomBytes } from "node:crypto";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { createHash } from "node:crypto";
+import { readFileSync } from "node:fs";
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { defaultEtcdVersion } from "../../../components/contract/limits/etcdVersions.ts";
-import { EtcdCluster, type EtcdClusterArgs } from "../../../components/index.ts";
-import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { publishedArchiveHashes } from "../../../components/plan/machine/releases.ts";
 import { checkSshAgent } from "../../../components/guards/sshAgent.ts";
-import { answers, outputs } from "../../support/awsMocks.ts";
-import { minimalArgs } from "../../support/cluster.ts";
-import { record, type Answers, type RecordedCall } from "../../support/recordingMocks.ts";
-import { captureUnhandledRejections } from "../../support/unhandled.ts";
+import { answers } from "../../support/awsMocks.ts";
+import type { Answers } from "../../support/recordingMocks.ts";
+import { all, formed, members, run, runs, shape, volumes } from "./earlierRun.ts";
 
 jest.mock("../../../components/artifacts/machineFiles.ts", () => ({
   ...jest.requireActual<object>("../../../components/artifacts/machineFiles.ts"),
   locateAgentBundle: () => ({ path: "/agent.tar.gz", sha256: "a".repeat(64) }),
 }));
-
-const members = ["a", "b", "c"].map((letter, index) => ({
-  name: `m${index + 1}`,
-  zone: `eu-central-1${letter}`,
-  address: `10.42.${index * 16}.4`,
-  volumeId: `vol-0000000${index + 1}`,
-  groupName: `etcd-m${index + 1}`,
-}));
-const shape = {
-  etcdVersion: "3.6.14",
-  size: 3,
-  volumeSizeGiB: 20,
-  kmsKey: "",
-  certificateAuthorities: "1",
-};
-/** What the version before this one left, and this one. */
-const runs = {
-  before: {
-    "etcd-cluster:index:EtcdCluster": { members },
-    "etcd-cluster:index:Transition": shape,
-    "etcd-cluster:index:Network": { vpcId: "vpc-1" },
-  },
-  last: { "etcd-cluster:index:Transition": { ...shape, members, vpcCidr: "10.42.0.0/16" } },
-};
-
-/** EC2 with these volumes: by id, and by the member in whose place they are. */
-function volumes(existing: readonly string[], made: Readonly<Record<string, string>>): Answers {
-  return {
-    ...answers,
-    "aws:ebs/getEbsVolumes:getEbsVolumes": ({ filters }) => {
-      const asked = new Map(
-        (filters as { name: string; values: string[] }[]).map(({ name, values }) => [name, values]),
-      );
-      const ids = asked.get("volume-id");
-      const [member = ""] = asked.get("tag:etcd-cluster:member") ?? [];
-      return {
-        ids: ids?.filter((id) => existing.includes(id)) ?? (made[member] ? [made[member]] : []),
-      };
-    },
-  };
-}
-
-const all = members.map(({ volumeId }) => volumeId);
-
-/** The same, and a bucket in which there is a cluster record. */
-const formed: Answers = {
-  ...volumes(all, {}),
-  "aws:s3/getObjects:getObjects": () => ({ keys: ["control/cluster.json"] }),
-};
-
-/**
- * What a run says, and what it did at AWS. `planned`: the resources that are not there yet. They
- * have no id in a preview, and a new one in an update.
- */
-async function run(
-  args: Partial<EtcdClusterArgs>,
-  remembered: Readonly<Record<string, Record<string, unknown>>>,
-  ec2 = volumes(all, {}),
-  planned = /^$/,
-) {
-  const made: string[] = [];
-  const zoneOf: Record<string, unknown> = {};
-  let attempt: unknown;
-  const installed = new Set<string>();
-  const seen = Object.fromEntries(
-    Object.entries(outputs).map(([type, make]) => [
-      type,
-      (name: string, inputs: RecordedCall["inputs"]) => {
-        made.push(`${type} ${name}`);
-        if (type === "aws:ebs/volume:Volume") {
-          zoneOf[name.replace("etcd-", "")] = inputs["availabilityZone"];
-        }
-        if (name.endsWith("-config")) {
-          const { etcd } = (JSON.parse(String(inputs["content"])) as MemberConfig).artifacts;
-          const isIt =
-            publishedArchiveHashes[`etcd-v${etcd.version}-linux-amd64.tar.gz`] === etcd.sha256;
-          installed.add(isIt ? etcd.version : `${etcd.version}, from another archive`);
-        }
-        if (name === "etcd-m1-wait") attempt = (inputs["triggers"] as unknown[]).at(-1);
-        if (planned.test(`${type} ${name}`)) {
-          return { ...make(name, inputs), ...(pulumi.runtime.isDryRun() && { id: "" }) };
-        }
-        const owner = type.endsWith(":Volume") && members.find((each) => each.groupName === name);
-        return { ...make(name, inputs), ...(owner && { id: owner.volumeId }) };
-      },
-    ]),
-  );
-  const asked: string[] = [];
-  const heard = Object.fromEntries(
-    Object.entries(ec2).map(([token, answer]) => [
-      token,
-      (inputs: RecordedCall["inputs"]) => {
-        asked.push(token);
-        return answer(inputs);
-      },
-    ]),
-  );
-  const build = () => new EtcdCluster("etcd", { ...minimalArgs, ...args });
-  const refusal = await captureUnhandledRejections(() => record(build, seen, heard, remembered));
-  return { refusal, made, asked, zoneOf, attempt, installed: [...installed] };
-}
 
 describe.each(Object.entries(runs))("after the %s run", (_which, remembered) => {
   test("changes that would replace members are refused before anything is registered", async () => {
@@ -265,117 +157,6 @@ describe("a boot script that cannot work", () => {
     const warnings = warn.mock.calls.filter(([text]) => text.startsWith(cause));
     warn.mockRestore();
     expect([refusal, warnings.length]).toEqual(["", 1]);
-  });
-});
-
-describe("etcd's version", () => {
-  const divergenceWarning: unknown = expect.stringMatching(/on etcd 3\.6, .* members diverge/);
-  const asked = async (
-    remembered: Parameters<typeof run>[1],
-    args: Partial<EtcdClusterArgs> = {},
-  ) => {
-    const warnings: string[] = [];
-    const warn = jest.spyOn(pulumi.log, "warn").mockImplementation((text) => {
-      warnings.push(text);
-      return Promise.resolve();
-    });
-    const { refusal, installed } = await run(args, remembered);
-    warn.mockRestore();
-    return { refusal, installed, warnings };
-  };
-
-  test("a running cluster keeps its own, gets a warning below the floor, and fetches the archive of that version", async () => {
-    const { refusal, installed, warnings } = await asked(runs.last);
-    expect(refusal).toBe("");
-    expect(installed).toEqual(["3.6.14"]);
-    expect(warnings).toEqual([
-      divergenceWarning,
-      expect.stringMatching(
-        /^etcdVersion is 3\.6\.14: the oldest recommended patch of 3\.6 is 3\.6\.17/,
-      ),
-    ]);
-  });
-
-  test("with access control, it is warned that the version it keeps leaks", async () => {
-    const { refusal, warnings } = await asked(runs.last, {
-      accessControl: { enabled: true, users: { app: [{ prefix: "/app/", access: "read" }] } },
-    });
-    expect(refusal).toBe("");
-    expect(warnings).toContainEqual(expect.stringMatching(/is 3\.6\.14: .* other prefixes/));
-  });
-
-  test("it gets another one when that is asked for", async () => {
-    const { installed, warnings } = await asked(runs.last, { etcdVersion: "3.6.17" });
-    expect([installed, warnings]).toEqual([["3.6.17"], [divergenceWarning]]);
-    const upgraded = await asked(runs.last, { etcdVersion: "3.7.3" });
-    expect(upgraded).toEqual({ refusal: "", installed: ["3.7.3"], warnings: [] });
-  });
-
-  // Earlier versions did not remember it then; their default was below today's floor.
-  test.each([
-    ["3.7.2", undefined, "3.7.2", 1],
-    [undefined, undefined, "3.6.14", 2],
-    [undefined, "3.6.14", "3.6.14", 2],
-    ["3.6.17", undefined, "3.6.17", 1],
-  ])(
-    "after a first run that failed with %s, and %s asked for: %s",
-    async (begun, etcdVersion, wanted, count) => {
-      const remembered = {
-        "etcd-cluster:index:Begun": { run: 1, etcdVersion: begun },
-        "etcd-cluster:index:Places": { members },
-      };
-      const { refusal, installed, warnings } = await asked(remembered, { etcdVersion });
-      expect([refusal, installed, warnings.length]).toEqual(["", [wanted], count]);
-    },
-  );
-
-  test("a new cluster has the default; with the default of an earlier release it gets the warning", async () => {
-    expect(await asked({})).toEqual({ refusal: "", installed: [defaultEtcdVersion], warnings: [] });
-    expect(await asked({}, { etcdVersion: "3.6.14" })).toEqual(await asked(runs.last));
-  });
-
-  test.each([
-    [{ sha256: publishedArchiveHashes["etcd-v3.6.17-linux-amd64.tar.gz"] }, "3.6.17"],
-    [{ url: "https://mirror.example/etcd-v3.6.17-linux-amd64.tar.gz" }, "3.6.17"],
-    [
-      { url: "https://mirror.example/etcd.tar.gz", sha256: "0".repeat(64) },
-      "3.6.17, from another archive",
-    ],
-  ])("a new cluster with the archive %j and no version runs %s", async (etcd, installed) => {
-    expect(await asked({}, { artifacts: { etcd } })).toEqual({
-      refusal: "",
-      installed: [installed],
-      warnings: [divergenceWarning],
-    });
-  });
-
-  test.each([
-    ["3.6.17", "-czf", [divergenceWarning]],
-    ["3.7.3", "-czf", []],
-    ["3.7.3", "-cf", []],
-  ])(
-    "a local archive with the folder of %s (tar %s) gives that",
-    async (version, how, warnings) => {
-      const folder = mkdtempSync(join(tmpdir(), "etcd-archive-"));
-      try {
-        const [top, path] = [`etcd-v${version}-linux-amd64`, join(folder, "etcd.tar.gz")];
-        mkdirSync(join(folder, top));
-        writeFileSync(join(folder, top, "etcd"), randomBytes(100_000));
-        execFileSync("tar", [how, path, "-C", folder, top]);
-        const args = { artifacts: { etcd: { path } } };
-        const installed = [`${version}, from another archive`];
-        expect(await asked({}, args)).toEqual({ refusal: "", installed, warnings });
-        expect((await asked(runs.last, args)).installed).toEqual(["3.6.14, from another archive"]);
-      } finally {
-        rmSync(folder, { recursive: true });
-      }
-    },
-  );
-
-  test("the hash of another release than the one that runs is refused", async () => {
-    const sha256 = publishedArchiveHashes["etcd-v3.6.17-linux-amd64.tar.gz"];
-    const { refusal } = await asked(runs.last, { artifacts: { etcd: { sha256 } } });
-    expect(refusal).toMatch(/this is the hash of etcd-v3.6.17.*, but etcd-v3.6.14.* is needed/);
   });
 });
 
