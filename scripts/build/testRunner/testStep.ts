@@ -67,7 +67,7 @@ function startProgress({ name }: TestStep, finishedList: string): NodeJS.Timeout
 }
 
 /** Jest announces its report, which is a temporary file. */
-function dropMentionsOf(report: string): (line: unknown) => Generator<string> {
+function createReportLineFilter(report: string): (line: unknown) => Generator<string> {
   return function* (line) {
     if (!String(line).endsWith(basename(report))) yield String(line);
   };
@@ -87,7 +87,7 @@ export async function runTestStep(
   const started = performance.now();
   console.log(`\n== ${name}`);
   const progress = step.isQuiet ? startProgress(step, finishedList) : undefined;
-  const stderr = step.isQuiet ? ([dropMentionsOf(report), "inherit"] as const) : "inherit";
+  const stderr = step.isQuiet ? ([createReportLineFilter(report), "inherit"] as const) : "inherit";
   const result = await execa(program, [...args, ...listReportFlags(step, report), ...files], {
     cwd: repositoryRoot,
     preferLocal: true,

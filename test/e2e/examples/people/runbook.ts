@@ -3,11 +3,12 @@
 import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import { runInThisContext } from "node:vm";
+import { ensureDefaultEtcd } from "../../../support/etcd/etcdPrograms.ts";
 import { readLeaverStep } from "../../../support/leaverPage.ts";
 import { must } from "../../lab/support.ts";
 import { readSteps } from "../../runbooks/rehearsals.ts";
 import type { ExampleStack } from "../harness/stack.ts";
-import { changeSettings, etcdFolder } from "./shop.ts";
+import { changeSettings } from "./shop.ts";
 
 /** Answers the commands' questions. `status` exits with 3 under the alarms that restarts raise. */
 const answers = `
@@ -23,7 +24,7 @@ etcd-cluster() {
 
 async function pasteBlock(stack: ExampleStack, block: string, input = ""): Promise<string> {
   const packed = join(dirname(stack.folder), "node_modules/.bin");
-  const PATH = [packed, stack.environment["PATH"], etcdFolder].join(":");
+  const PATH = [packed, stack.environment["PATH"], await ensureDefaultEtcd()].join(":");
   const place = { cwd: stack.folder, env: { ...stack.environment, PATH }, timeoutSeconds: 1800 };
   return (await must("bash", ["-euc", answers + block], { ...place, input })).stdout;
 }

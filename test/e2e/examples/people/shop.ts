@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 
 import { dirname, join } from "node:path";
 import { STS } from "@aws-sdk/client-sts";
 import { listLabMachines } from "../../../../lab/cli/fault/members.ts";
-import { defaultLabEtcdVersion, findBuiltEtcdFolder } from "../../../../lab/toolchain/artifacts.ts";
+import { ensureDefaultEtcd } from "../../../support/etcd/etcdPrograms.ts";
 import { inside, must, run, type Outcome } from "../../lab/support.ts";
 import type { ExampleStack } from "../harness/stack.ts";
 import { assertOnlyToleratedAlarms } from "../../../support/toleratedAlarms.ts";
@@ -28,8 +28,6 @@ export interface ShopOutputs {
   appMachine: string;
   clientConnections: Record<string, Connection>;
 }
-
-export const etcdFolder = findBuiltEtcdFolder(defaultLabEtcdVersion) ?? "";
 
 export async function readOutputs(stack: ExampleStack): Promise<ShopOutputs> {
   return (await stack.outputs()) as unknown as ShopOutputs;
@@ -134,7 +132,7 @@ export function signIn(stack: ExampleStack, outputs: ShopOutputs, role: string, 
       AWS_SECRET_ACCESS_KEY: credentials.secretAccessKey,
       AWS_SESSION_TOKEN: credentials.sessionToken,
       HOME: inFolder("empty"),
-      PATH: `${inFolder("bin")}:${etcdFolder}:/usr/bin:/bin`,
+      PATH: `${inFolder("bin")}:${await ensureDefaultEtcd()}:/usr/bin:/bin`,
     }).map(([key, value]) => `${key}=${value}`);
     const command = join(dirname(stack.folder), "node_modules/.bin/etcd-cluster");
     const login = name === undefined ? [] : ["--operator", name, "--ssh-key", inFolder(name)];
