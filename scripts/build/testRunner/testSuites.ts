@@ -52,6 +52,19 @@ const engineTests = [
 /** The slowest tests of the lab's own emulation, which only `make test-repetitions` runs. */
 const slowLabTests = [
   ...listTestFiles("test/integration/lab/providers"),
+  ...[
+    "daemon",
+    "faultCluster",
+    "preflight",
+    "front/authentication",
+    "front/autoScaling",
+    "front/awsRules",
+    "front/instanceRoles",
+    "front/metadataService",
+    "front/objects",
+    "front/outages",
+    "front/refusals",
+  ].map((name) => `test/integration/lab/${name}.test.ts`),
   "test/e2e/lab/machines.test.ts",
   "test/e2e/lab/machinesCrash.test.ts",
 ];

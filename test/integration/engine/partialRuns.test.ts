@@ -14,6 +14,7 @@ import {
   type Settings,
 } from "../../support/engine/standInStack.ts";
 import { readDesiredState } from "../../support/engine/world.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 let stack: StandInStack;
 let restore: () => void;
@@ -77,14 +78,18 @@ void test("a targeted run keeps the records, and completes no step of a rotation
   assert.deepEqual(listRevoked(), revoked);
 });
 
-void test("a run that leaves out one member's update, or only refreshes, is not done", async () => {
-  await succeed({ maxTxnOps: 512 }, { args: ["--exclude", "**::etcd-m2-wanted"] });
-  await assert.rejects(readCluster().then(readAppliedSettings), /did not finish/);
-  restore();
-  const command = ["refresh", "--run-program", "--yes", "--skip-preview"];
-  await succeed({ adminCidrs: ["198.51.100.0/24"], deletionProtection: false }, { command });
-  await assert.rejects(readCluster().then(readAppliedSettings), /did not finish/);
-});
+void test(
+  "a run that leaves out one member's update, or only refreshes, is not done",
+  beforeRelease,
+  async () => {
+    await succeed({ maxTxnOps: 512 }, { args: ["--exclude", "**::etcd-m2-wanted"] });
+    await assert.rejects(readCluster().then(readAppliedSettings), /did not finish/);
+    restore();
+    const command = ["refresh", "--run-program", "--yes", "--skip-preview"];
+    await succeed({ adminCidrs: ["198.51.100.0/24"], deletionProtection: false }, { command });
+    await assert.rejects(readCluster().then(readAppliedSettings), /did not finish/);
+  },
+);
 
 void test("a roll stops at a failed member, and its keys cannot be taken back", async () => {
   const options = { failAt: "etcd-m1-converge", args: ["--continue-on-error"] };
@@ -117,17 +122,25 @@ void test("a transform that tags components too leaves the records whole", async
   assert.equal(readAppliedSettings(await readCluster())["sshKeyGeneration"], "1");
 });
 
-void test("a run that excludes a new resource leaves a state that a plain run finishes", async () => {
-  const change = { clientCertificates: { app: {}, web: {} } };
-  await succeed(change, { args: ["--exclude", "**::etcd-backup-expiry-consumer-web"] });
-  await succeed(change);
-});
+void test(
+  "a run that excludes a new resource leaves a state that a plain run finishes",
+  beforeRelease,
+  async () => {
+    const change = { clientCertificates: { app: {}, web: {} } };
+    await succeed(change, { args: ["--exclude", "**::etcd-backup-expiry-consumer-web"] });
+    await succeed(change);
+  },
+);
 
-void test("a transform that adds a trigger to the commands lets a shrink complete", async () => {
-  const transform: RunOptions["transform"] = ({ props, opts }) =>
-    "triggers" in props
-      ? { props: { ...props, triggers: [...(props["triggers"] as unknown[]), "mine"] }, opts }
-      : undefined;
-  await succeed({ size: 1 }, { transform });
-  assert.equal(readAppliedSettings(await readCluster())["size"], "1");
-});
+void test(
+  "a transform that adds a trigger to the commands lets a shrink complete",
+  beforeRelease,
+  async () => {
+    const transform: RunOptions["transform"] = ({ props, opts }) =>
+      "triggers" in props
+        ? { props: { ...props, triggers: [...(props["triggers"] as unknown[]), "mine"] }, opts }
+        : undefined;
+    await succeed({ size: 1 }, { transform });
+    assert.equal(readAppliedSettings(await readCluster())["size"], "1");
+  },
+);

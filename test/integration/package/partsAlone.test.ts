@@ -18,6 +18,7 @@ import {
 } from "../../support/lab/frontSupport.ts";
 import { RealEngine } from "../../support/lab/realEngine.ts";
 import { readPage } from "../../support/markdown.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 let lab: TestLab;
 let engine: RealEngine;
@@ -69,7 +70,7 @@ async function stackOf(
 
 const up = "up --yes --skip-preview";
 
-test("a balancer and an authority preview alone", async () => {
+test("a balancer and an authority preview alone", beforeRelease, async () => {
   const balancer = await stackOf("balancer", `new etcd.LoadBalancer("alone", args);`);
   const place = {
     vpcId: "vpc-01234567",
@@ -127,68 +128,76 @@ test("a bucket alone keeps its name, even in a run without a preview", async () 
   assert.match(await run(`${up} --expect-no-changes`), /^ok/);
 });
 
-test("the programs of docs/production.md preview, and only their placeholder gets a warning", async () => {
-  const { ec2 } = createAwsClients(lab.lab.endpoint);
-  const vpcId = (await ec2.createVpc({ CidrBlock: "10.7.0.0/16" })).Vpc?.VpcId;
-  const createSubnet = async (zone: string, index: number): Promise<string | undefined> => {
-    const subnet = { VpcId: vpcId, AvailabilityZone: zone, CidrBlock: `10.7.${index}.0/24` };
-    return (await ec2.createSubnet(subnet)).Subnet?.SubnetId;
-  };
-  const subnets = await Promise.all(
-    ["a", "b", "c"].map(async (letter, index) => ({
-      zone: region + letter,
-      privateSubnetId: await createSubnet(region + letter, index),
-      publicSubnetId: await createSubnet(region + letter, 10 + index),
-    })),
-  );
-  const file = { path: import.meta.filename };
-  const blocks = readPage(repositoryRoot, "docs/production.md").blocks.filter(
-    ({ language }) => language === "ts",
-  );
-  assert.equal(blocks.length, 2);
-  for (const [index, { text }] of blocks.entries()) {
-    const name = `production-${index}`;
-    const program = text
-      .replace(/import (.*) from "etcd-cluster"/, "const $1 = etcd")
-      .replace("adminCidrs:", "...args, adminCidrs:");
-    const config = `  ${name}:network: ${JSON.stringify({ vpcId, subnets })}\n`;
-    const run = await stackOf(name, program, { config });
-    // The stand-in archive does not tell its version.
-    const said = await run("preview", {
-      etcdVersion: defaultEtcdVersion,
-      artifacts: { node: file, etcd: file },
-    });
-    assert.match(said, /^ok[^]*\+ \d{3} to create/);
-    assert.deepEqual(
-      [...new Set(said.match(/warning: [^,\n]*/g))],
-      [
-        "warning: adminCidrs admits no one to the bastion's public address (203.0.113.7/32 is a placeholder)",
-      ],
+test(
+  "the programs of docs/production.md preview, and only their placeholder gets a warning",
+  beforeRelease,
+  async () => {
+    const { ec2 } = createAwsClients(lab.lab.endpoint);
+    const vpcId = (await ec2.createVpc({ CidrBlock: "10.7.0.0/16" })).Vpc?.VpcId;
+    const createSubnet = async (zone: string, index: number): Promise<string | undefined> => {
+      const subnet = { VpcId: vpcId, AvailabilityZone: zone, CidrBlock: `10.7.${index}.0/24` };
+      return (await ec2.createSubnet(subnet)).Subnet?.SubnetId;
+    };
+    const subnets = await Promise.all(
+      ["a", "b", "c"].map(async (letter, index) => ({
+        zone: region + letter,
+        privateSubnetId: await createSubnet(region + letter, index),
+        publicSubnetId: await createSubnet(region + letter, 10 + index),
+      })),
     );
-  }
-});
+    const file = { path: import.meta.filename };
+    const blocks = readPage(repositoryRoot, "docs/production.md").blocks.filter(
+      ({ language }) => language === "ts",
+    );
+    assert.equal(blocks.length, 2);
+    for (const [index, { text }] of blocks.entries()) {
+      const name = `production-${index}`;
+      const program = text
+        .replace(/import (.*) from "etcd-cluster"/, "const $1 = etcd")
+        .replace("adminCidrs:", "...args, adminCidrs:");
+      const config = `  ${name}:network: ${JSON.stringify({ vpcId, subnets })}\n`;
+      const run = await stackOf(name, program, { config });
+      // The stand-in archive does not tell its version.
+      const said = await run("preview", {
+        etcdVersion: defaultEtcdVersion,
+        artifacts: { node: file, etcd: file },
+      });
+      assert.match(said, /^ok[^]*\+ \d{3} to create/);
+      assert.deepEqual(
+        [...new Set(said.match(/warning: [^,\n]*/g))],
+        [
+          "warning: adminCidrs admits no one to the bastion's public address (203.0.113.7/32 is a placeholder)",
+        ],
+      );
+    }
+  },
+);
 
-test("wrong credentials and an API that cannot be reached are one sentence", async () => {
-  const run = await stackOf("keys", `new etcd.EtcdCluster("keys", args);`, { typescript: true });
-  const file = { path: import.meta.filename };
-  const args = { region, adminCidrs: ["192.0.2.7"], artifacts: { node: file, etcd: file } };
-  const cases = [
-    [
-      { AWS_ACCESS_KEY_ID: "test", AWS_SECRET_ACCESS_KEY: "wrong" },
-      /The security token included in the request is invalid/,
-    ],
-    [{ AWS_ENDPOINT_URL: "http://127.0.0.1:1" }, /connection refused/],
-  ] as const;
-  for (const [env, cause] of cases) {
-    const said = await run("preview", args, env);
-    const diagnostics = said.split(/^Diagnostics:/m).at(-1) ?? "";
-    const [line = "", ...more] = diagnostics.split("\n").filter((each) => cause.test(each));
-    // The engine reports a provider that fails to configure, before the program's first lookup.
-    assert.match(line, /^ +error: Preview failed: Retrieving AWS account details: /, said);
-    assert.doesNotMatch(diagnostics, /^ +at /m);
-    assert.deepEqual([more, diagnostics.length < 2000], [[], true], said);
-  }
-});
+test(
+  "wrong credentials and an API that cannot be reached are one sentence",
+  beforeRelease,
+  async () => {
+    const run = await stackOf("keys", `new etcd.EtcdCluster("keys", args);`, { typescript: true });
+    const file = { path: import.meta.filename };
+    const args = { region, adminCidrs: ["192.0.2.7"], artifacts: { node: file, etcd: file } };
+    const cases = [
+      [
+        { AWS_ACCESS_KEY_ID: "test", AWS_SECRET_ACCESS_KEY: "wrong" },
+        /The security token included in the request is invalid/,
+      ],
+      [{ AWS_ENDPOINT_URL: "http://127.0.0.1:1" }, /connection refused/],
+    ] as const;
+    for (const [env, cause] of cases) {
+      const said = await run("preview", args, env);
+      const diagnostics = said.split(/^Diagnostics:/m).at(-1) ?? "";
+      const [line = "", ...more] = diagnostics.split("\n").filter((each) => cause.test(each));
+      // The engine reports a provider that fails to configure, before the program's first lookup.
+      assert.match(line, /^ +error: Preview failed: Retrieving AWS account details: /, said);
+      assert.doesNotMatch(diagnostics, /^ +at /m);
+      assert.deepEqual([more, diagnostics.length < 2000], [[], true], said);
+    }
+  },
+);
 
 test("the checkout's program reads its stack's file as it was typed", async () => {
   const config = `  etcd-cluster:adminCidrs: 192.0.2.7, 198.51.100.0/24
