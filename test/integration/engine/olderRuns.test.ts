@@ -142,7 +142,7 @@ test("an older state gives up the roots and SSH keys that it lacks", beforeRelea
   await succeed({ rootAuthorities: "1+2", sshKeyGeneration: 3 });
 });
 
-test("a state from a run that began a change has not got its keys", beforeRelease, async () => {
+test("a state from a run that began a change has not got its keys", async () => {
   const newer = { certificateAuthorities: "1+2", sshKeyGeneration: 2 };
   await succeed(newer, { args: ["--target", unrelatedUrn] });
   await fallBehind(newer);
@@ -151,7 +151,7 @@ test("a state from a run that began a change has not got its keys", beforeReleas
   assert.equal(readApplied().certificates.revoked.length, 2);
 });
 
-test("an unreadable key record only warns", beforeRelease, async () => {
+test("an unreadable key record is kept, with a warning", async () => {
   const readFields = () => stack.world.resources.get(keyRecord)?.fields ?? assert.fail();
   readFields()["content"] = "{";
   const { said } = await succeed({ revokedClientKeys: { app: 1 } });

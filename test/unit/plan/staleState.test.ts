@@ -1,0 +1,53 @@
+/** Tests a Pulumi state whose keys are older than those in the bucket's key record. */
+
+import { staleStateMessage } from "../../../components/contract/access/authorities.ts";
+import type { RecordedClusterState } from "../../../components/plan/changes/runRecords.ts";
+import {
+  catchUpWithKeyRecord,
+  type KeyRecord,
+} from "../../../components/plan/changes/staleState.ts";
+
+const firstKeys = { certificateAuthorities: "1", rootAuthorities: "1", sshKeyGeneration: 1 };
+const ledger = { certificates: [], keyOwners: [], revokedKeys: {} };
+
+function listProblems(path: string, values: Record<"state" | "cluster" | "program", unknown>) {
+  const buildKeys = (value: unknown) => ({ ...firstKeys, [path]: value });
+  const state = { shape: buildKeys(values.state), unfinishedKeys: [], members: [{}], run: 1 };
+  const record = { ...ledger, keys: buildKeys(values.cluster), size: 1, attempt: 1 };
+  return catchUpWithKeyRecord(
+    state as unknown as RecordedClusterState,
+    ledger,
+    record as unknown as KeyRecord,
+    buildKeys(values.program),
+  ).problems;
+}
+
+function buildRefusal(path: string, remedy: string): object[] {
+  return [{ path, remedy: expect.stringContaining(remedy) as unknown }];
+}
+
+describe.each(["certificateAuthorities", "rootAuthorities"])("after a rotation of %s", (path) => {
+  test.each(["1", "1+2", "2+1"])("%s does not bring the dropped CA back", (program) => {
+    expect(listProblems(path, { state: "1+2", cluster: "2", program })).toMatchObject(
+      buildRefusal(path, "set to 2 ("),
+    );
+  });
+
+  test("a state that has the new CA's key continues at the cluster's step", () => {
+    expect(listProblems(path, { state: "1+2", cluster: "2", program: "2" })).toEqual([]);
+  });
+
+  test.each(["1", "2"])("a state that lacks the new CA's key is refused at %s", (program) => {
+    expect(listProblems(path, { state: "1", cluster: "2", program })).toMatchObject(
+      buildRefusal(path, staleStateMessage),
+    );
+  });
+});
+
+test("a state that lacks the cluster's SSH keys must go on to the next generation", () => {
+  const path = "sshKeyGeneration";
+  const refusal = buildRefusal(path, "set to 3 (");
+  expect(
+    [1, 2, 3].map((program) => listProblems(path, { state: 1, cluster: 2, program })),
+  ).toMatchObject([refusal, refusal, []]);
+});
