@@ -52,10 +52,13 @@ test("a script without an exit code counts as running only until its timeout", a
   rmSync(result, { force: true });
   expect(await readOutcome()).toBeUndefined();
   writeFileSync(result, "running\n");
-  expect(await readOutcome()).toBe("the boot script has not finished");
-  const longAgo = new Date(Date.now() - 17 * 60_000);
-  utimesSync(result, longAgo, longAgo);
-  expect(await readOutcome()).toBe("the boot script was interrupted");
+  const readOutcomeAfter = (minutes: number) => {
+    const started = new Date(Date.now() - minutes * 60_000);
+    utimesSync(result, started, started);
+    return readOutcome();
+  };
+  expect(await readOutcomeAfter(14)).toBe("the boot script has not finished");
+  expect(await readOutcomeAfter(17)).toBe("the boot script was interrupted");
 });
 
 test("the longest script fits beside the longest names, and an empty one adds nothing", () => {
