@@ -2,10 +2,7 @@
 
 import { staleStateMessage } from "../../../components/contract/access/authorities.ts";
 import type { RecordedClusterState } from "../../../components/plan/changes/runRecords.ts";
-import {
-  catchUpWithKeyRecord,
-  type KeyRecord,
-} from "../../../components/plan/changes/staleState.ts";
+import { catchUpWithKeyRecord } from "../../../components/plan/changes/staleState.ts";
 
 const firstKeys = { certificateAuthorities: "1", rootAuthorities: "1", sshKeyGeneration: 1 };
 const ledger = { certificates: [], keyOwners: [], revokedKeys: {} };
@@ -17,7 +14,7 @@ function listProblems(path: string, values: Record<"state" | "cluster" | "progra
   return catchUpWithKeyRecord(
     state as unknown as RecordedClusterState,
     ledger,
-    record as unknown as KeyRecord,
+    record,
     buildKeys(values.program),
   ).problems;
 }
