@@ -12,7 +12,11 @@ import {
   parseCaRotationOrThrow,
   staleStateMessage,
 } from "../../contract/access/authorities.ts";
-import { mergeAuthorities, type keyRecordSchema } from "../../contract/stored/runRecords.ts";
+import {
+  keySettingsSchema,
+  mergeAuthorities,
+  type keyRecordSchema,
+} from "../../contract/stored/runRecords.ts";
 import type { SettingProblem } from "../../contract/util/problems.ts";
 import type { OperatorGrants } from "./operatorGrants.ts";
 import { countRevokedKeys, type ClientLedger } from "./revocation.ts";
@@ -124,7 +128,8 @@ function findUnusableCa(
 }
 
 type RotationVerdict =
-  { readonly kind: "current" | "lost" } | { readonly kind: "behind"; readonly safe: string };
+  | { readonly kind: "current" | "lost" | "either-signer" }
+  | { readonly kind: "behind"; readonly safe: string };
 
 /** @param known the state's values: the last completed run's, then those of unfinished runs */
 function judgeRotation(
@@ -137,7 +142,14 @@ function judgeRotation(
   // No ordinary run goes further than one step past the last completed one.
   const explained = Math.min(Math.max(...steps), (steps[0] ?? 0) + 1);
   const newestCa = Math.max(...states.flatMap(({ trusted }) => trusted));
-  if (countRotationSteps(cluster) <= explained && newestCa < unusableCa) return { kind: "current" };
+  if (countRotationSteps(cluster) <= explained && newestCa < unusableCa) {
+    // With the state at 2+1 and the record at 1+2, either the cluster has gone back a step since the
+    // state was copied, or a run has left the record out.
+    const isSignerInDoubt =
+      cluster.signer < Math.max(...cluster.trusted) &&
+      steps.every((step) => step === countRotationSteps(cluster) + 1);
+    return { kind: isSignerInDoubt ? "either-signer" : "current" };
+  }
   const hasKey = (ca: number): boolean => ca <= newestCa && ca < unusableCa;
   if (!hasKey(cluster.signer)) return { kind: "lost" };
   return { kind: "behind", safe: cluster.trusted.every(hasKey) ? recorded : `${cluster.signer}` };
@@ -198,6 +210,7 @@ export function catchUpWithKeyRecord(
   // One unfinished run may have taken a CA back, and the next may have put it to use again.
   const mayReuseCa = unfinishedKeys.length > 1;
   const moved: Partial<KeySettings> = {};
+  const inDoubt: KeySettings[] = [];
   for (const [path, list] of [
     ["certificateAuthorities", "authorities"],
     ["rootAuthorities", "roots"],
@@ -217,6 +230,12 @@ export function catchUpWithKeyRecord(
       moved[path] = verdict.safe;
       if (value === verdict.safe) continue;
       problems.push(buildStaleProblem(path, value, `which is at ${at}`, verdict.safe));
+    } else if (verdict.kind === "either-signer") {
+      inDoubt.push(keySettingsSchema.parse({ ...requested, [path]: at }));
+      if (value === at || value === completed) continue;
+      const rule = `Pulumi's state is at ${completed}, but the bucket's key record is at ${at}, so the members may be at either step`;
+      const remedy = `set it to ${completed} or ${at}, and let one \`pulumi up\` finish`;
+      problems.push({ path, value, rule, remedy });
     }
   }
   const [value, at] = [requested.sshKeyGeneration, record.keys.sshKeyGeneration];
@@ -228,13 +247,15 @@ export function catchUpWithKeyRecord(
   }
   const isBehind =
     Object.keys(moved).length > 0 ||
+    inDoubt.length > 0 ||
     lacksGrants(stored.operatorGrants, record.operatorGrants) ||
     listMissing(ledger.certificates, record.certificates).length > 0 ||
     listMissing(ledger.authorities, record.authorities).length > 0;
   const state = {
     ...stored,
     shape: { ...shape, ...moved },
-    unfinishedKeys: unfinishedKeys.map((each) => ({ ...each, ...moved })),
+    // A step in doubt counts as an unfinished run's, so it is remembered until a run finishes.
+    unfinishedKeys: [...inDoubt, ...unfinishedKeys].map((each) => ({ ...each, ...moved })),
     operatorGrants: mergeOperatorGrants(stored.operatorGrants, record.operatorGrants),
     // The state's commands no longer tell what the members run, so all of them must run again.
     attempt: isBehind ? stored.run + 1 : stored.attempt,

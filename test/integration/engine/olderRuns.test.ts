@@ -133,6 +133,19 @@ test("an older state follows a rotation whose keys it has", beforeRelease, async
   assert.equal(readApplied().certificates.revoked.length, 2);
 });
 
+test("an older state drops no CA that members use again", beforeRelease, async () => {
+  const at = (certificateAuthorities: string) => ({ certificateAuthorities });
+  await succeed(at("1+2"));
+  await succeed(at("2+1"));
+  await fallBehind(at("1+2"));
+  await refuse(/key record is at 1\+2.*\n.* set it to 2\+1 or 1\+2,/, at("2"));
+  assert.ok((await run(at("2+1"), { failAt: "etcd-m1-converge" })).failed);
+  await refuse(/no safe step from there.\n.* set it to 2\+1,/, at("2"));
+  await succeed(at("2+1"));
+  assert.equal(readApplied().certificates.authorities, "2+1");
+  await succeed(at("2"));
+});
+
 test("an older state gives up the roots and SSH keys that it lacks", beforeRelease, async () => {
   const newer = { rootAuthorities: "1+2", sshKeyGeneration: 2 };
   await fallBehind(newer);

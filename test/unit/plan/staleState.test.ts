@@ -7,7 +7,7 @@ import { catchUpWithKeyRecord } from "../../../components/plan/changes/staleStat
 const firstKeys = { certificateAuthorities: "1", rootAuthorities: "1", sshKeyGeneration: 1 };
 const ledger = { certificates: [], keyOwners: [], revokedKeys: {} };
 
-function listProblems(path: string, values: Record<"state" | "cluster" | "program", unknown>) {
+function catchUp(path: string, values: Record<"state" | "cluster" | "program", unknown>) {
   const buildKeys = (value: unknown) => ({ ...firstKeys, [path]: value });
   const state = { shape: buildKeys(values.state), unfinishedKeys: [], members: [{}], run: 1 };
   const record = { ...ledger, keys: buildKeys(values.cluster), size: 1, attempt: 1 };
@@ -16,8 +16,10 @@ function listProblems(path: string, values: Record<"state" | "cluster" | "progra
     ledger,
     record,
     buildKeys(values.program),
-  ).problems;
+  );
 }
+
+const listProblems = (...args: Parameters<typeof catchUp>) => catchUp(...args).problems;
 
 function buildRefusal(path: string, remedy: string): object[] {
   return [{ path, remedy: expect.stringContaining(remedy) as unknown }];
@@ -38,6 +40,30 @@ describe.each(["certificateAuthorities", "rootAuthorities"])("after a rotation o
     expect(listProblems(path, { state: "1", cluster: "2", program })).toMatchObject(
       buildRefusal(path, staleStateMessage),
     );
+  });
+
+  test.each(["1", "2"])("%s drops no CA while either may have signed for members", (program) => {
+    expect(listProblems(path, { state: "2+1", cluster: "1+2", program })).toMatchObject(
+      buildRefusal(path, "set it to 2+1 or 1+2,"),
+    );
+  });
+
+  test.each(["1+2", "2+1"])("%s is applied to every member in that case", (program) => {
+    expect(catchUp(path, { state: "2+1", cluster: "1+2", program })).toMatchObject({
+      problems: [],
+      state: { attempt: 2, unfinishedKeys: [{ ...firstKeys, [path]: "1+2" }] },
+    });
+  });
+
+  test.each([
+    ["1+2", "1", "2+1"],
+    ["2", "2+1", "2+3"],
+    ["2+1", "2+1", "2"],
+  ])("a state at %s with a record at %s may go on to %s", (state, cluster, program) => {
+    expect(catchUp(path, { state, cluster, program })).toMatchObject({
+      problems: [],
+      isBehind: false,
+    });
   });
 });
 
