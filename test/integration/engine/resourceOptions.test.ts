@@ -128,42 +128,38 @@ test("destroy --run-program passes once the protection is out of the state", asy
   assert.deepEqual([listData(), stack.world.applied.size], [data, 0]);
 });
 
-test(
-  "five protected parts revoke a key, and notice an older program or state",
-  beforeRelease,
-  async () => {
-    const program: RunOptions["program"] = ({ settings, options, ...etcd }) => {
-      const { region, adminCidrs, artifacts = {}, revokedClientKeys = {}, spot } = settings;
-      const network = new etcd.Network("etcd", { region }, options);
-      const { vpcId, subnetIds } = network;
-      const clients = { clientCertificates: { app: {} }, revokedClientKeys };
-      const parts = {
-        network,
-        authority: new etcd.TlsAuthority("etcd", clients, options),
-        bucket: new etcd.BackupBucket(
-          "etcd",
-          { region, tags: spot ? {} : { team: "a" } },
-          spot ? {} : options,
-        ),
-        balancer: new etcd.LoadBalancer("etcd", { vpcId, subnetIds }, options),
-      };
-      return new etcd.EtcdNodeGroup("etcd", { ...parts, adminCidrs, artifacts, size: 1 }, options);
+test("five protected parts revoke a key, and notice an older program or state", async () => {
+  const program: RunOptions["program"] = ({ settings, options, ...etcd }) => {
+    const { region, adminCidrs, artifacts = {}, revokedClientKeys = {}, spot } = settings;
+    const network = new etcd.Network("etcd", { region }, options);
+    const { vpcId, subnetIds } = network;
+    const clients = { clientCertificates: { app: {} }, revokedClientKeys };
+    const parts = {
+      network,
+      authority: new etcd.TlsAuthority("etcd", clients, options),
+      bucket: new etcd.BackupBucket(
+        "etcd",
+        { region, tags: spot ? {} : { team: "a" } },
+        spot ? {} : options,
+      ),
+      balancer: new etcd.LoadBalancer("etcd", { vpcId, subnetIds }, options),
     };
-    empty();
-    await succeed({}, { program });
-    const state = await stack.exportState();
-    await succeed(routine, { program });
-    await succeed(routine, { ...preview, program, args: ["--expect-no-changes"] });
-    await refuse(
-      /It would change bucket.protect from true to unset, bucket.tags.team from a to unset\./,
-      { ...routine, spot: true },
-      { ...preview, program, env: { ETCD_CLUSTER_RENEW_ONLY: "1" } },
-    );
-    await refuse(isProtected, {}, destroy);
-    await stack.importState(state);
-    await refuse(/lacks key 2 of this client/, routine, { program });
-  },
-);
+    return new etcd.EtcdNodeGroup("etcd", { ...parts, adminCidrs, artifacts, size: 1 }, options);
+  };
+  empty();
+  await succeed({}, { program });
+  const state = await stack.exportState();
+  await succeed(routine, { program });
+  await succeed(routine, { ...preview, program, args: ["--expect-no-changes"] });
+  await refuse(
+    /It would change bucket.protect from true to unset, bucket.tags.team from a to unset\./,
+    { ...routine, spot: true },
+    { ...preview, program, env: { ETCD_CLUSTER_RENEW_ONLY: "1" } },
+  );
+  await refuse(isProtected, {}, destroy);
+  await stack.importState(state);
+  await refuse(/lacks key 2 of this client/, routine, { program });
+});
 
 test("retainOnDelete keeps the data, and names what stays behind", async () => {
   const options = { resourceOptions: { retainOnDelete: true } };
