@@ -234,7 +234,7 @@ export function catchUpWithKeyRecord(
       inDoubt.push(keySettingsSchema.parse({ ...requested, [path]: at }));
       if (value === at || value === completed) continue;
       const rule = `Pulumi's state is at ${completed}, but the bucket's key record is at ${at}, so the members may be at either step`;
-      const remedy = `set it to ${completed} or ${at}, and let one \`pulumi up\` finish`;
+      const remedy = `set it to ${completed} or ${at}, and let one \`pulumi up\` finish (docs/runbooks/state.md#when-the-key-record-is-out-of-date)`;
       problems.push({ path, value, rule, remedy });
     }
   }

@@ -146,6 +146,25 @@ test("an older state drops no CA that members use again", beforeRelease, async (
   await succeed(at("2"));
 });
 
+test("an older state and an older key record lead on to the last step", beforeRelease, async () => {
+  const at = (certificateAuthorities: string) => ({ certificateAuthorities });
+  const readFields = () => stack.world.resources.get(keyRecord)?.fields ?? assert.fail();
+  await succeed(at("1+2"));
+  const { content } = readFields();
+  readFields()["content"] = "{";
+  await succeed(at("2+1"));
+  const state = await stack.exportState();
+  await succeed(at("2"));
+  readFields()["content"] = content;
+  await stack.importState(state);
+  await refuse(/set it to 2\+1 or 1\+2,/, at("2"));
+  // The agent refuses to trust the dropped CA again; the stand-in has none of its checks.
+  assert.ok((await run(at("2+1"), { failAt: "etcd-m1-converge" })).failed);
+  await stack.importState(state);
+  await succeed(at("2"));
+  assert.equal(readApplied().certificates.authorities, "2");
+});
+
 test("an older state gives up the roots and SSH keys that it lacks", beforeRelease, async () => {
   const newer = { rootAuthorities: "1+2", sshKeyGeneration: 2 };
   await fallBehind(newer);
