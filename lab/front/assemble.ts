@@ -21,6 +21,7 @@ import { S3ReplicationEmulator } from "./replication.ts";
 import { createAlarmStateRules, createMetricStores } from "./rules/alarmStates.ts";
 import { createConsoleOutputRules } from "./rules/console.ts";
 import { statelessApiRules } from "./rules/index.ts";
+import { createObjectApiRules } from "./rules/objects.ts";
 import { createAssumeRoleRules } from "./rules/sts.ts";
 import { createReplicationApiRules } from "./rules/replication.ts";
 import { createTargetGroupRules } from "./rules/targets.ts";
@@ -108,12 +109,14 @@ export function createAwsEmulator(options: AwsEmulatorOptions): AwsEmulator {
       ...createAutoScalingRules(engine),
       ...createAlarmStateRules(getMetricStore),
       ...createTargetGroupRules(),
+      ...createObjectApiRules(),
       ...createConsoleOutputRules(options.readConsoleOutput ?? (() => Promise.resolve(""))),
       ...createReplicationApiRules(replication),
     },
     context: {
       clients,
       account,
+      policies,
       propagation,
       targetHealth: options.targetHealth ?? (() => undefined),
     },

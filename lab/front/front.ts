@@ -160,8 +160,9 @@ export class AwsApiFrontend {
     if (rule.instead !== undefined) return rule.instead(call, context);
     const before = this.replayCreateVolume(call);
     if (before !== undefined) return before;
-    const changed = await rule.before?.(call, context);
-    const ready = decodeChunkedUpload(changed === undefined ? call : { ...call, params: changed });
+    const decoded = decodeChunkedUpload(call);
+    const changed = await rule.before?.(decoded, context);
+    const ready = changed === undefined ? decoded : { ...decoded, params: changed };
     const response = throwOnMotoCrash(call, await moto.forward(ready, changed !== undefined));
     if (response.status === 404 && (operation === "GetObject" || operation === "HeadObject")) {
       await this.hideMissingObject(call);

@@ -11,6 +11,7 @@ import type { IamPolicyCache } from "./iam/policies.ts";
 import { buildKmsPermission, type RequiredPermission } from "./iam/requiredPermissions.ts";
 import { ApiCallParams } from "./params.ts";
 import { createHeaderMiddleware, getBucketRegion, type MotoClients } from "./motoClients.ts";
+import { checkKeyUsable } from "./rules/keyStates.ts";
 import type { ApiFaultInjector } from "./weather.ts";
 
 export interface S3ReplicationRule {
@@ -100,7 +101,7 @@ export class S3ReplicationEmulator {
   }
 
   private async copy(job: ObjectReplicationJob): Promise<void> {
-    const { clients, weather } = this.parts;
+    const { clients, policies, weather } = this.parts;
     const { bucket, region, key, version, to, keyArn } = job;
     await sleep(weather.copyDelayMs(`${key} ${version}`), undefined, { ref: false });
     const original = { Bucket: bucket, Key: key, VersionId: version };
@@ -122,6 +123,10 @@ export class S3ReplicationEmulator {
         if (!(error instanceof Error && /^NoSuch(Key|Version)$/.test(error.name))) throw error;
       });
       return;
+    }
+    if (isEncrypted) {
+      await checkKeyUsable(policies, { service: "s3", region }, found.SSEKMSKeyId);
+      await checkKeyUsable(policies, { service: "s3", region: target }, keyArn);
     }
     const from = [bucket, ...key.split("/")].map(encodeURIComponent).join("/");
     const command = new CopyObjectCommand({

@@ -3,6 +3,7 @@
 import type { EmulatedAccountSettings } from "./account.ts";
 import type { HttpResponse, AwsApiCall } from "./call.ts";
 import { AwsApiError } from "./errors.ts";
+import type { IamPolicyCache } from "./iam/policies.ts";
 import type { IamPropagationTracker } from "./iam/propagation.ts";
 import type { ApiCallParams } from "./params.ts";
 import type { MotoClients } from "./motoClients.ts";
@@ -10,6 +11,7 @@ import type { MotoClients } from "./motoClients.ts";
 export interface ApiRuleContext {
   readonly clients: MotoClients;
   readonly account: EmulatedAccountSettings;
+  readonly policies: IamPolicyCache;
   readonly propagation: IamPropagationTracker;
   /** Returns a target group's health states by "address:port", as the lab's balancers see them. */
   targetHealth(targetGroupArn: string): Readonly<Record<string, string>> | undefined;

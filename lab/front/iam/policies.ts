@@ -1,6 +1,7 @@
 /** Looks up the policies that apply to a call. */
 
-import type { MotoClients } from "../motoClients.ts";
+import type { KeyMetadata } from "@aws-sdk/client-kms";
+import { getBucketRegion, type MotoClients } from "../motoClients.ts";
 import { parseIamPolicy, type ParsedPolicyStatement } from "./evaluate.ts";
 
 /** Reads IAM, bucket and key policies from moto, and caches them until one changes. */
@@ -79,6 +80,20 @@ export class IamPolicyCache {
     });
   }
 
+  getBucketRegion(bucket: string): Promise<string> {
+    return this.cached(`region/${bucket}`, () => getBucketRegion(this.clients, bucket));
+  }
+
+  /** Returns a key's ARN and state; undefined if the region has no such key. */
+  getKeyMetadata(region: string, keyId: string): Promise<KeyMetadata | undefined> {
+    return this.cached(`state/${region}/${keyId}`, async () => {
+      const found = await this.ignoreNotFound(() =>
+        this.clients.kms(region).describeKey({ KeyId: keyId }),
+      );
+      return found?.KeyMetadata;
+    });
+  }
+
   getKeyPolicy(region: string, keyId: string): Promise<ParsedPolicyStatement[]> {
     return this.cached(`key/${keyId}`, async () => {
       const { Policy } = await this.clients
@@ -115,7 +130,9 @@ export class IamPolicyCache {
       return await read();
     } catch (error) {
       const name = error instanceof Error ? error.name : "";
-      if (/^NoSuch|NotFoundError$|^ServerSideEncryptionConfigurationNotFound/.test(name))
+      if (
+        /^NoSuch|NotFound(Error|Exception)$|^ServerSideEncryptionConfigurationNotFound/.test(name)
+      )
         return undefined;
       throw error;
     }

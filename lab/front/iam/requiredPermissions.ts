@@ -212,7 +212,7 @@ function parseTaggingXml(xml: string): (readonly [string, string])[] {
   ]);
 }
 
-function parseDeleteObjectsXml(xml: string): { name: string; versioned: boolean }[] {
+export function parseDeleteObjectsXml(xml: string): { name: string; versioned: boolean }[] {
   return [...xml.matchAll(/<Object>([\s\S]*?)<\/Object>/g)].map(([, inner = ""]) => ({
     name: unescapeXml(/<Key>([\s\S]*?)<\/Key>/.exec(inner)?.[1] ?? ""),
     versioned: inner.includes("<VersionId>"),

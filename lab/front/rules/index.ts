@@ -7,6 +7,7 @@ import { instanceOfferingApiRules } from "./capacity.ts";
 import { stsApiRules } from "./sts.ts";
 import { networkInterfaceApiRules } from "./interfaces.ts";
 import { instanceApiRules } from "./instances.ts";
+import { keyStateApiRules } from "./keyStates.ts";
 import { notFoundApiRules } from "./notFound.ts";
 import { monitoringApiRules } from "./monitoring.ts";
 import { vpcApiRules } from "./network.ts";
@@ -27,6 +28,7 @@ export const statelessApiRules: ApiRulesByOperation = mergeApiRules(
   monitoringApiRules,
   vpcApiRules,
   iamAndKmsApiRules,
+  keyStateApiRules,
   serviceQuotasApiRules,
   ssmS3Route53ApiRules,
   ebsVolumeApiRules,

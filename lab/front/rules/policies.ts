@@ -11,7 +11,7 @@ import {
 } from "../iam/evaluate.ts";
 import type { MotoClients } from "../motoClients.ts";
 import { validationRule, type ApiRuleContext, type ApiRulesByOperation } from "../rule.ts";
-import { checkTagParams, checkParamRange, checkParamPattern } from "./paramChecks.ts";
+import { checkTagParams, checkParamPattern } from "./paramChecks.ts";
 
 /** IAM's limit for all inline policies of a role together, not counting white space. */
 const maxInlinePolicyChars = 10_240;
@@ -215,15 +215,6 @@ export const iamAndKmsApiRules: ApiRulesByOperation = {
       /^alias\/(?!aws\/)[a-zA-Z0-9/_-]{1,250}$/,
       "alias/ and letters, digits, /, _ and -; not alias/aws/",
       "InvalidAliasNameException",
-    );
-  }),
-  "kms:ScheduleKeyDeletion": validationRule(({ params }) => {
-    checkParamRange(
-      "PendingWindowInDays",
-      params.text("PendingWindowInDays"),
-      7,
-      30,
-      "ValidationException",
     );
   }),
   "s3:PutBucketPolicy": validationRule(checkBucketPolicy),

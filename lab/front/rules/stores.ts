@@ -1,21 +1,30 @@
-/** AWS's rules for SSM parameters, S3 buckets and objects, and Route 53 zones and records. */
+/** AWS's rules for SSM parameters, S3 buckets, and Route 53 zones and records. */
 
 import { type VPCRegion } from "@aws-sdk/client-route-53";
+import { z } from "zod";
 import type { AwsApiCall } from "../call.ts";
 import { AwsApiError } from "../errors.ts";
 import type { MotoClients } from "../motoClients.ts";
-import { validationRule, type ApiRulesByOperation } from "../rule.ts";
-import { getRequestHeader } from "../signature.ts";
+import {
+  validationRule,
+  type ApiOperationRule,
+  type ApiRuleContext,
+  type ApiRulesByOperation,
+} from "../rule.ts";
+import { checkKeyUsable } from "./keyStates.ts";
 import { checkParamPattern } from "./paramChecks.ts";
-
-/** S3's limit for one PutObject; larger objects need a multipart upload. */
-const maxPutObjectBytes = 5 * 2 ** 30;
 
 /** Largest value of an SSM parameter in the standard tier. */
 const maxSsmParameterBytes = 4096;
 
-async function checkPutParameter(call: AwsApiCall, clients: MotoClients): Promise<void> {
-  const { params, region } = call;
+const parameterSchema = z.object({ Name: z.string(), Type: z.string() });
+const parametersAnswerSchema = z.object({
+  Parameter: parameterSchema.optional(),
+  Parameters: z.array(parameterSchema).optional(),
+});
+
+async function checkPutParameter(call: AwsApiCall, { policies }: ApiRuleContext): Promise<void> {
+  const { params } = call;
   const name = params.text("Name") ?? "";
   const errorCode = "ValidationException";
   checkParamPattern(
@@ -67,12 +76,24 @@ async function checkPutParameter(call: AwsApiCall, clients: MotoClients): Promis
   if (key === undefined) return;
   if (params.text("Type") !== "SecureString")
     throw new AwsApiError(errorCode, "KeyId is required for SecureString type parameters only.");
-  try {
-    await clients.kms(region).describeKey({ KeyId: key });
-  } catch {
-    throw new AwsApiError("InvalidKeyId", `Invalid keyId ${key}`);
-  }
+  await checkKeyUsable(policies, call, key);
 }
+
+/** SSM needs a parameter's KMS key to decrypt it. */
+const parameterReadRule: ApiOperationRule = {
+  after: async (response, call, { clients, policies }) => {
+    if (call.params.text("WithDecryption") !== "true") return response;
+    const { Parameter, Parameters = Parameter === undefined ? [] : [Parameter] } =
+      parametersAnswerSchema.parse(JSON.parse(response.body.toString()));
+    const secure = Parameters.filter(({ Type }) => Type === "SecureString");
+    if (secure.length === 0) return response;
+    const described = await clients.ssm(call.region).describeParameters({
+      ParameterFilters: [{ Key: "Name", Values: secure.map(({ Name }) => Name) }],
+    });
+    for (const { KeyId } of described.Parameters ?? []) await checkKeyUsable(policies, call, KeyId);
+    return response;
+  },
+};
 
 function checkCreateBucket({ params, request, region }: AwsApiCall): void {
   const name = params.text("Bucket") ?? "";
@@ -183,21 +204,11 @@ async function checkDnsRecordChanges(call: AwsApiCall, clients: MotoClients): Pr
 }
 
 export const ssmS3Route53ApiRules: ApiRulesByOperation = {
-  "ssm:PutParameter": validationRule(checkPutParameter),
+  "ssm:PutParameter": validationRule((call, _clients, context) => checkPutParameter(call, context)),
+  "ssm:GetParameter": parameterReadRule,
+  "ssm:GetParameters": parameterReadRule,
+  "ssm:GetParametersByPath": parameterReadRule,
   "s3:CreateBucket": validationRule(checkCreateBucket),
-  "s3:PutObject": validationRule(({ params, request }) => {
-    if (Buffer.byteLength(params.text("Key") ?? "") > 1024)
-      throw new AwsApiError("KeyTooLongError", "Your key is too long");
-    if (Number(getRequestHeader(request, "content-length") ?? 0) > maxPutObjectBytes) {
-      throw new AwsApiError(
-        "EntityTooLarge",
-        "Your proposed upload exceeds the maximum allowed object size.",
-      );
-    }
-    if ([...new URLSearchParams(getRequestHeader(request, "x-amz-tagging") ?? "")].length > 10) {
-      throw new AwsApiError("BadRequest", "Object tags cannot be greater than 10");
-    }
-  }),
   "route53:CreateHostedZone": validationRule(checkCreateHostedZone),
   "route53:AssociateVPCWithHostedZone": validationRule(checkZoneVpcAssociation),
   "route53:ChangeResourceRecordSets": validationRule(checkDnsRecordChanges),

@@ -61,6 +61,7 @@ const slowLabTests = [
     "front/awsRules",
     "front/instanceRoles",
     "front/metadataService",
+    "front/objectErrors",
     "front/objects",
     "front/outages",
     "front/refusals",
