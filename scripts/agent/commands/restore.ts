@@ -9,7 +9,10 @@ import { logLine } from "../adapters/os/log.ts";
 import type { RollCallAttestation } from "../cluster/memberReports.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
 import { withRollCallOpened } from "../cluster/recordChanges.ts";
-import { explainAmbiguousCopy } from "../decisions/consistency/keysInRollCall.ts";
+import {
+  explainAmbiguousCopy,
+  listNeededReporters,
+} from "../decisions/consistency/keysInRollCall.ts";
 import type { RestoreCandidate } from "../decisions/recovery/restoreSources.ts";
 import { updateClusterRecord, type ActionContext } from "../recovery/context.ts";
 import { listRestoreCandidates, type CopyChoice } from "../recovery/copies.ts";
@@ -135,7 +138,8 @@ export async function beginRestoredGeneration(
   }
   const attestations = answer.attested as readonly RollCallAttestation[];
   if (!acceptDamage) {
-    const reports = await readMemberReports(context.machine.bucket, record);
+    const needed = listNeededReporters(attestations, record);
+    const reports = await readMemberReports(context.machine.bucket, record, needed);
     const reason = explainAmbiguousCopy({ attestations, reports }, record);
     if (reason !== undefined) throw new NonRetryableError(`nothing was restored: ${reason}`);
   }

@@ -47,12 +47,11 @@ import type { AgentFacts, OwnMemberFacts } from "../decisions/facts.ts";
 import { isEtcdRunning } from "../decisions/member/liveFacts.ts";
 import { RecoveryCache } from "../recovery/context.ts";
 import { RollCallObserver, unreadRollCall } from "../recovery/observe.ts";
-import { readOwnReport } from "../recovery/rollCall.ts";
 import { LastGoodRecordKeeper } from "./goodRecord.ts";
 import { EtcdObserver, type EtcdObservation } from "./observeEtcd.ts";
 import { canPeersCommit } from "./peersCanCommit.ts";
 import type { DiskStartContext } from "./startFromDisks.ts";
-import { judgeUncheckedLog, noteUncheckedLog } from "./uncheckedLog.ts";
+import { judgeUncheckedLog, noteUncheckedLog, readReachedIndex } from "./uncheckedLog.ts";
 
 /** How long the cluster record is cached while etcd runs with a quorum. */
 const recordCacheTtlMs = 10_000;
@@ -220,8 +219,9 @@ export class FactGatherer {
     // An ordinary round may start etcd without the bucket too.
     if (!alive && disk.kind === "data" && record.kind !== "present")
       await noteUncheckedLog(await this.#log.facts());
+    const own = { member: config.member, instanceId: await this.#instanceId() };
     const reached = (): Promise<ReachedLogIndex | undefined> =>
-      this.#reached(config.member, record);
+      readReachedIndex(this.#machine.bucket, this.processState, { self: own, disk, record });
     if (
       (record.kind === "present" && (await judgeUncheckedLog(disk, reached))) ||
       (await this.#noteDamage(disk, isCrashLooping, live, reached))
@@ -376,19 +376,6 @@ export class FactGatherer {
       await recordDataDamage(reason);
     }
     return reason !== undefined;
-  }
-
-  /**
-   * The log index that this member last reported. Without a readable cluster record there is none,
-   * but then only the machine that last ran etcd may start it.
-   */
-  async #reached(member: string, record: RecordReadResult): Promise<ReachedLogIndex | undefined> {
-    if (record.kind !== "present") {
-      return undefined;
-    }
-    const { clusterUid } = record.record;
-    return (await readOwnReport(this.#machine.bucket, this.processState, member, clusterUid))
-      ?.reached;
   }
 
   async #examineCrashes(

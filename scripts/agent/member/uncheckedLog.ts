@@ -8,6 +8,8 @@ import { rm } from "node:fs/promises";
 
 import { z } from "zod";
 
+import { isObjectUnreadable } from "../../../components/contract/util/unreadableObject.ts";
+import type { ObjectStore } from "../adapters/aws/objectStore.ts";
 import type { WalFacts } from "../adapters/datadir/wal/log.ts";
 import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
 import { paths } from "../adapters/os/paths.ts";
@@ -15,8 +17,36 @@ import { stopEtcd } from "../adapters/os/systemd.ts";
 import { recordDataDamage } from "../adapters/volume/corruption.ts";
 import { detectStaleVolume, type ReachedLogIndex } from "../cluster/memberReports.ts";
 import type { VolumeContents } from "../cluster/volumeMarker.ts";
+import type { AgentFacts, OwnMemberFacts } from "../decisions/facts.ts";
+import { needsOwnReport } from "../decisions/member/ownReport.ts";
+import type { RecoveryCache } from "../recovery/context.ts";
+import { readOwnReport } from "../recovery/rollCall.ts";
 
 const logEndSchema = z.object({ memberId: z.string().optional(), index: z.coerce.bigint() });
+
+interface ReachedIndexFacts extends Pick<AgentFacts, "disk" | "record"> {
+  readonly self: Pick<OwnMemberFacts, "member" | "instanceId">;
+}
+
+/**
+ * The log index that this member last reported. Without a readable cluster record there is none,
+ * but then only the machine that last ran etcd may start it.
+ */
+export async function readReachedIndex(
+  store: ObjectStore,
+  cache: RecoveryCache,
+  { self: { member, instanceId }, disk, record: view }: ReachedIndexFacts,
+): Promise<ReachedLogIndex | undefined> {
+  if (view.kind !== "present") return undefined;
+  const isNeeded = needsOwnReport(disk, instanceId, view.record);
+  try {
+    return (await readOwnReport(store, cache, member, view.record.clusterUid, isNeeded))?.reached;
+  } catch (error) {
+    if (!isObjectUnreadable(error)) throw error;
+    const message = `only its last report shows whether the volume of ${member} is an older copy, and ${error.message}`;
+    throw new Error(message, { cause: error });
+  }
+}
 
 /** Only the first start counts: after it, an older log may have grown past the reported index. */
 export async function noteUncheckedLog(log: WalFacts | undefined): Promise<void> {

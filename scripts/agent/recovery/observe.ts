@@ -5,6 +5,7 @@ import { readAttestations, readMemberReports } from "../adapters/aws/reportStore
 import type { MemberReport } from "../cluster/memberReports.ts";
 import type { ClusterRecord, RecordReadResult } from "../cluster/record.ts";
 import type { VolumeContents } from "../cluster/volumeMarker.ts";
+import { listNeededReporters } from "../decisions/consistency/keysInRollCall.ts";
 import type {
   BackupCandidate,
   LiveEtcdFacts,
@@ -88,15 +89,18 @@ export class RollCallObserver {
       if (attestations.length < record.roster.length) {
         return { ...emptyRollCall, attestations };
       }
-      const reports = await readMemberReports(this.#store, record);
+      const needed = listNeededReporters(attestations, record);
+      const reports = await readMemberReports(this.#store, record, needed);
       return { ...emptyRollCall, reports, attestations, backups: await this.#listBackups(record) };
     }
     if (quorum) {
       return { ...emptyRollCall, reports: await this.#ownReport(member, record) };
     }
+    // None of these is needed. A member whose report is unreadable counts as silent until it has
+    // replaced it, and the last roll call's attestations only spare the members another one.
     const [reports, previous] = await Promise.all([
-      readMemberReports(this.#store, record),
-      readAttestations(this.#store, record, record.epoch - 1),
+      readMemberReports(this.#store, record, []),
+      readAttestations(this.#store, record, record.epoch - 1, []),
     ]);
     return { ...emptyRollCall, reports, previous };
   }

@@ -4,6 +4,7 @@
 
 import { existsSync } from "node:fs";
 
+import { isObjectUnreadable } from "../../../components/contract/util/unreadableObject.ts";
 import type { ObjectStore } from "../adapters/aws/objectStore.ts";
 import { putMemberReport, readMemberReport } from "../adapters/aws/reportStore.ts";
 import { hashKeys, readRevisionRange } from "../adapters/datadir/keyHashes.ts";
@@ -143,15 +144,21 @@ export async function restoreLastGoodRecord(
 
 /**
  * Returns this member's last report. It is read once and cached, because no other member writes it.
+ * An unreadable one is an error if it is needed. Otherwise it counts as absent, but is not cached.
  */
 export async function readOwnReport(
   store: ObjectStore,
   processState: RecoveryCache,
   member: string,
   clusterUid: string,
+  isNeeded = false,
 ): Promise<MemberReport | undefined> {
-  if (processState.report === undefined) {
-    processState.report = (await readMemberReport(store, member, clusterUid)) ?? null;
+  try {
+    if (processState.report === undefined) {
+      processState.report = (await readMemberReport(store, member, clusterUid)) ?? null;
+    }
+  } catch (error) {
+    if (isNeeded || !isObjectUnreadable(error)) throw error;
   }
   return processState.report ?? undefined;
 }

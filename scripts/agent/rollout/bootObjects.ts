@@ -7,11 +7,15 @@ import {
 } from "../../../components/contract/limits/launchBlockers.ts";
 import { bucketKeys, followWantedPointer } from "../../../components/contract/names/storage.ts";
 import { NonRetryableError } from "../../../components/contract/util/retry.ts";
+import { isKeyUnusable } from "../../../components/contract/util/unreadableObject.ts";
 import type { DesiredState, Machine } from "../adapters/machine/desiredState.ts";
 import { readFileIfExists } from "../adapters/os/files.ts";
 import { paths } from "../adapters/os/paths.ts";
 
-/** Throws if one of them is missing or archived. A lookup that fails blocks nothing. */
+/**
+ * Throws if one of them is missing, archived, or under a KMS key that cannot be used. A lookup that
+ * fails otherwise blocks nothing.
+ */
 export async function requireBootObjects(
   machine: Machine,
   { config, sha256 }: DesiredState,
@@ -24,18 +28,21 @@ export async function requireBootObjects(
     bucketKeys.config(member, sha256),
     ...Object.values(config.artifacts).map((each) => bucketKeys.artifact(each.sha256)),
   ];
-  const unreadable = await Promise.all(
-    keys.map(async (key): Promise<UnreadableObject[]> => {
-      const state = await bucket.probe(key).catch(() => undefined);
-      return state === undefined || state === "readable" ? [] : [{ key, state }];
-    }),
+  const answers = await Promise.all(
+    keys.map((key) => bucket.probe(key).catch((error: unknown) => error)),
   );
-  const blockers = listBootObjectBlockers(config.bucket, unreadable.flat(), (...words) =>
+  const unreadable = keys.flatMap((key, place): UnreadableObject[] => {
+    const state = answers[place];
+    return state === "missing" || state === "archived" ? [{ key, state }] : [];
+  });
+  const blockers = listBootObjectBlockers(config.bucket, unreadable, (...words) =>
     ["aws", ...words, "--region", config.region].join(" "),
   );
-  if (blockers.length === 0) return;
+  const reason =
+    blockers.length > 0 ? formatLaunchBlockers(blockers) : answers.find(isKeyUnusable)?.message;
+  if (reason === undefined) return;
   throw new NonRetryableError(
-    `${member} keeps its machine, because no other could launch: ${formatLaunchBlockers(blockers)}`,
+    `${member} keeps its machine, because no other could launch: ${reason}`,
   );
 }
 

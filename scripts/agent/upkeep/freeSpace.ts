@@ -8,6 +8,7 @@ import { readdir, statfs } from "node:fs/promises";
 import { z } from "zod";
 
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
+import { replaceOwnObject } from "../adapters/aws/reportStore.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
@@ -44,10 +45,8 @@ export class FreeSpaceReporter {
     try {
       const spareBytes = await measureSpareBytes();
       if (spareBytes >= dbBytes) return;
-      const key = bucketKeys.freeSpace(member);
-      const before = await bucket.get(key);
       const text = `${JSON.stringify({ spareBytes, at: Date.now() })}\n`;
-      await bucket.put(key, text, before ? { ifMatch: before.etag } : { ifNoneMatch: "*" });
+      await replaceOwnObject(bucket, bucketKeys.freeSpace(member), text);
     } catch (error) {
       logLine(`cannot report the volume's free space: ${describeError(error)}`);
     } finally {

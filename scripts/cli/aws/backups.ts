@@ -10,7 +10,7 @@ import {
   type _Object,
 } from "@aws-sdk/client-s3";
 import { z } from "zod";
-import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
+import { describeFailedRead } from "../../../components/contract/util/unreadableObject.ts";
 import { memberNamePattern } from "../../../components/contract/names/memberName.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { parseSanitizedJson } from "../terminal/untrustedText.ts";
@@ -58,9 +58,7 @@ export async function readJsonObject<T>(
 ): Promise<T | undefined> {
   const get = new GetObjectCommand({ Bucket: bucket, Key: key, VersionId: versionId });
   const { Body, ContentLength = 0 } = await client.send(get).catch((error: unknown) => {
-    throw new Error(`s3://${bucket}/${key} cannot be read: ${errorMessage(error)}`, {
-      cause: error,
-    });
+    throw new Error(describeFailedRead(bucket, key, error), { cause: error });
   });
   const text = ContentLength > maxJsonObjectBytes ? "" : await Body?.transformToString();
   try {

@@ -88,10 +88,14 @@ export async function readClusterEvents(
             return undefined;
           })
         : undefined;
+    const failures = new Map<string, string>();
     const readVersions = async (key: string): Promise<(ClusterEvent[] | undefined)[]> =>
       Promise.all(
         (versions?.get(key) ?? [undefined]).map(async (id) =>
-          readJsonObject(client, bucket, key, eventBatchSchema, id).catch(() => undefined),
+          readJsonObject(client, bucket, key, eventBatchSchema, id).catch((error: unknown) => {
+            failures.set(key, errorMessage(error));
+            return undefined;
+          }),
         ),
       );
     for (let at = 0; at < keys.length; at += eventReadLimits.atOnce) {
@@ -99,7 +103,8 @@ export async function readClusterEvents(
       for (const [place, batches] of (await Promise.all(some.map(readVersions))).entries()) {
         const key = some[place] ?? "";
         const { original, isOverwritten } = chooseOriginalEvents(batches);
-        if (batches.includes(undefined)) problems.push(`${key} cannot be read`);
+        if (batches.includes(undefined))
+          problems.push(failures.get(key) ?? `${key} cannot be read`);
         else if (isOverwritten) problems.push(`${key} was overwritten; the original is shown`);
         events.push(
           ...(original ?? [])

@@ -17,6 +17,7 @@ import { UsageError } from "../terminal/errors.ts";
 import { exitCodes, printResult, printJson, printProgress } from "../terminal/output.ts";
 import { progressReporter } from "../terminal/progress.ts";
 import { copyObjectParts } from "../../../components/contract/util/objectParts.ts";
+import { nameUnreadableObject } from "../../../components/contract/util/unreadableObject.ts";
 
 export interface BackupDownloadOptions {
   readonly output?: string | undefined;
@@ -37,7 +38,9 @@ export async function saveVerifiedBackup(
   try {
     await pipeline(
       copyObjectParts((range) =>
-        client.send(new GetObjectCommand({ Bucket: bucket, Key: key, ...range })),
+        client
+          .send(new GetObjectCommand({ Bucket: bucket, Key: key, ...range }))
+          .catch(nameUnreadableObject(bucket, key)),
       ),
       createWriteStream(partial, { flags: "wx", mode: 0o600, flush: true }),
     );

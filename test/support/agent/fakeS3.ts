@@ -14,6 +14,18 @@ import { provideClients } from "./agentClients.ts";
 
 const metadataPrefix = "x-amz-meta-";
 
+export const fakeKeyArn =
+  "arn:aws:kms:eu-central-1:123456789012:key/0b1f6c1e-52d4-4c0a-9d3e-7a8b9c0d1e2f";
+
+/** S3's code and message, with status 400, for each state in which a KMS key cannot be used. */
+const errorsByKeyState = {
+  Disabled: ["KMS.DisabledException", `${fakeKeyArn} is disabled.`],
+  PendingDeletion: ["KMS.KMSInvalidStateException", `${fakeKeyArn} is pending deletion.`],
+  Deleted: ["KMS.NotFoundException", `Key '${fakeKeyArn}' does not exist`],
+} as const;
+
+const archivedMessage = "The operation is not valid for the object's storage class";
+
 /** Objects by their places. */
 interface Series {
   readonly length: number;
@@ -57,6 +69,12 @@ export class FakeS3 {
   readonly hidden = new Set<string>();
   /** Keys in an archive storage class. */
   readonly archived = new Set<string>();
+  /** Keys that a policy forbids to read. */
+  readonly denied = new Set<string>();
+  /** The state of the bucket's KMS key. Listings, tags and HEAD requests do not need the key. */
+  keyState: keyof typeof errorsByKeyState | "Enabled" = "Enabled";
+  /** Keys of objects that were stored under an earlier KMS key, which is deleted. */
+  readonly underDeletedKey = new Set<string>();
   /** More objects than fit into memory, made on demand, in the order of their keys. */
   series: Series = { length: 0, at: () => ["", Buffer.of()] };
   /** Number of requests so far. */
@@ -125,11 +143,14 @@ export class FakeS3 {
     const key = decodeURIComponent(url.pathname.split("/").slice(2).join("/"));
     const body = await buffer(request);
     if (this.storeTakes > 0) await sleep(this.storeTakes);
+    const keyError = this.#findKeyError(key, request, url.searchParams);
     if (this.storeIsDown || this.refusals > 0) {
       this.refusals -= 1;
       sendS3Error(response, 503, "ServiceUnavailable");
     } else if (this.refuse(key)) {
       sendS3Error(response, 503, "SlowDown");
+    } else if (keyError !== undefined) {
+      sendS3Error(response, 400, ...keyError);
     } else if (url.searchParams.has("uploads") || url.searchParams.has("uploadId")) {
       this.#putInParts(key, body, url.searchParams, request, response);
     } else if (request.method === "PUT" && url.searchParams.has("tagging")) {
@@ -139,11 +160,25 @@ export class FakeS3 {
     } else if (key === "") {
       this.#list(url, response);
     } else if (request.method === "GET" && this.archived.has(key)) {
-      sendS3Error(response, 403, "InvalidObjectState");
+      sendS3Error(response, 403, "InvalidObjectState", archivedMessage);
+    } else if (this.denied.has(key)) {
+      sendS3Error(response, 403, "AccessDenied", "Access Denied");
     } else {
       if (request.method === "GET" && parseRange(request).start === 0) this.asked?.(key);
       this.#get(key, request, response);
     }
+  }
+
+  #findKeyError(
+    key: string,
+    { method }: IncomingMessage,
+    query: URLSearchParams,
+  ): readonly [code: string, message: string] | undefined {
+    const isRead = method === "GET" && this.objects.has(key);
+    if (isRead && this.underDeletedKey.has(key)) return errorsByKeyState.Deleted;
+    const isWrite = (method === "PUT" || method === "POST") && !query.has("tagging");
+    if (this.keyState === "Enabled" || !(isRead || isWrite)) return undefined;
+    return errorsByKeyState[this.keyState];
   }
 
   #put(
@@ -167,6 +202,8 @@ export class FakeS3 {
       return;
     }
     this.objects.set(key, body);
+    this.archived.delete(key);
+    this.underDeletedKey.delete(key);
     const metadata = Object.entries(headers)
       .filter(([name]) => name.startsWith(metadataPrefix))
       .map(([name, value]) => [name.slice(metadataPrefix.length), String(value)] as const);
@@ -260,9 +297,12 @@ export class FakeS3 {
     ]
       .filter(([key]) => key.startsWith(prefix) && key > after)
       .sort(([a], [b]) => (a < b ? -1 : 1));
-    const contents = found
-      .slice(0, most)
-      .map(([key, { length }]) => `<Contents><Key>${key}</Key><Size>${length}</Size></Contents>`);
+    const contents = found.slice(0, most).map(([key, { length }]) => {
+      // Hashing the objects of a long listing would slow down the tests.
+      const body = most === 1 ? this.objects.get(key) : undefined;
+      const etag = body === undefined ? "" : `<ETag>${computeEtag(body)}</ETag>`;
+      return `<Contents><Key>${key}</Key><Size>${length}</Size>${etag}</Contents>`;
+    });
     const more =
       found.length > most
         ? `<IsTruncated>true</IsTruncated><NextContinuationToken>${found[most - 1]?.[0] ?? ""}</NextContinuationToken>`
@@ -307,9 +347,9 @@ function answerRange(request: IncomingMessage, response: ServerResponse, size: n
   return { start, end };
 }
 
-function sendS3Error(response: ServerResponse, status: number, code: string): void {
+function sendS3Error(response: ServerResponse, status: number, code: string, message = code): void {
   response.statusCode = status;
   response
     .setHeader("Content-Type", "application/xml")
-    .end(`<?xml version="1.0"?><Error><Code>${code}</Code><Message>${code}</Message></Error>`);
+    .end(`<?xml version="1.0"?><Error><Code>${code}</Code><Message>${message}</Message></Error>`);
 }

@@ -21,6 +21,12 @@ export class FakeStore implements ObjectStore {
     return last === "deleted" ? undefined : last;
   }
 
+  async findEtag(key: string): Promise<string | undefined> {
+    await this.before?.("list");
+    const last = this.#versions.get(key)?.at(-1);
+    return last === "deleted" ? undefined : last?.etag;
+  }
+
   async everExisted(key: string): Promise<boolean> {
     await this.before?.("list");
     return this.#versions.has(key);

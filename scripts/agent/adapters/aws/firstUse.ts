@@ -13,7 +13,7 @@ export async function recordVolumeFirstUse(
   volumeId: string,
 ): Promise<void> {
   const key = bucketKeys.firstUse(member, volumeId);
-  if ((await store.get(key)) !== undefined) return;
+  if ((await store.findEtag(key)) !== undefined) return;
   await store.put(key, `${new Date().toISOString()}\n`, { ifNoneMatch: "*" });
 }
 

@@ -1,5 +1,7 @@
 /** Lists the objects under a prefix, page by page. */
 
+import type { _Object } from "@aws-sdk/client-s3";
+
 import type { AwsClients } from "./clients.ts";
 
 export interface ListedObject {
@@ -68,4 +70,33 @@ export async function listObjects(
     }
   }
   return { objects, isTruncated: true, hasMore: true };
+}
+
+interface ObjectLocation {
+  readonly Bucket: string;
+  readonly Key: string;
+}
+
+/** One request is enough: longer keys with the same prefix sort after the exact key. */
+export async function findListedObject(
+  clients: AwsClients,
+  { Bucket, Key: Prefix }: ObjectLocation,
+): Promise<_Object | undefined> {
+  const { ListObjectsV2Command } = await import("./sdk/s3.ts");
+  const s3 = await clients.s3();
+  const list = await s3.send(new ListObjectsV2Command({ Bucket, Prefix, MaxKeys: 1 }));
+  return list.Contents?.find(({ Key }) => Key === Prefix);
+}
+
+/** Whether a key has any version or delete marker. */
+export async function hasAnyVersion(
+  clients: AwsClients,
+  { Bucket, Key: Prefix }: ObjectLocation,
+): Promise<boolean> {
+  const { ListObjectVersionsCommand } = await import("./sdk/s3.ts");
+  const s3 = await clients.s3();
+  const list = await s3.send(new ListObjectVersionsCommand({ Bucket, Prefix, MaxKeys: 100 }));
+  return [...(list.Versions ?? []), ...(list.DeleteMarkers ?? [])].some(
+    ({ Key }) => Key === Prefix,
+  );
 }

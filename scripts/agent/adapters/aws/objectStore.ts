@@ -1,11 +1,15 @@
 /** The object store as the cluster record needs it, so that tests can replace S3. */
 
+import { getHttpStatus } from "../../../../components/contract/util/httpStatus.ts";
+
 export type PutCondition = { readonly ifNoneMatch: "*" } | { readonly ifMatch: string };
 
 /** The operations that the cluster record needs. Unexpected answers are thrown. */
 export interface ObjectStore {
   /** Content and ETag, or undefined if there is no such object now. */
   get(key: string): Promise<{ text: string; etag: string } | undefined>;
+  /** The ETag from a listing, which also shows objects that cannot be read. */
+  findEtag(key: string): Promise<string | undefined>;
   /** Whether any version or delete marker of the key exists. */
   everExisted(key: string): Promise<boolean>;
   /** Puts if the condition holds; "refused" when it does not. */
@@ -24,4 +28,9 @@ export class BadObjectError extends Error {
     super(message, options);
     this.etag = etag;
   }
+}
+
+/** The role may list, so S3 answers 404 and not 403 for a missing object. */
+export function isNoSuchKey(error: unknown): boolean {
+  return getHttpStatus(error) === 404 && error instanceof Error && error.name === "NoSuchKey";
 }

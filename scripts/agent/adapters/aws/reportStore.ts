@@ -6,6 +6,7 @@
 import type { z } from "zod";
 
 import { toCanonicalJson } from "../../../../components/contract/util/canonicalJson.ts";
+import { isObjectUnreadable } from "../../../../components/contract/util/unreadableObject.ts";
 import { bucketKeys } from "../../../../components/contract/names/storage.ts";
 import {
   attestationSchema,
@@ -14,7 +15,7 @@ import {
   type MemberReport,
 } from "../../cluster/memberReports.ts";
 import type { ClusterRecord } from "../../cluster/record.ts";
-import { logLine } from "../os/log.ts";
+import { describeError, logLine } from "../os/log.ts";
 import { BadObjectError, type ObjectStore, type PutCondition } from "./objectStore.ts";
 
 /** The member, cluster and epoch that a report claims to be about; they must match its S3 key. */
@@ -57,13 +58,18 @@ async function readMemberDocument<T extends ReportIdentity>(
     : unusable(`its ${other} is ${String(value[other])}, not ${String(expected[other])}`);
 }
 
-/** The last report of each member of the roster that has made one. */
+/**
+ * The last report of each member of the roster that has made one.
+ *
+ * @param needed the members whose unreadable report is an error, by default all; others are left out
+ */
 export async function readMemberReports(
   store: ObjectStore,
   record: ClusterRecord,
+  needed?: readonly string[],
 ): Promise<MemberReport[]> {
   const { clusterUid } = record;
-  return readFromAllMembers(record, async (member) =>
+  return readFromAllMembers(record, needed, async (member) =>
     readMemberDocument(store, bucketKeys.report(member), memberReportSchema, {
       member,
       clusterUid,
@@ -71,14 +77,19 @@ export async function readMemberReports(
   );
 }
 
-/** The attestations of members of the roster in an epoch. */
+/**
+ * The attestations of members of the roster in an epoch.
+ *
+ * @param needed as for `readMemberReports`
+ */
 export async function readAttestations(
   store: ObjectStore,
   record: ClusterRecord,
   epoch: number,
+  needed?: readonly string[],
 ): Promise<RollCallAttestation[]> {
   const { clusterUid } = record;
-  return readFromAllMembers(record, async (member) =>
+  return readFromAllMembers(record, needed, async (member) =>
     readMemberDocument(store, bucketKeys.attestation(epoch, member), attestationSchema, {
       member,
       clusterUid,
@@ -87,8 +98,12 @@ export async function readAttestations(
   );
 }
 
+/** Without a quorum, an unreadable object is asked for twice a second, but logged only once. */
+const loggedFailures = new Set<string>();
+
 async function readFromAllMembers<T extends ReportIdentity>(
   record: ClusterRecord,
+  needed: readonly string[] | undefined,
   readOne: (member: string) => ReturnType<typeof readMemberDocument<T>>,
 ): Promise<T[]> {
   const found = await Promise.all(
@@ -99,7 +114,11 @@ async function readFromAllMembers<T extends ReportIdentity>(
           logLine(`${name} is ignored: ${error.message}`);
           return "nothing";
         }
-        throw error;
+        if (!isObjectUnreadable(error) || (needed?.includes(name) ?? true)) throw error;
+        const line = `going on without an object of ${name}: ${describeError(error)}`;
+        if (!loggedFailures.has(line)) logLine(line);
+        loggedFailures.add(line);
+        return "nothing";
       }),
     ),
   );
@@ -120,14 +139,33 @@ export async function readMemberReport(
 
 /** Replaces this member's report; no other member writes it. */
 export async function putMemberReport(store: ObjectStore, report: MemberReport): Promise<void> {
-  const key = bucketKeys.report(report.member);
-  const before = await readMemberDocument(store, key, memberReportSchema, {});
-  const condition: PutCondition =
-    before === "nothing" ? { ifNoneMatch: "*" } : { ifMatch: before.etag };
   const text = `${toCanonicalJson(memberReportSchema.parse(report))}\n`;
+  await replaceOwnObject(store, bucketKeys.report(report.member), text);
+}
+
+/**
+ * Replaces an object that only this member writes, even an unreadable one. The bucket's policy
+ * demands a condition for every put under control/.
+ */
+export async function replaceOwnObject(
+  store: ObjectStore,
+  key: string,
+  text: string,
+): Promise<void> {
+  let etag: string | undefined;
+  let wasUnreadable = false;
+  try {
+    etag = (await store.get(key))?.etag;
+  } catch (error) {
+    if (!isObjectUnreadable(error)) throw error;
+    [etag, wasUnreadable] = [await store.findEtag(key), true];
+  }
+  const condition: PutCondition = etag === undefined ? { ifNoneMatch: "*" } : { ifMatch: etag };
   if ((await store.put(key, text, condition)) === "refused") {
     throw new Error(`${key} changed while it was being replaced`);
   }
+  // A denial outlasts the put. Without this error, the member would write again and again.
+  if (wasUnreadable) await store.get(key);
 }
 
 /** Writes an attestation. It is created once per epoch and never replaced. */

@@ -3,12 +3,27 @@
 import { open, rename, rm, stat } from "node:fs/promises";
 import { Readable } from "node:stream";
 
-import type { GetObjectCommandOutput, PutObjectCommandInput } from "@aws-sdk/client-s3";
+import type {
+  GetObjectCommandOutput,
+  HeadObjectCommandOutput,
+  PutObjectCommandInput,
+} from "@aws-sdk/client-s3";
 
 import { withRetries } from "../../../../components/contract/util/retry.ts";
+import {
+  nameFailedHead,
+  nameUnreadableObject,
+} from "../../../../components/contract/util/unreadableObject.ts";
 import { declarePayloadHash, type AwsClients } from "./clients.ts";
-import { listObjects, maxListedKeys, type ObjectKeyRange, type ObjectListing } from "./listing.ts";
-import { BadObjectError, type ObjectStore, type PutCondition } from "./objectStore.ts";
+import {
+  findListedObject,
+  hasAnyVersion,
+  listObjects,
+  maxListedKeys,
+  type ObjectKeyRange,
+  type ObjectListing,
+} from "./listing.ts";
+import { BadObjectError, isNoSuchKey, type ObjectStore, type PutCondition } from "./objectStore.ts";
 import { getHttpStatus } from "../../../../components/contract/util/httpStatus.ts";
 import {
   defaultPartBytes,
@@ -94,19 +109,20 @@ export class Bucket implements ObjectStore {
     return found;
   }
 
-  /** One request is enough: longer keys with the same prefix sort after the exact key. */
   async #isListed(key: string): Promise<boolean> {
-    const { ListObjectsV2Command } = await import("./sdk/s3.ts");
-    const s3 = await this.#clients.s3();
-    const { Bucket, Key: Prefix } = this.#named(key);
-    const list = await s3.send(new ListObjectsV2Command({ Bucket, Prefix, MaxKeys: 1 }));
-    return list.Contents?.[0]?.Key === Prefix;
+    return (await findListedObject(this.#clients, this.#named(key))) !== undefined;
+  }
+
+  async findEtag(key: string): Promise<string | undefined> {
+    return (await findListedObject(this.#clients, this.#named(key)))?.ETag;
   }
 
   async #object(key: string, range: ObjectRange = {}): Promise<GetObjectCommandOutput> {
     const { GetObjectCommand } = await import("./sdk/s3.ts");
     const s3 = await this.#clients.s3();
-    return this.#found(key, () => s3.send(new GetObjectCommand({ ...this.#named(key), ...range })));
+    const input = { ...this.#named(key), ...range };
+    const nameObject = nameUnreadableObject(input.Bucket, input.Key);
+    return this.#found(key, () => s3.send(new GetObjectCommand(input)).catch(nameObject));
   }
 
   async get(key: string): Promise<{ text: string; etag: string } | undefined> {
@@ -143,13 +159,7 @@ export class Bucket implements ObjectStore {
   }
 
   async everExisted(key: string): Promise<boolean> {
-    const { ListObjectVersionsCommand } = await import("./sdk/s3.ts");
-    const s3 = await this.#clients.s3();
-    const { Bucket, Key: Prefix } = this.#named(key);
-    const list = await s3.send(new ListObjectVersionsCommand({ Bucket, Prefix, MaxKeys: 100 }));
-    return [...(list.Versions ?? []), ...(list.DeleteMarkers ?? [])].some(
-      ({ Key }) => Key === Prefix,
-    );
+    return hasAnyVersion(this.#clients, this.#named(key));
   }
 
   async put(key: string, text: string, condition: PutCondition): Promise<"done" | "refused"> {
@@ -320,21 +330,24 @@ export class Bucket implements ObjectStore {
     return readAndHashObject(key, get, { ...this.#sizes, maxBytes }, onProgress, write);
   }
 
+  async #sendHead(key: string): Promise<HeadObjectCommandOutput> {
+    const { HeadObjectCommand } = await import("./sdk/s3.ts");
+    const s3 = await this.#clients.s3();
+    const nameObject = nameFailedHead(this.#name, this.#folder + key);
+    return s3.send(new HeadObjectCommand(this.#named(key))).catch(nameObject);
+  }
+
   /** An object's size and metadata. */
   async head(
     key: string,
   ): Promise<{ readonly bytes: number; readonly metadata: Readonly<Record<string, string>> }> {
-    const { HeadObjectCommand } = await import("./sdk/s3.ts");
-    const s3 = await this.#clients.s3();
-    const head = await this.#found(key, () => s3.send(new HeadObjectCommand(this.#named(key))));
+    const head = await this.#found(key, () => this.#sendHead(key));
     return { bytes: head.ContentLength ?? 0, metadata: head.Metadata ?? {} };
   }
 
   /** Whether S3 has finished replicating an object to every destination. */
   async isReplicated(key: string): Promise<boolean> {
-    const { HeadObjectCommand } = await import("./sdk/s3.ts");
-    const s3 = await this.#clients.s3();
-    const { ReplicationStatus = "" } = await s3.send(new HeadObjectCommand(this.#named(key)));
+    const { ReplicationStatus = "" } = await this.#sendHead(key);
     // S3's API has both spellings.
     return ["COMPLETED", "COMPLETE"].includes(ReplicationStatus);
   }
@@ -384,9 +397,4 @@ export class Bucket implements ObjectStore {
       });
     }
   }
-}
-
-/** The role may list, so S3 answers 404 and not 403 for a missing object. */
-function isNoSuchKey(error: unknown): boolean {
-  return getHttpStatus(error) === 404 && error instanceof Error && error.name === "NoSuchKey";
 }

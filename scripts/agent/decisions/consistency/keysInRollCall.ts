@@ -34,6 +34,18 @@ function selectIntactReports(
   );
 }
 
+/**
+ * The members without whose report a roll call must not go on, because it may say that their keys
+ * differ. A lone intact copy is compared with nothing.
+ */
+export function listNeededReporters(
+  attestations: readonly RollCallAttestation[],
+  { generation }: ClusterRecord,
+): string[] {
+  const intact = attestations.filter(({ data }) => isCopyIntact(data, generation));
+  return intact.length < 2 ? [] : intact.map(({ member }) => member);
+}
+
 /** A member whose files are intact reports damage only when it is stopped for a mismatch. */
 function findMismatchReport(
   reports: readonly MemberReport[],

@@ -1,7 +1,7 @@
 /** Tests that the agent keeps a serving machine if the next one could not read its boot objects. */
 
 import { convergeMember, type ConvergeMode } from "../../../../scripts/agent/rollout/converge.ts";
-import { FakeS3 } from "../../../support/agent/fakeS3.ts";
+import { fakeKeyArn, FakeS3 } from "../../../support/agent/fakeS3.ts";
 import { config } from "../config.ts";
 
 const mockWorld = { config: config(), service: "", drift: undefined as string | undefined };
@@ -52,6 +52,7 @@ beforeEach(() => {
   Object.assign(mockWorld, { service: "active", drift: "another image" });
   s3.archived.clear();
   s3.storeIsDown = false;
+  s3.keyState = "Enabled";
   for (const { sha256 } of Object.values(artifacts)) s3.put(`artifacts/${sha256}`, "archive");
   for (const key of [approved, wanted, "config/m1/old.json", "config/m1/new.json"])
     s3.put(key, "old\n");
@@ -91,6 +92,13 @@ it.each([artifact, approved])("keeps the machine if %s is archived", async (key)
   s3.archived.add(key);
   expect(await attemptUpdate("replace")).toBe(
     `${kept} S3 has archived ${key}, which it boots from. Remedy: run \`aws s3 rm s3://${bucket}/${key} --region ${region}\`, then \`pulumi up --refresh\``,
+  );
+});
+
+it("keeps the machine while the bucket's KMS key is disabled", async () => {
+  s3.keyState = "Disabled";
+  expect(await attemptUpdate("converge")).toBe(
+    `${kept} s3://bucket/config/m1/new.json cannot be read: KMS.DisabledException: ${fakeKeyArn} is disabled. Remedy: run \`aws kms enable-key\` for that key`,
   );
 });
 

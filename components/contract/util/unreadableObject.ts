@@ -1,0 +1,74 @@
+/** Recognises and describes an object that S3 has but does not hand out. */
+
+import { STATUS_CODES } from "node:http";
+
+import { errorMessage } from "./errorMessage.ts";
+import { getHttpStatus } from "./httpStatus.ts";
+
+const remediesByS3Code = new Map([
+  [
+    "InvalidObjectState",
+    "run `aws s3api restore-object` for it, which may take hours, and exempt the bucket from the rule that archives objects",
+  ],
+  ["KMS.DisabledException", "run `aws kms enable-key` for that key"],
+  [
+    "KMS.KMSInvalidStateException",
+    "if that key is pending deletion, run `aws kms cancel-key-deletion`, then `aws kms enable-key`",
+  ],
+  [
+    "KMS.NotFoundException",
+    "if that key is deleted, use a copy of the bucket in another region or account",
+  ],
+]);
+
+/** Whether S3 has passed on that KMS cannot use a key. */
+export function isKeyUnusable(error: unknown): error is Error {
+  return (
+    error instanceof Error &&
+    error.name.startsWith("KMS.") &&
+    error.name !== "KMS.ThrottlingException"
+  );
+}
+
+/**
+ * Whether a read has failed because the object is archived, denied, or under a key that cannot be
+ * used. Such an object is neither absent nor damaged, and only a person can make it readable.
+ */
+export function isObjectUnreadable(error: unknown): error is Error {
+  return (
+    isKeyUnusable(error) ||
+    (error instanceof Error && ["InvalidObjectState", "AccessDenied"].includes(error.name))
+  );
+}
+
+/** Names the object of a failed read, which S3's message does not, and adds a known remedy. */
+export function describeFailedRead(bucket: string, key: string, error: unknown): string {
+  const failure = `s3://${bucket}/${key} cannot be read`;
+  if (!isObjectUnreadable(error)) return `${failure}: ${errorMessage(error)}`;
+  const answer = `${failure}: ${error.name}: ${error.message}`;
+  const remedy = remediesByS3Code.get(error.name);
+  return remedy === undefined ? answer : `${answer.replace(/\.?$/, ".")} Remedy: ${remedy}`;
+}
+
+/** Returns a handler that names an unreadable object in its error, which keeps code and status. */
+export function nameUnreadableObject(bucket: string, key: string): (error: unknown) => never {
+  return (error) => {
+    if (isObjectUnreadable(error)) error.message = describeFailedRead(bucket, key, error);
+    throw error;
+  };
+}
+
+/**
+ * Returns a handler that puts object and status into the error of a HEAD request. The answer has no
+ * body, so the SDK's message is always "UnknownError".
+ */
+export function nameFailedHead(bucket: string, key = ""): (error: unknown) => never {
+  return (error) => {
+    const status = getHttpStatus(error);
+    if (error instanceof Error && status !== undefined) {
+      const answer = [status, STATUS_CODES[status] ?? []].flat().join(" ");
+      error.message = `s3://${bucket}/${key}: S3 answered a HEAD request with status ${answer}`;
+    }
+    throw error;
+  };
+}
