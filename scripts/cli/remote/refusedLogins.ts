@@ -5,6 +5,13 @@
 
 import type { ChildProcess } from "node:child_process";
 import type { ClusterStackOutputs } from "../stack/outputs.ts";
+import { sanitizeToOneLine } from "../terminal/untrustedText.ts";
+import {
+  explainStartFailure,
+  findSshCause,
+  listUnreadableKeyLines,
+  type SshOutcome,
+} from "./sshErrors.ts";
 import { bastionHostAlias } from "./sshFiles.ts";
 
 /**
@@ -18,17 +25,29 @@ function isKeyRefusal(stderr: string): boolean {
   return /Permission denied \([\w,@.-]+\)\.|: Too many authentication failures/.test(stderr);
 }
 
-function explainRefusedKey({ operator }: ClusterStackOutputs): string {
-  if (operator === undefined)
-    return "the stack's SSH key was refused: if `sshKeyGeneration` has changed, finish `pulumi up`";
-  return `your SSH key was refused: if it has a passphrase, unlock it with \`ssh-add\`; otherwise give --ssh-key the key that \`operators\` has for ${operator.name}`;
+function explainRefusedKey({ operator }: ClusterStackOutputs, stderr: string): string {
+  const hasUnreadableKey = listUnreadableKeyLines(stderr).length > 0;
+  const unreadable =
+    "ssh cannot read a key on this machine: it must be a private key, with mode 0600, Unix line ends and a last newline";
+  if (operator === undefined) {
+    return hasUnreadableKey
+      ? unreadable
+      : "the stack's SSH key was refused: if `sshKeyGeneration` has changed, finish `pulumi up`";
+  }
+  const refused = `your SSH key was refused: if it has a passphrase, unlock it with \`ssh-add\`; otherwise give --ssh-key the key that \`operators\` has for ${operator.name}`;
+  if (!hasUnreadableKey) return refused;
+  // Without --ssh-key, ssh tries the usual files, and the unreadable one may be another key.
+  return operator.keyFile === undefined ? `${refused}. Also, ${unreadable}` : unreadable;
 }
 
 export class RefusedLogins {
   readonly #stack: ClusterStackOutputs;
+  readonly #keyLink: string;
   readonly #byHost = new Map<string, { readonly reason: string; readonly at: number }>();
 
-  constructor(stack: ClusterStackOutputs) {
+  /** @param folder has the link by which ssh knows the operator's key file */
+  constructor(stack: ClusterStackOutputs, folder: string) {
+    this.#keyLink = `${folder}/key`;
     this.#stack = stack;
   }
 
@@ -43,8 +62,17 @@ export class RefusedLogins {
    */
   noteExit(host: string, code: number | null | undefined, stderr: string): string | undefined {
     if (code !== 255 || !isKeyRefusal(stderr)) return undefined;
-    this.add(host, explainRefusedKey(this.#stack));
+    const { keyFile = this.#keyLink } = this.#stack.operator ?? {};
+    const cause = findSshCause(stderr).replaceAll(`"${this.#keyLink}"`, () => `"${keyFile}"`);
+    this.add(host, `${explainRefusedKey(this.#stack, stderr)} (${sanitizeToOneLine(cause)})`);
     return this.findReason(host);
+  }
+
+  /** Notes and explains that ssh has not started, if so. That would be the same for every host. */
+  noteStartFailure(outcome: Omit<SshOutcome, "stderr">): string | undefined {
+    const reason = explainStartFailure(outcome);
+    if (reason !== undefined) this.add(bastionHostAlias, reason);
+    return reason;
   }
 
   /** Calls `noteExit` for an ssh whose standard error nobody collects. */

@@ -8,6 +8,7 @@ import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { Socket } from "node:net";
 import { constants, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { buildJumpHostArguments } from "../stack/jumpHost.ts";
 import type { ClusterStackOutputs } from "../stack/outputs.ts";
 
@@ -86,7 +87,17 @@ function buildKnownHosts(stack: ClusterStackOutputs): string {
 export function writeSshFiles(stack: ClusterStackOutputs, jumpHost?: string): string {
   // ssh puts this path into a shell command unquoted, so avoid a TMPDIR with special characters.
   const parent = /^[\w./+-]+$/.test(tmpdir()) ? tmpdir() : "/tmp";
-  const folder = mkdtempSync(join(parent, "etcd-operator-"));
+  try {
+    return fillSshFolder(mkdtempSync(join(parent, "etcd-operator-")), stack, jumpHost);
+  } catch (error) {
+    throw new Error(
+      `ssh's files cannot be written on this machine (${errorMessage(error)}): check ${parent}, or set TMPDIR`,
+      { cause: error },
+    );
+  }
+}
+
+function fillSshFolder(folder: string, stack: ClusterStackOutputs, jumpHost?: string): string {
   removeFolderAtExit(folder);
   const keyFile = stack.operator?.keyFile;
   // Link the operator's key, because its path may have characters that ssh's config would expand.

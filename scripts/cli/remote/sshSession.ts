@@ -21,8 +21,9 @@ import { CommandRefusedError, UsageError } from "../terminal/errors.ts";
 import { hasSshAccess, requireMember, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { commandContext } from "../stack/context.ts";
 import { buildJumpHostArguments } from "../stack/jumpHost.ts";
-import { printProgress } from "../terminal/output.ts";
+import { exitCodes, printProgress } from "../terminal/output.ts";
 import { RefusedLogins } from "./refusedLogins.ts";
+import { findProgramCause, findSshCause, type SshOutcome } from "./sshErrors.ts";
 import { bastionHostAlias, writeSshFiles } from "./sshFiles.ts";
 import {
   buildFollowStatusCommand,
@@ -39,7 +40,7 @@ export interface RemoteCommandResult {
   readonly stdout: string;
   readonly stderr: string;
   readonly timedOut: boolean;
-  /** Why the login was refused, with the remedy. */
+  /** Why the login was refused or could not be tried, with the remedy. */
   readonly loginProblem?: string | undefined;
 }
 
@@ -100,8 +101,8 @@ export class SshSession {
       );
     }
     this.stack = stack;
-    this.refusals = new RefusedLogins(stack);
     this.folder = writeSshFiles(stack, this.jumpHost);
+    this.refusals = new RefusedLogins(stack, this.folder);
     this.config = join(this.folder, "config");
   }
 
@@ -188,9 +189,16 @@ export class SshSession {
       const last = lines.at(-1);
       if (last !== undefined) onOutput(last);
     });
-    const { exitCode = sshFailureExitCode, stderr } = await child;
-    this.refusals.noteExit(member, exitCode, stderr);
-    return explainRemoteFailure({ code: exitCode, stdout: "", stderr, timedOut: false });
+    return this.explainEnd(member, await child);
+  }
+
+  private explainEnd(member: string, result: SshOutcome): string {
+    const { exitCode: code = sshFailureExitCode, stderr } = result;
+    return (
+      this.refusals.noteStartFailure(result) ??
+      this.refusals.noteExit(member, code, stderr) ??
+      explainRemoteFailure({ code, stdout: "", stderr, timedOut: false })
+    );
   }
 
   /**
@@ -213,9 +221,9 @@ export class SshSession {
       child.stdin.end();
     };
     signal.addEventListener("abort", end);
-    const failure = child.then(({ exitCode = sshFailureExitCode, stderr }) => {
+    const failure = child.then((result) => {
       end();
-      return explainRemoteFailure({ code: exitCode, stdout: "", stderr, timedOut: false });
+      return this.explainEnd(member, result);
     });
     const reason = await Promise.race([once(child.stdout, "data").then(() => undefined), failure]);
     if (reason !== undefined) throw new Error(`${member}: ${reason}`);
@@ -256,14 +264,8 @@ export class SshSession {
     const child = execaWithPosixShell("ssh", [...this.buildSshArguments(host), command], options);
     child.stderr.on("data", (chunk: Buffer | string) => onOutput?.(chunk.toString()));
     const result = await child;
-    if (result.code === "ENOENT") {
-      return {
-        code: sshFailureExitCode,
-        stdout: "",
-        stderr: "ssh is not on the PATH",
-        timedOut: false,
-      };
-    }
+    const startFailure = this.refusals.noteStartFailure(result);
+    if (startFailure !== undefined) return buildRefusedResult(startFailure);
     return {
       code: result.exitCode ?? -1,
       stdout: result.stdout,
@@ -327,9 +329,16 @@ export class SshSession {
     child.stderr.on("data", (chunk: Uint8Array) => {
       if (!this.hasLoggedIn(host)) stderr += Buffer.from(chunk).toString();
     });
-    const { exitCode = sshFailureExitCode } = await child;
-    const newRefusal = this.refusals.noteExit(host, exitCode, stderr);
-    if (newRefusal !== undefined) printProgress(newRefusal);
+    const result = await child;
+    const { exitCode = sshFailureExitCode, code, originalMessage = "" } = result;
+    const problem =
+      this.refusals.noteStartFailure(result) ?? this.refusals.noteExit(host, exitCode, stderr);
+    if (problem !== undefined) printProgress(problem);
+    else if (isFile && code !== undefined && !result.isCanceled) {
+      // ssh exits with 0 if it has passed everything on before the write fails.
+      printProgress(`${output.file} cannot be written on this machine: ${originalMessage}`);
+      return exitCodes.failed;
+    }
     return exitCode;
   }
 
@@ -381,10 +390,6 @@ export function parseAgentAnswer<T extends object>(
 /** Why a remote program failed, in one line. */
 export function explainRemoteFailure(outcome: RemoteCommandResult): string {
   if (outcome.timedOut) return "no answer in time";
-  const lines = outcome.stderr.trim().split("\n");
-  // When the connection to the bastion fails, ssh's last line only says that the connection was
-  // closed.
-  const cause = lines.find((line) => /^Host key verification failed|Permission denied/.test(line));
-  const last = (outcome.code === sshFailureExitCode ? cause : undefined) ?? lines.at(-1) ?? "";
-  return last === "" ? `ended with ${outcome.code}` : sanitizeToOneLine(last);
+  const findCause = outcome.code === sshFailureExitCode ? findSshCause : findProgramCause;
+  return sanitizeToOneLine(findCause(outcome.stderr)) || `ended with ${outcome.code}`;
 }

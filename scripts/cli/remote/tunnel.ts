@@ -4,6 +4,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { connect, createServer, Socket, type AddressInfo } from "node:net";
 import { tcpPorts } from "../../../components/contract/names/ports.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { isOperationalError, withRetries } from "../../../components/contract/util/retry.ts";
 import {
   requireClientTls,
@@ -11,6 +12,7 @@ import {
   type ClusterStackOutputs,
 } from "../stack/outputs.ts";
 import { UsageError } from "../terminal/errors.ts";
+import { sanitizeToOneLine } from "../terminal/untrustedText.ts";
 import { bastionHostAlias } from "./sshFiles.ts";
 import type { SshSession } from "./sshSession.ts";
 
@@ -59,6 +61,7 @@ async function openMemberTunnels(
     ...words,
   );
   let ssh: ChildProcess | undefined;
+  let stderr = "";
   const start = (): void => {
     if (session.refusals.findReason(bastionHostAlias) !== undefined) {
       setTimeout(start, 1000).unref();
@@ -68,13 +71,17 @@ async function openMemberTunnels(
     ssh = spawn("ssh", argv, { stdio: ["ignore", "ignore", "pipe"], detached: true });
     ssh.unref();
     if (ssh.stderr instanceof Socket) ssh.stderr.unref();
+    ssh.stderr?.on("data", (chunk: Buffer) => (stderr = (stderr + chunk.toString()).slice(-4096)));
     session.refusals.watchProcess(bastionHostAlias, ssh);
     // Reconnect when ssh exits: the bastion may be being replaced.
     ssh.once("exit", () => setTimeout(start, 1000).unref());
   };
   start();
   process.once("exit", () => ssh?.kill());
-  await waitForLocalPort(local.at(-1) ?? 0);
+  await waitForLocalPort(local.at(-1) ?? 0).catch((error: unknown) => {
+    const cause = sanitizeToOneLine(stderr.trim()) || errorMessage(error);
+    throw new Error(`the bastion accepts the login, but no tunnel opened within 20 s: ${cause}`);
+  });
   return local.map((port) => `https://localhost:${port}`);
 }
 
@@ -82,8 +89,6 @@ async function waitForLocalPort(port: number): Promise<void> {
   await withRetries({ timeoutSeconds: 20, pauseMs: 25, isTransient: isOperationalError }, () => {
     const socket = connect(port, "127.0.0.1");
     return once(socket, "connect").finally(() => socket.destroy());
-  }).catch(() => {
-    throw new Error("the bastion accepts the login, but no tunnel opened within 20 s");
   });
 }
 

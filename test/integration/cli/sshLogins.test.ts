@@ -2,12 +2,12 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { after, beforeEach, test } from "node:test";
 import { connect } from "node:tls";
 import { execa } from "execa";
 import { openMemberRelays } from "../../../scripts/cli/remote/relay.ts";
-import { SshSession } from "../../../scripts/cli/remote/sshSession.ts";
+import { explainRemoteFailure, SshSession } from "../../../scripts/cli/remote/sshSession.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 import { startSshd } from "../../support/lab/providerSshd.ts";
 import { description } from "../../support/operatorStack.ts";
@@ -21,6 +21,7 @@ const { file } = shell;
 await execa("ssh-keygen", ["-q", "-t", "ecdsa", "-m", "PEM", "-N", "", "-f", file("open")]);
 writeFileSync(file("locked"), readFileSync(file("open")), { mode: 0o600 });
 await execa("ssh-keygen", ["-p", "-m", "PEM", "-P", "", "-N", "passphrase", "-f", file("locked")]);
+await execa("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", file("modern")]);
 const publicKey = readFileSync(file("open.pub"), "utf8").split(" ").slice(0, 2).join(" ");
 const bastion = await startSshd({ publicKey });
 const member = await startSshd({ publicKey });
@@ -118,6 +119,37 @@ for (const line of ["status --watch", "etcdctl get a"]) {
     assert.match(text, /`ssh-add`/);
   });
 }
+
+const openKey = readFileSync(file("open"), "utf8");
+const modernKey = readFileSync(file("modern"), "utf8");
+for (const [name, key, mode, cause] of [
+  ["public", openKey, 0o644, "bad permissions"],
+  ["windows", modernKey.replaceAll("\n", "\r\n"), 0o600, "error in libcrypto"],
+  ["unterminated", modernKey.trimEnd(), 0o600, "error in libcrypto"],
+] as const) {
+  test(`a key file that is ${name} is not called the wrong key`, async () => {
+    writeFileSync(file(name), key);
+    chmodSync(file(name), mode);
+    const { exitCode, text } = await runAsAda(name, "history");
+    assert.equal(exitCode, 1);
+    assert.equal(
+      text.slice(text.indexOf("etcd-cluster: ")).replace(/ \(publickey[^)]*\)/, ""),
+      `etcd-cluster: ssh cannot read a key on this machine: it must be a private key, with mode 0600, Unix line ends and a last newline (Load key "${file(name)}": ${cause}; ${bastion.user}@127.0.0.1: Permission denied.)`,
+    );
+  });
+}
+
+test("a bastion that is down is named in ssh's own words", async () => {
+  const session = new SshSession({ ...cluster, ...deadBastion, sshPrivateKey: openKey });
+  const { exitCode = 0, stderr } = await execa("ssh", session.buildSshArguments("m1"), {
+    env: { SHELL: "/bin/sh" },
+    reject: false,
+  });
+  assert.equal(
+    explainRemoteFailure({ code: exitCode, stdout: "", stderr, timedOut: false }),
+    `ssh: connect to host 127.0.0.1 port ${deadBastion.bastionLogin.port}: Connection refused`,
+  );
+});
 
 test("a relay stops logging in to a member that has refused the key, but not to others", async (t) => {
   const { PATH } = process.env;

@@ -34,6 +34,8 @@ after(() => {
   rmSync(scratch, { recursive: true });
 });
 
+const missingSsh = "ssh is not on this machine's PATH: spawn ssh ENOENT";
+
 function setVariable(t: TestContext, name: string, value: string): void {
   const before = process.env[name];
   process.env[name] = value;
@@ -153,9 +155,51 @@ echo '${message}' >&2; exit 255`,
   }
   test("a missing ssh is not the agent's fault", async (t) => {
     setVariable(t, "PATH", scratch);
-    const { contact, health } = await queryMemberStatus(new SshSession(stack), firstMember);
-    assert.deepEqual([contact, health], ["noSsh", "unreachable: ssh is not on the PATH"]);
+    const row = await queryMemberStatus(new SshSession(stack), firstMember);
+    assert.deepEqual(
+      [row.contact, row.health, row.loginProblem],
+      ["noSsh", `unreachable: ${missingSsh}`, missingSsh],
+    );
   });
+  test("every kind of connection reports a missing ssh", async (t) => {
+    setVariable(t, "PATH", scratch);
+    await assert.rejects(new SshSession(stack).reachable(["m1", "m2"]), { message: missingSsh });
+    assert.equal(await new SshSession(stack).followStatus("m1", () => undefined), missingSsh);
+    await assert.rejects(new SshSession(stack).keep("m1", [], t.signal), {
+      message: `m1: ${missingSsh}`,
+    });
+    const printed = t.mock.method(process.stderr, "write", () => true);
+    assert.equal(await new SshSession(stack).interactive("m1", "true", "raw"), 255);
+    assert.equal(printed.mock.calls.at(-1)?.arguments[0], `${missingSsh}\n`);
+  });
+  test("a command that is too long for ssh is a local failure, and is not quoted", async () => {
+    const { code, stderr } = await new SshSession(stack).run("m1", "secret".repeat(400_000), 10);
+    assert.deepEqual([code, stderr], [255, "ssh cannot be started on this machine: spawn E2BIG"]);
+  });
+  test("a temporary folder that cannot be written is named as this machine's", (t) => {
+    const folder = join(scratch, "gone");
+    setVariable(t, "TMPDIR", folder);
+    assert.throws(() => new SshSession(stack), {
+      message: RegExp(
+        `^ssh's files cannot be written on this machine \\(ENOENT: no such file or directory, mkdtemp '${folder}/etcd-operator-\\w{6}'\\): check ${folder}, or set TMPDIR$`,
+      ),
+    });
+  });
+  test(
+    "a download to a full disk fails, although ssh succeeds",
+    { skip: !existsSync("/dev/full") },
+    async (t) => {
+      const bin = mkdtempSync(join(scratch, "bin-"));
+      writeFileSync(join(bin, "ssh"), "#!/bin/sh\necho snapshot\n", { mode: 0o755 });
+      setVariable(t, "PATH", bin);
+      const printed = t.mock.method(process.stderr, "write", () => true);
+      assert.equal(await new SshSession(stack).interactive("m1", "true", { file: "/dev/full" }), 1);
+      assert.equal(
+        printed.mock.calls.at(-1)?.arguments[0],
+        "/dev/full cannot be written on this machine: ENOSPC: no space left on device, write\n",
+      );
+    },
+  );
   test("progress says what a member does, not which command its agent runs", async (t) => {
     const during = t.mock.method(progressReporter, "during", () => Promise.resolve());
     await sendAgentCommand(new SshSession(stack), "m1", "survey", {});

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
+import { execa } from "execa";
 import {
   parseVerifyResult,
   detectClusterIdMismatch,
@@ -47,6 +48,11 @@ describe("verify", () => {
   test("the reason is the last line of the output", () => {
     assert.equal(explainRemoteFailure({ ...outcome, code: 3 }), "ended with 3");
     assert.equal(explainRemoteFailure({ ...outcome, code: 3, stderr: "one\ntwo\n" }), "two");
+  });
+  test("a crash of Node is named by its error, not by the version that ends its output", async () => {
+    const program = 'throw new RangeError("out of range")';
+    const { stderr } = await execa(process.execPath, ["-e", program], { reject: false });
+    assert.equal(explainRemoteFailure({ ...outcome, code: 1, stderr }), "RangeError: out of range");
   });
   test("a wrong host key of the bastion is named as the reason, not the closed connection", () => {
     const stderr =
