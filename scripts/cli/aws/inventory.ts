@@ -124,6 +124,12 @@ const existenceChecksByIdPrefix: Readonly<Record<string, FindExistingIds>> = {
       .filter(({ State }) => State !== "deleting" && State !== "deleted")
       .map(({ VolumeId }) => VolumeId);
   },
+  "snap-": async (client, ids) => {
+    const answer = await client.describeSnapshots(buildEc2Filter("snapshot-id", ids));
+    return (answer.Snapshots ?? []).map(({ SnapshotId }) => SnapshotId);
+  },
+  // A spot request stays listed for hours after its instance, which has the tag too.
+  "sir-": () => Promise.resolve([]),
   "i-": async (client, ids) => {
     const answer = await client.describeInstances(buildEc2Filter("instance-id", ids));
     return (answer.Reservations ?? [])

@@ -5,6 +5,7 @@ import { KMS, paginateListAliases } from "@aws-sdk/client-kms";
 import { paginateListBuckets, S3 } from "@aws-sdk/client-s3";
 import { buildPhysicalNames } from "../../../components/contract/names/names.ts";
 import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { findClusterKmsKeys } from "../stateRepair/find.ts";
 import { listTaggedResources } from "../aws/inventory.ts";
 import { UsageError } from "../terminal/errors.ts";
@@ -25,12 +26,20 @@ export interface RetainedResources {
   readonly keys: readonly string[];
 }
 
-/** Returns the resources that show the cluster is not destroyed: all but detached volumes. */
+/** Snapshots and images get the tag from what they copy, and no `pulumi destroy` removes them. */
+const isSnapshotOrImage = (id: string): boolean => /^(snap|ami)-/.test(id);
+
+/**
+ * Returns the resources that show the cluster is not destroyed. A launch template's tag may outlive
+ * it, and Pulumi deletes a template before the network interface that it names.
+ */
 export function filterActiveResources(
   tagged: readonly string[],
   attached: readonly string[],
 ): string[] {
-  return tagged.filter((id) => !id.startsWith("vol-") || attached.includes(id));
+  return tagged.filter((id) =>
+    id.startsWith("vol-") ? attached.includes(id) : !id.startsWith("lt-") && !isSnapshotOrImage(id),
+  );
 }
 
 /**
@@ -98,17 +107,27 @@ async function findOtherVolumesUsingKeys(
   return found;
 }
 
+const listFirstIds = (ids: readonly string[]): string =>
+  `${ids.slice(0, 5).join(", ")}${ids.length > 5 ? ` and ${ids.length - 5} more` : ""}`;
+
 async function findRetainedResources(cluster: string, region: string): Promise<RetainedResources> {
   const ec2 = new EC2(getAwsClientConfig());
   const tagged = (await listTaggedResources(ec2, cluster)).map(({ id }) => id);
   const left = filterActiveResources(tagged, await listAttachedVolumeIds(ec2, cluster));
   if (left.length > 0) {
     throw new Error(
-      `${cluster} is not destroyed: ${left.slice(0, 5).join(", ")}${left.length > 5 ? ` and ${left.length - 5} more` : ""} still exist; run \`pulumi destroy\` first`,
+      `${cluster} is not destroyed: ${listFirstIds(left)} still exist; run \`pulumi destroy\` first`,
     );
   }
+  const copies = tagged.filter(isSnapshotOrImage);
+  if (copies.length > 0) {
+    throw new Error(
+      `the tag of ${cluster} is also on ${listFirstIds(copies)}, which Pulumi did not create. A snapshot of the cluster's volumes cannot be read once the key is deleted: copy what you need with another key. Then delete each, or remove its tag ${ownerTagKeys.cluster}, and run this again`,
+    );
+  }
+  const volumes = tagged.filter((id) => id.startsWith("vol-"));
   const keys = await findClusterKmsKeys(cluster, new Set());
-  const others = await findOtherVolumesUsingKeys(ec2, { keys, volumes: tagged });
+  const others = await findOtherVolumesUsingKeys(ec2, { keys, volumes });
   if (others.length > 0) {
     throw new Error(
       `the key of ${cluster} (${keys.join(", ")}) is in use elsewhere: without it, ${others.slice(0, 5).join(", ")} could not be read. To keep the key, remove its tag ${ownerTagKeys.cluster} and run this again`,
@@ -122,7 +141,7 @@ async function findRetainedResources(cluster: string, region: string): Promise<R
     aliases.push(...Aliases.map(({ AliasName = "" }) => AliasName));
   }
   return {
-    volumes: tagged,
+    volumes,
     buckets: filterClusterBuckets(cluster, region, await listBucketNames(cluster)),
     aliases: aliases.filter((name) => name === `alias/etcd-cluster/${cluster}`),
     keys,
@@ -183,8 +202,8 @@ export async function runPurgeCommand(
   const remedy = "name the cluster's with --region";
   const namedRegion = inRegion ?? (await readShellRegion(remedy));
   await activateTargetCluster({ cluster, region: namedRegion, account: inAccount });
-  const region = await new EC2(getAwsClientConfig()).config.region().catch(() => {
-    throw new UsageError(`this shell has no AWS region: ${remedy}`);
+  const region = await new EC2(getAwsClientConfig()).config.region().catch((error: unknown) => {
+    throw new UsageError(`this shell has no usable AWS region (${errorMessage(error)}): ${remedy}`);
   });
   const { account } = await identifyCaller();
   if (inAccount === undefined) await assertOneShellAccount(account, region);

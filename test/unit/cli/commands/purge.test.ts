@@ -1,13 +1,64 @@
 /** Tests what `purge` may delete. */
 
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { after, test } from "node:test";
+import { execa } from "execa";
 import { buildPhysicalNames } from "../../../../components/contract/names/names.ts";
+import { ownerTagKeys } from "../../../../components/contract/names/tags.ts";
 import {
   filterActiveResources,
   filterClusterBuckets,
   filterRegionalCopies,
 } from "../../../../scripts/cli/commands/purge.ts";
+import { shippedCommand } from "../../../support/shippedCommand.ts";
+import { staging, startShell } from "../twoAccounts.ts";
+
+const shell = await startShell();
+after(() => {
+  shell.stop();
+});
+
+/** Runs `purge` while these ids have the cluster's tag, and EC2 still has these snapshots. */
+async function runPurge(tagged: readonly string[], snapshots: readonly string[] = []) {
+  shell.reset([]);
+  const reply = (action: string, set: string, items: readonly string[]): void => {
+    const body = items.map((item) => `<item>${item}</item>`).join("");
+    shell.replies.set(action, () => [200, `<R><${set}>${body}</${set}></R>`]);
+  };
+  const tag = `<key>${ownerTagKeys.cluster}</key><value>dev</value>`;
+  reply(
+    "DescribeTags",
+    "tagSet",
+    tagged.map((id) => `<resourceId>${id}</resourceId>${tag}`),
+  );
+  reply(
+    "DescribeSnapshots",
+    "snapshotSet",
+    snapshots.map((id) => `<snapshotId>${id}</snapshotId>`),
+  );
+  const line = `purge dev --region eu-central-1 --account ${staging} --confirm dev`;
+  const { exitCode, stdout, stderr } = await execa(
+    process.execPath,
+    [shippedCommand, ...line.split(" ")],
+    { env: { ...shell.variables, AWS_PROFILE: "staging" }, extendEnv: false, reject: false },
+  );
+  return [exitCode, stdout || stderr.split("\n").at(-1)];
+}
+
+test("tags that only linger after `pulumi destroy` are skipped", async () => {
+  assert.deepEqual(
+    await runPurge(["sir-k7d2m4qh", "lt-0a1b2c3d4e5f60718", "snap-0a1b2c3d4e5f60718"]),
+    [0, "nothing is left of cluster dev in this account and eu-central-1"],
+  );
+});
+
+test("a snapshot and an image are named with what to do, because they may need the key", async () => {
+  const [image, snapshot] = ["ami-0a1b2c3d4e5f60718", "snap-0a1b2c3d4e5f60718"];
+  assert.deepEqual(await runPurge([image, snapshot], [snapshot]), [
+    1,
+    `etcd-cluster: the tag of dev is also on ${image}, ${snapshot}, which Pulumi did not create. A snapshot of the cluster's volumes cannot be read once the key is deleted: copy what you need with another key. Then delete each, or remove its tag etcd-cluster:cluster, and run this again`,
+  ]);
+});
 
 test("volumes that no machine has are all that a destroyed cluster leaves in EC2", () => {
   assert.deepEqual(filterActiveResources(["vol-1", "vol-2"], []), []);
