@@ -302,8 +302,9 @@ export class VolumeFinder {
     if (holder !== undefined) {
       const { State = "attached", InstanceId = "another machine" } = holder;
       // Track only a detachment or a hung machine: an operator may have attached the volume
-      // elsewhere on purpose.
-      if (State === "detaching" || InstanceId === readVolumeTag(volume, hungOnInstanceTagKey)) {
+      // elsewhere on purpose. EC2 calls a detachment `busy` once it is stuck.
+      const isDetaching = State === "detaching" || State === "busy";
+      if (isDetaching || InstanceId === readVolumeTag(volume, hungOnInstanceTagKey)) {
         pendingVolumeState = { volumeId, phase: "detaching" };
       }
       return createNotAttachableResult(volumeId, `it is still ${State} to ${InstanceId}`);

@@ -4,6 +4,7 @@ import type { Volume } from "@aws-sdk/client-ec2";
 
 import type { AwsClients } from "../../../../../scripts/agent/adapters/aws/clients.ts";
 import {
+  getPendingVolume,
   VolumeFinder,
   type VolumeAttachResult,
 } from "../../../../../scripts/agent/adapters/volume/attach.ts";
@@ -170,6 +171,18 @@ describe("which volume", () => {
       reason: "it is still attached to i-0000000b",
     });
     expect(calls).toEqual([`DescribeVolumes ${recorded}`]);
+  });
+
+  it("a detachment that turns `busy` is still timed, and one that is called off is not", async () => {
+    const pending: unknown[] = [];
+    for (const State of ["detaching", "busy", "attached"] as const) {
+      const Attachments = [{ InstanceId: "i-0000000b", State }];
+      volumes.set(recorded, { VolumeId: recorded, State: "in-use", Attachments });
+      await find();
+      pending.push(getPendingVolume());
+    }
+    const timed = { volumeId: recorded, phase: "detaching" };
+    expect(pending).toEqual([timed, timed, undefined]);
   });
 
   it("else the configured one; the only one with the tags after the same wait as a new one", async () => {
