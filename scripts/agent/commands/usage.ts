@@ -10,7 +10,7 @@ import { saveSnapshotUnlessDefragmenting } from "../adapters/etcd/snapshot.ts";
 import { loadCachedApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
 import { withLock } from "../adapters/os/lock.ts";
-import { logLine } from "../adapters/os/log.ts";
+import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { assertFreeSpace, withWorkFolder } from "../adapters/volume/scratch.ts";
 
@@ -21,8 +21,10 @@ export async function runUsageCommand(prefix: string, depth: number): Promise<Ke
   const { config } = await loadCachedApprovedState(await loadMachineIdentity());
   const measure = async (folder: string): Promise<KeyspaceUsage> => {
     const { dbSizeBytes: dbBytes } = await withEtcdClient(config.address, 5000, async (etcd) => {
-      await etcd.linearizableRead().catch(() => {
-        logLine("no quorum confirms this member's data, so the newest writes may be missing");
+      await etcd.linearizableRead().catch((error: unknown) => {
+        logLine(
+          `no quorum confirms this member's data, so the newest writes may be missing: ${describeError(error)}`,
+        );
       });
       return etcd.status();
     });

@@ -11,7 +11,7 @@ import {
   type EtcdEndpoint,
 } from "../adapters/etcd/client.ts";
 import { queryClusterVersion } from "../adapters/etcd/etcdctl.ts";
-import { describeError } from "../adapters/os/log.ts";
+import { createDedupingLogger, describeError } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import { nameMemberEntries } from "../cluster/memberList.ts";
@@ -24,6 +24,8 @@ import type {
 } from "../decisions/rollout/rollingUpdate.ts";
 
 const etcdCallTimeoutMs = 3000;
+
+const logVersionFailure = createDedupingLogger();
 
 /** Gathers the facts for a member's turn, from all members in the roster at once. */
 export async function gatherUpdateFacts(
@@ -72,7 +74,8 @@ async function readDatabaseFileSize(name: string): Promise<DatabaseSize[]> {
 async function tryReadClusterVersion(address: string): Promise<MemberUpdateFacts["cluster"]> {
   try {
     return await queryClusterVersion(address);
-  } catch {
+  } catch (error) {
+    logVersionFailure(`cannot read the cluster's version: ${describeError(error)}`);
     return undefined;
   }
 }

@@ -4,6 +4,7 @@
  */
 
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import {
   isOperationalError,
   NonRetryableError,
@@ -21,6 +22,7 @@ import { paths } from "../adapters/os/paths.ts";
 import { runOrThrow, runProgram } from "../adapters/os/process.ts";
 import { queryEtcdServiceState, stopEtcd } from "../adapters/os/systemd.ts";
 import { readVolumeIdInUse } from "../adapters/volume/device.ts";
+import { isEc2Error } from "../adapters/volume/ec2Volumes.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import { isNeededForQuorum } from "../decisions/rollout/rollingUpdate.ts";
 import { hasLeftLoadBalancer, rejoinLoadBalancer } from "./balancer.ts";
@@ -72,13 +74,11 @@ export async function requireTerminatePermission({ clients }: Machine): Promise<
   try {
     await ec2.send(new TerminateInstancesCommand({ InstanceIds: [id], DryRun: true }));
   } catch (error) {
-    if (!(error instanceof Error) || error.name === "DryRunOperation") {
-      return;
-    }
-    const message = `this machine's role does not let it terminate itself: ${error.message}`;
-    throw error.name === "UnauthorizedOperation"
-      ? new NonRetryableError(message)
-      : new Error(message);
+    if (isEc2Error(error, "DryRunOperation")) return;
+    const answer = errorMessage(error);
+    throw isEc2Error(error, "UnauthorizedOperation")
+      ? new NonRetryableError(`this machine's role does not let it terminate itself: ${answer}`)
+      : new Error(`cannot check that this machine may terminate itself: ${answer}`);
   }
 }
 

@@ -9,6 +9,7 @@ import {
   type ExpiryMarker,
 } from "../../../components/contract/stored/expiryMarker.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
+import { describeError, logLine } from "../adapters/os/log.ts";
 
 /** How long the listing is cached; the expiry alarm clears up to this long after a renewal. */
 const expiryCacheTtlMs = 600_000;
@@ -47,7 +48,9 @@ export async function readClientCertificateExpiry(
   now: number,
 ): Promise<number | undefined> {
   if (cachedListing === undefined || performance.now() - cachedListing.at > expiryCacheTtlMs) {
-    const keys = await bucket.keys(bucketKeys.certificates).catch(() => undefined);
+    const keys = await bucket.keys(bucketKeys.certificates).catch((error: unknown): undefined => {
+      logLine(`cannot list when the clients' certificates expire: ${describeError(error)}`);
+    });
     if (keys) cachedListing = { at: performance.now(), markers: parseExpiryMarkers(keys) };
   }
   return findClientCertificateExpiry(cachedListing?.markers ?? [], now);

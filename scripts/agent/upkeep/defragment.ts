@@ -95,13 +95,15 @@ export async function waitWhileMemberAnswers<T>(
 ): Promise<T> {
   const ended = new AbortController();
   const probeUntilSilent = async (): Promise<never> => {
-    let failures = 0;
-    while (failures < scanProbePolicy.failures) {
+    let failures: unknown[] = [];
+    while (failures.length < scanProbePolicy.failures) {
       await sleep(scanProbePolicy.everyMs, undefined, { signal: ended.signal });
-      const answer = await readBackendQuota(address, tls).catch(() => undefined);
-      failures = answer === undefined ? failures + 1 : 0;
+      failures = await readBackendQuota(address, tls).then(
+        () => [],
+        (error: unknown) => [...failures, error],
+      );
     }
-    throw new Error(`${name} has stopped answering`);
+    throw new Error(`${name} has stopped answering: ${describeError(failures.at(-1))}`);
   };
   try {
     return await Promise.race([call, probeUntilSilent()]);

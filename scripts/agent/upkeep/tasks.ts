@@ -207,8 +207,7 @@ class UpkeepRun {
     const destinations = copyDestinations.join(" ");
     const before = this.#state.copy?.destinations === destinations ? this.#state.copy : {};
     const after = await trackBackupCopy(before, newest, now, (key) =>
-      // A backup that cannot be asked about counts as not copied, so the alarm reports it.
-      isBackupCopied(this.#machine.bucket, key, copyDestinations).catch(() => false),
+      isBackupCopied(this.#machine.bucket, key, copyDestinations),
     );
     return { ...after, destinations };
   }

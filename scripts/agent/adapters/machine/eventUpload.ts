@@ -8,6 +8,7 @@ import { buildEventObjectKey } from "../../../../components/contract/stored/even
 import type { Machine } from "./desiredState.ts";
 import { drainEvents } from "./eventSpool.ts";
 import { readFileIfExists, writeFileDurably } from "../os/files.ts";
+import { createDedupingLogger, describeError } from "../os/log.ts";
 import { paths } from "../os/paths.ts";
 import { capEventsPerUpload, takeUploadToken } from "../../cluster/eventRate.ts";
 
@@ -15,6 +16,8 @@ import { capEventsPerUpload, takeUploadToken } from "../../cluster/eventRate.ts"
 const flushTimeoutMs = 3000;
 
 let eventUploadQueue: Promise<void> = Promise.resolve();
+
+const logUploadFailure = createDedupingLogger();
 
 /** Uploads the last events of a machine that is about to terminate. */
 export async function flushEvents(machine: Machine): Promise<void> {
@@ -39,6 +42,8 @@ export function uploadSpooledEvents({ bucket, member }: Machine): Promise<void> 
       await bucket.put(key, JSON.stringify(capEventsPerUpload(events)), { ifNoneMatch: "*" });
       await writeFileDurably(paths.eventsPaid, String(paid));
     });
-  eventUploadQueue = eventUploadQueue.then(upload).catch(() => undefined);
+  eventUploadQueue = eventUploadQueue.then(upload).catch((error: unknown) => {
+    logUploadFailure(`cannot upload events yet: ${describeError(error)}`);
+  });
   return eventUploadQueue;
 }
