@@ -66,7 +66,7 @@ async function looking(): Promise<void> {
   assert.match(watched.stdout, /Z m1: leader, healthy$/m);
   assert.match(await ends(0, "runbook", "shop-no-leader"), /^#### no-leader\n/);
   assert.match(await ends(0, "completion", "bash"), /^complete .* etcd-cluster$/m);
-  assert.match(await ends(0, "explain-denied", "/dev/null"), /^no policy has denied anything/);
+  assert.match(await ends(0, "explain-denied", "/dev/null"), /^no denial was recognised/);
 }
 
 async function connecting(): Promise<void> {
