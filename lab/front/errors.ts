@@ -114,15 +114,7 @@ export function buildAuthenticationError(
   return new AwsApiError(code, detail, status);
 }
 
-export function buildAccessDeniedError(protocol: AwsProtocol, message: string): AwsApiError {
-  switch (protocol) {
-    case "ec2":
-      return new AwsApiError("UnauthorizedOperation", message, 403);
-    case "json":
-      return new AwsApiError("AccessDeniedException", message, 400);
-    case "s3":
-    case "query":
-    case "rest-xml":
-      return new AwsApiError("AccessDenied", message, 403);
-  }
+/** SSM passes on an error of KMS with the trailer of its own client. */
+export function appendKmsOrigin(message: string, code: string): string {
+  return `${message} (Service: AWSKMS; Status Code: 400; Error Code: ${code}; Request ID: ${randomUUID()}; Proxy: null)`;
 }

@@ -12,7 +12,7 @@ import { formatCallerName, extractResourceIds, type ApiCallLog } from "./callLog
 import { isCborRequest, encodeCborResponse } from "./cbor.ts";
 import { decodeAwsChunked } from "./chunked.ts";
 import type { AwsCredentialStore } from "./credentials.ts";
-import { AwsApiError, buildAccessDeniedError, renderAwsError } from "./errors.ts";
+import { AwsApiError, renderAwsError } from "./errors.ts";
 import { authenticateRequest, EarlyRejection } from "./authenticate.ts";
 import type { IamAuthorizer } from "./iam/authorize.ts";
 import type { IamAccessRequest } from "./iam/evaluate.ts";
@@ -165,7 +165,7 @@ export class AwsApiFrontend {
     const ready = changed === undefined ? decoded : { ...decoded, params: changed };
     const response = throwOnMotoCrash(call, await moto.forward(ready, changed !== undefined));
     if (response.status === 404 && (operation === "GetObject" || operation === "HeadObject")) {
-      await this.hideMissingObject(call);
+      await this.deps.authorizer.hideMissingObject(call);
     }
     if (response.status < 400) this.deps.onStored(call, response);
     const token = getVolumeIdempotencyKey(call);
@@ -190,12 +190,6 @@ export class AwsApiFrontend {
       );
     }
     return made?.answer;
-  }
-
-  /** Without the right to list a bucket, a caller gets 403 instead of 404 for a missing object. */
-  private async hideMissingObject(call: AwsApiCall): Promise<void> {
-    if (await this.deps.authorizer.mayListBucket(call)) return;
-    throw buildAccessDeniedError("s3", "Access Denied");
   }
 
   private async runSerialized<Result>(

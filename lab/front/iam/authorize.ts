@@ -2,14 +2,8 @@
 
 import { labAccountId } from "../../paths.ts";
 import type { EmulatedAccountSettings } from "../account.ts";
-import {
-  formatCallerArn,
-  isProviderRequest,
-  protocolByService,
-  type AwsApiCall,
-  type AwsCaller,
-} from "../call.ts";
-import { AwsApiError, buildAccessDeniedError } from "../errors.ts";
+import { formatCallerArn, isProviderRequest, type AwsApiCall, type AwsCaller } from "../call.ts";
+import { AwsApiError } from "../errors.ts";
 import {
   statementApplies,
   parseIamPolicy,
@@ -18,7 +12,7 @@ import {
   type IamAccessRequest,
   type ParsedPolicyStatement,
 } from "./evaluate.ts";
-import { encodeAuthorizationMessage } from "./authorizationMessage.ts";
+import { buildNotAuthorizedError } from "./denialMessage.ts";
 import { listAdminAccessRequests } from "./organisation.ts";
 import {
   listRequiredPermissions,
@@ -29,6 +23,8 @@ import {
 
 /** The ARN of Auto Scaling's service-linked role, as key policies name it. */
 const autoScalingRoleArn = `arn:aws:iam::${labAccountId}:role/aws-service-role/autoscaling.amazonaws.com/AWSServiceRoleForAutoScaling`;
+
+const serviceControlPolicyArn = `arn:aws:organizations::${labAccountId}:policy/o-lab0000000/service_control_policy/p-lab00000`;
 
 /** Returns the ARN by which policies name a caller: for an assumed role, the role's ARN. */
 function formatPrincipalArn(caller: AwsCaller): string {
@@ -178,17 +174,15 @@ export class IamAuthorizer {
       throw buildNotAuthorizedError(
         call,
         full,
-        "with an explicit deny in a service control policy",
+        `with an explicit deny in a service control policy: ${serviceControlPolicyArn}`,
         found,
       );
     }
   }
 
-  /**
-   * Whether a role may list a bucket: without it, S3 answers 403 for an object that does not exist.
-   */
-  async mayListBucket(call: AwsApiCall): Promise<boolean> {
-    if (call.caller.kind !== "role") return true;
+  /** Without the right to list a bucket, a role gets 403 instead of 404 for a missing object. */
+  async hideMissingObject(call: AwsApiCall): Promise<void> {
+    if (call.caller.kind !== "role") return;
     const { params } = call;
     const request: IamAccessRequest = {
       action: "s3:ListBucket",
@@ -197,7 +191,15 @@ export class IamAuthorizer {
       context: { ...buildGlobalConditionKeys(call), "s3:prefix": [params.text("Key") ?? ""] },
     };
     const own = await this.lookup.policies.getRolePolicies(call.caller.roleName);
-    return evaluatePolicy(own, request) === "allow";
+    const decision = evaluatePolicy(own, request);
+    if (decision === "allow") return;
+    throw buildNotAuthorizedError(
+      call,
+      request,
+      decision === "deny"
+        ? "with an explicit deny in an identity-based policy"
+        : "because no identity-based policy allows the s3:ListBucket action",
+    );
   }
 
   private async authorizeRole(call: AwsApiCall, request: RequiredPermission): Promise<void> {
@@ -297,21 +299,5 @@ export class IamAuthorizer {
 function isObjectWrite(call: AwsApiCall): boolean {
   return ["PutObject", "CompleteMultipartUpload", "DeleteObject", "DeleteObjects"].includes(
     call.operation,
-  );
-}
-
-function buildNotAuthorizedError(
-  call: AwsApiCall,
-  need: RequiredPermission,
-  why: string,
-  by?: ParsedPolicyStatement,
-): AwsApiError {
-  const sentence = `User: ${formatCallerArn(call.caller)} is not authorized to perform: ${need.action} on resource: ${need.resource} ${why}`;
-  const protocol = protocolByService[call.service];
-  return buildAccessDeniedError(
-    protocol,
-    protocol === "ec2"
-      ? `You are not authorized to perform this operation. ${sentence}. Encoded authorization failure message: ${encodeAuthorizationMessage(formatCallerArn(call.caller), need, by)}`
-      : sentence,
   );
 }

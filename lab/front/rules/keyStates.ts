@@ -1,9 +1,8 @@
 /** AWS's rules for the states of KMS keys, and what a service answers if it cannot use its key. */
 
-import { randomUUID } from "node:crypto";
 import { labAccountId } from "../../paths.ts";
 import type { AwsApiCall } from "../call.ts";
-import { AwsApiError } from "../errors.ts";
+import { AwsApiError, appendKmsOrigin } from "../errors.ts";
 import type { IamPolicyCache } from "../iam/policies.ts";
 import type { MotoClients } from "../motoClients.ts";
 import { validationRule, type ApiRulesByOperation } from "../rule.ts";
@@ -54,10 +53,7 @@ export async function checkKeyUsable(
   const { code, message } = refusal;
   throw service === "s3"
     ? new AwsApiError(`KMS.${code}`, message)
-    : new AwsApiError(
-        "InvalidKeyId",
-        `${message} (Service: AWSKMS; Status Code: 400; Error Code: ${code}; Request ID: ${randomUUID()}; Proxy: null)`,
-      );
+    : new AwsApiError("InvalidKeyId", appendKmsOrigin(message, code));
 }
 
 /** A key that awaits deletion accepts only the cancellation, and no other key accepts that. */

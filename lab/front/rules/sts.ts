@@ -3,7 +3,7 @@
 import { labAccountId } from "../../paths.ts";
 import { formatCallerArn } from "../call.ts";
 import type { AwsCredentialStore } from "../credentials.ts";
-import { AwsApiError } from "../errors.ts";
+import { buildNotAuthorizedError } from "../iam/denialMessage.ts";
 import { decodeAuthorizationMessage } from "../iam/authorizationMessage.ts";
 import type { ApiRulesByOperation } from "../rule.ts";
 import { buildQueryResponse } from "../xml.ts";
@@ -15,9 +15,16 @@ import { buildQueryResponse } from "../xml.ts";
 export function createAssumeRoleRules(credentials: AwsCredentialStore): ApiRulesByOperation {
   return {
     "sts:AssumeRole": {
-      instead: ({ caller, params, region }) => {
-        if (caller.kind !== "admin")
-          throw new AwsApiError("AccessDenied", "Only the administrator may assume a role.", 403);
+      instead: (call) => {
+        const { caller, params, region } = call;
+        if (caller.kind !== "admin") {
+          const resource = params.text("RoleArn") ?? "";
+          throw buildNotAuthorizedError(
+            call,
+            { action: "sts:AssumeRole", resource, context: {} },
+            "",
+          );
+        }
         const roleName = params.text("RoleArn")?.split("/").at(-1) ?? "";
         const instanceId = params.text("RoleSessionName") ?? "";
         const lifetimeMs = Number(params.text("DurationSeconds") ?? 3600) * 1000;

@@ -59,6 +59,7 @@ const slowLabTests = [
     "front/authentication",
     "front/autoScaling",
     "front/awsRules",
+    "front/denials",
     "front/instanceRoles",
     "front/metadataService",
     "front/objectErrors",

@@ -51,7 +51,7 @@ export function roleOf({ caller }: RecordedCall): string | undefined {
 
 /** Whether a call was refused by a policy, rather than by the state of things. */
 export function wasRefused({ error = "" }: RecordedCall): boolean {
-  return /^(Client\.)?(AccessDenied|UnauthorizedOperation|Lab(CannotAuthorize|UnknownPolicy))/.test(
+  return /^(Client\.)?(AccessDenied|UnauthorizedOperation|AuthorizationError|Lab(CannotAuthorize|UnknownPolicy))/.test(
     error,
   );
 }

@@ -227,6 +227,19 @@ void describe("replication", { timeout: scaleDeadline(600_000) }, () => {
     });
   }
 
+  void test("while the copy's key is disabled nothing arrives, and the log says why", async () => {
+    const { kms } = createAwsClients(lab.lab.endpoint, undefined, secondRegion);
+    await kms.disableKey({ KeyId: keys.copy });
+    output.length = 0;
+    await put("backups/disabled", "1");
+    assert.equal(
+      await poll(() => output[0]),
+      `S3 did not copy ${from}/backups/disabled to ${to}: ${keys.copy} is disabled.`,
+    );
+    assert.equal(await isThere("backups/disabled"), false);
+    await kms.enableKey({ KeyId: keys.copy });
+  });
+
   void test("while there is a rule the bucket keeps versions; without one nothing is copied", async () => {
     const VersioningConfiguration = { Status: "Suspended" } as const;
     const suspend = () => original().putBucketVersioning({ Bucket: from, VersioningConfiguration });
