@@ -1,7 +1,5 @@
 /** Recognises and describes an object that S3 has but does not hand out. */
 
-import { STATUS_CODES } from "node:http";
-
 import { errorMessage } from "./errorMessage.ts";
 import { getHttpStatus } from "./httpStatus.ts";
 
@@ -66,8 +64,7 @@ export function nameFailedHead(bucket: string, key = ""): (error: unknown) => ne
   return (error) => {
     const status = getHttpStatus(error);
     if (error instanceof Error && status !== undefined) {
-      const answer = [status, STATUS_CODES[status] ?? []].flat().join(" ");
-      error.message = `s3://${bucket}/${key}: S3 answered a HEAD request with status ${answer}`;
+      error.message = `s3://${bucket}/${key}: S3 answered a HEAD request with status ${status}`;
     }
     throw error;
   };

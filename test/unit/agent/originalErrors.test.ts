@@ -82,7 +82,7 @@ it("a backup that cannot be asked about counts as not copied, with the reason", 
   s3.denied.add("backups/m1/newest.db");
   expect(await isBackupCopied(s3.bucket, "backups/m1/newest.db", [])).toBe(false);
   expect(logged).toEqual([
-    "cannot tell whether a backup is copied: s3://bucket/backups/m1/newest.db: S3 answered a HEAD request with status 403 Forbidden\n",
+    "cannot tell whether a backup is copied: s3://bucket/backups/m1/newest.db: S3 answered a HEAD request with status 403\n",
   ]);
 });
 

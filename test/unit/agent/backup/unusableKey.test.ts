@@ -133,7 +133,7 @@ describe.each([
 
 describe("a HEAD request that fails", () => {
   const key = buildKey(10);
-  const describeHead = (status: string): string =>
+  const describeHead = (status: number): string =>
     `s3://bucket/${key}: S3 answered a HEAD request with status ${status}`;
   afterEach(() => {
     s3.denied.clear();
@@ -141,11 +141,11 @@ describe("a HEAD request that fails", () => {
 
   it.each(["head", "isReplicated"] as const)("in %s names the key and the status", async (call) => {
     await expect(s3.bucket[call](key)).rejects.toMatchObject({
-      message: describeHead("404 Not Found"),
+      message: describeHead(404),
     });
     s3.denied.add(key);
     await expect(s3.bucket[call](key)).rejects.toMatchObject({
-      message: describeHead("403 Forbidden"),
+      message: describeHead(403),
     });
   });
 });
