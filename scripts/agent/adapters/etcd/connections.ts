@@ -2,28 +2,40 @@
 
 import { tcpPorts } from "../../../../components/contract/names/ports.ts";
 import type { RosterMember } from "../../cluster/record.ts";
-import { runOrThrow } from "../os/process.ts";
+import { ProgramFailed, runProgram, type ProgramResult } from "../os/process.ts";
 
 /**
- * Runs `ss` on the clients' connections, and returns their remote ends. The members' connections are
- * left out: an agent may be waiting for a result on one, and the JSON gateway uses one.
+ * Runs `ss` on the clients' connections. The members' connections are left out: an agent may be
+ * waiting for a result on one, and the JSON gateway uses one.
  */
-async function selectClientConnections(
+async function runSsOnClients(
   address: string,
   roster: readonly RosterMember[],
-  ...flags: readonly string[]
-): Promise<string[]> {
+  flag: "--kill" | "--extended",
+): Promise<ProgramResult> {
   const spared = roster.flatMap((member) => ["and", "not", "dst", member.address]);
   const filter = ["state", "established", "src", `${address}:${tcpPorts.client}`, ...spared];
-  const lines = await runOrThrow("ss", [...flags, "--no-header", "--tcp", "--numeric", ...filter]);
-  return lines.match(/\S+(?= *$)/gm) ?? [];
+  const ran = await runProgram("ss", [flag, "--no-header", "--tcp", "--numeric", ...filter]);
+  if (ran.code !== 0) throw new ProgramFailed(`ss ${flag}`, ran);
+  return ran;
+}
+
+/**
+ * The kernel never reuses a socket's cookie. Address and port would not identify a connection,
+ * because a client that redials at once can get a port that was just freed.
+ */
+async function listSocketCookies(
+  address: string,
+  roster: readonly RosterMember[],
+): Promise<string[]> {
+  return (await runSsOnClients(address, roster, "--extended")).stdout.match(/\bsk:\w+/g) ?? [];
 }
 
 export async function disconnectClients(
   address: string,
   roster: readonly RosterMember[],
 ): Promise<void> {
-  await selectClientConnections(address, roster, "--kill");
+  await runSsOnClients(address, roster, "--kill");
 }
 
 /** Throws if a connection stays open: `ss` succeeds even on a kernel that cannot close sockets. */
@@ -31,8 +43,12 @@ export async function disconnectClientsOrThrow(
   address: string,
   roster: readonly RosterMember[],
 ): Promise<void> {
-  const before = new Set(await selectClientConnections(address, roster));
-  await disconnectClients(address, roster);
-  const left = (await selectClientConnections(address, roster)).filter((end) => before.has(end));
-  if (left.length > 0) throw new Error(`\`ss --kill\` has left ${left.length} connections open`);
+  const before = new Set(await listSocketCookies(address, roster));
+  const { stderr } = await runSsOnClients(address, roster, "--kill");
+  const left = (await listSocketCookies(address, roster)).filter((cookie) => before.has(cookie));
+  if (left.length === 0) return;
+  const [complaint = ""] = stderr.split("\n");
+  throw new Error(
+    `\`ss --kill\` has left ${left.length} connections open${complaint && `: ${complaint}`}`,
+  );
 }
