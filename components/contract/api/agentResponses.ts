@@ -56,6 +56,15 @@ const etcdCrashLoopSchema = z.object({
 
 export type EtcdCrashLoop = z.infer<typeof etcdCrashLoopSchema>;
 
+const connectionsAtLimitSchema = z.object({
+  /** Connections to the member's client port, with those that wait to be accepted. */
+  count: z.int(),
+  /** The remote addresses that hold the most, in descending order. */
+  topAddresses: z.array(z.object({ address: shellSafeWordSchema, count: z.int() })),
+});
+
+export type ConnectionsAtLimit = z.infer<typeof connectionsAtLimitSchema>;
+
 /** The `status` response. Every field is optional, because the agent reports only what it knows. */
 export const statusResponseSchema = z.object({
   /** Age of these facts, if the agent was too busy to collect new ones. */
@@ -85,6 +94,8 @@ export const statusResponseSchema = z.object({
   health: z.string().nullish(),
   /** etcd may or may not serve, and `health` says why the agent cannot tell. */
   isHealthUnknown: z.boolean().optional(),
+  /** Present if etcd accepts no new connection, and is healthy otherwise. */
+  connectionLimit: connectionsAtLimitSchema.optional(),
   /** Why etcd's program cannot be executed. */
   etcdFailure: z.string().optional(),
   crashLoop: etcdCrashLoopSchema.optional(),

@@ -57,7 +57,7 @@ function defineQuorumAlarms({ size }: AlarmSettings): AlarmDefinition[] {
             severity: AlarmSeverity.critical,
             meaning: `At most ${computeQuorumSize(size)} of ${size} members answer, or none sends metrics. If one more fails, etcd accepts no writes.`,
             action:
-              "Find out why the others do not answer (`member-down`). Until they do, stop no other member: no `pulumi up`, no reboot. Right after the cluster has grown, older samples may raise this alarm for two minutes.",
+              "`etcd-cluster status` says why the others do not answer: they are down (`member-down`), or clients have used up their connections (docs/runbooks/members.md#too-many-connections). Until they answer, stop no other member: no `pulumi up`, no reboot. Right after the cluster has grown, older samples may raise this alarm for two minutes.",
             metric: "rosterSeen",
             missingData: "breaching",
             scope: "cluster",
@@ -130,9 +130,10 @@ function defineMemberAlarms({ size }: AlarmSettings): AlarmDefinition[] {
     {
       key: "member-down",
       severity: AlarmSeverity.warning,
-      meaning: "The member sends no metrics, or does not answer a linearizable read.",
+      meaning:
+        "The member sends no metrics, does not answer a linearizable read, or accepts no new connection.",
       action:
-        "`etcd-cluster status` and `etcd-cluster logs <name>`. A dead machine is replaced by its auto scaling group; if the new one does not start, `etcd-cluster status` says why (docs/runbooks/diagnose.md#no-machine-starts). If etcd runs but does not rejoin, the members' security group may have lost a rule for port 2380, which open connections hide until a restart: `pulumi up --refresh` puts it back.",
+        "Run `etcd-cluster status`. If it says `too many connections`, the member is not down: follow docs/runbooks/members.md#too-many-connections. Otherwise read `etcd-cluster logs <name>`. A dead machine is replaced by its auto scaling group; if the new one does not start, `etcd-cluster status` says why (docs/runbooks/diagnose.md#no-machine-starts). If etcd runs but does not rejoin, the members' security group may have lost a rule for port 2380, which open connections hide until a restart: `pulumi up --refresh` puts it back.",
       metric: "healthy",
       missingData: "breaching",
       scope: "eachMember",

@@ -4,10 +4,12 @@ import { existsSync } from "node:fs";
 import { stat, statfs } from "node:fs/promises";
 
 import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
+import type { ConnectionsAtLimit } from "../../../components/contract/api/agentResponses.ts";
 import {
   describeOversizedDatabase,
   lowMemoryPercent,
 } from "../../../components/contract/limits/memory.ts";
+import { findConnectionsAtLimit } from "../adapters/etcd/connectionLimit.ts";
 import { type AgentState, readAgentState } from "../adapters/machine/agentState.ts";
 import { readBootScriptNotice } from "../adapters/machine/bootScript.ts";
 import { readVolumeIdInUse } from "../adapters/volume/device.ts";
@@ -124,7 +126,10 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
       : "an update asks for a reboot: set rebootForUpdates, and run `pulumi up`";
   const isRootFull = (await settle("rootDisk", isRootDiskFull())) === true;
   const failedPid = await settle("connections", readFileIfExists(paths.failedDisconnect));
+  const connectionLimit =
+    etcd.role && (await settle("connectionLimit", findConnectionsAtLimit(config.address)));
   const notices = [
+    connectionLimit === undefined ? [] : describeConnectionLimit(connectionLimit),
     failedPid === String(service?.pid)
       ? `clients that have lost access may still be connected, because its agent cannot close connections: \`etcd-cluster restart ${config.member}\` ends them`
       : [],
@@ -158,10 +163,18 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
     ...(isMemoryLow && { isMemoryLow }),
     ...volume?.facts,
     ...etcd,
+    ...(connectionLimit !== undefined && etcd.health === "healthy" && !isHanging
+      ? { connectionLimit, health: "it accepts no new connection" }
+      : {}),
     // A hung volume overrides etcd's health, because etcd may still answer reads.
     ...(isHanging ? { health: "its volume hangs" } : {}),
     ...(Object.keys(unknown).length === 0 ? {} : { unknown }),
   };
+}
+
+function describeConnectionLimit({ count, topAddresses }: ConnectionsAtLimit): string {
+  const holders = topAddresses.map((each) => `${each.count} from ${each.address}`).join(", ");
+  return `etcd is at its connection limit, with ${count} connections: ${holders}`;
 }
 
 /** The status from a process of its own, which the launcher starts if no agent answers. */

@@ -51,7 +51,7 @@ async function verifyMemberOnce(target: VerifyTarget): Promise<VerifyResult> {
   const endpoints = new Map(
     target.roster.map(({ name, address }) => [
       name,
-      new EtcdEndpoint(address, target.tls, etcdCallTimeoutMs),
+      new EtcdEndpoint(address, target.tls, etcdCallTimeoutMs, address),
     ]),
   );
   try {

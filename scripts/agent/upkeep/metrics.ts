@@ -21,8 +21,10 @@ import type { UpkeepObservation } from "./observe.ts";
 export interface MemberMetricValues {
   readonly cluster: string;
   readonly member: string;
-  /** The member answers a linearizable read. */
+  /** The member answers a linearizable read, and accepts new connections. */
   readonly healthy: boolean;
+  /** The number of connections; present only while the member serves, but accepts no new one. */
+  readonly connectionsAtLimit?: number;
   readonly hasLeader: boolean;
   readonly isLeader: boolean;
   readonly dbBytes: number | undefined;
@@ -144,6 +146,7 @@ export function buildMetricData(facts: MemberMetricValues): MetricDatum[] {
   const waiting = datum("waiting", "None", facts.wait !== undefined);
   const own = [
     ...datum("healthy", "None", facts.healthy),
+    ...datum("connectionsAtLimit", "Count", facts.connectionsAtLimit),
     ...datum("hasLeader", "None", facts.hasLeader),
     ...datum("isLeader", "None", facts.isLeader),
     ...datum("dbSize", "Bytes", facts.dbBytes),
@@ -263,8 +266,10 @@ export function computeMetricValues(
   },
   drills: { readonly drilled: DrillResult | undefined } | undefined,
 ): MemberMetricValues {
-  const { machine, config, record, own, alarms, newest, members, now } = view;
+  const { machine, config, record, own, alarms, newest, members, now, connectionsAtLimit } = view;
   const { status } = own;
+  // At its connection limit, a member answers only its own agent, which dials loopback.
+  const isAtLimit = connectionsAtLimit !== undefined;
   // Listing the alarms needs a quorum. Without one, the status names those that this member knows
   // of.
   const raised = (kind: string): boolean | undefined =>
@@ -290,7 +295,8 @@ export function computeMetricValues(
   return {
     cluster: machine.cluster,
     member: machine.member,
-    healthy: own.healthy,
+    healthy: own.healthy && !isAtLimit,
+    ...(isAtLimit && { connectionsAtLimit }),
     hasLeader: status?.leader !== undefined,
     isLeader,
     dbBytes: status?.dbSizeBytes,
@@ -312,7 +318,7 @@ export function computeMetricValues(
       drills &&
       (drilled === undefined || hasDrillPassed(drilled)),
     certificateDaysLeft: view.certificateDaysLeft,
-    rosterSeen: members.filter((each) => each.status !== undefined).length,
+    rosterSeen: members.filter((each) => each.status !== undefined).length - Number(isAtLimit),
     rosterExpected: members.length,
     memberCount: view.memberCount,
     clusterIdMismatch:

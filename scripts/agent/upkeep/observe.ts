@@ -11,6 +11,7 @@ import {
   type EtcdEndpoint,
   readAgentTls,
 } from "../adapters/etcd/client.ts";
+import { findConnectionsAtLimit } from "../adapters/etcd/connectionLimit.ts";
 import { readEtcdCounters, type EtcdCounters } from "../adapters/etcd/metrics.ts";
 import { readAgentState, type AgentState } from "../adapters/machine/agentState.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
@@ -46,6 +47,8 @@ export interface UpkeepObservation extends UpkeepFacts {
   readonly certificateDaysLeft: number | undefined;
   readonly memoryUsedPercent: number | undefined;
   readonly isRootDiskFull?: boolean;
+  /** The number of connections, if this machine's etcd accepts no new one. */
+  readonly connectionsAtLimit?: number | undefined;
 }
 
 /** Gathers the facts for an upkeep run. A member or service that does not answer is no error. */
@@ -63,7 +66,7 @@ export async function observeForUpkeep(
   // A member without data uses the cluster record's generation.
   const generation = marker?.generation ?? record?.generation ?? 0;
   const distrusted = new Set<string>();
-  const [others, counters, backups, agent] = await Promise.all([
+  const [others, counters, backups, agent, atLimit] = await Promise.all([
     queryMemberStatuses(
       roster.filter(({ name }) => name !== machine.member),
       tls,
@@ -74,6 +77,8 @@ export async function observeForUpkeep(
       (error: unknown) => ({ newest: undefined, bucketProblem: describeError(error) }),
     ),
     readAgentState().catch(() => undefined),
+    // `status` reports a failure of this check.
+    own.healthy ? findConnectionsAtLimit(config.address).catch(() => undefined) : undefined,
   ]);
   return {
     machine,
@@ -91,6 +96,7 @@ export async function observeForUpkeep(
     certificateDaysLeft: await certificateDaysLeft(machine, Date.now()),
     memoryUsedPercent: await readMemoryPeak().catch(() => undefined),
     isRootDiskFull: await isRootDiskFull(),
+    connectionsAtLimit: atLimit?.count,
     archivedAt: (await stat(paths.journal).catch(() => undefined))?.mtimeMs,
     archiveGapSince: (await stat(paths.archiveGap).catch(() => undefined))?.mtimeMs,
     now: Date.now(),

@@ -59,6 +59,7 @@ const memberConditionLabels: Readonly<Record<MemberCondition, string>> = {
   badEntry: "crashes on an entry",
   crashing: "etcd keeps crashing",
   frozen: "etcd is frozen",
+  connectionLimit: "too many connections",
   defragmenting: "defragmenting",
   booting: "booting",
   noSsh: "no SSH",
@@ -197,6 +198,9 @@ function suggestMemberCommands({ cause, row, isDispensable }: MemberDiagnosis): 
     crashing: [suggestCrashRunbook(), logs],
     // An agent that reports no quota is from an earlier release, which has no `restart` command.
     frozen: row.quotaBytes === null ? [...replace, logs] : [restart, ...replace],
+    connectionLimit: [
+      suggestCommand("runbook too-many-connections", "how to find and stop the client that leaks"),
+    ],
     defragmenting: [suggestWaiting("it answers again when it has finished")],
     booting: suggestBootCommands(name, row.boot),
     noSsh:
@@ -374,7 +378,9 @@ export function summarizeClusterHealth(
       : "has no agent that answers";
   const words: Readonly<Record<ClusterHealthVerdict, string>> = {
     healthy: but === "" ? `is healthy: ${count}` : `serves (${count}), but ${but}`,
-    degraded: `serves, but ${who.join(", ")} ${be(who)} not healthy`,
+    degraded: sick.every(({ cause }) => cause === "connectionLimit")
+      ? `serves, but ${who.join(", ")} ${who.length === 1 ? "accepts" : "accept"} no new connection`
+      : `serves, but ${who.join(", ")} ${be(who)} not healthy`,
     databaseFull: "accepts no writes: its database is full",
     corrupt: "accepts no writes: etcd has raised its CORRUPT alarm",
     split: "has members in different etcd clusters",

@@ -34,6 +34,7 @@ const memberConditionsByPriority = [
   "badEntry",
   "crashing",
   "frozen",
+  "connectionLimit",
   "defragmenting",
   "booting",
   "noSsh",
@@ -92,10 +93,13 @@ const walSegmentBytes = 64e6;
 
 export const isMajority = (count: number, all: number): boolean => count * 2 > all;
 
-/** Whether the member is part of a quorum now. It still is under a NOSPACE or CORRUPT alarm. */
+/**
+ * Whether the member is part of a quorum now. It still is at its connection limit, and under a
+ * NOSPACE or CORRUPT alarm.
+ */
 export const isInQuorum = ({ row }: { readonly row: MemberStatusWithInstance }): boolean =>
   row.isWithoutQuorum !== true &&
-  ["healthy", "databaseFull", "corrupt"].includes(classifyMemberCondition(row));
+  ["healthy", "connectionLimit", "databaseFull", "corrupt"].includes(classifyMemberCondition(row));
 
 export const isEtcdStopped = ({ contact, service }: MemberStatusRow): boolean =>
   contact === "answers" && (service === "inactive" || service === "failed");
@@ -183,6 +187,7 @@ function classifyMemberCondition(
   if (row.hasNoMachine === true) return "noMachine";
   if (contact === "noSsh" && row.boot !== undefined) return "booting";
   if (contact !== "answers" && contact !== "metrics") return contact;
+  if (row.connectionLimit !== undefined) return "connectionLimit";
   // etcd reports its alarms in protobuf's text format, and agents of every release pass that on.
   if (health.includes("alarm:CORRUPT")) return "corrupt";
   if (health.includes("alarm:NOSPACE") && row.isWithoutQuorum !== true) return "databaseFull";
@@ -225,7 +230,7 @@ function classifyClusterHealth(
   if (members.every(isHealthUnknown)) return "unknown";
   if (count("corrupt") > 0) return "corrupt";
   if (count("databaseFull") > 0) return "databaseFull";
-  if (count("healthy") > 0) return "degraded";
+  if (count("healthy") + count("connectionLimit") > 0) return "degraded";
   return isMajority(countVotes(members, membership).unknown, membership.voters)
     ? "maybeDown"
     : "down";

@@ -56,6 +56,8 @@ export interface MemberStatusRow {
   /** Why etcd's program cannot be executed. */
   readonly etcdFailure?: string | undefined;
   readonly crashLoop?: AgentStatusAnswer["crashLoop"];
+  /** Present if etcd accepts no new connection, and is healthy otherwise. Metrics have no addresses. */
+  readonly connectionLimit?: AgentStatusAnswer["connectionLimit"];
   /** etcd may or may not serve, and `health` says why that is not known. */
   readonly isHealthUnknown?: boolean | undefined;
   /** systemd's state of etcd.service. */
@@ -107,6 +109,7 @@ function withdrawOutdatedFacts(row: MemberStatusRow): MemberStatusRow {
     etcdMembers: undefined,
     etcdFailure: undefined,
     crashLoop: undefined,
+    connectionLimit: undefined,
   };
 }
 
@@ -157,6 +160,7 @@ export function buildMemberStatusRow(
     etcdMembers: known.etcdMembers,
     etcdFailure: known.etcdFailure,
     crashLoop: known.crashLoop,
+    connectionLimit: known.connectionLimit,
     isHealthUnknown: known.isHealthUnknown,
   };
   const { ageMs, health } = known;
@@ -269,13 +273,20 @@ export function listStatusNotes(rows: readonly MemberStatusRow[], now: number): 
 const isLaunchProcessSuspended = ({ SuspendedProcesses = [] }: AutoScalingGroup): boolean =>
   SuspendedProcesses.some(({ ProcessName }) => ProcessName === "Launch");
 
+/** Auto Scaling keeps activities for six weeks, and gives only a failed one a message. */
+function describeLastLaunch(activities: readonly Activity[]): string {
+  const last = activities.find(({ Description }) => Description?.startsWith("Launching"));
+  if (last === undefined) return "Auto Scaling lists no launch in the last six weeks.";
+  const { StatusMessage, StatusCode = "unknown", Description = "" } = last;
+  return StatusMessage ?? `its last launch has the status ${StatusCode} (${Description}).`;
+}
+
 /** Why a group has no machine, with the remedy if AWS's own message lacks it. */
 export function explainMissingInstance(
   group: AutoScalingGroup,
   activities: readonly Activity[],
 ): string {
-  const last = activities.find(({ Description }) => Description?.startsWith("Launching"));
-  const said = last?.StatusMessage ?? "none has been launched yet";
+  const said = describeLastLaunch(activities);
   const resume =
     "autoscaling resume-processes --scaling-processes Launch --auto-scaling-group-name";
   return isLaunchProcessSuspended(group)

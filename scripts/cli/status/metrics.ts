@@ -20,6 +20,7 @@ const statisticsByMetric = {
   dbSize: "Maximum",
   quota: "Minimum",
   memberCount: "Maximum",
+  connectionsAtLimit: "Maximum",
 } as const;
 
 type MetricName = keyof typeof statisticsByMetric;
@@ -51,7 +52,11 @@ function buildRowFromMetrics(member: StackMember, all: MemberMetrics): MemberSta
     const point = all.get(name) ?? "it has no recent value";
     return typeof point === "string" ? `the metric ${name} is not known: ${point}` : [];
   });
-  const isWithoutQuorum = read("healthy") === 0;
+  // A member sends this metric only while it lasts, so a point of an earlier minute is outdated.
+  const getTime = (name: MetricName): number => Number(getPoint(name).Timestamp);
+  const connections =
+    getTime("connectionsAtLimit") >= getTime("healthy") ? read("connectionsAtLimit") : null;
+  const isWithoutQuorum = read("healthy") === 0 && connections === null;
   // The alarms are written as etcd reports them, which is what the diagnosis knows.
   const problems = [
     ...(read("corrupt") === 1 ? ["alarm:CORRUPT"] : []),
@@ -66,7 +71,15 @@ function buildRowFromMetrics(member: StackMember, all: MemberMetrics): MemberSta
     health: problems.join("; ") || (missing ?? "healthy"),
     isHealthUnknown: problems.length === 0 && missing !== undefined,
     isWithoutQuorum,
-    role: read("healthy") === 1 && read("isLeader") !== null ? role : null,
+    ...(connections !== null &&
+      problems.length === 0 && {
+        connectionLimit: { count: connections, topAddresses: [] },
+        health: "it accepts no new connection",
+        notice: `etcd is at its connection limit, with ${connections} connections`,
+        isHealthUnknown: false,
+      }),
+    role:
+      (read("healthy") === 1 || connections !== null) && read("isLeader") !== null ? role : null,
     memberCount: read("memberCount") ?? undefined,
     dbSizeBytes: read("dbSize"),
     quotaBytes: read("quota"),

@@ -31,11 +31,13 @@ import { Kept } from "../lab/kept.ts";
 import { Suite } from "../lab/suite.ts";
 import { must, run } from "../lab/support.ts";
 import { RollStack } from "../rolls/harness/stack.ts";
+import { leakedConnections, limitDescriptors } from "./connections.ts";
 import {
   keepsWritesAfterRefusals,
   stopsDivergedMember,
   stopsNoHealthyMember,
 } from "./divergence.ts";
+import { keyAwaitsDeletion } from "./keyDeletion.ts";
 import { shopAccess } from "./refusedTransaction.ts";
 import { rotAndKill, rotUnderWriter } from "./rot.ts";
 import { noDevice, stallAll, stallZone, stuck } from "./stalls.ts";
@@ -167,6 +169,17 @@ for (const name of ["m1", "m2", "m3"]) {
     }
   });
 }
+evidence.step(leakedConnections.name, async (context) => {
+  const cluster = await evidence.lab();
+  await limitDescriptors(cluster, 512);
+  try {
+    await underWriter(inCalmWeather(leakedConnections), cluster, context, (figures) => {
+      evidence.measured(figures);
+    });
+  } finally {
+    await limitDescriptors(cluster);
+  }
+});
 addScenario(inCalmWeather(frozen, 180));
 addScenario(inCalmWeather(stallAll("stall-all")));
 addScenario(hangScenario("follower", "machine"));
@@ -189,6 +202,10 @@ addScenario(inCalmWeather(noSpaceWithLease()), async () =>
       buildStack({ "etcd-cluster:instanceType": "m7i.large", "etcd-cluster:backendQuotaGiB": 2 }),
     ),
   ),
+);
+
+addScenario(inCalmWeather(keyAwaitsDeletion), async () =>
+  evidence.replaceLab(Cluster.up(buildStack({ "etcd-cluster:backup": { everyMinutes: 1 } }))),
 );
 
 evidence.step("refused-transaction", async () => {

@@ -282,6 +282,11 @@ describe("raised for its cause only", () => {
       { "etcd-quorum-at-risk": 5, "etcd-m3-member-down": 10 },
     ],
     [
+      "a member that accepts no new connection",
+      only("m3", { healthy: false, connectionsAtLimit: 420, rosterSeen: 2 }, { rosterSeen: 2 }),
+      { "etcd-quorum-at-risk": 5, "etcd-m3-member-down": 10 },
+    ],
+    [
       "leaders that come and go",
       (at) => ({ leaderChanges: at % 3 === 0 ? 1 : 0 }),
       { "etcd-leader-changes": 10 },

@@ -27,6 +27,7 @@ import type {
 } from "../../cluster/memberList.ts";
 import { describeError } from "../os/log.ts";
 import { paths } from "../os/paths.ts";
+import { chooseDialAddress } from "./loopback.ts";
 
 /**
  * Replaces etcd's "permission denied": the agent always has the permissions that it needs, unless
@@ -120,10 +121,16 @@ export class EtcdEndpoint {
   readonly #client: Etcd3;
   readonly #deadlineMs: number;
 
-  constructor(address: string, tls: ClientTls, deadlineMs: number) {
+  /** @param host the address to dial; pass `address` to reach even the local etcd as a client would */
+  constructor(
+    address: string,
+    tls: ClientTls,
+    deadlineMs: number,
+    host = chooseDialAddress(address),
+  ) {
     this.#deadlineMs = deadlineMs;
     this.#client = new Etcd3({
-      hosts: `https://${address}:${tcpPorts.client}`,
+      hosts: `https://${host}:${tcpPorts.client}`,
       credentials: { rootCertificate: tls.ca, privateKey: tls.key, certChain: tls.certificate },
       faultHandling: { global: noop, host: () => noop },
       grpcOptions: {

@@ -14,6 +14,7 @@ import type { EtcdClusterVersion, DowngradeStep } from "../../cluster/clusterVer
 import { paths } from "../os/paths.ts";
 import { runOrThrow } from "../os/process.ts";
 import { readAgentTls } from "./client.ts";
+import { chooseDialAddress } from "./loopback.ts";
 
 const endpointStatusSchema = z
   .array(
@@ -38,7 +39,7 @@ export function buildEtcdctlCommand(address: string): {
     program: join(paths.etcdFolder, "etcdctl"),
     options: [
       "--endpoints",
-      `https://${address}:${tcpPorts.client}`,
+      `https://${chooseDialAddress(address)}:${tcpPorts.client}`,
       "--cacert",
       clientCa,
       "--cert",
@@ -83,7 +84,7 @@ export function parseClusterVersion(page: string, status: string): EtcdClusterVe
  * that joined by snapshot lacks the cluster's version there until it restarts.
  */
 export async function queryClusterVersion(address: string): Promise<EtcdClusterVersion> {
-  const page = await fetchVersionPage(address);
+  const page = await fetchVersionPage(chooseDialAddress(address));
   return parseClusterVersion(
     page,
     await runEtcdctl(address, ["endpoint", "status", "--write-out=json"]),

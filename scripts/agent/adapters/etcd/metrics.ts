@@ -12,6 +12,7 @@ import { z } from "zod";
 import { tcpPorts } from "../../../../components/contract/names/ports.ts";
 import { sendHttpRequest } from "../os/http.ts";
 import type { ClientTls } from "./client.ts";
+import { chooseDialAddress } from "./loopback.ts";
 import { isErrno } from "../os/files.ts";
 
 /** Limit on the metrics response; etcd's extensive metrics are a tenth of this. */
@@ -161,6 +162,12 @@ export async function readAuthRevision(address: string): Promise<string> {
   return String(findMetricValue("etcd_debugging_auth_revision", lines));
 }
 
+/** Reads how many more files and sockets this machine's etcd may open. */
+export async function readFreeDescriptors(address: string): Promise<number> {
+  const lines = (await fetchOwnMetrics(address)).split("\n");
+  return findMetricValue("process_max_fds", lines) - findMetricValue("process_open_fds", lines);
+}
+
 async function fetchOwnMetrics(address: string): Promise<string> {
   const response = await sendHttpRequest(`http://${address}:${tcpPorts.metrics}/metrics`, {
     signal: AbortSignal.timeout(metricsTimeoutMs),
@@ -189,7 +196,7 @@ export async function readBackendQuota(
   };
   const response = await new Promise<IncomingMessage | undefined>((resolve, reject) => {
     let isConnected = false;
-    get(`https://${address}:${tcpPorts.client}/metrics`, options, resolve)
+    get(`https://${chooseDialAddress(address)}:${tcpPorts.client}/metrics`, options, resolve)
       .on("socket", (socket) => socket.once("secureConnect", () => (isConnected = true)))
       .on("error", (error) => {
         // A compaction that waits for a defragmentation blocks the metrics, but not the handshake.
@@ -221,7 +228,7 @@ export async function isEtcdUnresponsive(address: string): Promise<boolean> {
 
 /**
  * Whether this machine's etcd answers a linearizable read. This listener works when certificates
- * have expired, or clients have used up etcd's connections. Throws if the agent cannot open a socket.
+ * have expired. Throws if the agent cannot open a socket.
  */
 export async function isEtcdReady(address: string): Promise<boolean> {
   try {

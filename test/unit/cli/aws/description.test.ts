@@ -142,6 +142,16 @@ test("status goes by each member's last report, and trusts no old one", async ()
   assert.equal(await judge({ m1: fell, m2: fell }), "3 down unhealthy unhealthy");
   assert.equal(await judge({ m1, m2: [[200, well]] }), "3 degraded healthy noMetrics");
   assert.equal(await judge({}), "3 unknown noMetrics noMetrics");
+  const atLimit = { ...well, healthy: 0, connectionsAtLimit: 420 };
+  assert.equal(
+    await judge({ m1: [[20, atLimit]], m2: [[20, atLimit]] }),
+    "3 degraded connectionLimit connectionLimit",
+  );
+  assert.equal(await judge({ m1, m2: [[80, atLimit], ...m1] }), "0 healthy healthy healthy");
+  assert.equal(
+    await judge({ m1: fell, m2: [[80, atLimit], ...fell.slice(1, 2)] }),
+    "3 down unhealthy unhealthy",
+  );
   const full = { ...well, noSpace: 1 };
   assert.equal(await judge({ m1, m2: [[20, full]] }), "3 databaseFull healthy databaseFull");
   assert.equal(await judge({ m1, m2: [[80, full], ...m1] }), "0 healthy healthy healthy");

@@ -126,7 +126,29 @@ const looping = {
   crashLoop: { count: 3, cause: "boom", isApplying: true },
 };
 
+const atLimit = {
+  ...healthy,
+  health: "it accepts no new connection",
+  connectionLimit: { count: 420, topAddresses: [{ address: "10.0.0.9", count: 420 }] },
+};
+
+test("members at their connection limit count for the quorum", () => {
+  const { diagnosis } = examine([atLimit, atLimit, atLimit]);
+  assert.equal(
+    describeRemainingQuorum(diagnosis, ["m1"]).split("\n")[0],
+    "that leaves 2 of 3 members serving",
+  );
+  assert.equal(chooseReplacementMethod(diagnosis.members[0]), "agent");
+});
+
 const clusters: [string, State[], string][] = [
+  ["serves, but m3 accepts no new connection", onM3(atLimit), "runbook too-many-connections"],
+  [
+    "serves, but m1, m2, m3 accept no new connection",
+    [atLimit, atLimit, atLimit],
+    "runbook too-many-connections",
+  ],
+  ["serves, but m1, m2, m3 are not healthy", [atLimit, atLimit, frozen], "restart m3"],
   ["is healthy: 3 of 3 members are up", well, ""],
   ["accepts no writes: its database is full", [full, full], "runbook no-space"],
   ["is down: it has no quorum", [noQuorum, silent({ isFenced: true })], "unfence m2"],

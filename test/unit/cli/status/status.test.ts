@@ -26,6 +26,19 @@ test("a member without a machine: what AWS says, and how a suspended group is re
   );
 });
 
+test("a member without a machine: a launch that has not failed has no message", () => {
+  const group = { AutoScalingGroupName: "dev-m1" } as AutoScalingGroup;
+  const launch = { Description: "Launching a new EC2 instance: i-1", StatusCode: "Successful" };
+  assert.equal(
+    explainMissingInstance(group, [launch] as Activity[]),
+    "no machine: its last launch has the status Successful (Launching a new EC2 instance: i-1).",
+  );
+  assert.equal(
+    explainMissingInstance(group, []),
+    "no machine: Auto Scaling lists no launch in the last six weeks.",
+  );
+});
+
 describe("status", () => {
   test("a row shows what the machine reports", () => {
     const said = {

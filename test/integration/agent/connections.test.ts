@@ -1,0 +1,154 @@
+/** Tests the agent against clients that leak connections to a real etcd, or redial at once. */
+
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { connect, createServer, type Socket } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, describe, test, type TestContext } from "node:test";
+import { connect as connectTls } from "node:tls";
+import { statusResponseSchema } from "../../../components/contract/api/agentResponses.ts";
+import { defaultLabEtcdVersion } from "../../../lab/toolchain/artifacts.ts";
+import { disconnectClientsOrThrow } from "../../../scripts/agent/adapters/etcd/connections.ts";
+import { ensureEtcdRelease, UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
+import { allocateAddress } from "../../support/etcd/addresses.ts";
+import { eventually, until } from "../../support/poll.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "etcd-connections-"));
+after(() => {
+  rmSync(folder, { recursive: true });
+});
+
+const dial = (host: string, localAddress: string): Socket =>
+  connect({ host, port: 2379, localAddress }).on("error", () => undefined);
+
+describe("a client that redials", () => {
+  /** Connects clients from three addresses. Each dials again as soon as it is cut off. */
+  async function connectClients(t: TestContext, count: number) {
+    const address = allocateAddress();
+    const sources = [allocateAddress(), allocateAddress(), allocateAddress()];
+    const server = createServer((socket) => socket.on("error", () => undefined));
+    await once(server.listen({ host: address, port: 2379, backlog: 4096 }), "listening");
+    const clients = { open: new Set<Socket>(), cutOff: 0, isRedialing: true };
+    const keepConnected = (source: string): void => {
+      const socket = dial(address, source).once("connect", () => clients.open.add(socket));
+      socket.once("close", () => {
+        if (clients.open.delete(socket)) clients.cutOff += 1;
+        if (clients.isRedialing) keepConnected(source);
+      });
+    };
+    const untilConnected = async (cutOff: number) =>
+      until("all are connected", () => clients.open.size === count && clients.cutOff >= cutOff);
+    t.after(() => {
+      clients.isRedialing = false;
+      for (const socket of clients.open) socket.resetAndDestroy();
+      server.close();
+    });
+    for (let at = 0; at < count; at += 1) keepConnected(sources[at % 3] ?? "");
+    await untilConnected(0);
+    return { address, clients, untilConnected };
+  }
+
+  test("is not counted as left open: 2,000 clients, ten times", async (t) => {
+    const { address, untilConnected } = await connectClients(t, 2000);
+    const failures: string[] = [];
+    for (let round = 1; round <= 10; round += 1) {
+      await disconnectClientsOrThrow(address, []).catch((error) => failures.push(String(error)));
+      await untilConnected(2000 * round);
+    }
+    assert.deepEqual(failures, []);
+  });
+
+  test("a real failure to close is reported, with what ss has said", async (t) => {
+    const { address, clients } = await connectClients(t, 3);
+    const ss = execFileSync("sh", ["-c", "command -v ss"]).toString().trim();
+    const script = `#!/bin/sh\nexec setpriv --bounding-set=-net_admin ${ss} "$@"\n`;
+    writeFileSync(join(folder, "ss"), script, { mode: 0o755 });
+    const { PATH } = process.env;
+    process.env["PATH"] = `${folder}:${PATH}`;
+    t.after(() => (process.env["PATH"] = PATH));
+    await assert.rejects(disconnectClientsOrThrow(address, []), {
+      message:
+        "`ss --kill` has left 3 connections open: SOCK_DESTROY answers: Operation not permitted",
+    });
+    assert.equal(clients.cutOff, 0);
+  });
+});
+
+test("a member that accepts no new connection is told from one that is down", async (t) => {
+  const { version, programs } = await ensureEtcdRelease(defaultLabEtcdVersion);
+  const limited = `#!/bin/sh\nexec prlimit --nofile=512 ${programs}/etcd "$@"\n`;
+  writeFileSync(join(folder, "etcd"), limited, { mode: 0o755 });
+  for (const name of ["etcdctl", "etcdutl"]) symlinkSync(join(programs, name), join(folder, name));
+  const cluster = new UpkeepCluster(1, 2 ** 25, {}, { version, programs: folder });
+  const address = cluster.addressOf("m1");
+  const leaked: Socket[] = [];
+  t.after(async () => {
+    for (const socket of leaked) socket.destroy();
+    await cluster.stop();
+  });
+  await cluster.start();
+  // As on a machine, an interface has the member's address, and etcd also listens on loopback.
+  execFileSync("ip", ["address", "add", `${address}/32`, "dev", "lo"]);
+  t.after(() => execFileSync("ip", ["address", "delete", `${address}/32`, "dev", "lo"]));
+  await cluster.kill("m1");
+  const urls = `https://${address}:2379,https://127.0.0.1:2379`;
+  cluster.startEtcd("m1", undefined, `--listen-client-urls=${urls}`, "--enable-grpc-gateway=false");
+  await cluster.serving("m1");
+
+  const tls = await cluster.issueNamelessClient();
+  const leak = async (count: number): Promise<string> => {
+    const source = allocateAddress();
+    const sockets = Array.from({ length: count }, () => dial(address, source));
+    leaked.push(...sockets);
+    await Promise.all(sockets.map(async (socket) => once(socket, "connect")));
+    // etcd closes a connection whose TLS handshake takes over ten seconds.
+    for (const socket of sockets)
+      connectTls({ socket, host: address, ...tls }).on("error", () => undefined);
+    return source;
+  };
+  const readStatus = async () => {
+    const { stdout } = await cluster.agent("m1", "status");
+    const { health, role, connectionLimit, notice } = statusResponseSchema.parse(
+      JSON.parse(stdout),
+    );
+    return { health, role, connectionLimit, notice };
+  };
+  const well = { health: "healthy", role: "leader", connectionLimit: undefined, notice: undefined };
+
+  await leak(1);
+  const [most, some] = [await leak(300), await leak(49)];
+  assert.deepEqual(await readStatus(), well);
+  const many = await leak(70);
+  assert.deepEqual(await readStatus(), {
+    health: "it accepts no new connection",
+    role: "leader",
+    connectionLimit: {
+      count: 420,
+      topAddresses: [
+        { address: most, count: 300 },
+        { address: many, count: 70 },
+        { address: some, count: 49 },
+      ],
+    },
+    notice: `etcd is at its connection limit, with 420 connections: 300 from ${most}, 70 from ${many}, 49 from ${some}`,
+  });
+
+  const backup = await cluster.agent("m1", "backup", "--reason", "test");
+  assert.equal(backup.exitCode, 0, backup.stderr);
+  await cluster.look("m1");
+  const sent = cluster.cloud.calls.at(-1)?.MetricData ?? [];
+  assert.deepEqual(
+    ["healthy", "hasLeader", "rosterSeen", "connectionsAtLimit"].map(
+      (name) => sent.find(({ MetricName }) => MetricName === name)?.Value,
+    ),
+    [0, 1, 0, 420],
+  );
+
+  for (const socket of leaked) socket.destroy();
+  await eventually(async () => {
+    assert.deepEqual(await readStatus(), well);
+  });
+});
