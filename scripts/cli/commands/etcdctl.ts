@@ -13,7 +13,11 @@ import {
   dataVolumeMountPoint,
 } from "../../../components/contract/names/machinePaths.ts";
 import { tcpPorts } from "../../../components/contract/names/ports.ts";
-import { parseEtcdctlArguments, type EtcdctlInvocation } from "../remote/etcdctlArguments.ts";
+import {
+  packLongCommand,
+  parseEtcdctlArguments,
+  type EtcdctlInvocation,
+} from "../remote/etcdctlArguments.ts";
 import { SshSession, sshFailureExitCode } from "../remote/sshSession.ts";
 import { requireMember, findClientTls, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { UsageError } from "../terminal/errors.ts";
@@ -151,6 +155,7 @@ async function runEtcdctlOnMember(
     ...Object.entries(process.env).flatMap((pair) =>
       forwardedEnvPattern.test(pair[0]) ? pair.join("=") : [],
     ),
+    ...(call.readsMetrics ? [`SSL_CERT_FILE=${pkiFiles.clientCa}`] : []),
     `${getEtcdInstallDir("current")}/etcdctl`,
   ];
   const defaults = buildDefaultEtcdctlFlags(
@@ -158,17 +163,16 @@ async function runEtcdctlOnMember(
     members.map(({ address }) => address),
   );
   const all = stack.members.map(({ address }) => formatEndpoint(address));
-  const command = [
-    "python3",
-    "-c",
-    readRemoteProgram("run-etcdctl.py"),
-    call.readsInput ? "input" : "control",
+  const packed = packLongCommand([
     ...(call.defragments
       ? buildDefragCommand(etcdctl, defaults, call, all)
       : [...etcdctl, ...defaults, ...call.args]),
     ...(program.length > 0 ? ["python3", "-c", readRemoteProgram("ask-program.py")] : []),
-  ];
+  ]);
+  const mode = call.readsInput ? "input" : "control";
+  const command = ["python3", "-c", readRemoteProgram("run-etcdctl.py"), mode, ...packed.words];
   const variables = {
+    ...packed.variables,
     [clientTlsEnvName]: Buffer.from(JSON.stringify(collectTlsFiles(call, stack))).toString(
       "base64url",
     ),
@@ -245,6 +249,9 @@ export async function runEtcdctlCommand(
     if (code !== undefined) return code;
     if (session.refusals.findReasonForAll() !== undefined) break;
   }
+  // `interactive` has printed why no login is tried, and `status` could only repeat it.
+  if (candidates.every((host) => session.refusals.findReason(host) !== undefined))
+    throw new Error("etcdctl was not run");
   throw new Error(
     `no machine can be reached by SSH (${candidates.join(", ")}); \`etcd-cluster status\` says more`,
   );

@@ -25,6 +25,8 @@ export interface EtcdctlInvocation {
   /** Whether this is a `defrag` of running members. */
   readonly defragments: boolean;
   readonly enablesAuth: boolean;
+  /** Whether this is `check datascale`, which ignores `--cacert` when it reads /metrics. */
+  readonly readsMetrics: boolean;
   /** The program that `etcdctl lock` or `watch` runs. If there is one, `args` keeps its `--`. */
   readonly program: readonly string[];
 }
@@ -102,6 +104,25 @@ export function parseEtcdctlArguments(typed: readonly string[]): EtcdctlInvocati
     defragments:
       is("defrag") && !is("del") && names.length === 1 && !wantsHelp && !has(/^--data-dir=/),
     enablesAuth: is("auth", "enable") && !wantsHelp,
+    readsMetrics: is("check", "datascale"),
     program: program.map((at) => words[at] ?? ""),
   };
+}
+
+/** Linux limits each argument and variable to 128 KiB, and ssh's whole command is one argument. */
+const maxPackedLength = 64 * 1024;
+
+/**
+ * Moves a command that is too long for ssh into variables, from which run-etcdctl.py takes it in
+ * place of the word `-`. They are in base64url, because sudo drops a value with a slash.
+ */
+export function packLongCommand(words: readonly string[]): {
+  readonly words: readonly string[];
+  readonly variables: Readonly<Record<string, string>>;
+} {
+  const packed = Buffer.from(JSON.stringify(words)).toString("base64url");
+  if (packed.length <= maxPackedLength) return { words, variables: {} };
+  const parts = packed.match(RegExp(`.{1,${maxPackedLength}}`, "g")) ?? [];
+  const entries = parts.map((part, at) => [`LC_ETCD_WORDS_${at}`, part] as const);
+  return { words: ["-"], variables: Object.fromEntries(entries) };
 }

@@ -3,6 +3,12 @@
 # ask-program.py, and end of input stops etcdctl: otherwise a lock would outlive the connection.
 import base64, itertools, json, os, sys
 mode, words, packed = sys.argv[1], sys.argv[2:], os.environ.pop("LC_ETCD_CLIENT", None)
+if words[0] == "-":
+    # The command was too long for ssh's arguments, and has come in numbered variables.
+    parts = [os.environ.pop("LC_ETCD_WORDS_%d" % at, "") for at in range(len(os.environ))]
+    if not parts[0]:
+        sys.exit("this machine's sshd does not accept LC_ETCD_WORDS_0: give the value on standard input")
+    words[:1] = json.loads(base64.urlsafe_b64decode("".join(parts) + "=="))
 if mode == "control":
     pid, (reader, writer) = os.getpid(), os.pipe()
     os.dup2(reader, 9)

@@ -30,9 +30,16 @@ function write(name: string, text: string, mode = 0o600): string {
 const ssh = (places: Record<string, string>): string => `#!/usr/bin/env python3
 import base64, json, os, subprocess, sys, threading
 open(os.environ["ETCD_LOGGED_IN"], "w")
-words = base64.b64decode(sys.argv[-1].split()[-1]).decode()
-for old, new in ${JSON.stringify(places)}.items(): words = words.replace(old, new)
+def relocate(packed):
+    text = base64.urlsafe_b64decode(packed).decode("latin1")
+    for old, new in ${JSON.stringify(places)}.items(): text = text.replace(old, new)
+    return text.encode("latin1")
+words = relocate(sys.argv[-1].split()[-1])
 env = {name: os.environ[name] for name in os.environ if name.startswith(("LC_", "PATH"))}
+if "LC_ETCD_WORDS_0" in env:
+    # The paths come first. Spaces in the JSON keep this part at whole groups of base64.
+    first = relocate(env["LC_ETCD_WORDS_0"])
+    env["LC_ETCD_WORDS_0"] = base64.urlsafe_b64encode(b" " * (-len(first) % 3) + first).decode()
 child = subprocess.Popen(json.loads(words), stdin=subprocess.PIPE, bufsize=0, env=env,
     cwd="${ends.folder}/member", start_new_session=True)
 def pump():
@@ -270,6 +277,19 @@ describe("etcdctl and ours", () => {
     }
   });
 
+  it("take the longest value that fits into an argument", async () => {
+    const value = '\u0001"é\n'.repeat(26_000);
+    for (const { command, side } of [plain, ours]) {
+      const [file, ...words] = command;
+      const { stdout, stderr } = await execa(file, [...words, "put", "long", value], {
+        env,
+        reject: false,
+      });
+      assert.equal(stdout, "OK", stderr);
+      assert.ok((await side.client.get("long").string()) === value);
+    }
+  });
+
   it("save a snapshot that etcdutl accepts", async () => {
     await execa("etcdutl", ["snapshot", "status", join(ours.cwd, "b.db")], { env });
   });
@@ -302,6 +322,30 @@ describe("etcd-cluster", () => {
     assert.deepEqual(
       [exitCode, stderr],
       [2, "etcd-cluster: --stack is not an option of etcdctl: put it before etcdctl's arguments"],
+    );
+  });
+
+  it("lets `check datascale` read the metrics, for which etcdctl ignores --cacert", async () => {
+    const { stdout } = await run(ours, "check datascale", { stopAt: "\n" });
+    assert.match(stdout, /^Start data scale check /);
+  });
+
+  it("does not blame the members for a missing ssh", async () => {
+    const PATH = join(ends.folder, "without-ssh");
+    mkdirSync(PATH);
+    write("without-ssh/pulumi", `#!/bin/sh\n/bin/cat ${ends.folder}/state\n`, 0o755);
+    const [file, ...words] = ours.command;
+    const { exitCode, stderr } = await execa(file, [...words, "get", "t"], {
+      env: { ...env, PATH },
+      reject: false,
+    });
+    assert.deepEqual(
+      [exitCode, ...stderr.split("\n").slice(-2)],
+      [
+        1,
+        "ssh is not on this machine's PATH: spawn ssh ENOENT",
+        "etcd-cluster: etcdctl was not run",
+      ],
     );
   });
 
