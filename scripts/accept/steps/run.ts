@@ -111,12 +111,13 @@ export class AcceptanceRun {
   }
 
   async #isHealthy(): Promise<boolean> {
-    const { stack } = this.#context;
+    const { stack, signal, printLine } = this.#context;
     try {
       await waitForHealthyMembers(stack, 300);
       await this.#writes.check(stack);
       return true;
-    } catch {
+    } catch (error) {
+      if (!signal.aborted) printLine(`the remaining steps are skipped: ${errorMessage(error)}`);
       return false;
     }
   }

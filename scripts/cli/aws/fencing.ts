@@ -5,6 +5,7 @@
 
 import { AutoScaling, type AutoScalingGroup } from "@aws-sdk/client-auto-scaling";
 import { EC2 } from "@aws-sdk/client-ec2";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import type { StackMember } from "../stack/outputs.ts";
 import { formatCliCommand, formatPulumiCommand } from "../stack/pulumi.ts";
@@ -109,7 +110,7 @@ async function setGroupCapacity(member: StackMember, count: 0 | 1): Promise<void
     if (deleted === undefined) throw error;
     const caution = deleted === "group" ? " first, because the new group is not fenced" : "";
     throw new Error(
-      `${member.name}: its ${deleted} was deleted. Run \`${formatPulumiCommand("up", "--refresh")}\`, then this command again; see \`${formatCliCommand("runbook", "something-was-deleted")}\`${caution}`,
+      `${member.name}: its ${deleted} was deleted (${errorMessage(error)}). Run \`${formatPulumiCommand("up", "--refresh")}\`, then this command again; see \`${formatCliCommand("runbook", "something-was-deleted")}\`${caution}`,
       { cause: error },
     );
   }

@@ -2,6 +2,7 @@
 
 import { defaultProvider, type DefaultProviderInit } from "@aws-sdk/credential-provider-node";
 import { getProfileName, parseKnownFiles } from "@smithy/core/config";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { quoteShellWords } from "../stack/pulumi.ts";
 import { promptForLine } from "../terminal/prompt.ts";
 import { getProxyAgents, type ProxyAgents } from "./proxyAgent.ts";
@@ -46,7 +47,7 @@ async function explainSignInError(error: unknown): Promise<unknown> {
   const profile = process.env["AWS_PROFILE"];
   if (!profile || Object.hasOwn(await parseKnownFiles({}), profile)) return error;
   return new Error(
-    `AWS_PROFILE is ${JSON.stringify(profile)}, but there is no such profile: \`aws configure list-profiles\` lists yours`,
+    `AWS_PROFILE is ${JSON.stringify(profile)}, but there is no such profile: \`aws configure list-profiles\` lists yours (${errorMessage(error)})`,
     { cause: error },
   );
 }

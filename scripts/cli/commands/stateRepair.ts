@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { realpathSync } from "node:fs";
 import { EC2 } from "@aws-sdk/client-ec2";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import {
   exportPulumiState,
@@ -43,7 +44,7 @@ import {
   runPulumi,
   getClusterSelection,
 } from "../stack/pulumi.ts";
-import { exitCodes } from "../terminal/output.ts";
+import { exitCodes, printProgress } from "../terminal/output.ts";
 import type { OperatorConfirmation } from "../stack/confirmation.ts";
 import { basename } from "node:path";
 import { getAwsClientConfig, identifyCaller } from "../aws/credentials.ts";
@@ -148,7 +149,10 @@ export async function runStateRepairCommand(
   takesBack: boolean,
   confirmation: OperatorConfirmation,
 ): Promise<number> {
-  const checkpoint = await exportPulumiState().catch(() => ({ deployment: {} }));
+  const checkpoint = await exportPulumiState().catch((error: unknown) => {
+    printProgress(`the state cannot be read before the repair: ${errorMessage(error)}`);
+    return { deployment: {} };
+  });
   const known = await listClusterNames(checkpoint);
   // A run that was killed early has recorded no cluster name, so fall back to the folder's.
   const name = getClusterSelection().cluster ?? known[0] ?? basename(getPulumiProgramFolder());
@@ -309,7 +313,7 @@ async function repairRecords(apply: boolean): Promise<boolean> {
         if (!/state file contains errors|snapshot integrity/.test(String(cause))) throw cause;
         const command = formatPulumiCommand("state", "repair");
         throw new Error(
-          `the state fails Pulumi's integrity check: run \`${command}\`, then this command again`,
+          `the state fails Pulumi's integrity check: run \`${command}\`, then this command again\n${errorMessage(cause)}`,
           { cause },
         );
       },

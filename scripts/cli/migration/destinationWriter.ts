@@ -7,6 +7,7 @@
 
 import { randomBytes } from "node:crypto";
 import { EtcdLeaseInvalidError, type ICompare, type IRequestOp, type ITxnRequest } from "etcd3";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { KeyspaceStatsCounter } from "../../../components/contract/api/migrationData.ts";
 import type { KeyWrite } from "./changes.ts";
 import { describeClientWrites, findForeignChanges, formatChangedKeys } from "./clientWrites.ts";
@@ -89,11 +90,13 @@ export class DestinationWriter {
       await this.#transaction(steps.map((step) => nestTxnOperations(step.map(toRequestOp))));
     } catch (error) {
       if (error instanceof EtcdLeaseInvalidError) throw createLostLeaseError();
-      if (isNoSpaceError(error)) throw new Error(quotaReachedMessage, { cause: error });
+      const explain = (text: string): Error =>
+        new Error(`${text} (${errorMessage(error)})`, { cause: error });
+      if (isNoSpaceError(error)) throw explain(quotaReachedMessage);
       if (!isTooLargeError(error)) throw error;
       const tally = new KeyspaceStatsCounter();
       for (const { key, value = Buffer.of() } of changes) tally.add(key, value);
-      throw new Error(describeOversizedKey(tally.contents.largest), { cause: error });
+      throw explain(describeOversizedKey(tally.contents.largest));
     }
   }
 

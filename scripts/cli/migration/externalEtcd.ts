@@ -2,6 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { describeFailures } from "../../../components/contract/util/retry.ts";
 import { UsageError } from "../terminal/errors.ts";
 import {
@@ -70,8 +71,10 @@ function readTlsFromEnv(
   }
   try {
     createSecureContext({ cert, key });
-  } catch {
-    throw new UsageError("ETCDCTL_CERT and ETCDCTL_KEY are not a certificate and its key, in PEM");
+  } catch (error) {
+    throw new UsageError(
+      `ETCDCTL_CERT and ETCDCTL_KEY are not a certificate and its key, in PEM (${errorMessage(error)})`,
+    );
   }
   return { rootCertificate, certChain: cert, privateKey: key };
 }
@@ -115,13 +118,19 @@ const connectionErrorHints: readonly (readonly [RegExp, string])[] = [
 const findConnectionHint = (error: unknown): string | undefined =>
   connectionErrorHints.find(([message]) => errorMatches(error, message))?.[1];
 
+/** The first line of an error, without gRPC's status code. */
+const formatEtcdReason = (error: unknown): string =>
+  errorMessage(error).replace(/^\d+ [A-Z_]+: |\n.*/gs, "");
+
 function explainUnreachableEndpoint(endpoint: string, error: unknown): string {
   const cause = findConnectionHint(error);
   const other = endpoint.startsWith("https:")
     ? "check ETCDCTL_CERT and ETCDCTL_KEY, or use http:// if it has no TLS"
     : "use https:// if it has TLS";
-  const reason = error instanceof Error ? error.message.split("\n")[0] : String(error);
-  return `${endpoint}: ${cause ?? `it does not answer as etcd does (${reason ?? ""}): ${other}`}`;
+  const reason = formatEtcdReason(error);
+  return cause === undefined
+    ? `${endpoint}: it does not answer as etcd does (${reason}): ${other}`
+    : `${endpoint}: ${cause} (${reason})`;
 }
 
 /** Adds the endpoint and advice to an etcd or gRPC error. Other errors are returned unchanged. */
@@ -129,13 +138,15 @@ export function explainEtcdError(error: unknown, other: EtcdConnectionConfig | u
   if (!endpointByError.has(error as object)) return error;
   const message = describeFailures(error, (each) => {
     const endpoint = endpointByError.get(each as object) ?? "";
-    const reason = (each as Error).message.replace(/^\d+ [A-Z_]+: |\n.*/gs, "");
+    const reason = formatEtcdReason(each);
     const cause = isPermissionError(each)
       ? "its user has lost the role root"
       : findConnectionHint(each);
-    return other?.endpoints.includes(endpoint)
-      ? `${endpoint}: ${cause ?? `a request failed (${reason}): see that etcd's log`}`
-      : `a request to the cluster failed (${reason}): see \`etcd-cluster status\``;
+    if (other?.endpoints.includes(endpoint) !== true)
+      return `a request to the cluster failed (${reason}): see \`etcd-cluster status\``;
+    return cause === undefined
+      ? `${endpoint}: a request failed (${reason}): see that etcd's log`
+      : `${endpoint}: ${cause} (${reason})`;
   });
   return new Error(message, { cause: error });
 }

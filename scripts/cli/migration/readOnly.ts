@@ -4,6 +4,7 @@
  * deletions pass.
  */
 
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import type { FailoverEtcdClient } from "./failoverClient.ts";
 
 /**
@@ -27,7 +28,7 @@ export async function makeEtcdWritable(etcd: FailoverEtcdClient): Promise<void> 
     );
   } catch (cause) {
     throw new Error(
-      "the old etcd does not answer, and may still refuse writes: run `etcdctl alarm disarm` there",
+      `the old etcd may still refuse writes (${errorMessage(cause)}): run \`etcdctl alarm disarm\` there`,
       { cause },
     );
   }

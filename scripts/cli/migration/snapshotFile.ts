@@ -8,6 +8,7 @@ import { createReadStream, mkdtempSync } from "node:fs";
 import { open, opendir, stat } from "node:fs/promises";
 import { join, relative, resolve } from "node:path";
 import { execa } from "execa";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { sampleNames } from "../../../components/contract/api/migrationData.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { formatByteSize } from "../terminal/table.ts";
@@ -93,7 +94,10 @@ export async function findEtcdDatabase(
   limitBytes = unpackLimits.bytes,
 ): Promise<SnapshotFileInfo> {
   let path = resolve(typed);
-  const found = await stat(path).catch(() => undefined);
+  const found = await stat(path).catch((error: unknown) => {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    throw new UsageError(`${typed} cannot be read: ${errorMessage(error)}`, { cause: error });
+  });
   if (found === undefined)
     throw new UsageError(`${typed}: no such file; ${expectedFileHint}, or https://HOST:2379`);
   if (found.isDirectory()) path = await findDatabaseInFolder(typed, path);

@@ -10,7 +10,7 @@ import { memberNamePattern } from "../../../components/contract/names/memberName
 import { dataVolumeMountPoint } from "../../../components/contract/names/machinePaths.ts";
 import { parseListedBackup } from "../aws/backups.ts";
 import { callAgent } from "../remote/agentCalls.ts";
-import { type SshSession } from "../remote/sshSession.ts";
+import { explainRemoteFailure, type SshSession } from "../remote/sshSession.ts";
 import { requireBackupBucket, requireMember, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { progressReporter } from "../terminal/progress.ts";
@@ -123,8 +123,12 @@ export async function findRestoreSource(
     }
     const path = `${dataVolumeMountPoint}/${folder ?? "data"}`;
     const test = encodeRemoteCommand(["test", "-d", path], { root: true });
-    const { code } = await session.run(holder, test, 30);
-    if (code !== 0) throw new Error(`--copy ${copy}: ${holder} does not answer, or has no ${path}`);
+    const outcome = await session.run(holder, test, 30);
+    if (outcome.code !== 0) {
+      const isMissing = outcome.code === 1 && outcome.stderr === "";
+      const cause = isMissing ? ` has no ${path}` : `: ${explainRemoteFailure(outcome)}`;
+      throw new Error(`--copy ${copy}: ${holder}${cause}`);
+    }
     return {
       description: `restores ${path} of ${holder}\nlost: every write that it does not hold`,
     };

@@ -125,8 +125,10 @@ export async function callAgent<Name extends AgentCommandName>(
     const older = given.filter(([option]) => newerAgentOptions[name]?.includes(option) !== true);
     if (older.length < given.length)
       return callAgent(session, member, name, Object.fromEntries(older) as typeof options, seconds);
+    // The agent names what it refuses, and then prints its usage.
+    const [refusal = ""] = outcome.stderr.trim().split("\n");
     throw new AgentTooOldError(
-      `${member}: its agent is of an earlier release: run \`pulumi up\` first`,
+      `${member}: its agent is of an earlier release: run \`pulumi up\` first (${sanitizeToOneLine(refusal) || `ended with ${outcome.code}`})`,
     );
   }
   const parse = spec.readsKeys ? parseUnsanitizedJson : parseSanitizedJson;

@@ -57,7 +57,9 @@ export async function planRevertFromLiveKeys(
   const revision = await etcd.revision();
   const present = await readLiveKeys(etcd, prefix, revision, past).catch((error: unknown) => {
     if (!isCompactedError(error)) throw error;
-    throw new Error("etcd compacted its history during the comparison: run the command again");
+    throw new Error(
+      `etcd compacted its history during the comparison (${errorMessage(error)}): run the command again`,
+    );
   });
   const compared = onlyMissing ? new Map<string, LiveKeyMetadata>() : present;
   if (onlyMissing) for (const key of present.keys()) past.delete(key);

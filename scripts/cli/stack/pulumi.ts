@@ -128,11 +128,15 @@ export async function runPulumi(...args: readonly string[]): Promise<string> {
     "\nMost commands also work without the state, with --cluster NAME --region R.";
   if (result.code === "ENOENT")
     throw new Error(`the Pulumi CLI is not on this machine's PATH${withoutState}`);
-  const output = result.stderr.trim() === "" ? String(result.shortMessage) : result.stderr.trim();
+  // `refresh` prints its diagnostics on standard output, where other commands print secrets.
+  const diagnostics = args[0] === "refresh" ? `${result.stdout}\n` : "";
+  const output = `${diagnostics}${result.stderr}`.trim() || String(result.shortMessage);
   const { stack } = getClusterSelection();
   // Pulumi also reports "no stack selected" when PULUMI_STACK names a stack that does not exist.
   if (stack !== undefined && output.includes("no stack selected")) {
-    throw new Error(`there is no stack ${stack}: \`pulumi stack ls\` lists this project's stacks`);
+    throw new Error(
+      `${name}: ${output}\nThere is no stack ${stack}: \`pulumi stack ls\` lists this project's stacks`,
+    );
   }
   const hint = /no Pulumi\.yaml|no stack (named|selected)|no project file/i.test(output)
     ? `\nRun this in the folder of the cluster's Pulumi program, or name it with --cwd, and the stack with --stack.${withoutState}`

@@ -219,7 +219,7 @@ describe("a move that meets trouble", () => {
     const failure = await from.count().catch((error: unknown) => error);
     assert.equal(
       String(explainEtcdError(failure, access)),
-      `Error: ${old.member.clientUrl}: its user has lost the role root`,
+      `Error: ${old.member.clientUrl}: its user has lost the role root (etcdserver: permission denied)`,
     );
     assert.equal(
       String(explainEtcdError(failure, undefined)),

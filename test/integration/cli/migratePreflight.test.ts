@@ -285,7 +285,7 @@ describe("before a move", () => {
     );
     assert.deepEqual(said, [
       "ETCDCTL_USER is not used: the other etcd has access control off",
-      `${closed}: nothing listens there: check the address and the port`,
+      `${closed}: nothing listens there: check the address and the port (No connection established. Last error: Error: connect ECONNREFUSED ${new URL(closed).host}. Resolution note: )`,
     ]);
   });
 });

@@ -149,7 +149,7 @@ test("an AWS_PROFILE that does not exist is named", async () => {
   const { exitCode, stderr } = await run(`alarms ${dev}`, { AWS_PROFILE: "stagign" });
   assert.equal(
     stderr.split("\n").at(-1),
-    'etcd-cluster: cannot sign in to AWS: AWS_PROFILE is "stagign", but there is no such profile: `aws configure list-profiles` lists yours',
+    'etcd-cluster: cannot sign in to AWS: AWS_PROFILE is "stagign", but there is no such profile: `aws configure list-profiles` lists yours (Could not load credentials from any providers)',
   );
   assert.equal(exitCode, 1);
 });

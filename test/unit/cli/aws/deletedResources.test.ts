@@ -42,7 +42,9 @@ for (const [action, code, deleted] of [
     failAction("UpdateAutoScalingGroup", "ValidationError");
     assert.equal((await queryGroupInstance(member.groupName)).deletedResource, deleted);
     await assert.rejects(unfenceMembers([member]), {
-      message: deleted ? RegExp(`its ${deleted} was deleted. Run .pulumi up --refresh.`) : "raw",
+      message: deleted
+        ? RegExp(`its ${deleted} was deleted \\(raw\\). Run .pulumi up --refresh.`)
+        : "raw",
     });
   });
 }

@@ -3,7 +3,7 @@
  */
 
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, mock, test } from "node:test";
 import { execa } from "execa";
@@ -16,6 +16,7 @@ import {
   formatCliCommand,
   addStackFlagsToCommands,
   formatPulumiCommand,
+  runPulumi,
   setClusterSelection,
 } from "../../../../scripts/cli/stack/pulumi.ts";
 import { getTargetCluster, deriveTargetCluster } from "../../../../scripts/cli/stack/target.ts";
@@ -241,7 +242,22 @@ test("the command leaves the environment of the programs that it starts as it wa
 
 test("a stack that does not exist is named", async () => {
   enter({});
-  await assert.rejects(typed("status -s none"), /there is no stack none/);
+  await assert.rejects(typed("status -s none"), {
+    message:
+      "pulumi stack export: error: no stack selected\nThere is no stack none: `pulumi stack ls` lists this project's stacks",
+  });
+});
+
+test("a failed refresh shows its diagnostics, and a failed export none of its secrets", async () => {
+  enter({ PATH: shell.file("failing") });
+  mkdirSync(shell.file("failing"));
+  shell.program("failing/pulumi", 'echo "output of $1"; echo "error: failed" >&2; exit 255');
+  await assert.rejects(runPulumi("refresh", "--yes"), {
+    message: "pulumi refresh --yes: output of refresh\nerror: failed",
+  });
+  await assert.rejects(runPulumi("stack", "export", "--show-secrets"), {
+    message: "pulumi stack export: error: failed",
+  });
 });
 
 test("suggested commands keep the selection", () => {
