@@ -106,6 +106,15 @@ const explained: readonly Pick<Case, "text" | "ask">[] = [
     },
   },
   {
+    text: "x509: certificate signed by unknown authority",
+    ask: async () =>
+      etcdctl(
+        `https://${listener.address}:2379`,
+        ["get", "k", `--command-timeout=${scaleDeadline(0.5)}s`],
+        "",
+      ),
+  },
+  {
     text: "Name resolution failed for target dns:https://",
     ask: async (endpoint) => {
       const client = new Client(endpoint.replace("http", "https"), credentials.createInsecure());
