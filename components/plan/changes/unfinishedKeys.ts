@@ -3,7 +3,11 @@
  * to some machines and clients and not to others, so the next step must be safe for them all.
  */
 
-import { checkCaRotationStep, initialCaRotation } from "../../contract/access/authorities.ts";
+import {
+  checkCaRotationStep,
+  initialCaRotation,
+  isForbiddenCaRollback,
+} from "../../contract/access/authorities.ts";
 import { toCanonicalJson } from "../../contract/util/canonicalJson.ts";
 import type { SettingProblem } from "../../contract/util/problems.ts";
 import type { RecordedClusterState } from "./runRecords.ts";
@@ -40,7 +44,11 @@ export function checkUnfinishedKeys(
     const begun = unfinishedKeys.findLast((each) => checkCaRotationStep(each[path], after[path]));
     if (begun === undefined) return [];
     const rule = `a run that did not finish began with ${begun[path]}, which members and clients may have already, and this is no safe step from there`;
-    return [refuse(path, rule, latest[path])];
+    const problem = refuse(path, rule, latest[path]);
+    // Only the last step of a rotation cannot be undone.
+    if (!isForbiddenCaRollback(latest[path], recorded)) return [problem];
+    const remedy = `${problem.remedy}. If a member refuses that step, follow \`etcd-cluster runbook a-ca-was-dropped-too-early\``;
+    return [{ ...problem, remedy }];
   });
   if (after.sshKeyGeneration >= latest.sshKeyGeneration) return problems;
   const rule = `a run that did not finish began with ${latest.sshKeyGeneration}, and going back would make the replaced keys valid again`;

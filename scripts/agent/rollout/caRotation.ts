@@ -8,10 +8,12 @@ import {
   checkCaRotationStep,
   initialCaRotation,
   isForbiddenCaRollback,
+  parseCaRotationOrThrow,
   staleStateMessage,
 } from "../../../components/contract/access/authorities.ts";
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { tcpPorts } from "../../../components/contract/names/ports.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { formatProblem } from "../../../components/contract/util/problems.ts";
 import { NonRetryableError } from "../../../components/contract/util/retry.ts";
 import { paths } from "../adapters/os/paths.ts";
@@ -26,6 +28,10 @@ const rotationSettings = [
   { field: "roots", path: "rootAuthorities", what: "root authorities" },
 ] as const;
 
+/** Once a run has begun the last step of a rotation, the preview refuses every earlier value. */
+const lastStepRemedy =
+  "no setting alone leads back from this step: follow `etcd-cluster runbook a-ca-was-dropped-too-early`";
+
 /** Refuses a CA rotation that skips a step, or that goes back to a dropped CA. */
 export function refuseBadCaRotation(old: MemberConfig, desired: MemberConfig): void {
   for (const { field, path, what } of rotationSettings) {
@@ -38,31 +44,40 @@ export function refuseBadCaRotation(old: MemberConfig, desired: MemberConfig): v
     }
     const problem = checkCaRotationStep(from, to, path);
     if (problem !== undefined) {
-      throw new NonRetryableError(`${desired.member}: ${formatProblem(problem)}`);
+      const remedy =
+        parseCaRotationOrThrow(to).trusted.length > 1 ? problem.remedy : lastStepRemedy;
+      throw new NonRetryableError(`${desired.member}: ${formatProblem({ ...problem, remedy })}`);
     }
   }
 }
 
-/** The CAs that only the old state accepts, each with the setting that brings it back. */
+/** The CAs that only the old state accepts, each with what to do if a member still uses it. */
 function listDroppedCas(
   { certificates: old }: MemberConfig,
   { certificates: desired }: MemberConfig,
-): { readonly certificate: X509Certificate; readonly undo: string }[] {
+): { readonly certificate: X509Certificate; readonly remedy: string }[] {
   const listRoots = ({ clientCa, peerCa }: MemberConfig["certificates"]): readonly string[] =>
     splitPemCertificates(clientCa + peerCa);
-  const subtract = (all: readonly string[], others: readonly string[], undo: string) =>
-    all
+  const subtract = (
+    all: readonly string[],
+    others: readonly string[],
+    { field, path }: (typeof rotationSettings)[number],
+  ) => {
+    const from = old[field] ?? initialCaRotation;
+    const remedy = isForbiddenCaRollback(desired[field] ?? initialCaRotation, from)
+      ? lastStepRemedy
+      : `set ${path} to ${from} and run \`pulumi up\`, so that every member gets a new certificate first`;
+    return all
       .filter((pem) => !others.includes(pem))
-      .map((pem) => ({ certificate: new X509Certificate(pem), undo }));
-  const roots = old.roots ?? initialCaRotation;
+      .map((pem) => ({ certificate: new X509Certificate(pem), remedy }));
+  };
+  const [authorities, roots] = rotationSettings;
   return [
-    ...subtract(listRoots(old), listRoots(desired), `rootAuthorities to ${roots}`),
+    ...subtract(listRoots(old), listRoots(desired), roots),
     // A revoked client's certificate is no member's, so it must not wait for a silent member.
-    ...subtract(
-      desired.revoked,
-      old.revoked,
-      `certificateAuthorities to ${old.authorities}`,
-    ).filter(({ certificate }) => certificate.ca),
+    ...subtract(desired.revoked, old.revoked, authorities).filter(
+      ({ certificate }) => certificate.ca,
+    ),
   ];
 }
 
@@ -85,7 +100,7 @@ export async function checkDroppedCaUnused(
     for (const [port, pair] of tlsPortsWithKeyPairs) {
       const chain = await readPresentedChain(address, port, pair).catch((error: unknown) => {
         throw new Error(
-          `${desired.member}: a certificate authority can be dropped only when no member uses it any more, and ${name} does not answer`,
+          `${desired.member}: a certificate authority can be dropped only when no member uses it any more, and ${name} does not answer (${errorMessage(error)})`,
           { cause: error },
         );
       });
@@ -94,7 +109,7 @@ export async function checkDroppedCaUnused(
       );
       if (used !== undefined) {
         throw new NonRetryableError(
-          `${desired.member}: on port ${port}, ${name} still uses a certificate signed by the authority that is to be dropped. Remedy: set ${used.undo} and run \`pulumi up\`, so that every member gets a new certificate first`,
+          `${desired.member}: on port ${port}, ${name} still uses a certificate signed by the authority that is to be dropped. Remedy: ${used.remedy}`,
         );
       }
     }

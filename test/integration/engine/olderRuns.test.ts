@@ -165,6 +165,33 @@ test("an older state and an older key record lead on to the last step", beforeRe
   assert.equal(readApplied().certificates.authorities, "2");
 });
 
+test(
+  "the runbook leads back from a drop that the members have refused",
+  beforeRelease,
+  async () => {
+    const at = (certificateAuthorities: string) => ({ certificateAuthorities });
+    const readFields = () => stack.world.resources.get(keyRecord)?.fields ?? assert.fail();
+    const fail = async (step: string) => {
+      assert.ok((await run(at(step), { failAt: "etcd-m1-converge" })).failed);
+    };
+    await succeed(at("1+2"));
+    await succeed(at("2+1"));
+    const state = await stack.exportState();
+    await succeed(at("1+2"));
+    await fail("2+1");
+    const { content } = readFields();
+    await stack.importState(state);
+    await fail("2");
+    await refuse(/a-ca-was-dropped-too-early/, at("2+1"));
+    await stack.importState(state);
+    readFields()["content"] = content;
+    for (const step of ["1+2", "2+1", "2"]) {
+      await succeed(at(step));
+      assert.equal(readApplied().certificates.authorities, step);
+    }
+  },
+);
+
 test("an older state gives up the roots and SSH keys that it lacks", beforeRelease, async () => {
   const newer = { rootAuthorities: "1+2", sshKeyGeneration: 2 };
   await fallBehind(newer);

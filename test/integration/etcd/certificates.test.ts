@@ -179,7 +179,7 @@ await forEachMinor((version, programs) => {
     for (const machine of machines) {
       await assert.rejects(
         m1.checkDroppedCaUnused(trees, machines),
-        /^Error: m1: on port 2379, m[23] still uses a certificate .* set certificateAuthorities to 2\+1 /,
+        /^Error: m1: on port 2379, m[23] still uses a certificate .* Remedy: no setting alone leads back from this step: follow `etcd-cluster runbook a-ca-was-dropped-too-early`$/,
       );
       const fresh = await newKeys();
       keys.set(machine, fresh);
@@ -317,7 +317,7 @@ await forEachMinor((version, programs) => {
 
     await restartAll(trees, both, caller(2, 2));
     for (const machine of machines) {
-      await assert.rejects(checkDrop(), /still uses a certificate .* rootAuthorities to 2\+1 /);
+      await assert.rejects(checkDrop(), /still uses a certificate .* a-ca-was-dropped-too-early`$/);
       await install(machine, next, both);
     }
     await checkDrop();

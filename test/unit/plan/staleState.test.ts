@@ -3,6 +3,7 @@
 import { staleStateMessage } from "../../../components/contract/access/authorities.ts";
 import type { RecordedClusterState } from "../../../components/plan/changes/runRecords.ts";
 import { catchUpWithKeyRecord } from "../../../components/plan/changes/staleState.ts";
+import { checkUnfinishedKeys } from "../../../components/plan/changes/unfinishedKeys.ts";
 
 const firstKeys = { certificateAuthorities: "1", rootAuthorities: "1", sshKeyGeneration: 1 };
 const ledger = { certificates: [], keyOwners: [], revokedKeys: {} };
@@ -53,6 +54,22 @@ describe.each(["certificateAuthorities", "rootAuthorities"])("after a rotation o
       problems: [],
       state: { attempt: 2, unfinishedKeys: [{ ...firstKeys, [path]: "1+2" }] },
     });
+  });
+
+  test("after members have refused 2, the way back needs the earlier state and key record", () => {
+    const at = (value: string) => ({ ...firstKeys, [path]: value });
+    const failed = {
+      shape: at("2+1"),
+      unfinishedKeys: [at("2")],
+    } as unknown as RecordedClusterState;
+    expect(checkUnfinishedKeys(failed, at("2+1")).map(({ remedy }) => remedy)).toEqual([
+      "set it to 2, and let one `pulumi up` finish. If a member refuses that step, follow `etcd-cluster runbook a-ca-was-dropped-too-early`",
+    ]);
+    expect(listProblems(path, { state: "2+1", cluster: "2", program: "1+2" })).toMatchObject(
+      buildRefusal(path, "set to 2 ("),
+    );
+    const { problems, state } = catchUp(path, { state: "2+1", cluster: "2+1", program: "1+2" });
+    expect([...problems, ...checkUnfinishedKeys(state, at("1+2"))]).toEqual([]);
   });
 
   test.each([

@@ -61,3 +61,13 @@ test.each([
     refuseBadCaRotation(withRoots(from), withRoots(to));
   }).toThrow(message);
 });
+
+test("a member that has missed the second step does not advise it, because the preview refuses it", () => {
+  expect(() => {
+    refuseBadCaRotation(wanted("1+2"), wanted("2"));
+  }).toThrow(
+    new NonRetryableError(
+      'm1: certificateAuthorities is "2": the cluster is at 1+2, and every step has to reach all members and clients before the next one: 2+1 comes next.\n    Remedy: no setting alone leads back from this step: follow `etcd-cluster runbook a-ca-was-dropped-too-early`.',
+    ),
+  );
+});
