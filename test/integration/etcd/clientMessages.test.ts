@@ -27,10 +27,11 @@ import { eventually } from "../../support/poll.ts";
 const programs = await ensureDefaultEtcd();
 const page = readFileSync(join(repositoryRoot, "docs", "runbooks", "client-errors.md"), "utf8");
 const authority = await createTestCa("clients");
+const address = allocateAddress();
 const listener = {
-  address: allocateAddress(),
+  address,
   ca: authority.certificate,
-  server: await authority.sign("m1", []),
+  server: await authority.sign("m1", [address]),
 };
 const operations = Array.from({ length: 200 }, (_, n) => `put k${n} v`).join("\n");
 
