@@ -3,7 +3,16 @@
 import assert from "node:assert/strict";
 
 /** The recorded releases, oldest first. */
-const releases = ["8a4a535", "a4414f4", "5541cc0", "85d36b6", "61e7819", "7ea6435", "2c5b149"];
+const releases = [
+  "8a4a535",
+  "a4414f4",
+  "5541cc0",
+  "85d36b6",
+  "61e7819",
+  "7ea6435",
+  "2c5b149",
+  "ef98a78",
+];
 
 /** Whether a release is `last`, or an earlier one. */
 export function isUpTo(release: string, last: string): boolean {
@@ -28,49 +37,13 @@ interface Intended {
  * here with its reason.
  */
 const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
-  "2c5b149": [
+  ef98a78: [
     {
       op: "update",
       type: "aws:cloudwatch/metricAlarm:MetricAlarm",
-      names: /-leader-changes$/,
-      only: ["alarmDescription", ...[0, 1, 2, 3].map((at) => `metricQueries[${at}].period`)],
-      reason:
-        "its text begins with the events; in an update, the provider also lists unset periods",
-    },
-    {
-      op: "update",
-      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
-      names: /-db-near-quota$/,
+      names: /-(member-down|quorum-at-risk)$/,
       only: ["alarmDescription"],
-      reason: "its text says when it clears by itself",
-    },
-    {
-      op: "update",
-      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
-      names: /-member-down$/,
-      only: ["alarmDescription"],
-      reason: "its text names the rule for port 2380",
-    },
-    {
-      op: "update",
-      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
-      names: /-(no-leader|drill-failed)$/,
-      only: ["alarmDescription"],
-      reason: "their texts explain a member's report and an unproven backup",
-    },
-    {
-      op: "update",
-      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
-      names: /-certificate-ending$/,
-      only: ["alarmDescription"],
-      reason: "its text explains the reminders of a replaced certificate",
-    },
-    {
-      op: "update",
-      type: "command:remote:Command",
-      names: /^etcd-bastion-logins$/,
-      only: ["create"],
-      reason: "nothing at AWS: the bastion's reboots stop depending on the metadata service",
+      reason: "their texts name a member that accepts no new connection",
     },
     {
       op: "replace",
@@ -107,6 +80,44 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
       type: "aws:s3/bucketObjectv2:BucketObjectv2",
       names: /^etcd-backup-description$/,
       reason: "it names the artifacts, which `status` looks for",
+    },
+  ],
+  "2c5b149": [
+    {
+      op: "update",
+      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
+      names: /-leader-changes$/,
+      only: ["alarmDescription", ...[0, 1, 2, 3].map((at) => `metricQueries[${at}].period`)],
+      reason:
+        "its text begins with the events; in an update, the provider also lists unset periods",
+    },
+    {
+      op: "update",
+      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
+      names: /-db-near-quota$/,
+      only: ["alarmDescription"],
+      reason: "its text says when it clears by itself",
+    },
+    {
+      op: "update",
+      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
+      names: /-(no-leader|drill-failed)$/,
+      only: ["alarmDescription"],
+      reason: "their texts explain a member's report and an unproven backup",
+    },
+    {
+      op: "update",
+      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
+      names: /-certificate-ending$/,
+      only: ["alarmDescription"],
+      reason: "its text explains the reminders of a replaced certificate",
+    },
+    {
+      op: "update",
+      type: "command:remote:Command",
+      names: /^etcd-bastion-logins$/,
+      only: ["create"],
+      reason: "nothing at AWS: the bastion's reboots stop depending on the metadata service",
     },
   ],
   "7ea6435": [
