@@ -21,7 +21,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "At most 2 of 3 members answer, or none sends metrics. If one more fails, etcd accepts no writes."
-          description: "Find out why the others do not answer (`member-down`). Until they do, stop no other member: no `pulumi up`, no reboot. Right after the cluster has grown, older samples may raise this alarm for two minutes."
+          description: "`etcd-cluster status` says why the others do not answer: they are down (`member-down`), or clients have used up their connections (docs/runbooks/members.md#too-many-connections). Until they answer, stop no other member: no `pulumi up`, no reboot. Right after the cluster has grown, older samples may raise this alarm for two minutes."
           runbook: "docs/operations.md#quorum-at-risk"
       - alert: EtcdLeaderChanges
         expr: "(max without(etcd_cluster) (max(increase(etcd_server_leader_changes_seen_total{job=\"etcd\",etcd_cluster=\"etcd\"}[15m])) >= 4) and on() present_over_time(up{job=\"etcd\",etcd_cluster=\"etcd\"}[1d])) or ((max(increase(etcd_server_leader_changes_seen_total{job=\"etcd\",etcd_cluster=\"\"}[15m])) >= 4) unless on() present_over_time(up{job=\"etcd\",etcd_cluster=\"etcd\"}[1d]))"
@@ -60,8 +60,8 @@ groups:
           severity: warning
           cluster: "etcd"
         annotations:
-          summary: "The member sends no metrics, or does not answer a linearizable read."
-          description: "`etcd-cluster status` and `etcd-cluster logs <name>`. A dead machine is replaced by its auto scaling group; if the new one does not start, `etcd-cluster status` says why (docs/runbooks/diagnose.md#no-machine-starts). If etcd runs but does not rejoin, the members' security group may have lost a rule for port 2380, which open connections hide until a restart: `pulumi up --refresh` puts it back."
+          summary: "The member sends no metrics, does not answer a linearizable read, or accepts no new connection."
+          description: "Run `etcd-cluster status`. If it says `too many connections`, the member is not down: follow docs/runbooks/members.md#too-many-connections. Otherwise read `etcd-cluster logs <name>`. A dead machine is replaced by its auto scaling group; if the new one does not start, `etcd-cluster status` says why (docs/runbooks/diagnose.md#no-machine-starts). If etcd runs but does not rejoin, the members' security group may have lost a rule for port 2380, which open connections hide until a restart: `pulumi up --refresh` puts it back."
           runbook: "docs/operations.md#member-down"
       - alert: EtcdMemberDistrusted
         expr: "etcdcluster_distrusted_maximum{cluster=\"etcd\",member!=\"\"} > 0"

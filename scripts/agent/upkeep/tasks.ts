@@ -100,7 +100,7 @@ class UpkeepRun {
     const view = await this.#look();
     await this.#part("metrics", () => this.#publish(view));
     if (view.bucketProblem !== undefined) {
-      this.#problems["backup"] = view.bucketProblem;
+      this.#problems["backup"] = view.bucketProblem.slice(0, 2000);
     }
     this.#remember(await updateDrillTimes(view, this.#state));
     const accessIsDue = await this.#part("access", () => isAuthSyncDue(view, this.#state.access));

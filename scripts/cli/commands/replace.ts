@@ -13,7 +13,7 @@ import {
   type MemberDiagnosis,
 } from "../status/diagnosis.ts";
 import { gatherMemberStatuses } from "../status/examine.ts";
-import { queryMemberStatus, queryGroupInstance } from "../status/members.ts";
+import { queryMemberStatus, queryGroupInstanceOrThrow } from "../status/members.ts";
 import { describeRemainingQuorum } from "../status/quorum.ts";
 import type { OperatorConfirmation } from "../stack/confirmation.ts";
 import { CommandRefusedError } from "../terminal/errors.ts";
@@ -22,6 +22,7 @@ import { pollWithProgress, type PollResult } from "../terminal/poll.ts";
 import { formatCliCommand } from "../stack/pulumi.ts";
 import { AgentCallError, callAgent } from "../remote/agentCalls.ts";
 import { openCluster } from "../remote/openCluster.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { withRetries } from "../../../components/contract/util/retry.ts";
 import { formatLaunchBlockers } from "../../../components/contract/limits/launchBlockers.ts";
 
@@ -76,9 +77,11 @@ async function terminateMemberInstance(
 ): Promise<string> {
   await identifyCaller();
   // Take the id from Auto Scaling, because a compromised machine could report another instance's.
-  const { instanceId } = await queryGroupInstance(groupName);
-  if (instanceId === undefined)
-    throw new CommandRefusedError(`AWS does not say which machine ${name} has`);
+  const refusal = `AWS does not say which machine ${name} has`;
+  const { instanceId } = await queryGroupInstanceOrThrow(groupName).catch((error: unknown) => {
+    throw new CommandRefusedError(`${refusal}: ${errorMessage(error)}`, { cause: error });
+  });
+  if (instanceId === undefined) throw new CommandRefusedError(refusal);
   const { EC2Client, TerminateInstancesCommand } = await import("@aws-sdk/client-ec2");
   // Skip the OS shutdown if the volume hangs, because the shutdown would wait for it.
   const input = { InstanceIds: [instanceId], ...(isStuck ? { SkipOsShutdown: true } : {}) };

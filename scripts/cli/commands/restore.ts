@@ -1,6 +1,7 @@
 /** `restore`: restores the cluster from a copy of its data, as its next generation. */
 
 import { S3 } from "@aws-sdk/client-s3";
+import { nameFailedHead } from "../../../components/contract/util/unreadableObject.ts";
 import {
   maxQuotaBytes,
   memberRestorePasses,
@@ -225,7 +226,9 @@ async function resumeRestore(
 async function readSourceBytes(stack: ClusterStackOutputs): Promise<number> {
   const [client, Bucket] = [new S3(getAwsClientConfig()), requireBackupBucket(stack)];
   const { key: Key } = (await readRecordSummary(client, Bucket)).source;
-  return Key === undefined ? 0 : ((await client.headObject({ Bucket, Key })).ContentLength ?? 0);
+  if (Key === undefined) return 0;
+  const head = await client.headObject({ Bucket, Key }).catch(nameFailedHead(Bucket, Key));
+  return head.ContentLength ?? 0;
 }
 
 /**

@@ -5,6 +5,7 @@
 import { Readable } from "node:stream";
 import { S3ServiceException, type PutObjectCommandInput, type S3 } from "@aws-sdk/client-s3";
 import { Upload } from "@aws-sdk/lib-storage";
+import { nameFailedHead } from "../../../components/contract/util/unreadableObject.ts";
 import {
   allMemberNames,
   bucketKeys,
@@ -185,7 +186,8 @@ export async function copyToImportPrefix(
 }
 
 export async function readBucketKmsKey(client: S3, bucket: string): Promise<string | undefined> {
-  return (await client.headObject({ Bucket: bucket, Key: bucketKeys.record })).SSEKMSKeyId;
+  const head = client.headObject({ Bucket: bucket, Key: bucketKeys.record });
+  return (await head.catch(nameFailedHead(bucket, bucketKeys.record))).SSEKMSKeyId;
 }
 
 /**

@@ -8,6 +8,7 @@ import * as kms from "@aws-sdk/client-kms";
 import * as route53 from "@aws-sdk/client-route-53";
 import * as s3 from "@aws-sdk/client-s3";
 import * as ssm from "@aws-sdk/client-ssm";
+import { nameFailedHead } from "../../../components/contract/util/unreadableObject.ts";
 import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import type { PulumiStateResource } from "../stack/deployment.ts";
 import type { TaggedEc2Resource } from "../aws/inventory.ts";
@@ -145,9 +146,11 @@ export const orphanFindersByType: Readonly<Record<string, OrphanFinder>> = {
   "aws:s3/bucket:Bucket": async ({ wanted }) => {
     const name = getStringInput(wanted, "bucket");
     const found = await ignoreAwsErrors(["NotFound", "NoSuchBucket"], () =>
-      new s3.S3({ ...getAwsClientConfig(), ...getRegionOverride(wanted) }).headBucket({
-        Bucket: name,
-      }),
+      new s3.S3({ ...getAwsClientConfig(), ...getRegionOverride(wanted) })
+        .headBucket({
+          Bucket: name,
+        })
+        .catch(nameFailedHead(name)),
     );
     return found === undefined ? [] : [name];
   },

@@ -300,48 +300,49 @@ async function queryDeletedResource(groupName: string): Promise<MemberInstanceSt
   return deletedResource === undefined ? {} : { deletedResource };
 }
 
-/**
- * Queries Auto Scaling for the group's current instance, or for why it has none. Returns an empty
- * object if AWS cannot be reached.
- */
-export async function queryGroupInstance(
-  groupName: string,
-): Promise<MemberInstanceStatus & { readonly instanceId?: string; readonly health?: string }> {
-  try {
-    const sdk = await import("@aws-sdk/client-auto-scaling");
-    const client = new sdk.AutoScaling(getAwsClientConfig("quick"));
-    const limit = { abortSignal: AbortSignal.timeout(5000) };
-    const { AutoScalingGroups: [group] = [] } = await client.send(
-      new sdk.DescribeAutoScalingGroupsCommand({ AutoScalingGroupNames: [groupName] }),
-      limit,
-    );
-    if (group === undefined) return await queryDeletedResource(groupName);
-    if (group.DesiredCapacity === 0) {
-      return {
-        health: "no machine: fenced",
-        isFenced: true,
-        ...(await queryDeletedResource(groupName)),
-      };
-    }
-    // During a replacement, the group lists the old instance beside the new one.
-    const { Instances = [] } = group;
-    const staying = Instances.find(({ LifecycleState }) => !LifecycleState?.startsWith("Terminat"));
-    const instanceId = (staying ?? Instances[0])?.InstanceId;
-    if (instanceId !== undefined) return { instanceId };
-    const { Activities = [] } = await client.send(
-      new sdk.DescribeScalingActivitiesCommand({ AutoScalingGroupName: groupName }),
-      limit,
-    );
-    const health = explainMissingInstance(group, Activities);
+type GroupInstance = MemberInstanceStatus & {
+  readonly instanceId?: string;
+  readonly health?: string;
+};
+
+/** Queries Auto Scaling for the group's current instance, or for why it has none. */
+export async function queryGroupInstanceOrThrow(groupName: string): Promise<GroupInstance> {
+  const sdk = await import("@aws-sdk/client-auto-scaling");
+  const client = new sdk.AutoScaling(getAwsClientConfig("quick"));
+  const limit = { abortSignal: AbortSignal.timeout(5000) };
+  const { AutoScalingGroups: [group] = [] } = await client.send(
+    new sdk.DescribeAutoScalingGroupsCommand({ AutoScalingGroupNames: [groupName] }),
+    limit,
+  );
+  if (group === undefined) return queryDeletedResource(groupName);
+  if (group.DesiredCapacity === 0) {
     return {
-      health,
-      hasNoMachine: true,
-      isLaunchSuspended: isLaunchProcessSuspended(group),
+      health: "no machine: fenced",
+      isFenced: true,
       ...(await queryDeletedResource(groupName)),
     };
-  } catch {
-    return {};
   }
+  // During a replacement, the group lists the old instance beside the new one.
+  const { Instances = [] } = group;
+  const staying = Instances.find(({ LifecycleState }) => !LifecycleState?.startsWith("Terminat"));
+  const instanceId = (staying ?? Instances[0])?.InstanceId;
+  if (instanceId !== undefined) return { instanceId };
+  const { Activities = [] } = await client.send(
+    new sdk.DescribeScalingActivitiesCommand({ AutoScalingGroupName: groupName }),
+    limit,
+  );
+  const health = explainMissingInstance(group, Activities);
+  return {
+    health,
+    hasNoMachine: true,
+    isLaunchSuspended: isLaunchProcessSuspended(group),
+    ...(await queryDeletedResource(groupName)),
+  };
+}
+
+/** As `queryGroupInstanceOrThrow`, but returns an empty object if AWS cannot be reached. */
+export async function queryGroupInstance(groupName: string): Promise<GroupInstance> {
+  return queryGroupInstanceOrThrow(groupName).catch(() => ({}));
 }
 
 export async function queryMemberStatus(

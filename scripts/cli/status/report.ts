@@ -158,7 +158,10 @@ function describeRaisedAlarms({ alarms }: ClusterStatusFacts): string[] {
 
 export function describeSubscribers(hasSubscriber: boolean | undefined): string[] {
   return hasSubscriber === false
-    ? ["alarms reach no one: confirm a subscription (`etcd-cluster runbook subscribe`)"]
+    ? [
+        "alarms reach no one: confirm a subscription (`etcd-cluster runbook subscribe`)",
+        "SNS can take minutes to count a subscription that was just confirmed",
+      ]
     : [];
 }
 

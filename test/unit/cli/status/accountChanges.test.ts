@@ -155,7 +155,11 @@ for (const [name, actions, reply, hasSubscriber] of topicCases) {
     for (const run of [runAlarmsCommand, (json: boolean) => runStatusCommand(json, false)]) {
       const { result, text } = await capture(() => run(false));
       assert.equal(result, 0);
-      assert.deepEqual(text.match(/.*no one.*/g) ?? [], hasSubscriber === false ? [line] : []);
+      const lines = [line, "SNS can take minutes to count a subscription that was just confirmed"];
+      assert.deepEqual(
+        text.match(/.*(no one|SNS can).*/g) ?? [],
+        hasSubscriber === false ? lines : [],
+      );
       const json = await capture(() => run(true));
       assert.equal(/"hasSubscriber": ?(\w+)/.exec(json.text)?.[1], hasSubscriber?.toString());
     }

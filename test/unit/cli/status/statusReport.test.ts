@@ -207,6 +207,16 @@ test("a frozen member's machine, as its group names it, is terminated only while
   assert.deepEqual(await run(noQuorum, frozen, frozen), [true, 0]);
 });
 
+test("replace shows why Auto Scaling does not name the machine", async (t) => {
+  deploy(healthy, healthy, frozen);
+  const error = "<Error><Code>ValidationError</Code><Message>its own words</Message></Error>";
+  shell.replies.set("DescribeAutoScalingGroups", () => [400, `<R>${error}</R>`]);
+  t.after(() => shell.replies.delete("DescribeAutoScalingGroups"));
+  const { result } = await capture(async () => runReplaceCommand("m3", 0, confirmByFlag(true)));
+  assert.ok(result instanceof CommandRefusedError);
+  assert.equal(result.message, "AWS does not say which machine m3 has: its own words");
+});
+
 test("replace names both accounts when it cannot terminate a machine with these credentials", async (t) => {
   deploy(healthy, healthy, frozen);
   process.env["AWS_PROFILE"] = "production";
