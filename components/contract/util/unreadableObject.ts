@@ -39,6 +39,11 @@ export function isObjectUnreadable(error: unknown): error is Error {
   );
 }
 
+/** Whether a new version of an unreadable object would be readable. A denial outlasts a put. */
+export function isCuredByNewVersion(error: unknown): boolean {
+  return isObjectUnreadable(error) && error.name !== "AccessDenied";
+}
+
 /** Names the object of a failed read, which S3's message does not, and adds a known remedy. */
 export function describeFailedRead(bucket: string, key: string, error: unknown): string {
   const failure = `s3://${bucket}/${key} cannot be read`;

@@ -42,6 +42,8 @@ export interface OwnMemberFacts {
   readonly quorumLossSeconds: number;
   /** Whether to report a lost quorum sooner if the others' reports prove that it cannot return. */
   readonly reportsEarly?: boolean;
+  /** A generation that has formed, and whose source S3 has but does not hand out. */
+  readonly generationWithoutSource?: number | undefined;
   /**
    * Set when an operator has told this machine, over SSH, to stop etcd for a restore that ends this
    * generation. `isAbandoned`: the operator's command has exited.

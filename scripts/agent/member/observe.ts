@@ -213,6 +213,7 @@ export class FactGatherer {
       service,
       running,
       unreadable: [...this.processState.unreadable],
+      generationWithoutSource: this.processState.generationWithoutSource,
       log: this.#log,
     });
     this.#hadQuorum = running && live.facts.quorum;
@@ -342,6 +343,7 @@ export class FactGatherer {
       firstMember:
         volumeId === volume.id &&
         initialMembers.some((each) => each.name === member && each.volumeId === volumeId),
+      generationWithoutSource: this.processState.generationWithoutSource,
       recovery: recovery.mode,
       quorumLossSeconds: scaleStartWaitSeconds(
         recovery.quorumLossSeconds,

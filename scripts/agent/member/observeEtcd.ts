@@ -34,6 +34,8 @@ export interface EtcdQueryContext {
   readonly volumeId: string;
   /** SHA-256 of restore sources that this process found corrupt. */
   readonly unreadable: readonly string[];
+  /** See `OwnMemberFacts`. */
+  readonly generationWithoutSource?: number | undefined;
   readonly disk: VolumeContents;
   readonly record: RecordReadResult;
   readonly service: EtcdServiceStatus;
@@ -77,7 +79,7 @@ export class EtcdObserver {
     const { status, list, servesReads } = running && isReady ? await this.#askOwn(config) : {};
     const roster = getRoster(config, record);
     const local: LocalObservation = {
-      self: { member, volumeId },
+      self: { member, volumeId, generationWithoutSource: context.generationWithoutSource },
       disk,
       record,
       unreadable,

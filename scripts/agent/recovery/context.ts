@@ -61,6 +61,8 @@ export class RecoveryCache {
    * SHA-256 of backups and sources that were downloaded completely and turned out to be damaged.
    */
   readonly unreadable = new Set<string>();
+  /** A generation that has formed, and whose source S3 has but does not hand out. */
+  generationWithoutSource: number | undefined;
   /** Why this member's own copies could not be recovered, by epoch. */
   readonly notRecoverable = new Map<number, string>();
   /** This member's last report, once read or written; `null` if the bucket has none. */

@@ -3,6 +3,7 @@
 import { chmod, rename, rm, rmdir } from "node:fs/promises";
 import { join as joinPath } from "node:path";
 
+import { isObjectUnreadable } from "../../../components/contract/util/unreadableObject.ts";
 import { BadObjectError } from "../adapters/aws/objectStore.ts";
 import { markMemberJoined } from "../adapters/aws/recordStore.ts";
 import { restoreSnapshot } from "../adapters/etcd/snapshot.ts";
@@ -11,7 +12,7 @@ import { installArtifacts } from "../adapters/machine/artifacts.ts";
 import { formatInitialCluster } from "../adapters/machine/etcdEnvironment.ts";
 import { withFailpoints } from "../adapters/os/failpoint.ts";
 import { readFileIfExists, syncFolder, writeFileDurably } from "../adapters/os/files.ts";
-import { logLine } from "../adapters/os/log.ts";
+import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { runOrThrow } from "../adapters/os/process.ts";
 import { stopEtcd } from "../adapters/os/systemd.ts";
@@ -22,7 +23,12 @@ import { checkDownloadedFile } from "../backup/store.ts";
 import { buildPeerUrl } from "../cluster/memberList.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
 import { firstStartIntentSchema } from "../cluster/volumeMarker.ts";
-import { getMemberIdentity, getStartingMember, type ActionContext } from "./context.ts";
+import {
+  getMemberIdentity,
+  getStartingMember,
+  type ActionContext,
+  type RecoveryCache,
+} from "./context.ts";
 import { runRecoveryStep } from "../adapters/machine/recoveryStep.ts";
 import {
   takeRestoredData,
@@ -101,7 +107,26 @@ export function describeRestoreTarget(
   };
 }
 
-/** Returns false, and remembers the hash, if the source does not match the cluster record. */
+/**
+ * Whether a failure to restore the source makes this member join like one that has lost its data.
+ * An unreadable source is not damaged, so a roll call never passes over it for an older copy.
+ */
+export function giveUpOnSource(
+  cache: RecoveryCache,
+  { source, formed, generation }: ClusterRecord,
+  error: unknown,
+): boolean {
+  if (error instanceof BadObjectError && source.kind === "snapshot") {
+    cache.unreadable.add(source.sha256);
+    return true;
+  }
+  // Until a majority has restored it, the source may be the only copy of the generation's data.
+  if (!formed || !isObjectUnreadable(error)) return false;
+  cache.generationWithoutSource = generation;
+  return true;
+}
+
+/** Returns false if the source cannot be used; see `giveUpOnSource`. */
 async function fetchAndRestoreSource(
   context: ActionContext,
   record: ClusterRecord,
@@ -140,12 +165,9 @@ async function fetchAndRestoreSource(
         );
       });
     } catch (error) {
-      if (error instanceof BadObjectError) {
-        logLine(`cannot use the record's source: ${error.message}`);
-        context.processState.unreadable.add(source.sha256);
-        return false;
-      }
-      throw error;
+      if (!giveUpOnSource(context.processState, record, error)) throw error;
+      logLine(`cannot use the record's source: ${describeError(error)}`);
+      return false;
     }
     await runOrThrow("chown", ["-R", "etcd:etcd", paths.restoring]);
     await chmod(paths.restoring, 0o700);

@@ -4,7 +4,10 @@
 
 import { existsSync } from "node:fs";
 
-import { isObjectUnreadable } from "../../../components/contract/util/unreadableObject.ts";
+import {
+  isCuredByNewVersion,
+  isObjectUnreadable,
+} from "../../../components/contract/util/unreadableObject.ts";
 import type { ObjectStore } from "../adapters/aws/objectStore.ts";
 import { putMemberReport, readMemberReport } from "../adapters/aws/reportStore.ts";
 import { hashKeys, readRevisionRange } from "../adapters/datadir/keyHashes.ts";
@@ -45,7 +48,12 @@ export async function publishMemberReport(
   const commit = holds === "data" ? context.status?.raftIndex : undefined;
   const { bucket } = context.machine;
   // A new report replaces the last one, so it must carry over that report's fields.
-  const last = await readOwnReport(bucket, context.processState, member, clusterUid);
+  const last = await readOwnReport(bucket, context.processState, member, clusterUid, true).catch(
+    (error: unknown) => {
+      if (!isCuredByNewVersion(error)) throw error;
+      return undefined;
+    },
+  );
   const reached = last?.reached;
   const keys = last?.epoch === epoch ? last.keys : undefined;
   const content: MemberReport = {

@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import { rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 
+import { isCuredByNewVersion } from "../../../components/contract/util/unreadableObject.ts";
 import { describeReplayMismatch } from "../../../components/contract/api/replayMismatch.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { retryWhileThrottled } from "../adapters/aws/throttling.ts";
@@ -163,7 +164,7 @@ export async function uploadAndVerifySource(
  * create keys under this prefix, but none may overwrite one. If another member has put other
  * content there, an unpredictable random key is used. Returns the key once it is read back.
  */
-async function uploadSource(
+export async function uploadSource(
   { machine }: Pick<ActionContext, "machine">,
   file: string,
   sha256: string,
@@ -188,10 +189,15 @@ async function uploadSource(
         ),
       ),
     );
-  await upload(key);
-  if (await isStoredAt(key)) return key;
+  const isNew = (await upload(key)) === "done";
+  const isUsable = await isStoredAt(key).catch((error: unknown) => {
+    // An earlier restore of the same data may have left an object that is archived by now.
+    if (isNew || !isCuredByNewVersion(error)) throw error;
+    return false;
+  });
+  if (isUsable) return key;
   const other = buildSourceKey(randomBytes(32).toString("hex"));
-  logLine(`${key} already holds other data; the source is stored as ${other}`);
+  logLine(`${key} already holds other or unreadable data; the source is stored as ${other}`);
   await upload(other);
   if (await isStoredAt(other)) return other;
   throw new Error(`${other} does not read back with the hash ${sha256}`);

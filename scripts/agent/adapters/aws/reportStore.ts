@@ -6,7 +6,10 @@
 import type { z } from "zod";
 
 import { toCanonicalJson } from "../../../../components/contract/util/canonicalJson.ts";
-import { isObjectUnreadable } from "../../../../components/contract/util/unreadableObject.ts";
+import {
+  isCuredByNewVersion,
+  isObjectUnreadable,
+} from "../../../../components/contract/util/unreadableObject.ts";
 import { bucketKeys } from "../../../../components/contract/names/storage.ts";
 import {
   attestationSchema,
@@ -144,7 +147,7 @@ export async function putMemberReport(store: ObjectStore, report: MemberReport):
 }
 
 /**
- * Replaces an object that only this member writes, even an unreadable one. The bucket's policy
+ * Replaces an object that only this member writes, even an archived one. The bucket's policy
  * demands a condition for every put under control/.
  */
 export async function replaceOwnObject(
@@ -153,19 +156,16 @@ export async function replaceOwnObject(
   text: string,
 ): Promise<void> {
   let etag: string | undefined;
-  let wasUnreadable = false;
   try {
     etag = (await store.get(key))?.etag;
   } catch (error) {
-    if (!isObjectUnreadable(error)) throw error;
-    [etag, wasUnreadable] = [await store.findEtag(key), true];
+    if (!isCuredByNewVersion(error)) throw error;
+    etag = await store.findEtag(key);
   }
   const condition: PutCondition = etag === undefined ? { ifNoneMatch: "*" } : { ifMatch: etag };
   if ((await store.put(key, text, condition)) === "refused") {
     throw new Error(`${key} changed while it was being replaced`);
   }
-  // A denial outlasts the put. Without this error, the member would write again and again.
-  if (wasUnreadable) await store.get(key);
 }
 
 /** Writes an attestation. It is created once per epoch and never replaced. */

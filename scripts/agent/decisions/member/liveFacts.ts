@@ -36,7 +36,7 @@ export function isEtcdRunning(unit: EtcdUnitFacts, disk: VolumeContents): boolea
 
 /** What a member knows in a round before it queries the other members. */
 export interface LocalObservation {
-  readonly self: Pick<OwnMemberFacts, "member" | "volumeId">;
+  readonly self: Pick<OwnMemberFacts, "member" | "volumeId" | "generationWithoutSource">;
   readonly disk: VolumeContents;
   readonly record: RecordReadResult;
   /** SHA-256 of restore sources that this process found corrupt. */

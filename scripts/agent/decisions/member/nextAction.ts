@@ -395,13 +395,14 @@ function planBlankOutsideRollCall(
  * same holds if the source can no longer be read.
  */
 export function isFirstStart(
-  self: Pick<AgentFacts["self"], "member" | "volumeId">,
+  self: Pick<AgentFacts["self"], "member" | "volumeId" | "generationWithoutSource">,
   { intent, marker, setAside }: BlankDisk,
   record: ClusterRecord,
   unreadable: readonly string[],
 ): boolean {
   if (
     (record.source.kind === "snapshot" && unreadable.includes(record.source.sha256)) ||
+    self.generationWithoutSource === record.generation ||
     !record.initial.includes(self.member) ||
     findRosterEntry(record, self.member)?.volumeId !== self.volumeId ||
     setAside.some(({ generation }) => generation >= record.generation) ||

@@ -1,5 +1,9 @@
 /** Tests which steps of a recovery go on without an object that S3 has but does not hand out. */
 
+import { createHash } from "node:crypto";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { bucketKeys } from "../../../../components/contract/names/storage.ts";
 import { recordVolumeFirstUse } from "../../../../scripts/agent/adapters/aws/firstUse.ts";
 import { readClusterRecord } from "../../../../scripts/agent/adapters/aws/recordStore.ts";
@@ -13,7 +17,9 @@ import { CommitIndexReporter } from "../../../../scripts/agent/member/commitInde
 import { readReachedIndex } from "../../../../scripts/agent/member/uncheckedLog.ts";
 import { RecoveryCache, type ActionContext } from "../../../../scripts/agent/recovery/context.ts";
 import { RollCallObserver } from "../../../../scripts/agent/recovery/observe.ts";
+import { giveUpOnSource } from "../../../../scripts/agent/recovery/restore.ts";
 import { publishMemberReport } from "../../../../scripts/agent/recovery/rollCall.ts";
+import { uploadSource } from "../../../../scripts/agent/recovery/source.ts";
 import { fakeKeyArn, FakeS3 } from "../../../support/agent/fakeS3.ts";
 import {
   clusterUid,
@@ -222,11 +228,57 @@ describe.each(["archived", "underDeletedKey"] as const)(
   },
 );
 
-it("a report that is still unreadable after it was replaced is named", async () => {
+it("a denied report is named and not replaced, so it still shows an older copy later", async () => {
   putReports(3);
   s3.denied.add(ownKey);
   await expect(reportQuorumLoss()).rejects.toMatchObject({
     message: `s3://bucket/${ownKey} cannot be read: AccessDenied: Access Denied`,
+  });
+  s3.denied.clear();
+  expect(await readReached(facts().disk)).toEqual(reached);
+});
+
+describe("the source of a generation, once it is archived,", () => {
+  const content = Buffer.from("a snapshot");
+  const sha256 = createHash("sha256").update(content).digest("hex");
+  const key = bucketKeys.source(sha256);
+  const rank = { generation: 1, term: 2, index: 9 };
+  const source = { kind: "snapshot", key, sha256, rank, bump: 1 } as const;
+  beforeEach(() => {
+    s3.put(key, content);
+    s3.archived.add(key);
+  });
+
+  it("is stored under another key when the same data is restored again", async () => {
+    const folder = mkdtempSync(join(tmpdir(), "etcd-source-"));
+    try {
+      writeFileSync(join(folder, "source.db"), content);
+      const machine = { bucket: s3.bucket } as Machine;
+      const stored = await uploadSource({ machine }, join(folder, "source.db"), sha256);
+      expect(await s3.bucket.hashOf(stored)).toBe(sha256);
+    } finally {
+      rmSync(folder, { recursive: true });
+    }
+  });
+
+  async function decideAfterDownload(formed: boolean, quorum: boolean) {
+    const now = record({ generation: 2, epoch: 3, joined: ["m2"], formed, source });
+    const error = await s3.bucket.hashOf(key).catch((thrown: unknown) => thrown);
+    if (!giveUpOnSource(cache, now, error)) return "fails";
+    const own = { ...self, generationWithoutSource: cache.generationWithoutSource };
+    const disk = { kind: "blank", formatted: true, setAside: [] } as const;
+    const etcd = { ...live, quorum, othersAgree: quorum };
+    return nextAction(facts({ self: own, disk, record: present(now), live: etcd })).kind;
+  }
+
+  it("is not needed by a member that comes late, and does not count as damaged", async () => {
+    expect(await decideAfterDownload(true, true)).toBe("rejoin");
+    expect(await decideAfterDownload(true, false)).toBe("report");
+    expect([...cache.unreadable]).toEqual([]);
+  });
+
+  it("is needed until a majority has restored it", async () => {
+    expect(await decideAfterDownload(false, false)).toBe("fails");
   });
 });
 
