@@ -94,7 +94,10 @@ export const statusResponseSchema = z.object({
   health: z.string().nullish(),
   /** etcd may or may not serve, and `health` says why the agent cannot tell. */
   isHealthUnknown: z.boolean().optional(),
-  /** Present if etcd accepts no new connection, and is healthy otherwise. */
+  /**
+   * Present if etcd accepts no new connection. `health` ignores that, because the command of an
+   * earlier release would take it for a lost quorum.
+   */
   connectionLimit: connectionsAtLimitSchema.optional(),
   /** Why etcd's program cannot be executed. */
   etcdFailure: z.string().optional(),

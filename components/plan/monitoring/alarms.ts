@@ -144,7 +144,8 @@ function defineMemberAlarms({ size }: AlarmSettings): AlarmDefinition[] {
       // Ten minutes, as in the mixin's etcdMembersDown.
       periodSeconds: secondsPerMinute,
       periods: 10,
-      prometheus: 'up{job="etcd"} == 0 or etcd_server_has_leader{job="etcd"} == 0',
+      prometheus:
+        'up{job="etcd"} == 0 or etcd_server_has_leader{job="etcd"} == 0 or process_max_fds{job="etcd"} - process_open_fds{job="etcd"} <= 150',
     },
     // Only other members can distrust a member, so a single node has no such alarm.
     ...(size === 1

@@ -163,9 +163,7 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
     ...(isMemoryLow && { isMemoryLow }),
     ...volume?.facts,
     ...etcd,
-    ...(connectionLimit !== undefined && etcd.health === "healthy" && !isHanging
-      ? { connectionLimit, health: "it accepts no new connection" }
-      : {}),
+    connectionLimit,
     // A hung volume overrides etcd's health, because etcd may still answer reads.
     ...(isHanging ? { health: "its volume hangs" } : {}),
     ...(Object.keys(unknown).length === 0 ? {} : { unknown }),

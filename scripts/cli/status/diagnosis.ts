@@ -26,6 +26,8 @@ const memberConditionsByPriority = [
   "databaseFull",
   "fenced",
   "noMachine",
+  // The other members' agents cannot ask such a member, so they hold back their repairs.
+  "connectionLimit",
   "volumeHangs",
   "certificateExpired",
   "diskFull",
@@ -34,7 +36,6 @@ const memberConditionsByPriority = [
   "badEntry",
   "crashing",
   "frozen",
-  "connectionLimit",
   "defragmenting",
   "booting",
   "noSsh",

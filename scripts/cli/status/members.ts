@@ -113,6 +113,13 @@ function withdrawOutdatedFacts(row: MemberStatusRow): MemberStatusRow {
   };
 }
 
+/** The fields for a member that is healthy except, perhaps, for its connection limit. */
+export function flagConnectionLimit(
+  connectionLimit: MemberStatusRow["connectionLimit"],
+): Partial<MemberStatusRow> {
+  return connectionLimit ? { connectionLimit, health: "it accepts no new connection" } : {};
+}
+
 /** Combines a member's stack outputs with the output of its agent's `status` command. */
 export function buildMemberStatusRow(
   member: StackMember,
@@ -160,8 +167,8 @@ export function buildMemberStatusRow(
     etcdMembers: known.etcdMembers,
     etcdFailure: known.etcdFailure,
     crashLoop: known.crashLoop,
-    connectionLimit: known.connectionLimit,
     isHealthUnknown: known.isHealthUnknown,
+    ...(known.health === "healthy" && flagConnectionLimit(known.connectionLimit)),
   };
   const { ageMs, health } = known;
   const isOutdated = ageMs !== undefined && (ageMs > maxFactAgeMs || typeof health !== "string");

@@ -6,7 +6,12 @@ import { metricNamespace } from "../../../components/contract/names/tags.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";
 import type { StackMember } from "../stack/outputs.ts";
 import type { MemberStatusWithInstance } from "./diagnosis.ts";
-import { buildMemberStatusRow, pickNewest, queryGroupInstance } from "./members.ts";
+import {
+  buildMemberStatusRow,
+  flagConnectionLimit,
+  pickNewest,
+  queryGroupInstance,
+} from "./members.ts";
 
 /** A member that has sent nothing for this long is silent: one report may be late or lost. */
 const maxMetricAgeMs = 180_000;
@@ -52,11 +57,13 @@ function buildRowFromMetrics(member: StackMember, all: MemberMetrics): MemberSta
     const point = all.get(name) ?? "it has no recent value";
     return typeof point === "string" ? `the metric ${name} is not known: ${point}` : [];
   });
-  // A member sends this metric only while it lasts, so a point of an earlier minute is outdated.
+  // A member sends this metric only while it is at its limit, so an old point is outdated.
   const getTime = (name: MetricName): number => Number(getPoint(name).Timestamp);
-  const connections =
-    getTime("connectionsAtLimit") >= getTime("healthy") ? read("connectionsAtLimit") : null;
-  const isWithoutQuorum = read("healthy") === 0 && connections === null;
+  const isUnhealthy = read("healthy") === 0;
+  const isAtLimit = isUnhealthy && getTime("connectionsAtLimit") >= getTime("healthy") - 60_000;
+  const count = read("connectionsAtLimit") ?? 0;
+  const limitProblem = all.get("connectionsAtLimit");
+  const isWithoutQuorum = isUnhealthy && !isAtLimit;
   // The alarms are written as etcd reports them, which is what the diagnosis knows.
   const problems = [
     ...(read("corrupt") === 1 ? ["alarm:CORRUPT"] : []),
@@ -71,15 +78,11 @@ function buildRowFromMetrics(member: StackMember, all: MemberMetrics): MemberSta
     health: problems.join("; ") || (missing ?? "healthy"),
     isHealthUnknown: problems.length === 0 && missing !== undefined,
     isWithoutQuorum,
-    ...(connections !== null &&
-      problems.length === 0 && {
-        connectionLimit: { count: connections, topAddresses: [] },
-        health: "it accepts no new connection",
-        notice: `etcd is at its connection limit, with ${connections} connections`,
-        isHealthUnknown: false,
-      }),
-    role:
-      (read("healthy") === 1 || connections !== null) && read("isLeader") !== null ? role : null,
+    ...(isAtLimit && { notice: `etcd is at its connection limit, with ${count} connections` }),
+    ...(isAtLimit && problems.length === 0 && flagConnectionLimit({ count, topAddresses: [] })),
+    ...(isUnhealthy &&
+      typeof limitProblem === "string" && { unknown: { connectionLimit: limitProblem } }),
+    role: (read("healthy") === 1 || isAtLimit) && read("isLeader") !== null ? role : null,
     memberCount: read("memberCount") ?? undefined,
     dbSizeBytes: read("dbSize"),
     quotaBytes: read("quota"),

@@ -149,8 +149,23 @@ test("status goes by each member's last report, and trusts no old one", async ()
   );
   assert.equal(await judge({ m1, m2: [[80, atLimit], ...m1] }), "0 healthy healthy healthy");
   assert.equal(
-    await judge({ m1: fell, m2: [[80, atLimit], ...fell.slice(1, 2)] }),
+    await judge({
+      m1: fell,
+      m2: [
+        [140, atLimit],
+        [20, sick],
+      ],
+    }),
     "3 down unhealthy unhealthy",
+  );
+  // CloudWatch shows the metrics of one report at different times.
+  const lagging: typeof m1 = [
+    [80, atLimit],
+    [20, sick],
+  ];
+  assert.equal(
+    await judge({ m1: lagging, m2: lagging }),
+    "3 degraded connectionLimit connectionLimit",
   );
   const full = { ...well, noSpace: 1 };
   assert.equal(await judge({ m1, m2: [[20, full]] }), "3 databaseFull healthy databaseFull");

@@ -128,7 +128,6 @@ const looping = {
 
 const atLimit = {
   ...healthy,
-  health: "it accepts no new connection",
   connectionLimit: { count: 420, topAddresses: [{ address: "10.0.0.9", count: 420 }] },
 };
 
@@ -148,7 +147,16 @@ const clusters: [string, State[], string][] = [
     [atLimit, atLimit, atLimit],
     "runbook too-many-connections",
   ],
-  ["serves, but m1, m2, m3 are not healthy", [atLimit, atLimit, frozen], "restart m3"],
+  [
+    "serves, but m1, m2, m3 are not healthy",
+    [atLimit, atLimit, frozen],
+    "runbook too-many-connections",
+  ],
+  [
+    "serves, but m2, m3 are not healthy",
+    [healthy, atLimit, hanging],
+    "runbook too-many-connections",
+  ],
   ["is healthy: 3 of 3 members are up", well, ""],
   ["accepts no writes: its database is full", [full, full], "runbook no-space"],
   ["is down: it has no quorum", [noQuorum, silent({ isFenced: true })], "unfence m2"],
