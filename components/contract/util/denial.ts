@@ -10,6 +10,8 @@ type DenialCause =
   | "key"
   /** Auto Scaling's trial launch was denied. */
   | "launchTemplate"
+  /** STS refuses a web identity token, as of a pipeline, without saying why. */
+  | "token"
   | "unsaid"
   /** AWS gives a reason that this file does not know. */
   | "other";
@@ -72,6 +74,7 @@ const implicitReasonPattern = /^ because no ([\w -]+? policy|permissions boundar
 /** Denials without AWS's usual sentence. The first pattern that matches decides. */
 const causesByPattern: readonly (readonly [RegExp, DenialCause])[] = [
   [/not authorized to use launch template/, "launchTemplate"],
+  [/Not authorized to perform sts:AssumeRoleWithWebIdentity/, "token"],
   [/The ciphertext refers to a customer master key/, "key"],
   [/\bAccess Denied|\b(?:is|are) not authorized to/, "unsaid"],
   [/\b(?:AccessDenied(?:Exception)?|UnauthorizedOperation|AuthorizationError)[:)]/, "unsaid"],
@@ -95,8 +98,10 @@ function parseSentence(line: string, sentence: string): AccessDenial[] {
   const parts = sentencePattern.exec(sentence)?.groups;
   if (parts === undefined) return [];
   const { caller, service = "", name = "", quoted, plain, hidden, reason = "" } = parts;
-  // AWS leaves out the resource `*`. KMS also leaves out keys, so `*` would allow too much there.
-  const unnamed = hidden === undefined && service !== "kms" ? "*" : undefined;
+  // AWS leaves out the resource `*`. These services may leave out others too, and `*` would allow
+  // too much there.
+  const mayHideResource = hidden !== undefined || ["iam", "kms", "s3", "sts"].includes(service);
+  const unnamed = mayHideResource ? undefined : "*";
   return [
     {
       line,
@@ -116,9 +121,9 @@ function parseLine(line: string): AccessDenial[] {
   return cause === undefined ? [] : [{ line, cause, encoded: findEncodedMessage(line) }];
 }
 
-/** Pulumi prints an error several times, in different wrappings, but with the same call. */
+/** Pulumi prints an error several times, in different wrappings, but with the same request. */
 function identifyDenial({ line, caller, action, resource, cause, policy }: AccessDenial): string {
-  const call = action ?? /operation error [\w ]+: \w+/.exec(line)?.[0] ?? line;
+  const call = action ?? /\bRequestID: [\w-]+/.exec(line)?.[0] ?? line;
   return JSON.stringify([caller, call, resource, cause, policy]);
 }
 
@@ -155,8 +160,10 @@ function adviseRemedy(denial: AccessDenial): string {
       return "check that the KMS key exists in this region, and that its own policy admits this caller";
     case "launchTemplate":
       return "Auto Scaling has tried a launch with this caller's permissions. It needs ec2:RunInstances, ec2:CreateTags and iam:PassRole, and the launch must pass the organisation's service control policies";
+    case "token":
+      return "check that the role exists, and that its trust policy admits the token's issuer, audience and subject";
     case "unsaid":
-      return `AWS does not say which policy denies it. Check ${ownPolicies}, its permissions boundary, and the policies of the resource, the VPC endpoint and the organisation`;
+      return `AWS names no policy. Unless its message gives another reason, check ${ownPolicies}, its permissions boundary, and the policies of the resource, the VPC endpoint and the organisation`;
     case "other":
       return "AWS's message has the reason";
   }

@@ -47,7 +47,7 @@ export function checkUnfinishedKeys(
     const problem = refuse(path, rule, latest[path]);
     // Only the last step of a rotation cannot be undone.
     if (!isForbiddenCaRollback(latest[path], recorded)) return [problem];
-    const remedy = `${problem.remedy}. If a member refuses that step, follow \`etcd-cluster runbook a-ca-was-dropped-too-early\``;
+    const remedy = `${problem.remedy}. If a member has missed the previous step, it refuses, and names the way back: \`etcd-cluster runbook a-ca-was-dropped-too-early\``;
     return [{ ...problem, remedy }];
   });
   if (after.sshKeyGeneration >= latest.sshKeyGeneration) return problems;

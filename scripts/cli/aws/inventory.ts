@@ -128,6 +128,10 @@ const existenceChecksByIdPrefix: Readonly<Record<string, FindExistingIds>> = {
     const answer = await client.describeSnapshots(buildEc2Filter("snapshot-id", ids));
     return (answer.Snapshots ?? []).map(({ SnapshotId }) => SnapshotId);
   },
+  "ami-": async (client, ids) => {
+    const answer = await client.describeImages(buildEc2Filter("image-id", ids));
+    return (answer.Images ?? []).map(({ ImageId }) => ImageId);
+  },
   // A spot request stays listed for hours after its instance, which has the tag too.
   "sir-": () => Promise.resolve([]),
   "i-": async (client, ids) => {

@@ -6,11 +6,13 @@ import { get as secure } from "node:https";
 import { text } from "node:stream/consumers";
 import type { EtcdConnectionConfig } from "./failoverClient.ts";
 
-/** Returns the response of the first endpoint that answers; undefined if none does. */
+/** Returns the response of the first endpoint that answers; undefined if all refuse or hang up. */
 export async function httpGetFromEtcd(
   { endpoints, credentials }: EtcdConnectionConfig,
   path: string,
-): Promise<{ readonly status: number; readonly body: string } | undefined> {
+  timeoutMs = 5000,
+): Promise<{ readonly status: number; readonly body: string } | "timedOut" | undefined> {
+  let silence: "timedOut" | undefined;
   const tls = {
     ca: credentials?.rootCertificate,
     cert: credentials?.certChain,
@@ -19,13 +21,18 @@ export async function httpGetFromEtcd(
   for (const endpoint of endpoints) {
     const get = endpoint.startsWith("https:") ? secure : plain;
     try {
-      const request = get(endpoint + path, { ...tls, agent: false, timeout: 5000 });
-      request.on("timeout", () => request.destroy()).on("error", () => undefined);
+      const request = get(endpoint + path, { ...tls, agent: false, timeout: timeoutMs });
+      request
+        .on("error", () => undefined)
+        .on("timeout", () => {
+          silence = "timedOut";
+          request.destroy();
+        });
       const [answer] = (await once(request, "response")) as [IncomingMessage];
       return { status: answer.statusCode ?? 0, body: await text(answer) };
     } catch {
       // Try the next endpoint.
     }
   }
-  return undefined;
+  return silence;
 }

@@ -124,6 +124,7 @@ const v2NodeSchema = z.object({
 
 async function listV2Keys({ access }: FailoverEtcdClient): Promise<NameSample | "unreadable"> {
   const answer = await httpGetFromEtcd(access, "/v2/keys/?recursive=true&sorted=true");
+  if (answer === "timedOut") return "unreadable";
   // The v2 API is off by default, and a port may serve gRPC only.
   if (answer === undefined || answer.status === 404) return sampleNames([]);
   const keysIn = ({ key, dir, nodes = [] }: z.infer<typeof v2NodeSchema>): string[] =>
@@ -150,7 +151,8 @@ export async function inspectMigrationDestination(
     ignorePermissionError(listRaisedEtcdAlarms(etcd)),
     httpGetFromEtcd(etcd.access, "/metrics"),
   ]);
-  const quota = Number(/^etcd_server_quota_backend_bytes (\S+)$/m.exec(metrics?.body ?? "")?.[1]);
+  const text = typeof metrics === "object" ? metrics.body : "";
+  const quota = Number(/^etcd_server_quota_backend_bytes (\S+)$/m.exec(text)?.[1]);
   return {
     ...identity,
     revision: revision ?? 0n,

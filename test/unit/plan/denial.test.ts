@@ -43,14 +43,18 @@ const checkKey =
   "check that the KMS key exists in this region, and that its own policy admits this caller";
 const decode =
   "To see the details: aws sts decode-authorization-message --encoded-message, followed by AWS's encoded message";
-const unsaid = `AWS does not say which policy denies it. Check ${own}, its permissions boundary, and the policies of the resource, the VPC endpoint and the organisation`;
+const unsaid = `AWS names no policy. Unless its message gives another reason, check ${own}, its permissions boundary, and the policies of the resource, the VPC endpoint and the organisation`;
 const template =
   "Auto Scaling has tried a launch with this caller's permissions. It needs ec2:RunInstances, ec2:CreateTags and iam:PassRole, and the launch must pass the organisation's service control policies";
 
 /** The forms that name a cause, each with the remedy. */
 const explainedForms: Record<string, readonly [message: string, remedy: string]> = {
   "S3 quotes the resource": [lack("s3:PutObject", `"${object}"`), add("s3:PutObject", object)],
-  "S3 names no resource": [lack("s3:ListAllMyBuckets"), add("s3:ListAllMyBuckets", "*")],
+  "S3 names no resource": [lack("s3:GetObject"), `allow s3:GetObject in ${own}`],
+  "STS refuses a pipeline's token": [
+    "Not authorized to perform sts:AssumeRoleWithWebIdentity",
+    "check that the role exists, and that its trust policy admits the token's issuer, audience and subject",
+  ],
   "S3, by the bucket's policy": [
     denyOn("s3:PutObject", `"${object}"`, "with an explicit deny in a resource-based policy"),
     exempt("the policy of the bucket"),
@@ -266,4 +270,12 @@ test("a run's output has each denial once, with its own encoded message", () => 
     ["ec2:CreateVolume", "aBc-_9"],
     ["ec2:RunInstances", undefined],
   ]);
+});
+
+test("denials of two requests for the same operation are both kept", () => {
+  const lines = ["7d1e", "8e2f"].map(
+    (id) =>
+      `operation error S3: PutObject, RequestID: ${id}, api error AccessDenied: Access Denied`,
+  );
+  expect(parseAccessDenials(lines.join("\n")).map(({ line }) => line)).toEqual(lines);
 });

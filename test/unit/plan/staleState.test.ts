@@ -63,7 +63,7 @@ describe.each(["certificateAuthorities", "rootAuthorities"])("after a rotation o
       unfinishedKeys: [at("2")],
     } as unknown as RecordedClusterState;
     expect(checkUnfinishedKeys(failed, at("2+1")).map(({ remedy }) => remedy)).toEqual([
-      "set it to 2, and let one `pulumi up` finish. If a member refuses that step, follow `etcd-cluster runbook a-ca-was-dropped-too-early`",
+      "set it to 2, and let one `pulumi up` finish. If a member has missed the previous step, it refuses, and names the way back: `etcd-cluster runbook a-ca-was-dropped-too-early`",
     ]);
     expect(listProblems(path, { state: "2+1", cluster: "2", program: "1+2" })).toMatchObject(
       buildRefusal(path, "set to 2 ("),

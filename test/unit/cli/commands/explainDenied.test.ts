@@ -27,7 +27,7 @@ const denied =
 const expired =
   "error: retrieving account information: api error ExpiredToken: The security token included in the request is expired";
 const description =
-  "denied. Remedy: AWS does not say which policy denies it. Check the policies of the role or user, its permissions boundary, and the policies of the resource, the VPC endpoint and the organisation";
+  "denied. Remedy: AWS names no policy. Unless its message gives another reason, check the policies of the role or user, its permissions boundary, and the policies of the resource, the VPC endpoint and the organisation";
 const output = [
   "  aws:s3:Bucket (shop):",
   "    \u001b[31merror: \u001b[0m1 error occurred:",

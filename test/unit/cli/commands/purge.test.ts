@@ -18,8 +18,12 @@ after(() => {
   shell.stop();
 });
 
-/** Runs `purge` while these ids have the cluster's tag, and EC2 still has these snapshots. */
-async function runPurge(tagged: readonly string[], snapshots: readonly string[] = []) {
+/** Runs `purge` while these ids have the cluster's tag, and EC2 still has these snapshots and images. */
+async function runPurge(
+  tagged: readonly string[],
+  snapshots: string[] = [],
+  images: string[] = [],
+) {
   shell.reset([]);
   const reply = (action: string, set: string, items: readonly string[]): void => {
     const body = items.map((item) => `<item>${item}</item>`).join("");
@@ -36,6 +40,11 @@ async function runPurge(tagged: readonly string[], snapshots: readonly string[] 
     "snapshotSet",
     snapshots.map((id) => `<snapshotId>${id}</snapshotId>`),
   );
+  reply(
+    "DescribeImages",
+    "imagesSet",
+    images.map((id) => `<imageId>${id}</imageId>`),
+  );
   const line = `purge dev --region eu-central-1 --account ${staging} --confirm dev`;
   const { exitCode, stdout, stderr } = await execa(
     process.execPath,
@@ -47,14 +56,19 @@ async function runPurge(tagged: readonly string[], snapshots: readonly string[] 
 
 test("tags that only linger after `pulumi destroy` are skipped", async () => {
   assert.deepEqual(
-    await runPurge(["sir-k7d2m4qh", "lt-0a1b2c3d4e5f60718", "snap-0a1b2c3d4e5f60718"]),
+    await runPurge([
+      "sir-k7d2m4qh",
+      "lt-0a1b2c3d4e5f60718",
+      "snap-0a1b2c3d4e5f60718",
+      "ami-0a1b2c3d",
+    ]),
     [0, "nothing is left of cluster dev in this account and eu-central-1"],
   );
 });
 
 test("a snapshot and an image are named with what to do, because they may need the key", async () => {
   const [image, snapshot] = ["ami-0a1b2c3d4e5f60718", "snap-0a1b2c3d4e5f60718"];
-  assert.deepEqual(await runPurge([image, snapshot], [snapshot]), [
+  assert.deepEqual(await runPurge([image, snapshot], [snapshot], [image]), [
     1,
     `etcd-cluster: the tag of dev is also on ${image}, ${snapshot}, which Pulumi did not create. A snapshot of the cluster's volumes cannot be read once the key is deleted: copy what you need with another key. Then delete each, or remove its tag etcd-cluster:cluster, and run this again`,
   ]);

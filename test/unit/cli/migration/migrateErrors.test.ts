@@ -1,12 +1,15 @@
 /** Tests that a migration's explanations keep the error that they explain. */
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
 import { test } from "node:test";
 import { explainEtcdError } from "../../../../scripts/cli/migration/externalEtcd.ts";
 import {
   endpointByError,
   type FailoverEtcdClient,
 } from "../../../../scripts/cli/migration/failoverClient.ts";
+import { httpGetFromEtcd } from "../../../../scripts/cli/migration/http.ts";
 import { makeEtcdWritable } from "../../../../scripts/cli/migration/readOnly.ts";
 import { findEtcdDatabase } from "../../../../scripts/cli/migration/snapshotFile.ts";
 
@@ -34,4 +37,14 @@ test("a file that cannot be examined is not called missing", async () => {
   await assert.rejects(findEtcdDatabase(path, "unused"), {
     message: `${path} cannot be read: ENOTDIR: not a directory, stat '${path}'`,
   });
+});
+
+test("an etcd that is slow to list its v2 keys is told from one that does not listen", async (t) => {
+  const server = createServer(() => undefined);
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+  const endpoints = [`http://127.0.0.1:${server.address().port}`];
+  assert.equal(await httpGetFromEtcd({ endpoints }, "/v2/keys/", 50), "timedOut");
+  await once(server.close(), "close");
+  assert.equal(await httpGetFromEtcd({ endpoints }, "/v2/keys/"), undefined);
 });
