@@ -6,12 +6,13 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { findBastionInstanceId, requireEtcdPid } from "../../../lab/cli/fault/actions.ts";
 import { getMachineNamespace } from "../../../lab/machines/machines.ts";
-import { poll, waitFor } from "../../support/poll.ts";
+import { poll } from "../../support/poll.ts";
 import type { Cluster } from "../faults/harness/cluster.ts";
 import { backUp, on } from "../faults/harness/machine.ts";
 import type { Scenario } from "../faults/harness/scenario.ts";
 import { now } from "../faults/writer/clock.ts";
 import { must, run } from "../lab/support.ts";
+import { untilAllIsWell } from "./wellness.ts";
 
 /** Restarts every etcd with a limit of descriptors; without one, with the unit's own. */
 export async function limitDescriptors(cluster: Cluster, limit?: number): Promise<void> {
@@ -41,7 +42,7 @@ const listIdentities = async (cluster: Cluster) =>
 
 /** Follows the runbook on m1, and returns what `status` says once m1 accepts connections again. */
 async function closeConnections(cluster: Cluster, client: string): Promise<string> {
-  const command = 'etcd-cluster ssh m1 -- sudo ss --kill --tcp dst "${client:?}"';
+  const command = 'etcd-cluster ssh m1 -- sudo ss --kill --tcp dst "${client:?}" and sport = 2379';
   await must("bash", ["-c", command], { env: { ...cluster.environment, client } });
   const { stdout } = await run("etcd-cluster", ["status"], { env: cluster.environment });
   assert.match(stdout, /^\S+ serves, but m2, m3 accept no new connection\./);
@@ -86,6 +87,6 @@ export const leakedConnections: Scenario = {
   },
   check: async ({ cluster }, { before, back }) => {
     assert.deepEqual(back.ids, before.ids);
-    await waitFor("all to be well", 240, async () => cluster.runCli("status"), 10_000);
+    await untilAllIsWell(cluster);
   },
 };

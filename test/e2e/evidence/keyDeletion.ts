@@ -4,12 +4,13 @@ import assert from "node:assert/strict";
 import { KMS } from "@aws-sdk/client-kms";
 import { S3 } from "@aws-sdk/client-s3";
 import { labAdminCredentials, labApiEndpoint } from "../../../lab/paths.ts";
-import { poll, until, waitFor } from "../../support/poll.ts";
+import { poll, until } from "../../support/poll.ts";
 import type { Cluster } from "../faults/harness/cluster.ts";
 import { journals } from "../faults/harness/machine.ts";
 import type { Scenario } from "../faults/harness/scenario.ts";
 import { now } from "../faults/writer/clock.ts";
 import { must, run } from "../lab/support.ts";
+import { untilAllIsWell } from "./wellness.ts";
 
 const configureClient = ({ region }: Cluster) => ({
   region,
@@ -72,6 +73,6 @@ export const keyAwaitsDeletion: Scenario = {
   },
   check: async ({ cluster }, { before, back }) => {
     assert.deepEqual(back.ids, before.ids);
-    await waitFor("all to be well", 240, async () => cluster.runCli("status"), 10_000);
+    await untilAllIsWell(cluster);
   },
 };
