@@ -54,7 +54,7 @@ groups:
           description: "Stop the clients. `etcd-cluster status --json` shows each member's `clusterId`. The right cluster is the one with the `generation` of the cluster record (`aws s3 cp s3://<bucket>/control/cluster.json -`); `/var/lib/etcd/data/etcd-cluster.json` on each member names the generation there. Terminate the other cluster's machines with `etcd-cluster fence`, which keeps their volumes."
           runbook: "docs/operations.md#cluster-id-mismatch"
       - alert: EtcdMemberDown
-        expr: "(max without(etcd_cluster) (up{job=\"etcd\",etcd_cluster=\"etcd\"} == 0 or etcd_server_has_leader{job=\"etcd\",etcd_cluster=\"etcd\"} == 0) and on() present_over_time(up{job=\"etcd\",etcd_cluster=\"etcd\"}[1d])) or ((up{job=\"etcd\",etcd_cluster=\"\"} == 0 or etcd_server_has_leader{job=\"etcd\",etcd_cluster=\"\"} == 0) unless on() present_over_time(up{job=\"etcd\",etcd_cluster=\"etcd\"}[1d]))"
+        expr: "(max without(etcd_cluster) (up{job=\"etcd\",etcd_cluster=\"etcd\"} == 0 or etcd_server_has_leader{job=\"etcd\",etcd_cluster=\"etcd\"} == 0 or process_max_fds{job=\"etcd\",etcd_cluster=\"etcd\"} - process_open_fds{job=\"etcd\",etcd_cluster=\"etcd\"} <= 150) and on() present_over_time(up{job=\"etcd\",etcd_cluster=\"etcd\"}[1d])) or ((up{job=\"etcd\",etcd_cluster=\"\"} == 0 or etcd_server_has_leader{job=\"etcd\",etcd_cluster=\"\"} == 0 or process_max_fds{job=\"etcd\",etcd_cluster=\"\"} - process_open_fds{job=\"etcd\",etcd_cluster=\"\"} <= 150) unless on() present_over_time(up{job=\"etcd\",etcd_cluster=\"etcd\"}[1d]))"
         for: 10m
         labels:
           severity: warning
