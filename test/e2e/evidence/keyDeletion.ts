@@ -50,7 +50,8 @@ export const keyAwaitsDeletion: Scenario = {
         const text = await runCli("status");
         assert.ok(text.includes(KeyId), text);
         const details = await runCli("status", "--verbose");
-        return /: backup failed: .*KMS/.test(details) ? `${text}\n${details}` : undefined;
+        const hasFailed = details.includes(`: backup failed: ${KeyId} is pending deletion`);
+        return hasFailed ? `${text}\n${details}` : undefined;
       };
       const said = [
         await poll(lookAtStatus, 240, 20_000),
