@@ -284,3 +284,12 @@ test("ssh logs in as the operator, with their key file or their agent", needs("s
   assert.equal(byFile.settings, "user al, port 2222, identityfile key, identityfile agent-key");
   assert.equal(readlinkSync(join(byFile.folder, "key")), keyFile);
 });
+
+test("`events` does not call a period empty whose events it cannot read", async () => {
+  const readable = shell.replies.get("GET");
+  shell.replies.set("GET", (request, body) => {
+    const listing = `<R><CommonPrefixes><Prefix>events/m1/</Prefix></CommonPrefixes><Contents><Key>events/m1/x.json</Key></Contents></R>`;
+    return request.url?.includes("prefix=events") ? [200, listing] : readable(request, body);
+  });
+  assert.match((await typed(`events ${dev}`)).text, /^no events could be read$/m);
+});
