@@ -6,9 +6,14 @@
 import { once } from "node:events";
 import { connect } from "node:http2";
 import { createInterface } from "node:readline";
+import type { ClientTls } from "../faults/writer/endpoint.ts";
 
 const input = createInterface({ input: process.stdin }).once("close", () => process.exit());
-const { addresses, count, tls } = JSON.parse(String(await once(input, "line")));
+const { addresses, count, tls } = JSON.parse(String(await once(input, "line"))) as {
+  addresses: string[];
+  count: number;
+  tls: ClientTls;
+};
 const call = {
   ":method": "POST",
   ":path": "/etcdserverpb.Maintenance/Status",
@@ -24,6 +29,6 @@ async function leakConnection(address: string): Promise<void> {
   await once(stream, "close", { signal: AbortSignal.timeout(1000) }).catch(() => undefined);
 }
 
-const targets: string[] = addresses.flatMap((address: string) => Array(count).fill(address));
+const targets = addresses.flatMap((address) => Array<string>(count).fill(address));
 while (targets.length > 0) await Promise.all(targets.splice(0, 20).map(leakConnection));
 console.log("leaked");

@@ -10,7 +10,7 @@ import { run } from "../lab/support.ts";
 export async function untilAllIsWell({ environment: env }: Cluster): Promise<void> {
   const lookAtStatus = async () => {
     const json = await run("etcd-cluster", ["status", "--json"], { env });
-    assert.equal(JSON.parse(json.stdout).healthy, true, json.stdout);
+    assert.partialDeepStrictEqual(JSON.parse(json.stdout), { healthy: true });
     const { stdout } = await run("etcd-cluster", ["status"], { env });
     assertOnlyToleratedAlarms(stdout, ["leader-changes"]);
   };

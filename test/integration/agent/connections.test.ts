@@ -55,7 +55,9 @@ describe("a client that redials", () => {
     const { address, untilConnected } = await connectClients(t, 2000);
     const failures: string[] = [];
     for (let round = 1; round <= 10; round += 1) {
-      await disconnectClientsOrThrow(address, []).catch((error) => failures.push(String(error)));
+      await disconnectClientsOrThrow(address, []).catch((error: unknown) =>
+        failures.push(String(error)),
+      );
       await untilConnected(2000 * round);
     }
     assert.deepEqual(failures, []);
