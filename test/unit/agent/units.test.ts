@@ -69,6 +69,11 @@ describe("etcd.service", () => {
     expect(etcd.get("Service.NoNewPrivileges")).toEqual(["yes"]);
   });
 
+  it("filters system calls, and fails the others without killing etcd", () => {
+    expect(etcd.get("Service.SystemCallFilter")).toEqual(["@system-service"]);
+    expect(etcd.get("Service.SystemCallErrorNumber")).toEqual(["EPERM"]);
+  });
+
   it("reads the settings that the agent writes", () => {
     expect(etcd.get("Service.EnvironmentFile")).toEqual([paths.etcdEnvironment]);
   });
@@ -129,6 +134,14 @@ describe("agent-boot.service", () => {
     ["leaves the kernel alone if it cannot tell", "", defaults, defaults],
   ])("%s", (_name, container, before, after) => {
     expect(runPreparations(container, kernelFiles, before)).toEqual(after);
+  });
+
+  it.each([
+    ["w /sys/kernel/mm/lru_gen/min_ttl_ms - - - - 0", "0"],
+    ["# w /sys/kernel/mm/lru_gen/min_ttl_ms - - - - 0", "500"],
+  ])("with `%s` in tmpfiles.d, min_ttl_ms is %s", (line, milliseconds) => {
+    const files = ["sys/kernel/mm/lru_gen/min_ttl_ms", "etc/tmpfiles.d/min-ttl.conf"];
+    expect(runPreparations("none", files, ["0", line])).toEqual([milliseconds, line]);
   });
 
   it("gives an etcd that an earlier release started today's OOM score, and keeps a user's", () => {
