@@ -11,6 +11,7 @@ import hashlib
 import json
 import os
 import pwd
+import re
 import shutil
 import signal
 import subprocess
@@ -135,9 +136,22 @@ def disable_source_penalties():
     return is_known
 
 
+def remove_sha1_macs():
+    """Removes the SHA-1 MACs from OpenSSH's defaults. Returns whether sshd's settings have changed.
+
+    sshd obeys the first MACs line that it reads, so the file sorts after other settings, and is not
+    written on a machine whose own list has no SHA-1: it would widen that list.
+    """
+    settings = subprocess.run(["sshd", "-G"], capture_output=True, text=True).stdout
+    if re.search(r"^macs (?!.*sha1)", settings, re.MULTILINE):
+        return False
+    return write_if_changed(Path("/etc/ssh/sshd_config.d/90-etcd-cluster-macs.conf"), "MACs -hmac-sha1*\n")
+
+
 def configure_sshd():
     # The bastion reloads even if no file has changed, in case the last run was interrupted.
     must_reload = "members" in document and disable_source_penalties()
+    must_reload |= remove_sha1_macs()
     if operators:
         must_reload |= install_role_rules() or any(not (keys / login).exists() for login in operators)
     if must_reload and subprocess.run(["systemctl", "is-active", "--quiet", "ssh.service"]).returncode == 0:

@@ -88,6 +88,13 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
       names: /^etcd-backup-description$/,
       reason: "it names the artifacts, which `status` looks for",
     },
+    {
+      op: "update",
+      type: "command:remote:Command",
+      names: /^etcd-bastion-logins$/,
+      only: ["stdin"],
+      reason: "nothing at AWS: the bastion's sshd stops offering SHA-1 MACs",
+    },
   ],
   "2c5b149": [
     {
@@ -123,7 +130,7 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
       op: "update",
       type: "command:remote:Command",
       names: /^etcd-bastion-logins$/,
-      only: ["create"],
+      only: ["stdin", "create"],
       reason: "nothing at AWS: the bastion's reboots stop depending on the metadata service",
     },
   ],

@@ -169,7 +169,44 @@ try 'setting' grep -rh Penalties /etc/ssh/sshd_config.d
     "new sshd: 0 reloaded",
     "new sshd, operators: 0 reloaded",
     "setting: 0 PerSourcePenalties no",
-    "old sshd: 0",
+    "old sshd: 0 reloaded",
     "setting: 1",
   ]);
+});
+
+for (const [machine, document] of Object.entries({
+  "a member": `{"operators": {}}`,
+  "the bastion": `{"operators": {}, "members": []}`,
+})) {
+  void test(`${machine} stops offering SHA-1 MACs, and keeps its connections`, () => {
+    const lines = runOnMachine(String.raw`
+with_mac() { as admin old -c aes128-ctr -m $1 true; }
+try 'before' with_mac hmac-sha1
+hold admin old
+python3 $LOGINS '${document}'
+await grep -q 'Received SIGHUP' sshd.log
+await as admin old true
+for mac in hmac-sha1 hmac-sha1-etm@openssh.com hmac-sha2-256; do try $mac with_mac $mac; done
+try 'still connected' test ! -e ended
+`);
+    assert.deepEqual(lines, [
+      "before: 0",
+      "hmac-sha1: 255",
+      "hmac-sha1-etm@openssh.com: 255",
+      "hmac-sha2-256: 0",
+      "still connected: 0",
+    ]);
+  });
+}
+
+void test("a machine's own list of MACs is not widened", () => {
+  const lines = runOnMachine(String.raw`
+# The host's sshd may be too old for -G.
+printf '#!/bin/sh\nexec /usr/sbin/sshd -T -f %s/sshd.conf\n' $PWD > /usr/local/bin/sshd
+chmod 755 /usr/local/bin/sshd
+echo 'MACs hmac-sha2-512' >> sshd.conf
+python3 $LOGINS '{"operators": {}}'
+sshd | grep ^macs
+`);
+  assert.deepEqual(lines, ["macs hmac-sha2-512"]);
 });
