@@ -68,6 +68,6 @@ describe("etcd-cluster runbook", () => {
   test("turns links into commands, or into the paths of installed pages", () => {
     expect(printed("downgrade")).toContain("(`etcd-cluster runbook restore-a-backup`)");
     expect(printed("alarms")).toContain(`(${join(root, "docs/clients.md")})`);
-    expect(printed("restore-into-a-new-cluster")).toContain("The example lists");
+    expect(printed("a-copy-in-another-account")).toContain("such as locked-copy, for");
   });
 });
