@@ -2,12 +2,21 @@
 // the files that machines run. `npm ci` and `npm pack` run this script with the host's Node, so it
 // is plain JavaScript.
 import { execFileSync } from "node:child_process";
-import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { smallerZodPlugin } from "./package/bundle.mjs";
+import { readTextWithLf, smallerZodPlugin, writeFileIfChanged } from "./package/bundle.mjs";
 import { formatBundledLicenses } from "./package/licenses.mjs";
+import { locateInPackage, relinkForPackage } from "./package/links.mjs";
 
 const repositoryRoot = resolve(dirname(fileURLToPath(import.meta.url)), "..", "..");
 const componentsDir = join(repositoryRoot, "components");
@@ -35,6 +44,8 @@ async function compileToCommonJs() {
         target: "es2023",
         parser: { syntax: "typescript" },
         rewriteRelativeImportExtensions: true,
+        // Leaves out only the comments, for a smaller package. The declarations have the docstrings.
+        minify: { compress: false, mangle: false, format: { comments: false } },
       },
       module: { type: "commonjs", exportInteropAnnotation: true },
     });
@@ -78,6 +89,17 @@ async function compileStackProgram() {
   writeFileSync(`${outfile}.LICENSES.txt`, formatBundledLicenses(metafile, repositoryRoot));
 }
 
+/** Copies the users' pages outside docs/. Those inside it come with the command's bundle. */
+function copyLinkedPages() {
+  const examples = readdirSync(join(repositoryRoot, "examples"))
+    .map((name) => `examples/${name}/README.md`)
+    .filter((page) => existsSync(join(repositoryRoot, page)));
+  for (const page of ["SECURITY.md", "examples/README.md", ...examples]) {
+    const text = relinkForPackage(page, readTextWithLf(join(repositoryRoot, page)));
+    writeFileIfChanged(join(componentsDir, locateInPackage(page)), text);
+  }
+}
+
 try {
   mkdirSync(distDir, { recursive: true });
   // Remove old output, whose source may be gone. The agent's and the command's bundles stay,
@@ -91,6 +113,7 @@ try {
   runNodeScript(tsc, "-p", componentsDir);
   await compileToCommonJs();
   await compileStackProgram();
+  copyLinkedPages();
   for (const name of ["boot.sh", "bastion.sh", "logins.py", "wait.py", "reach.mjs"]) {
     copyFileSync(join(repositoryRoot, "scripts/machine", name), join(distDir, name));
   }

@@ -4,7 +4,7 @@
  */
 
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 
 /** A fenced block. */
 export interface Block {
@@ -55,6 +55,13 @@ export function readPage(root: string, path: string): Page {
     blocks,
     spans,
   };
+}
+
+/** Lists the files that a page links to, once for each link, by their paths from `root`. */
+export function listLinkedFiles(root: string, page: string): string[] {
+  return readPage(root, page)
+    .links.filter((link) => !/^(https?:|mailto:|#)/.test(link))
+    .map((link) => join(dirname(page), link.replace(/#.*/, "")));
 }
 
 /** The id that GitHub gives a heading. */

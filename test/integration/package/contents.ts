@@ -2,7 +2,7 @@
 
 import { execFileSync } from "node:child_process";
 import { dirname, join } from "node:path";
-import { readPage } from "../../support/markdown.ts";
+import { listLinkedFiles, readPage } from "../../support/markdown.ts";
 
 /** Lists the relative links in the pages among `files` that lead to none of those files. */
 export function listDeadLinks(root: string, files: readonly string[]): string[] {
@@ -20,6 +20,16 @@ export function listDeadLinks(root: string, files: readonly string[]): string[] 
       )
       .map((link) => `${path}: ${link}`),
   );
+}
+
+/** Lists the pages among `files` that a reader reaches from the README by links. */
+export function listReachablePages(root: string, files: readonly string[]): string[] {
+  const reached = new Set(["README.md"]);
+  for (const page of reached) {
+    for (const file of listLinkedFiles(root, page))
+      if (file.endsWith(".md") && files.includes(file)) reached.add(file);
+  }
+  return [...reached];
 }
 
 /** Lists the files that npm takes from a built checkout when it installs from a git URL. */

@@ -20,7 +20,8 @@ import { fileURLToPath } from "node:url";
 import { computeCacheKey, getCacheEntryPath } from "../../../lab/toolchain/cacheEntry.ts";
 import { pack, unpack } from "../../e2e/projects/harness/packed.ts";
 import { shown, template } from "../../e2e/projects/harness/project.ts";
-import { listDeadLinks, listGitInstallFiles } from "./contents.ts";
+import { listLinkedFiles, readPage } from "../../support/markdown.ts";
+import { listDeadLinks, listGitInstallFiles, listReachablePages } from "./contents.ts";
 import { listLicensedPackages, listPackagesInCode } from "./contents.ts";
 
 const repository = join(dirname(fileURLToPath(import.meta.url)), "../../..");
@@ -135,6 +136,18 @@ function assertUnitTestPasses(cwd: string): void {
   assert.match(outcome.stdout, /^# pass 1$/m);
 }
 
+/** The pages that a user of the package needs, by their paths in the checkout. */
+const userPages = globSync(["docs/**/*.md", "examples/{,*/}README.md", "SECURITY.md"], {
+  cwd: repository,
+});
+
+const locatePacked = (page: string): string =>
+  join(page.startsWith("docs/") ? "dist/cli" : "dist", page);
+
+/** Counts the links of a page that are plain text in the package. */
+const countLostLinks = (page: string): number =>
+  listLinkedFiles(repository, page).length - listLinkedFiles(own, locatePacked(page)).length;
+
 describe("the packed component", () => {
   let tarball: string;
   before(async () => {
@@ -166,8 +179,45 @@ describe("the packed component", () => {
     assert.deepEqual(listDeadLinks(own, globSync("**", { cwd: own })), []);
   });
 
-  test("every relative link works in an installation from a git URL too", () => {
-    assert.deepEqual(listDeadLinks(repository, listGitInstallFiles(repository)), []);
+  test("from its README, links reach every page of the manual and of the examples", () => {
+    const reached = listReachablePages(own, globSync("**", { cwd: own }));
+    assert.ok(userPages.includes("docs/deploy-role.md"));
+    assert.deepEqual(
+      userPages.filter((page) => !reached.includes(locatePacked(page))),
+      [],
+    );
+  });
+
+  test("no link of a page for emergencies leaves it", () => {
+    const names =
+      "operations,backups,without-the-state,membership,self-healing,disk-space,operators,renewals";
+    const pages = globSync(`docs/{runbooks/*,${names}}.md`, { cwd: repository });
+    assert.ok(pages.includes("docs/runbooks/restore.md") && pages.includes("docs/backups.md"));
+    assert.deepEqual(
+      pages.filter((page) => countLostLinks(page) !== 0),
+      [],
+    );
+  });
+
+  test("its other pages lose only links to source code and to contributors' pages, and keep their blocks", () => {
+    const isForContributors = (file: string): boolean =>
+      /^(CONTRIBUTING\.md|(lab|test|scripts)\/)/.test(file) ||
+      (file.startsWith("examples/") && !file.endsWith(".md"));
+    for (const page of userPages) {
+      const expected = listLinkedFiles(repository, page).filter(isForContributors).length;
+      assert.equal(countLostLinks(page), expected, page);
+      assert.deepEqual(readPage(own, locatePacked(page)).blocks, readPage(repository, page).blocks);
+    }
+  });
+
+  test("in an installation from a git URL too, every relative link works, and the README leads to every page", () => {
+    const files = listGitInstallFiles(repository);
+    assert.deepEqual(listDeadLinks(repository, files), []);
+    const reached = listReachablePages(repository, files);
+    assert.deepEqual(
+      userPages.filter((page) => !reached.includes(page)),
+      [],
+    );
   });
 
   test("it has the licence of every package in the agent and in the stack's program", () => {

@@ -21,7 +21,9 @@ const targets = [
 function broken(from: string, link: string): string | undefined {
   if (/^(https?|mailto):/.test(link)) return undefined;
   const [file = "", anchor] = link.split("#");
-  const target = file === "" ? from : normalize(join(dirname(from), file));
+  const linked = file === "" ? from : normalize(join(dirname(from), file));
+  // The package's README links to the built copy of the manual, which may be out of date.
+  const target = linked.replace("components/dist/cli/docs/", "docs/");
   if (!existsSync(join(root, target))) return `${link}: there is no ${target}`;
   if (anchor === undefined || anchorsOf.get(target)?.includes(anchor) === true) return undefined;
   return `${link}: ${target} has no heading ${anchor}`;
