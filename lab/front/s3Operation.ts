@@ -43,6 +43,7 @@ const bucketOperationsBySubresource: Readonly<Record<string, Readonly<Record<str
     DELETE: "DeleteBucketReplication",
   },
   "object-lock": { GET: "GetObjectLockConfiguration", PUT: "PutObjectLockConfiguration" },
+  logging: { GET: "GetBucketLogging", PUT: "PutBucketLogging" },
   location: { GET: "GetBucketLocation" },
   versions: { GET: "ListObjectVersions" },
   uploads: { GET: "ListMultipartUploads" },
@@ -51,7 +52,6 @@ const bucketOperationsBySubresource: Readonly<Record<string, Readonly<Record<str
   accelerate: { GET: "GetBucketAccelerateConfiguration" },
   acl: { GET: "GetBucketAcl" },
   cors: { GET: "GetBucketCors" },
-  logging: { GET: "GetBucketLogging" },
   requestPayment: { GET: "GetBucketRequestPayment" },
   website: { GET: "GetBucketWebsite" },
 };

@@ -62,6 +62,7 @@ test("the pages' programs are found", () => {
     "components/README.md",
     "docs/production.md",
     "docs/production.md",
+    "docs/security-review.md",
   ]);
 });
 

@@ -53,6 +53,7 @@ export function readPagePrograms(path: string): Program[] {
   }));
   const config = {
     "aws:region": "eu-central-1",
+    "etcd-cluster:logBucket": "logs",
     "etcd-cluster:network": JSON.stringify({ vpcId: "vpc-00000000", subnets }),
   };
   return readPage(root, path)

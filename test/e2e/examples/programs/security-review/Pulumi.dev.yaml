@@ -1,0 +1,2 @@
+config:
+  aws:region: eu-central-1
