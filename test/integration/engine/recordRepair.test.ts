@@ -7,9 +7,6 @@ import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 
 import { unknownValueMarker } from "../../../components/contract/stored/runRecords.ts";
-import { prepareProviderArguments } from "../../../lab/providers/launch.ts";
-import { bridgeTerraformProvider } from "../../../lab/providers/terraform/bridge.ts";
-import { tlsProviderDefinition } from "../../../lab/providers/tls/definition.ts";
 import { getStateResources } from "../../../scripts/cli/stack/deployment.ts";
 import { planRecordRepairs } from "../../../scripts/cli/stateRepair/records.ts";
 import { StandInStack, type Settings } from "../../support/engine/standInStack.ts";
@@ -31,8 +28,7 @@ test("garbled records are refused, and rebuilt without AWS; a revoked key stays 
   });
   await once(deniedAws.listen(0, "127.0.0.1"), "listening");
   const endpoint = `http://127.0.0.1:${(deniedAws.address() as AddressInfo).port}`;
-  const tlsFolder = (await prepareProviderArguments("tls", () => undefined)).at(-1) ?? "";
-  stack.realProviders = { tls: () => bridgeTerraformProvider(tlsProviderDefinition, tlsFolder) };
+  await stack.useRealTls();
   const deploy = async (settings: Settings) => {
     const { failed, said } = await stack.run(settings);
     assert.ok(!failed, said);

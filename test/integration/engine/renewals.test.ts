@@ -6,9 +6,6 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 
 import { parseExpiryMarkers } from "../../../components/contract/stored/expiryMarker.ts";
-import { prepareProviderArguments } from "../../../lab/providers/launch.ts";
-import { bridgeTerraformProvider } from "../../../lab/providers/terraform/bridge.ts";
-import { tlsProviderDefinition } from "../../../lab/providers/tls/definition.ts";
 import { quickRunVariables } from "../../support/engine/project.ts";
 import { StandInStack, type RunOptions, type Settings } from "../../support/engine/standInStack.ts";
 import { beforeRelease } from "../../support/repetitions.ts";
@@ -19,8 +16,7 @@ async function createStack(t: TestContext, base: Settings, baseOptions: RunOptio
   t.after(() => {
     stack.remove();
   });
-  const tlsFolder = (await prepareProviderArguments("tls", () => undefined)).at(-1) ?? "";
-  stack.realProviders = { tls: () => bridgeTerraformProvider(tlsProviderDefinition, tlsFolder) };
+  await stack.useRealTls();
   const succeed = async (settings: Settings, options: RunOptions = {}): Promise<string> => {
     const all = { size: 1, ...base, ...settings };
     const { failed, said } = await stack.run(all, { ...baseOptions, ...options });

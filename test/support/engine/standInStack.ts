@@ -17,6 +17,9 @@ import type * as components from "../../../components/index.ts";
 import { ProviderUserError } from "../../../lab/providers/shared/errors.ts";
 import { serveProvider } from "../../../lab/providers/shared/main.ts";
 import type { LabProvider } from "../../../lab/providers/shared/provider.ts";
+import { prepareProviderArguments } from "../../../lab/providers/launch.ts";
+import { bridgeTerraformProvider } from "../../../lab/providers/terraform/bridge.ts";
+import { tlsProviderDefinition } from "../../../lab/providers/tls/definition.ts";
 import {
   ensurePulumiCli,
   readProviderVersions,
@@ -101,6 +104,12 @@ export class StandInStack {
     for (const name of ["node", "etcd"]) writeFileSync(join(stack.folder, name), name);
     await stack.pulumi("stack", "init", "dev");
     return stack;
+  }
+
+  /** Issues real keys and certificates from now on, in place of placeholders. */
+  async useRealTls(): Promise<void> {
+    const folder = (await prepareProviderArguments("tls", () => undefined)).at(-1) ?? "";
+    this.realProviders["tls"] = () => bridgeTerraformProvider(tlsProviderDefinition, folder);
   }
 
   /** Runs the program, with `settings` on top of those of a cluster with few resources. */
@@ -201,6 +210,11 @@ export class StandInStack {
     };
   }
 
+  /** The path of a file that machines get, such as `boot.sh`. A test may change it between runs. */
+  locateMachineFile(name: string): string {
+    return join(this.ensureProject(), "../dist", name);
+  }
+
   remove(): void {
     rmSync(this.folder, { recursive: true });
   }
@@ -209,12 +223,17 @@ export class StandInStack {
     return this.spawn("pulumi", [...args, "--non-interactive"], env);
   }
 
-  private spawn(program: string, args: readonly string[], env: Readonly<Record<string, string>>) {
+  private ensureProject(): string {
     const { folder, product, projects } = this;
     const cwd = projects.get(product) ?? buildProject(product, join(folder, `${projects.size}`));
     projects.set(product, cwd);
+    return cwd;
+  }
+
+  private spawn(program: string, args: readonly string[], env: Readonly<Record<string, string>>) {
+    const { folder } = this;
     return execa(program, args, {
-      cwd,
+      cwd: this.ensureProject(),
       env: {
         PATH: `${this.engine}:${process.env["PATH"] ?? ""}`,
         HOME: folder,

@@ -7,6 +7,7 @@ import { Suite } from "../../lab/suite.ts";
 import { figuresOf } from "./figures.ts";
 import { assertUnnoticed, endLoad, underLoad, untilAllWell, type Stage } from "./load.ts";
 import { assertMeant, type Meant } from "./preview.ts";
+import type { Differences } from "./release.ts";
 import { rollTable, type RollResult } from "./results.ts";
 import { RollStack, type Settings } from "./stack.ts";
 
@@ -24,8 +25,10 @@ export interface Roll {
   readonly given?: Settings | ((now: Settings) => Settings);
   /** The etcd user that sends the load; the operator by default. */
   readonly user?: string;
-  /** The settings that change. A function is called after `prepare`. */
-  readonly change: Settings | ((stage: Stage) => Settings | Promise<Settings>);
+  /** The settings that change. A function gets the current ones. */
+  readonly change: Settings | ((now: Settings) => Settings);
+  /** What differs in the release that `prepare` switches to, if it does. */
+  readonly differences?: Differences;
   /** What happens before the change, with the load running: a member is broken, for example. */
   readonly prepare?: (stage: Stage) => Promise<void>;
   /** What the preview must show, and all that it may show. */
@@ -54,8 +57,17 @@ export const rolls = new Suite<RollStack, RollResult>({
   kept: new Kept("rolls", (result) => result.roll),
 });
 
+/** Every registered roll, for the test that checks their previews without machines. */
+export const registeredRolls: Roll[] = [];
+
+/** Resolves a roll's `given` or `change` against the current settings. */
+export function resolveSettings(wanted: Roll["given"], now: Settings): Settings {
+  return typeof wanted === "function" ? wanted(now) : (wanted ?? {});
+}
+
 /** Registers a roll. */
 export function roll(definition: Roll): void {
+  registeredRolls.push(definition);
   rolls.step(definition.name, async (context) => {
     const stack = await rolls.lab();
     await bringTo(stack, definition.given);
@@ -75,7 +87,7 @@ type RollNotes = Record<string, string | number>;
 
 /** Brings the stack to what a roll begins with, in as many steps as that takes. */
 export async function bringTo(stack: RollStack, given: Roll["given"]): Promise<void> {
-  const wanted = typeof given === "function" ? given(stack.settings) : (given ?? {});
+  const wanted = resolveSettings(given, stack.settings);
   if (stack.has(wanted)) return;
   stack.set(wanted);
   await stack.apply();
@@ -87,9 +99,7 @@ async function runRoll(definition: Roll, stage: Stage, notes: RollNotes): Promis
   const before = stack.cluster.declared.length;
   const from = now();
   await definition.prepare?.(stage);
-  stack.set(
-    typeof definition.change === "function" ? await definition.change(stage) : definition.change,
-  );
+  stack.set(resolveSettings(definition.change, stack.settings));
   assertMeant(await stack.preview(), definition.preview);
   const started = now();
   await (definition.act?.(stage) ?? stack.apply());

@@ -17,7 +17,7 @@ export type Settings = Readonly<Record<string, unknown>>;
  * The stack of the rolls: the cheap one. Recovery is quick, so that a roll which loses a quorum
  * shows it by a new generation.
  */
-const rollsStack: TestStack = {
+export const rollsStack: TestStack = {
   // Labs side by side each need a file of their own.
   name: `rolls${process.env["ETCD_LAB_NAME"] ?? ""}`,
   settings: {

@@ -73,6 +73,8 @@ export function caRolls(): void {
         ofLeaves("delete", "privateKey:PrivateKey", ""),
         { op: "delete", resource: /^tls:\S+ etcd-tls-client-ca$/, count: 1 },
         { op: "delete", resource: /^aws:ssm\/\S+ etcd-m\d-(server|peer|agent)-key$/, count: 9 },
+        // The operator's earlier certificate is revoked with its CA, so the marker stops listing it.
+        expiryMarkerChange,
         keyRecordChange,
         ...membersChange(3),
       ],
@@ -100,7 +102,7 @@ export function caRolls(): void {
       name: "ca-killed",
       what: "`pulumi up` is killed when one member shows the next authority and the others the one before; the next `up` finishes",
       given: towards("1+2", "2+3"),
-      change: ({ stack }) => towards("2+1", "3+2")(stack.settings),
+      change: towards("2+1", "3+2"),
       preview: [
         ...["certRequest:CertRequest", "locallySignedCert:LocallySignedCert"].flatMap((type) => [
           ofLeaves("create", type, anySuffix),

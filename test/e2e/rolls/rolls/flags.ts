@@ -35,8 +35,8 @@ export const afterFailedRun: Meant[] = [
 
 /** Another quota: a setting that restarts every etcd. */
 export const flagChange: Pick<Roll, "change" | "preview"> = {
-  change: ({ stack }) => ({
-    "etcd-cluster:backendQuotaGiB": stack.settings["etcd-cluster:backendQuotaGiB"] === 2 ? 1 : 2,
+  change: (now) => ({
+    "etcd-cluster:backendQuotaGiB": now["etcd-cluster:backendQuotaGiB"] === 2 ? 1 : 2,
   }),
   preview: [
     ...membersChange(3),

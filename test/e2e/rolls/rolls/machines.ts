@@ -33,9 +33,9 @@ export function machineRolls(): void {
   roll({
     name: "instance-type",
     what: "another instance type: every machine makes place for another one",
-    change: ({ stack }) => ({
+    change: (now) => ({
       "etcd-cluster:instanceType":
-        stack.settings["etcd-cluster:instanceType"] === "t3.medium" ? "t3.small" : "t3.medium",
+        now["etcd-cluster:instanceType"] === "t3.medium" ? "t3.small" : "t3.medium",
     }),
     preview: machinesChange(3),
   });
@@ -44,8 +44,8 @@ export function machineRolls(): void {
     name: "volume",
     what: "larger volumes with more throughput, in use",
     prepare: ({ stack }) => allowGrowth(stack.cluster),
-    change: ({ stack }) => ({
-      "etcd-cluster:volumeSizeGiB": Number(stack.settings["etcd-cluster:volumeSizeGiB"] ?? 10) + 2,
+    change: (now) => ({
+      "etcd-cluster:volumeSizeGiB": Number(now["etcd-cluster:volumeSizeGiB"] ?? 10) + 2,
       "etcd-cluster:volumeThroughputMiBps": 150,
     }),
     ...volumesChange,

@@ -17,15 +17,15 @@ interface Release extends Pick<Roll, "name" | "what" | "leaderChanges" | "down">
 }
 
 /** Another release of this program is rolled out under the load, and rolled back. */
-function releaseRoll({ differences, left, ...definition }: Release): void {
+function releaseRoll({ left, ...definition }: Release): void {
   let folder = "";
   roll({
     ...definition,
-    change: async ({ stack }) => {
-      folder = await anotherRelease(differences);
+    prepare: async ({ stack }) => {
+      folder = await anotherRelease(definition.differences);
       stack.useProgram(folder);
-      return {};
     },
+    change: {},
     act: async ({ stack, note }) => {
       try {
         const before = await traces(stack);
