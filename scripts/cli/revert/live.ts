@@ -72,11 +72,16 @@ export async function planRevertFromLiveKeys(
   const leases = [...new Set(differing.map(([, { lease }]) => lease))].filter((id) => id !== "0");
   let checked = 0;
   await mapInBatches(leases, async (ID) => {
-    const { TTL } = await etcd.ask(async (client) => client.leaseClient.leaseTimeToLive({ ID }));
-    if (Number(TTL) < 0) ended.add(ID);
+    if (await hasLeaseEnded(etcd, ID)) ended.add(ID);
     show(`checking leases: ${(checked += 1)} of ${leases.length}`);
   });
   return { ...planRevert(past, compared, ended), revision, present };
+}
+
+async function hasLeaseEnded(etcd: FailoverEtcdClient, ID: string): Promise<boolean> {
+  if (ID === "0") return false;
+  const { TTL } = await etcd.ask(async (client) => client.leaseClient.leaseTimeToLive({ ID }));
+  return Number(TTL) < 0;
 }
 
 async function readLiveKeys(
@@ -134,9 +139,10 @@ export async function applyRevertWrites(
   while (queue.length > 0 && signal?.aborted !== true) {
     const batch = queue.shift() ?? [];
     try {
-      const skipped = await applyRevertBatch(etcd, batch);
-      leftAlone.push(...skipped);
-      if (lateDelete && batch[0] === lateDelete && skipped.length === 0)
+      const result = await applyRevertBatch(etcd, batch);
+      leftAlone.push(...result.leftAlone);
+      deleted.push(...result.deleted);
+      if (lateDelete && batch[0] === lateDelete && result.leftAlone.length === 0)
         deleted.push(lateDelete.key);
     } catch (error) {
       if (!isTooLargeError(error) && !errorMatches(error, /lease not found/)) {
@@ -183,16 +189,22 @@ function buildConditionalWrite({ key: name, seen, content }: RevertWrite): IRequ
 async function applyRevertBatch(
   etcd: FailoverEtcdClient,
   batch: readonly RevertWrite[],
-): Promise<SkippedKey[]> {
+): Promise<RevertWriteResult> {
   const { responses } = await etcd.ask(async (client) =>
     client.kv.txn({ success: batch.map(buildConditionalWrite) }),
   );
-  return batch.flatMap(({ key, content }, at): SkippedKey[] => {
+  const leftAlone: SkippedKey[] = [];
+  const deleted: string[] = [];
+  for (const [at, { key, content, deletesIfLeaseEnds }] of batch.entries()) {
     const answer = responses[at]?.response_txn;
     if (answer === undefined) throw new Error("etcd has not answered for every key");
     const [now] = answer.succeeded ? [] : (answer.responses[0]?.response_range.kvs ?? []);
     // A retry after a lost response finds its own write, which counts as success.
-    const isDone = answer.succeeded || hasSameValueAndLease(content, now && toKeyContent(now));
-    return isDone ? [] : [{ key, reason: "changedMeanwhile" }];
-  });
+    if (answer.succeeded || hasSameValueAndLease(content, now && toKeyContent(now))) continue;
+    // So does a key that is gone, if the lease that it was to get has ended.
+    const mayBeDeleted = now === undefined && deletesIfLeaseEnds === true;
+    if (mayBeDeleted && (await hasLeaseEnded(etcd, content?.lease ?? "0"))) deleted.push(key);
+    else leftAlone.push({ key, reason: "changedMeanwhile" });
+  }
+  return { leftAlone, deleted };
 }

@@ -189,7 +189,7 @@ test("the prefix is as it was, except for ended leases and what clients change m
       for (const { reason } of reported) seen[reason as keyof typeof seen] += 1;
     },
   );
-  await fc.assert(property, { seed: Number(process.env["SEED"] ?? 37), numRuns: 120 });
+  await fc.assert(property, { seed: Number(process.env["SEED"] || 37), numRuns: 120 });
   assert.ok(Math.min(...Object.values(seen)) > 3, JSON.stringify(seen));
 });
 
@@ -218,6 +218,11 @@ for (const when of ["before", "after"]) {
       [...plan.leftAlone, ...leftAlone],
       [{ key: "/app/taken", reason: "leaseEnded" }],
     );
+    // As after an answer that was lost.
+    assert.deepEqual(await applyRevertWrites(etcd, plan.writes, () => undefined), {
+      leftAlone,
+      deleted,
+    });
   });
 }
 
