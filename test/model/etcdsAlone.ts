@@ -183,6 +183,8 @@ export class EtcdsAlone {
     }
     try {
       ask(etcd);
+      // etcd answers only after the commit, so an election before `settle` must not lose the entry.
+      this.#replicate();
       return "";
     } catch (error) {
       if (!(error instanceof Abandoned)) {
