@@ -2,11 +2,13 @@
 # program, the operators' targets work on that program's cluster instead of the lab's.
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
-export STACK ACCEPT_RUNS ACCEPT_KILLS ARGS BENCH CLIENT FROM TO JSON WATCH MEMBER KIND SECONDS HOW FAULT MINUTES SEED ROLL SETTING SIZE COST JOURNAL EXAMPLE PROGRAM PROJECT PROVIDER
 # make would expand `$` in a command-line variable when it exports it, so each one is turned into a
 # simple variable with the text as typed. Recipes read them from the environment ("$$MEMBER"), never
 # as $(MEMBER), which expands and does not quote.
 $(foreach name,$(.VARIABLES),$(if $(filter command,$(origin $(name))),$(eval override $(name) := $$(value $(name)))$(eval export $(name))))
+# An empty variable counts as unset: a script would read SEED= as 0.
+option_names := STACK ACCEPT_RUNS ACCEPT_KILLS ARGS BENCH CLIENT FROM TO JSON WATCH MEMBER KIND SECONDS HOW FAULT MINUTES SEED ROLL SETTING SIZE COST JOURNAL EXAMPLE PROGRAM PROJECT PROVIDER
+$(foreach name,$(option_names),$(if $(value $(name)),,$(eval unexport $(name))))
 NODE := node_modules/.bin/node --disable-warning=ExperimentalWarning
 LAB := $(NODE) lab/cli/main.ts
 # With ARGS=--help, no other variable is needed.

@@ -7,6 +7,8 @@ set -o errexit -o nounset -o pipefail
 trap 'printf "\nThe set-up of the tests has failed.\n0 passed, 1 failed\n"' ERR
 
 cd "$(dirname "$0")/../.."
+# Tests run make as a user would, not as a part of the make that started this script.
+unset MAKEFLAGS MAKELEVEL MAKEOVERRIDES MFLAGS
 run=(node_modules/.bin/node --disable-warning=ExperimentalWarning scripts/build/test.ts "$@")
 [ "${1:-}" != release ] || run=("${run[@]:0:2}" scripts/build/testRelease.ts)
 

@@ -38,7 +38,7 @@ import { expectDivergenceDetected, playWithRefusedPuts } from "./refused.ts";
  */
 const minutes = Number(process.env["MINUTES"] ?? "") || 90;
 const lastRound = Number(process.env["ROUNDS"] ?? "") || Infinity;
-const seed = Number(process.env["SEED"] ?? "") || randomInt(1, 1e9);
+const seed = Number(process.env["SEED"] || randomInt(1, 1e9));
 
 /** Longest way back from everything that a round can do. */
 const withinSeconds = 480;

@@ -66,6 +66,21 @@ describe("a variable", needs("make"), () => {
     });
   }
 
+  test("that is empty or missing does not reach a script, and 0 does", async () => {
+    const node = `NODE=${program("seed", 'echo "${SEED-unset}"')}`;
+    const results = [
+      await make(["status", node]),
+      await make(["status", node, "SEED="]),
+      await make(["status", node], { SEED: "" }),
+      await make(["status", node, "SEED="], { SEED: "7" }),
+      await make(["status", node, "SEED=0"]),
+    ];
+    assert.deepEqual(
+      results.map(({ stdout }) => stdout),
+      ["unset", "unset", "unset", "unset", "0"],
+    );
+  });
+
   test("becomes one argument of a script", async () => {
     const node = `NODE=${program("arguments", `printf '%s\\0' "$@"`)}`;
     const last = async (count: number, ...words: string[]): Promise<string[]> =>

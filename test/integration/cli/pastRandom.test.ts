@@ -12,7 +12,7 @@ import { bytes, startArchivedCluster, prefixRange } from "../../support/etcd/arc
 import { allMinors } from "../../support/etcd/etcdPrograms.ts";
 import { until } from "../../support/poll.ts";
 
-const seed = Number(process.env["SEED"] ?? 1);
+const seed = Number(process.env["SEED"] || 1);
 /** etcd 3.7 is the first version that refuses a transaction in a replay too. */
 const cluster = await startArchivedCluster(defaultEtcdVersion);
 after(async () => cluster.stop());

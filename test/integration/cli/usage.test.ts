@@ -8,7 +8,7 @@ import fc from "fast-check";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
 import { connectToFirstMember, runUsage } from "../../support/agent/usageCommand.ts";
 
-const seed = Number(process.env["SEED"] ?? 1);
+const seed = Number(process.env["SEED"] || 1);
 const cluster = new UpkeepCluster(1, 2 ** 26);
 await cluster.start();
 const client = connectToFirstMember(cluster);

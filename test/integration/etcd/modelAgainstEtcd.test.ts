@@ -16,7 +16,7 @@ import { anyStep, Sequence, type Step } from "../../support/etcd/etcdSequence.ts
 import { RealEtcds } from "../../support/etcd/realEtcds.ts";
 
 const sequences = Number(process.env["SEQUENCES"] ?? 12);
-const seed = Number(process.env["SEED"] ?? 1);
+const seed = Number(process.env["SEED"] || 1);
 
 /** So many run at the same time: mostly they wait for connections to become old enough for etcd. */
 const abreast = 4;

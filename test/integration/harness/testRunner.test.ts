@@ -14,6 +14,7 @@ import {
   type TestStepResults,
 } from "../../../scripts/build/testRunner/testResults.ts";
 import { planParallelLabs } from "../../../scripts/build/testRunner/parallelLabs.ts";
+import { needs } from "../../support/programs.ts";
 
 const oneOfTwo = `TAP version 13
 # Subtest: a member
@@ -178,14 +179,15 @@ test("a lab whose cases were all taken by others has not failed", () => {
   assert.equal(countStepResults(true, skipping("zone: not here"), "").failed, 1);
 });
 
-describe(".ci/run", () => {
+describe(".ci/run", needs("make"), () => {
   const runner = `exec '${process.execPath}' '${repositoryRoot}/scripts/build/test.ts' unit`;
   /** Runs a copy of it. `npm` and test.sh are stand-ins, which start the real test runner. */
-  async function runCi(npm: string) {
+  async function runCi(npm: string, rest = runner) {
     const folder = mkdtempSync(join(tmpdir(), "etcd-ci-"));
     const scripts = {
       ".ci/run": readFileSync(join(repositoryRoot, ".ci/run"), "utf8"),
-      "scripts/build/test.sh": `echo test.sh "$@"; [ $# = 1 ] || ${runner}`,
+      Makefile: "test:\n\t@bash scripts/build/test.sh\n",
+      "scripts/build/test.sh": `echo test.sh "$@"; [ $# = 1 ] || ${rest}`,
       "bin/npm": `#!/bin/sh\necho "npm $*"\n${npm}`,
     };
     try {
@@ -230,6 +232,11 @@ describe(".ci/run", () => {
       "types: (see above)",
       "2 passed, 1 failed",
     ]);
+  });
+
+  test("fails, and ends with the totals, if the rest of make test fails", async () => {
+    const [exitCode, ...lines] = await runCi(record(0), "{ echo 6 passed, 1 failed; exit 1; }");
+    assert.deepEqual([exitCode, lines.at(-1)], [2, "6 passed, 1 failed"]);
   });
 
   test("fails with a count if npm ci fails", async () => {

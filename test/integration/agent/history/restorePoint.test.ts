@@ -45,7 +45,7 @@ import {
 } from "../../../support/agent/archiveSupport.ts";
 import { until } from "../../../support/poll.ts";
 
-const seed = Number(process.env["SEED"] ?? 1);
+const seed = Number(process.env["SEED"] || 1);
 const moments = Number(process.env["MOMENTS"] ?? 2);
 const base = mkdtempSync(join(tmpdir(), "etcd-moment-"));
 after(() => {
