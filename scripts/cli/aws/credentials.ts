@@ -11,7 +11,7 @@ import {
   type TargetCluster,
 } from "../stack/target.ts";
 import { CommandRefusedError } from "../terminal/errors.ts";
-import { quoteShellWords } from "../stack/pulumi.ts";
+import { quoteShellWords } from "../terminal/shellWords.ts";
 import { printProgress } from "../terminal/output.ts";
 import { getProxyAgents, type ProxyAgents } from "./proxyAgent.ts";
 import { hasProxyVariables } from "./proxyVariables.ts";

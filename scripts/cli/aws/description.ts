@@ -9,7 +9,7 @@ import { errorMessage } from "../../../components/contract/util/errorMessage.ts"
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { buildPhysicalNames, checkClusterName } from "../../../components/contract/names/names.ts";
 import type { ClusterStackOutputs, NamedOperator } from "../stack/outputs.ts";
-import { getClusterSelection } from "../stack/pulumi.ts";
+import { getClusterSelection } from "../stack/selection.ts";
 import {
   activateTargetCluster,
   describeTargetCluster,

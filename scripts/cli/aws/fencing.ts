@@ -8,7 +8,7 @@ import { EC2 } from "@aws-sdk/client-ec2";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import type { StackMember } from "../stack/outputs.ts";
-import { formatCliCommand, formatPulumiCommand } from "../stack/pulumi.ts";
+import { formatCliCommand, formatPulumiCommand } from "../stack/suggestedCommands.ts";
 import { pollWithProgress, type PollResult } from "../terminal/poll.ts";
 import { getAwsClientConfig } from "./credentials.ts";
 import { findDeletedResource } from "./deletedResources.ts";

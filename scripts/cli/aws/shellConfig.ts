@@ -3,7 +3,7 @@
 import { defaultProvider, type DefaultProviderInit } from "@aws-sdk/credential-provider-node";
 import { getProfileName, parseKnownFiles } from "@smithy/core/config";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
-import { quoteShellWords } from "../stack/pulumi.ts";
+import { quoteShellWords } from "../terminal/shellWords.ts";
 import { promptForLine } from "../terminal/prompt.ts";
 import { getProxyAgents, type ProxyAgents } from "./proxyAgent.ts";
 

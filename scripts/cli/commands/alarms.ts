@@ -8,7 +8,7 @@ import { describeSubscribers } from "../status/report.ts";
 import { readStackOutputs } from "../stack/outputs.ts";
 import { formatTimeAgo, formatTable } from "../terminal/table.ts";
 import { exitCodes, printResult, printJson } from "../terminal/output.ts";
-import { addStackFlagsToCommands } from "../stack/pulumi.ts";
+import { addStackFlagsToCommands } from "../stack/suggestedCommands.ts";
 
 /** Replaces links to docs/, which a user's project lacks, with `etcd-cluster runbook` commands. */
 function replaceRunbookLinks(description: string): string {

@@ -19,7 +19,7 @@ import {
 import type { OperatorConfirmation } from "../stack/confirmation.ts";
 import { exitCodes, printResult, printProgress } from "../terminal/output.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";
-import { formatCliCommand } from "../stack/pulumi.ts";
+import { formatCliCommand } from "../stack/suggestedCommands.ts";
 
 /** `alive` is the reason why the member may still be running; undefined when it is fenced. */
 export interface MemberFencingState {

@@ -7,7 +7,7 @@ import { exitCodes, printResult, printJson, printProgress } from "../terminal/ou
 import { progressReporter } from "../terminal/progress.ts";
 import { formatByteSize, formatTable } from "../terminal/table.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";
-import { formatCliCommand } from "../stack/pulumi.ts";
+import { formatCliCommand } from "../stack/suggestedCommands.ts";
 
 /** `from` names another cluster's bucket; the default is this cluster's. */
 export async function runBackupListCommand(

@@ -9,7 +9,7 @@ import {
 } from "../stack/outputs.ts";
 import { exitCodes, printResult, printProgress } from "../terminal/output.ts";
 import type { OperatorConfirmation } from "../stack/confirmation.ts";
-import { formatCliCommand } from "../stack/pulumi.ts";
+import { formatCliCommand } from "../stack/suggestedCommands.ts";
 import { diagnoseCluster } from "../status/diagnosis.ts";
 import { describeRemainingQuorum } from "../status/quorum.ts";
 import { gatherStatusesBySshOrMetrics } from "../status/examine.ts";

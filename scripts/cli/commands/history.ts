@@ -6,7 +6,7 @@ import { describeReplayMismatch } from "../../../components/contract/api/replayM
 import { assertUtf8Prefix, formatKeyChangeRow } from "../recovery/restorePoint.ts";
 import { callAgent } from "../remote/agentCalls.ts";
 import { pickMemberForReading } from "../status/members.ts";
-import { addStackFlagsToCommands } from "../stack/pulumi.ts";
+import { addStackFlagsToCommands } from "../stack/suggestedCommands.ts";
 import { formatTable } from "../terminal/table.ts";
 import { formatIsoTime, parseTimeRangeOptions } from "../terminal/time.ts";
 import { printResult, printJson, printProgress } from "../terminal/output.ts";

@@ -19,7 +19,7 @@ import type { OperatorConfirmation } from "../stack/confirmation.ts";
 import { CommandRefusedError } from "../terminal/errors.ts";
 import { exitCodes, printResult, printProgress } from "../terminal/output.ts";
 import { pollWithProgress, type PollResult } from "../terminal/poll.ts";
-import { formatCliCommand } from "../stack/pulumi.ts";
+import { formatCliCommand } from "../stack/suggestedCommands.ts";
 import { AgentCallError, callAgent } from "../remote/agentCalls.ts";
 import { openCluster } from "../remote/openCluster.ts";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";

@@ -5,7 +5,7 @@ import { formatAbandonedVolumeTag, ownerTagKeys } from "../../../components/cont
 import { readClusterNameTag, fenceMembers, unfenceMembers } from "../aws/fencing.ts";
 import { callAgentVerify } from "../remote/verification.ts";
 import { resolveMemberNames } from "../stack/outputs.ts";
-import { formatCliCommand, addStackFlagsToCommands } from "../stack/pulumi.ts";
+import { formatCliCommand, addStackFlagsToCommands } from "../stack/suggestedCommands.ts";
 import { diagnoseCluster } from "../status/diagnosis.ts";
 import { gatherMemberStatuses } from "../status/examine.ts";
 import { listDivergedCopyNotes } from "../status/members.ts";

@@ -40,7 +40,7 @@ import { pickFollowerOrAny } from "../status/members.ts";
 import { confirmByClusterName, type OperatorConfirmation } from "../stack/confirmation.ts";
 import { restartCachingClientsAdvice } from "../terminal/advice.ts";
 import { exitCodes, printResult, printJson, printProgress } from "../terminal/output.ts";
-import { formatCliCommand, addStackFlagsToCommands } from "../stack/pulumi.ts";
+import { formatCliCommand, addStackFlagsToCommands } from "../stack/suggestedCommands.ts";
 import { callAgent } from "../remote/agentCalls.ts";
 import {
   describeLogCut,

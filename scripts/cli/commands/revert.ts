@@ -25,7 +25,7 @@ import {
 import { explainIrreversibleRevert, type RevertWrite } from "../revert/plan.ts";
 import { describeLateDeletes, describeSkippedKeys, describeRevertPlan } from "../revert/report.ts";
 import { getClusterName, readStackOutputs, type ClusterStackOutputs } from "../stack/outputs.ts";
-import { formatCliCommand } from "../stack/pulumi.ts";
+import { formatCliCommand } from "../stack/suggestedCommands.ts";
 import { pickFollowerOrAny } from "../status/members.ts";
 import { confirmByClusterName } from "../stack/confirmation.ts";
 import { restartCachingClientsAdvice } from "../terminal/advice.ts";

@@ -7,7 +7,7 @@ import {
 } from "../../../components/contract/stored/runRecords.ts";
 import { exportPulumiState } from "../stack/deployment.ts";
 import { findClustersByName } from "../stack/outputs.ts";
-import { getClusterSelection } from "../stack/pulumi.ts";
+import { getClusterSelection } from "../stack/selection.ts";
 import { readRunRecord, type ClusterStateResources } from "../stack/stateOutputs.ts";
 import { isWholeUpdateMissing } from "../stack/updateHistory.ts";
 import { UsageError } from "../terminal/errors.ts";

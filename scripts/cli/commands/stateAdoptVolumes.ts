@@ -20,7 +20,9 @@ import {
   findClustersByName,
   setTargetCluster,
 } from "../stack/outputs.ts";
-import { runPulumi, getClusterSelection, addStackFlagsToCommands } from "../stack/pulumi.ts";
+import { runPulumi } from "../stack/pulumi.ts";
+import { getClusterSelection } from "../stack/selection.ts";
+import { addStackFlagsToCommands } from "../stack/suggestedCommands.ts";
 import { deriveOutputsFromState, type ClusterStateResources } from "../stack/stateOutputs.ts";
 import { exitCodes } from "../terminal/output.ts";
 import type { OperatorConfirmation } from "../stack/confirmation.ts";

@@ -38,12 +38,9 @@ import { terminatePulumiPlugins, listPulumiProcesses } from "../stateRepair/proc
 import { findUndoableReplacements } from "../stateRepair/replacements.ts";
 import { getTargetCluster, deriveTargetCluster, activateTargetCluster } from "../stack/target.ts";
 import { nonIdempotentDeleteTypes, type OrphanRemoval } from "../stateRepair/remove.ts";
-import {
-  formatPulumiCommand,
-  getPulumiProgramFolder,
-  runPulumi,
-  getClusterSelection,
-} from "../stack/pulumi.ts";
+import { getPulumiProgramFolder, runPulumi } from "../stack/pulumi.ts";
+import { getClusterSelection } from "../stack/selection.ts";
+import { formatPulumiCommand } from "../stack/suggestedCommands.ts";
 import { exitCodes, printProgress } from "../terminal/output.ts";
 import type { OperatorConfirmation } from "../stack/confirmation.ts";
 import { basename } from "node:path";

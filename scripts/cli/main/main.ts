@@ -11,7 +11,7 @@ await runCliMain("etcd-cluster", async () => {
     return Number(process.exitCode ?? exitCodes.ok);
   } catch (error) {
     if (!(error instanceof CommanderError)) {
-      const { addStackFlagsToCommands } = await import("../stack/pulumi.ts");
+      const { addStackFlagsToCommands } = await import("../stack/suggestedCommands.ts");
       // Assigning to `message` would throw for a DOMException, which has only a getter.
       if (error instanceof Error)
         Object.defineProperty(error, "message", { value: addStackFlagsToCommands(error.message) });

@@ -32,7 +32,7 @@ import {
 } from "../../../components/contract/api/agentWire.ts";
 import { CommandRefusedError } from "../terminal/errors.ts";
 import { formatByteSize } from "../terminal/table.ts";
-import { addStackFlagsToCommands } from "../stack/pulumi.ts";
+import { addStackFlagsToCommands } from "../stack/suggestedCommands.ts";
 
 /**
  * systemd limits like those of etcd-upkeep.service: lower CPU priority than etcd, half the smallest

@@ -2,7 +2,7 @@
 
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import type { CommandOutcome } from "../../../components/contract/stored/events.ts";
-import { setClusterSelection } from "../stack/pulumi.ts";
+import { setClusterSelection } from "../stack/selection.ts";
 import { describeTargetCluster, type TargetCluster } from "../stack/target.ts";
 import { CommandRefusedError, UsageError } from "../terminal/errors.ts";
 import { exitCodes, printProgress } from "../terminal/output.ts";

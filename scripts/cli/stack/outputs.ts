@@ -5,7 +5,7 @@
 
 import type { ClusterDescription } from "../../../components/contract/stored/clusterDescription.ts";
 import { exportPulumiState, getStateResources, type PulumiCheckpoint } from "./deployment.ts";
-import { getClusterSelection } from "./pulumi.ts";
+import { getClusterSelection } from "./selection.ts";
 import {
   findClustersInState,
   getResourceName,

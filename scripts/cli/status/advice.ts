@@ -1,6 +1,6 @@
 /** Turns a cluster's diagnosis into text, and suggests the next commands to run. */
 
-import { formatCliCommand, formatPulumiCommand } from "../stack/pulumi.ts";
+import { formatCliCommand, formatPulumiCommand } from "../stack/suggestedCommands.ts";
 import { formatAwsCommand } from "../aws/credentials.ts";
 import { getTargetCluster } from "../stack/target.ts";
 import { countDaysUntilExpiry } from "./certificates.ts";

@@ -16,7 +16,7 @@ import type {
 } from "./diagnosis.ts";
 import { pickNewest, listDivergedCopyNotes, listFactNotes, listStatusNotes } from "./members.ts";
 import { describeQuorum, listMembershipNotes } from "./quorum.ts";
-import { addStackFlagsToCommands } from "../stack/pulumi.ts";
+import { addStackFlagsToCommands } from "../stack/suggestedCommands.ts";
 import { getTargetCluster } from "../stack/target.ts";
 import { formatLaunchBlockers } from "../../../components/contract/limits/launchBlockers.ts";
 

@@ -9,7 +9,10 @@ import { execa } from "execa";
 import { createCliProgram } from "../../../../scripts/cli/main/program.ts";
 import { SshSession } from "../../../../scripts/cli/remote/sshSession.ts";
 import { readStackOutputs } from "../../../../scripts/cli/stack/outputs.ts";
-import { addStackFlagsToCommands, formatCliCommand } from "../../../../scripts/cli/stack/pulumi.ts";
+import {
+  addStackFlagsToCommands,
+  formatCliCommand,
+} from "../../../../scripts/cli/stack/suggestedCommands.ts";
 import { description } from "../../../support/operatorStack.ts";
 import { needs } from "../../../support/programs.ts";
 import { staging, startShell } from "../twoAccounts.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { runEtcdctlCommand } from "../../../../scripts/cli/commands/etcdctl.ts";
-import { setClusterSelection } from "../../../../scripts/cli/stack/pulumi.ts";
+import { setClusterSelection } from "../../../../scripts/cli/stack/selection.ts";
 import { clusterResources } from "../../../support/operatorStack.ts";
 import { startShell } from "../twoAccounts.ts";
 

@@ -12,13 +12,13 @@ import { getAwsClientConfig, identifyCaller } from "../../../../scripts/cli/aws/
 import { runUnfenceCommand } from "../../../../scripts/cli/commands/fence.ts";
 import { classifyCommandOutcome } from "../../../../scripts/cli/run/runCommand.ts";
 import { readStackOutputs } from "../../../../scripts/cli/stack/outputs.ts";
+import { runPulumi } from "../../../../scripts/cli/stack/pulumi.ts";
+import { setClusterSelection } from "../../../../scripts/cli/stack/selection.ts";
 import {
   formatCliCommand,
   addStackFlagsToCommands,
   formatPulumiCommand,
-  runPulumi,
-  setClusterSelection,
-} from "../../../../scripts/cli/stack/pulumi.ts";
+} from "../../../../scripts/cli/stack/suggestedCommands.ts";
 import { getTargetCluster, deriveTargetCluster } from "../../../../scripts/cli/stack/target.ts";
 import { CommandRefusedError } from "../../../../scripts/cli/terminal/errors.ts";
 import { production, staging, startShell, stateIn } from "../twoAccounts.ts";

@@ -5,7 +5,7 @@ import { after, beforeEach, test } from "node:test";
 import { runAlarmsCommand } from "../../../../scripts/cli/commands/alarms.ts";
 import { runReplaceCommand } from "../../../../scripts/cli/commands/replace.ts";
 import { runStatusCommand } from "../../../../scripts/cli/commands/status.ts";
-import { setClusterSelection } from "../../../../scripts/cli/stack/pulumi.ts";
+import { setClusterSelection } from "../../../../scripts/cli/stack/selection.ts";
 import { CommandRefusedError } from "../../../../scripts/cli/terminal/errors.ts";
 import { confirmByFlag } from "../../../../scripts/operator/shared/confirmation.ts";
 import { buildStateWithOutputs, hostKey, outputs } from "../../../support/operatorStack.ts";

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { faultKinds } from "../../../../lab/cli/fault/kinds.ts";
 import { loadManualSections } from "../../../../scripts/cli/commands/runbook.ts";
-import { setClusterSelection } from "../../../../scripts/cli/stack/pulumi.ts";
+import { setClusterSelection } from "../../../../scripts/cli/stack/selection.ts";
 import { activateTargetCluster } from "../../../../scripts/cli/stack/target.ts";
 import {
   listSuggestedCommands,

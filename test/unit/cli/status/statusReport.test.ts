@@ -10,7 +10,7 @@ import { runReplaceCommand, runRestartCommand } from "../../../../scripts/cli/co
 import { runReplaceVolumeCommand } from "../../../../scripts/cli/commands/replaceVolume.ts";
 import { runStatusCommand } from "../../../../scripts/cli/commands/status.ts";
 import type { SshSession } from "../../../../scripts/cli/remote/sshSession.ts";
-import { setClusterSelection } from "../../../../scripts/cli/stack/pulumi.ts";
+import { setClusterSelection } from "../../../../scripts/cli/stack/selection.ts";
 import { findRestorablePeriod } from "../../../../scripts/cli/status/bucket.ts";
 import { queryMemberStatus } from "../../../../scripts/cli/status/members.ts";
 import { confirmByFlag } from "../../../../scripts/operator/shared/confirmation.ts";
