@@ -18,6 +18,8 @@ const { stack, run, succeed, refuse, empty } = await ownStack({
 });
 const scheduled = { env: { ETCD_CLUSTER_RENEW_ONLY: "1" } };
 const keyRecord = "config/pulumi/keys.json";
+const at = (certificateAuthorities: string) => ({ certificateAuthorities });
+const readFields = () => stack.world.resources.get(keyRecord)?.fields ?? assert.fail();
 const sshPublicKey = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${"A".repeat(43)}`;
 const operators = { oncall: { role: "admin", sshPublicKey } } as const;
 const readApplied = () => stack.world.applied.get("m1") ?? assert.fail();
@@ -134,7 +136,6 @@ test("an older state follows a rotation whose keys it has", beforeRelease, async
 });
 
 test("an older state drops no CA that members use again", beforeRelease, async () => {
-  const at = (certificateAuthorities: string) => ({ certificateAuthorities });
   await succeed(at("1+2"));
   await succeed(at("2+1"));
   await fallBehind(at("1+2"));
@@ -147,8 +148,6 @@ test("an older state drops no CA that members use again", beforeRelease, async (
 });
 
 test("an older state and an older key record lead on to the last step", beforeRelease, async () => {
-  const at = (certificateAuthorities: string) => ({ certificateAuthorities });
-  const readFields = () => stack.world.resources.get(keyRecord)?.fields ?? assert.fail();
   await succeed(at("1+2"));
   const { content } = readFields();
   readFields()["content"] = "{";
@@ -169,8 +168,6 @@ test(
   "the runbook leads back from a drop that the members have refused",
   beforeRelease,
   async () => {
-    const at = (certificateAuthorities: string) => ({ certificateAuthorities });
-    const readFields = () => stack.world.resources.get(keyRecord)?.fields ?? assert.fail();
     const fail = async (step: string) => {
       assert.ok((await run(at(step), { failAt: "etcd-m1-converge" })).failed);
     };
@@ -211,7 +208,6 @@ test("a state from a run that began a change has not got its keys", async () => 
 });
 
 test("an unreadable key record is kept, with a warning", async () => {
-  const readFields = () => stack.world.resources.get(keyRecord)?.fields ?? assert.fail();
   readFields()["content"] = "{";
   const { said } = await succeed({ revokedClientKeys: { app: 1 } });
   assert.match(said, /warning: config\/pulumi\/keys.json cannot be read/);
