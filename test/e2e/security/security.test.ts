@@ -105,6 +105,12 @@ test("what the machines say: every control over machines holds, on each of them"
   }
 });
 
+test("the bastion offers no SHA-1 MAC either", async () => {
+  const bastion = (await listLabMachines()).find(({ publicAddress }) => publicAddress);
+  const { stdout } = await inside(bastion?.leaderPid ?? assert.fail(), ["sshd", "-T"]);
+  assert.match(stdout, /^macs (?!.*sha1).*hmac-sha2-256/m);
+});
+
 test("connections: from a member to another, 2379 and 2380; from a client of the bastion's, 2379 and SSH; nothing else", async () => {
   const [m1, m2] = await lab.members();
   assert.ok(m1 && m2);

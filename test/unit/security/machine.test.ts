@@ -7,11 +7,13 @@ import { machineControls } from "../../e2e/security/controls/machine.ts";
 import { type MachineFacts, parseMachineFacts } from "../../e2e/security/controls/machineFacts.ts";
 import { buildEtcdEnvironment } from "../../../components/plan/machine/etcdEnvironment.ts";
 
-/** Facts recorded from a machine in the lab; etcd's settings are replaced by the current ones. */
-const recorded = parseMachineFacts(
-  readFileSync(join(import.meta.dirname, "../../e2e/security/golden/machine.txt"), "utf8"),
-  "10.42.0.5",
+const recordedText = readFileSync(
+  join(import.meta.dirname, "../../e2e/security/golden/machine.txt"),
+  "utf8",
 );
+
+/** Facts recorded from a machine in the lab; etcd's settings are replaced by the current ones. */
+const recorded = parseMachineFacts(recordedText, "10.42.0.5");
 const rendered = buildEtcdEnvironment({
   version: "3.7.3",
   member: "m1",
@@ -38,6 +40,14 @@ it("every control has a mutant, and a name of its own", () => {
   const ids = machineControls.map(({ id }) => id);
   expect(new Set(ids).size).toBe(ids.length);
   expect(machineControls.filter(({ mutants: each }) => Object.keys(each).length === 0)).toEqual([]);
+});
+
+it("a host key before the pinned one is noticed", () => {
+  const text = recordedText.replace(/^hostkey /m, "hostkey /etc/ssh/ssh_host_rsa_key\n$&");
+  const sshd = machineControls.find(({ id }) => id === "sshd");
+  expect(sshd?.check(parseMachineFacts(text, recorded.address))).toEqual([
+    "hostkey is /etc/ssh/ssh_host_rsa_key /etc/ssh/ssh_host_ed25519_key, not /etc/ssh/ssh_host_ed25519_key",
+  ]);
 });
 
 it("a missing section of a machine's answer is an error", () => {

@@ -1,5 +1,6 @@
 /** Security controls for the bucket. */
 
+import { isDeepStrictEqual } from "node:util";
 import {
   withInput,
   getAtPath,
@@ -13,24 +14,25 @@ import {
 import {
   findMissingBucketSettings,
   getInputText,
+  primaryBucketPattern,
   resourceTypes,
   type DeclaredResources,
 } from "./declared.ts";
-import { type PolicyDocument } from "../simulator.ts";
+import { listOf, type PolicyDocument } from "../simulator.ts";
 
-/**
- * Matches the resources of the cluster's bucket, but not those of its replica in another region.
- */
-const primaryBucketPattern = /^(?!.*-copy-)/;
+type Statement = PolicyDocument["Statement"][number];
 
-/** The bucket's policy without a statement. */
-function bucketPolicyWithout(sid: string) {
+/** A mutant that changes a statement of the bucket's policy, or without `change` removes it. */
+function withStatement(sid: string, change?: Partial<Statement>) {
   return (resources: DeclaredResources): DeclaredResources => {
     const policy = filterByType(resources, resourceTypes.bucketPolicy).find(({ name }) =>
       primaryBucketPattern.test(name),
     );
     const document = JSON.parse(String(policy?.inputs["policy"])) as PolicyDocument;
-    const Statement = document.Statement.filter((statement) => statement.Sid !== sid);
+    const Statement = document.Statement.flatMap((statement) => {
+      if (statement.Sid !== sid) return [statement];
+      return change === undefined ? [] : [{ ...statement, ...change }];
+    });
     return withInput(
       resourceTypes.bucketPolicy,
       "policy",
@@ -40,17 +42,55 @@ function bucketPolicyWithout(sid: string) {
   };
 }
 
-function checkBucketDenies(resources: DeclaredResources, sid: string, named = /./): Findings {
-  const denying = (policy: unknown): boolean =>
-    (JSON.parse(String(policy)) as PolicyDocument).Statement.some(
-      (statement) => statement.Sid === sid && statement.Effect === "Deny",
-    );
+/** A statement that denies everyone. `paths` follow the bucket's ARN. */
+interface Denial {
+  readonly actions: readonly string[];
+  readonly paths: readonly string[];
+  readonly condition: object | undefined;
+}
+
+const denials = {
+  "requests without TLS": {
+    actions: ["s3:*"],
+    paths: ["", "/*"],
+    condition: { Bool: { "aws:SecureTransport": "false" } },
+  },
+  "deletions under control/": {
+    actions: ["s3:DeleteObject", "s3:DeleteObjectVersion"],
+    paths: ["/control/*"],
+    condition: undefined,
+  },
+  "unconditional writes under control/": {
+    actions: ["s3:PutObject"],
+    paths: ["/control/*"],
+    condition: {
+      Null: { "s3:if-match": "true", "s3:if-none-match": "true" },
+      Bool: { "s3:ObjectCreationOperation": "true" },
+    },
+  },
+} satisfies Record<string, Denial>;
+
+function listDenials({ inputs }: Resource): Denial[] {
+  return (JSON.parse(String(inputs["policy"])) as PolicyDocument).Statement.filter(
+    ({ Effect, Principal }) => Effect === "Deny" && Principal === "*",
+  ).map(({ Action, Resource: arns, Condition }) => ({
+    actions: listOf(Action),
+    paths: listOf(arns).map((arn) => arn.replace(/^[^/]*/, "")),
+    condition: Condition,
+  }));
+}
+
+function checkBucketDenies(
+  resources: DeclaredResources,
+  what: keyof typeof denials,
+  named = /./,
+): Findings {
   const policies = filterByType(resources, resourceTypes.bucketPolicy).filter(({ name }) =>
     named.test(name),
   );
-  return policies.length > 0 && policies.every(({ inputs }) => denying(inputs["policy"]))
-    ? []
-    : [`the bucket does not deny: ${sid}`];
+  const hasDenial = (policy: Resource): boolean =>
+    listDenials(policy).some((denial) => isDeepStrictEqual(denial, denials[what]));
+  return policies.length > 0 && policies.every(hasDenial) ? [] : [`the bucket allows ${what}`];
 }
 
 export const bucketControls: readonly Control<DeclaredResources>[] = [
@@ -59,11 +99,12 @@ export const bucketControls: readonly Control<DeclaredResources>[] = [
     what: "the bucket refuses requests without TLS",
     sources: ["S3.5", "CT.S3.PR.8"],
     check: (resources) => [
-      ...checkBucketDenies(resources, "TlsOnly"),
+      ...checkBucketDenies(resources, "requests without TLS"),
       ...findMissingBucketSettings(resources, resourceTypes.bucketPolicy),
     ],
     mutants: {
-      "a policy that allows HTTP": bucketPolicyWithout("TlsOnly"),
+      "a policy that allows HTTP": withStatement("TlsOnly"),
+      "HTTP denied only for reads": withStatement("TlsOnly", { Action: "s3:GetObject" }),
       "no policy": withoutResource(resourceTypes.bucketPolicy),
     },
   },
@@ -106,13 +147,16 @@ export const bucketControls: readonly Control<DeclaredResources>[] = [
   },
   {
     id: "bucket-versioned",
-    what: "the bucket is versioned, so overwritten and deleted objects are kept",
+    what: "the bucket is versioned",
     sources: ["S3.14", "CT.S3.PR.3"],
-    check: (resources) =>
-      checkEachResource(resources, [resourceTypes.bucketVersioning], {
+    check: (resources) => [
+      ...findMissingBucketSettings(resources, resourceTypes.bucketVersioning),
+      ...checkEachResource(resources, [resourceTypes.bucketVersioning], {
         enabled: (one) => getInputText(one, "versioningConfiguration.status") === "Enabled",
       }),
+    ],
     mutants: {
+      "one bucket without versioning": withoutResource(resourceTypes.bucketVersioning),
       suspended: withInput(
         resourceTypes.bucketVersioning,
         "versioningConfiguration.status",
@@ -122,12 +166,12 @@ export const bucketControls: readonly Control<DeclaredResources>[] = [
   },
   {
     id: "control-never-deleted",
-    what: "no one can delete under control/, or write there without a condition",
+    what: "the bucket's policy lets no one delete under control/, or write there without a condition",
     sources: ["this project"],
     check: (resources) => [
-      ...checkBucketDenies(resources, "NothingUnderControlIsDeleted"),
+      ...checkBucketDenies(resources, "deletions under control/"),
       // Only S3 writes to the copy.
-      ...checkBucketDenies(resources, "WritesUnderControlAreConditional", primaryBucketPattern),
+      ...checkBucketDenies(resources, "unconditional writes under control/", primaryBucketPattern),
       ...checkEachResource(resources, [resourceTypes.lifecycle], {
         "for backups, etcd's log, events, and reports that were replaced, only": (one) =>
           ((one.inputs["rules"] ?? []) as unknown[]).every((rule) => {
@@ -144,8 +188,11 @@ export const bucketControls: readonly Control<DeclaredResources>[] = [
       }),
     ],
     mutants: {
-      "deletions allowed": bucketPolicyWithout("NothingUnderControlIsDeleted"),
-      "unconditional writes allowed": bucketPolicyWithout("WritesUnderControlAreConditional"),
+      "deletions allowed": withStatement("NothingUnderControlIsDeleted"),
+      "versions may be deleted": withStatement("NothingUnderControlIsDeleted", {
+        Action: "s3:DeleteObject",
+      }),
+      "unconditional writes allowed": withStatement("WritesUnderControlAreConditional"),
       "expiry of every object": withInput(resourceTypes.lifecycle, "rules.0.filter", {}),
       "expiry of reports": withInput(
         resourceTypes.lifecycle,

@@ -18,6 +18,7 @@ export const resourceTypes = {
   group: "aws:ec2/securityGroup:SecurityGroup",
   rolePolicy: "aws:iam/rolePolicy:RolePolicy",
   role: "aws:iam/role:Role",
+  attachment: "aws:iam/rolePolicyAttachment:RolePolicyAttachment",
   key: "aws:kms/key:Key",
   parameter: "aws:ssm/parameter:Parameter",
   bucket: "aws:s3/bucket:Bucket",
@@ -36,8 +37,19 @@ export const resourceTypes = {
 
 export const getInputText = (resource: Resource, path: string): string =>
   String(getAtPath(resource.inputs, path));
-/** Whether a value is the ARN of a KMS key, rather than unset, which means an AWS managed key. */
-export const isKmsKeyArn = (value: unknown): boolean => /^arn:aws[a-z-]*:kms:/.test(String(value));
+
+/** Whether a value is the ARN of a KMS key. An alias, or no value, can mean an AWS managed key. */
+export const isKmsKeyArn = (value: unknown): boolean =>
+  /^arn:aws[a-z-]*:kms:[^/]*:key\//.test(String(value));
+
+/** Whether a value names the key of the first data volume, which everything else has to share. */
+export function isClusterKey(resources: DeclaredResources, value: unknown): boolean {
+  const [volume] = filterByType(resources, resourceTypes.volume);
+  return isKmsKeyArn(value) && value === volume?.inputs["kmsKeyId"];
+}
+
+/** Matches the resources of the cluster's bucket, but not those of its replica in another region. */
+export const primaryBucketPattern = /^(?!.*-copy-)/;
 
 /** A finding for every type of setting that some bucket does not have. */
 export const findMissingBucketSettings = (

@@ -69,7 +69,7 @@ export const instanceControls: readonly Control<DeclaredResources>[] = [
   },
   {
     id: "no-public-address",
-    what: "no member has a public address: no subnet or launch template assigns one, and only the bastion has an Elastic IP address",
+    what: "no member has a public address: no subnet or launch template assigns one, and the only machine with an Elastic IP address is the bastion",
     sources: ["CT.EC2.PR.8", "CT.EC2.PR.9", "EC2.9", "EC2.25", "this project"],
     check: (resources) => [
       ...checkEachResource(resources, [resourceTypes.template], {
@@ -105,7 +105,7 @@ export const instanceControls: readonly Control<DeclaredResources>[] = [
   },
   {
     id: "no-key-in-user-data",
-    what: "user data holds no key, certificate, password or token, and names nothing but cluster, member, bucket and region",
+    what: "user data holds no key, certificate, password or token. Your `machines.bootScript` is added unchecked",
     sources: ["this project"],
     check: (resources) =>
       checkEachResource(resources, [resourceTypes.template, resourceTypes.instance], {

@@ -1,7 +1,8 @@
-/** Controls for a member's machine: files, the settings of the running etcd, sshd. */
+/** Controls for a member's machine: the settings of the running etcd, and files. */
 
 import type { Control, Findings } from "./control.ts";
 import type { MachineFacts } from "./machineFacts.ts";
+import { processControls } from "./processes.ts";
 
 type Facts = MachineFacts;
 
@@ -11,15 +12,6 @@ const withSetting =
 const withMode =
   (path: string, mode: string) =>
   (facts: Facts): Facts => ({ ...facts, modes: { ...facts.modes, [path]: mode } });
-const withSshd =
-  (name: string, value: string) =>
-  (facts: Facts): Facts => ({ ...facts, sshd: { ...facts.sshd, [name]: value } });
-const withProcess =
-  (name: string, value: string) =>
-  (facts: Facts): Facts => ({ ...facts, process: { ...facts.process, [name]: value } });
-const withListener =
-  (listener: string) =>
-  (facts: Facts): Facts => ({ ...facts, listeners: [...facts.listeners, listener] });
 
 /** A check that etcd's variables have exactly these values; undefined means unset. */
 function checkEtcdSettings(wanted: Readonly<Record<string, string | undefined>>) {
@@ -46,6 +38,19 @@ const pki = "/etc/etcd/pki";
 
 /** Section 2 (etcd) of the CIS Kubernetes Benchmark, which kube-bench checks too. */
 const cisControls: readonly Control<Facts>[] = [
+  {
+    id: "etcd-environment-only",
+    what: "etcd has no flags and no configuration file, which could override the settings below",
+    sources: ["this project"],
+    check: (facts) => [
+      ...facts.etcdArguments.map((argument) => `etcd has the argument ${argument}`),
+      ...checkEtcdSettings({ ETCD_CONFIG_FILE: undefined })(facts),
+    ],
+    mutants: {
+      "a flag": (facts) => ({ ...facts, etcdArguments: ["--auto-tls"] }),
+      "a file": withSetting("ETCD_CONFIG_FILE", "/etc/etcd/etcd.yaml"),
+    },
+  },
   {
     id: "etcd-server-certificate",
     what: "clients are served over TLS with the member's own certificate and key",
@@ -181,11 +186,16 @@ const cisControls: readonly Control<Facts>[] = [
   },
   {
     id: "etcd-no-debugging",
-    what: "no profiling over the network, no HTTP gateway",
+    what: "no profiling over the network, unless `logLevel` is `debug`; no HTTP gateway, unless `grpcGateway` is set",
     sources: ["etcd threat model"],
-    check: checkEtcdSettings({ ETCD_ENABLE_PPROF: undefined, ETCD_ENABLE_GRPC_GATEWAY: "false" }),
+    check: checkEtcdSettings({
+      ETCD_ENABLE_PPROF: undefined,
+      ETCD_LOG_LEVEL: "info",
+      ETCD_ENABLE_GRPC_GATEWAY: "false",
+    }),
     mutants: {
       profiling: withSetting("ETCD_ENABLE_PPROF", "true"),
+      "the debug level, at which etcd serves profiles": withSetting("ETCD_LOG_LEVEL", "debug"),
       "the gateway": withSetting("ETCD_ENABLE_GRPC_GATEWAY", "true"),
     },
   },
@@ -194,7 +204,7 @@ const cisControls: readonly Control<Facts>[] = [
 const fileControls: readonly Control<Facts>[] = [
   {
     id: "data-directory",
-    what: "only etcd can access the data directory and its folders (700 etcd:etcd)",
+    what: "only etcd and root can access the data directory and its folders (700 etcd:etcd)",
     sources: ["CIS 1.1.11", "CIS 1.1.12"],
     check: checkFileModes(new RegExp(`^${data}(/member(/(snap|wal))?)?$`), "700 etcd:etcd"),
     mutants: {
@@ -205,7 +215,7 @@ const fileControls: readonly Control<Facts>[] = [
   },
   {
     id: "key-files",
-    what: "only etcd can read keys and certificates (600), in a folder that only etcd may enter (750 root:etcd)",
+    what: "only etcd and root can read etcd's keys and certificates (600), or enter their folder (750 root:etcd)",
     sources: ["CIS 1.1.19", "CIS 1.1.20", "CIS 1.1.21"],
     check: (facts) => [
       ...checkFileModes(new RegExp(`^${pki}/.+$`), "600 etcd:etcd")(facts),
@@ -249,87 +259,6 @@ const fileControls: readonly Control<Facts>[] = [
       "settings that all may read": withMode("/etc/etcd/etcd.env", "644 root:root"),
       "a permit that all may change": withMode("/run/etcd-cluster/permit", "666 root:root"),
       "an artifact owned by etcd": withMode("/opt/etcd-cluster/agent", "755 etcd:etcd"),
-    },
-  },
-];
-
-const processControls: readonly Control<Facts>[] = [
-  {
-    id: "etcd-unprivileged",
-    what: "etcd runs as etcd, without any capability, and can gain none; its system calls are filtered",
-    sources: ["this project"],
-    check: ({ process, etcd }) => [
-      ...(/^0\b/.test(process["Uid"] ?? "0") || etcd["USER"] !== "etcd"
-        ? ["etcd runs as root"]
-        : []),
-      ...["CapPrm", "CapEff", "CapBnd", "CapAmb"]
-        .filter((name) => !/^0+$/.test(process[name] ?? ""))
-        .map((name) => `${name} ${process[name] ?? ""}`),
-      ...(process["NoNewPrivs"] === "1" ? [] : ["etcd may gain privileges"]),
-      ...(process["Seccomp"] === "2" ? [] : ["system calls are not filtered"]),
-    ],
-    mutants: {
-      "as root": withProcess("Uid", "0\t0\t0\t0"),
-      "a capability": withProcess("CapEff", "0000000000000400"),
-      "a capability in the bounding set": withProcess("CapBnd", "000001ffffffffff"),
-      "new privileges allowed": withProcess("NoNewPrivs", "0"),
-      "no filter": withProcess("Seccomp", "0"),
-    },
-  },
-  {
-    id: "listeners",
-    what: "a member's machine listens on 22, 2379, 2380 and 2381 and on nothing else; etcd on the machine's own address and on loopback",
-    sources: ["this project"],
-    check: ({ listeners, address }) => {
-      const wanted = [
-        "127.0.0.1:2379",
-        "127.0.0.1:2381",
-        "0.0.0.0:22",
-        "[::]:22",
-        ...[2379, 2380, 2381].map((port) => `${address}:${port}`),
-      ];
-      return [
-        ...listeners
-          .filter((one) => !wanted.includes(one))
-          .map((one) => `unexpected listener on ${one}`),
-        ...wanted.filter((one) => !listeners.includes(one)).map((one) => `no listener on ${one}`),
-      ];
-    },
-    mutants: {
-      "on every address": withListener("0.0.0.0:2379"),
-      "on another port": withListener("127.0.0.1:9000"),
-      "a missing listener": (facts) => ({ ...facts, listeners: facts.listeners.slice(1) }),
-    },
-  },
-  {
-    id: "sshd",
-    what: "sshd accepts only keys, refuses root, presents only the pinned host key, and forwards no port, agent or X11",
-    sources: ["CIS Debian 5.1", "this project"],
-    check: ({ sshd }) =>
-      Object.entries({
-        permitrootlogin: "no",
-        passwordauthentication: "no",
-        kbdinteractiveauthentication: "no",
-        permitemptypasswords: "no",
-        hostbasedauthentication: "no",
-        pubkeyauthentication: "yes",
-        permituserenvironment: "no",
-        x11forwarding: "no",
-        allowagentforwarding: "no",
-        allowtcpforwarding: "no",
-        permittunnel: "no",
-        hostkey: "/etc/ssh/ssh_host_ed25519_key",
-      })
-        .filter(([name, value]) => sshd[name] !== value)
-        .map(([name, value]) => `${name} is ${sshd[name] ?? "not set"}, not ${value}`),
-    mutants: {
-      "root login": withSshd("permitrootlogin", "prohibit-password"),
-      passwords: withSshd("passwordauthentication", "yes"),
-      "keyboard-interactive login": withSshd("kbdinteractiveauthentication", "yes"),
-      "another host key": withSshd("hostkey", "/etc/ssh/ssh_host_rsa_key"),
-      "agent forwarding": withSshd("allowagentforwarding", "yes"),
-      "TCP forwarding": withSshd("allowtcpforwarding", "yes"),
-      "X11 forwarding": withSshd("x11forwarding", "yes"),
     },
   },
 ];

@@ -40,7 +40,7 @@ export const networkControls: readonly Control<DeclaredResources>[] = [
   },
   {
     id: "one-port-a-rule",
-    what: "in the cluster's own VPC every rule allows one TCP port and one peer: 2379 (clients), 2380 (peers), 2381 (health checks), 22 (SSH) or 443 (AWS)",
+    what: "in the cluster's own VPC every rule allows one TCP port, from one source or to one destination: 2379 (clients), 2380 (peers), 2381 (health checks), 22 (SSH) or 443 (AWS)",
     sources: ["this project"],
     check: (resources) =>
       checkEachResource(resources, [resourceTypes.ingress, resourceTypes.egress], {
@@ -69,16 +69,18 @@ export const networkControls: readonly Control<DeclaredResources>[] = [
     what: "a member's SSH port is open only to the bastion, and its peer port only to members",
     sources: ["this project"],
     check: (resources) => {
-      const from = (port: number): (readonly [string, string])[] =>
-        filterByType(resources, resourceTypes.ingress)
-          .filter(({ name, inputs }) => inputs["fromPort"] === port && /members-from/.test(name))
-          .map(({ name, inputs }) => [name, String(inputs["referencedSecurityGroupId"])] as const);
+      const ingressRules = filterByType(resources, resourceTypes.ingress);
       const group = (part: string): string =>
         String(
-          filterByType(resources, resourceTypes.ingress).find(({ name }) =>
-            new RegExp(`-${part}-from-`).test(name),
-          )?.inputs["securityGroupId"],
+          ingressRules.find(({ name }) => name.includes(`-${part}-from-`))?.inputs[
+            "securityGroupId"
+          ],
         );
+      const from = (port: number): (readonly [string, string])[] =>
+        ingressRules
+          .filter(({ inputs }) => inputs["securityGroupId"] === group("members"))
+          .filter(({ inputs }) => inputs["fromPort"] === port)
+          .map(({ name, inputs }) => [name, String(inputs["referencedSecurityGroupId"])] as const);
       const wrong = (port: number, part: string): string[] => {
         const rules = from(port);
         if (rules.length !== 1) return [`${rules.length} rules for ${port}`];
@@ -102,11 +104,15 @@ export const networkControls: readonly Control<DeclaredResources>[] = [
         "sg-balancer",
         /members-from-members-peer/,
       ),
-      "SSH from an address as well": withResource({
-        type: resourceTypes.ingress,
-        name: "etcd-firewall-members-from-somewhere",
-        inputs: { ipProtocol: "tcp", fromPort: 22, toPort: 22, cidrIpv4: "198.51.100.0/24" },
-      }),
+      "SSH from an address as well": (resources) => {
+        const { inputs } =
+          resources.find(({ name }) => name.includes("members-from-bastion-ssh")) ?? {};
+        return withResource({
+          type: resourceTypes.ingress,
+          name: "another-rule",
+          inputs: { ...inputs, referencedSecurityGroupId: undefined, cidrIpv4: "198.51.100.0/24" },
+        })(resources);
+      },
     },
   },
   {

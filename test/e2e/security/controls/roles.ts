@@ -1,6 +1,12 @@
 /** Security controls for IAM roles. */
 
-import { withInput, checkEachResource, filterByType, type Control } from "./control.ts";
+import {
+  withInput,
+  withResource,
+  checkEachResource,
+  filterByType,
+  type Control,
+} from "./control.ts";
 import { resourceTypes, type DeclaredResources } from "./declared.ts";
 import { listOf, type PolicyDocument } from "../simulator.ts";
 
@@ -43,13 +49,22 @@ function withAllowedAction(action: string, resource: string) {
 export const roleControls: readonly Control<DeclaredResources>[] = [
   {
     id: "no-wildcard-action",
-    what: "no role has an action with a wildcard",
+    what: "no role has an action with a wildcard, or a managed policy other than your `machines.policyArns`",
     sources: ["IAM.21", "this project"],
-    check: (resources) =>
-      listRoleActions(resources)
+    check: (resources) => [
+      ...listRoleActions(resources)
         .filter(({ action }) => !/^[a-z0-9-]+:[A-Za-z]+$/.test(action))
         .map(({ name, action }) => `${name}: ${action}`),
+      ...filterByType(resources, resourceTypes.attachment).map(
+        ({ name }) => `${name} attaches a policy`,
+      ),
+    ],
     mutants: {
+      "a managed policy": withResource({
+        type: resourceTypes.attachment,
+        name: "etcd-m1",
+        inputs: { policyArn: "arn:aws:iam::aws:policy/AdministratorAccess" },
+      }),
       "all actions of a service": withAllowedAction("s3:*", "arn:aws:s3:::etcd/*"),
       "a partial wildcard": withAllowedAction("ec2:Describe*", "*"),
       "all actions": withAllowedAction("*", "*"),
