@@ -6,11 +6,8 @@ import type { AwsAccountInfo } from "../assembly/context.ts";
 import { createKmsKey } from "../assembly/foundation.ts";
 import * as aws from "../engine/aws.ts";
 import { requireMockedValue } from "../engine/mockedValues.ts";
-import { abortOnProblems } from "../engine/refusal.ts";
 import { AwsInventory } from "../guards/inventory.ts";
-import { checkOutputSettings } from "../guards/outputSettings.ts";
 import { ReplacementGuard } from "../guards/replacements.ts";
-import { checkDefaultTagTexts } from "../plan/settings/defaultTags.ts";
 import { pickSettings } from "../plan/settings/entry.ts";
 import { settingsTable } from "../plan/settings/table.ts";
 import { BucketResources } from "../resources/backupBucket.ts";
@@ -20,6 +17,7 @@ import {
   validatePartArgs,
   isStandalone,
   createStandaloneContext,
+  readCheckedDefaultTags,
   type PartInternals,
   type StandalonePartContext,
 } from "./context.ts";
@@ -141,11 +139,6 @@ function createStandaloneBucketContext(
     ...context,
     accountId,
     partition: aws.getPartitionOutput({}, { parent: component, dependsOn }).partition,
-    defaultTags: accountId.apply(async () => {
-      const defaults = await inventory.defaultTags();
-      await checkOutputSettings(checked.args);
-      abortOnProblems(checkDefaultTagTexts(defaults, Object.keys(checked.options.tags)));
-      return defaults;
-    }),
+    defaultTags: accountId.apply(() => readCheckedDefaultTags(component, checked)),
   };
 }

@@ -15,6 +15,8 @@ import { abortOnProblems } from "../engine/refusal.ts";
 import { isMocked } from "../engine/runtime.ts";
 import type { EtcdClusterArgs } from "../etcdClusterArgs.ts";
 import { AwsInventory } from "../guards/inventory.ts";
+import { checkOutputSettings } from "../guards/outputSettings.ts";
+import { checkDefaultTagTexts } from "../plan/settings/defaultTags.ts";
 import { getDefaultProviderRegion, checkProviderRegion } from "../guards/providerRegion.ts";
 import type { ReplacementGuard } from "../guards/replacements.ts";
 import { assumeUnchangedIds } from "../guards/unknownInputs.ts";
@@ -160,6 +162,20 @@ export function createStandaloneContext(
       );
     },
   };
+}
+
+/**
+ * Returns the provider's default tags. Refuses those, and values of `tags` that are outputs, with
+ * characters that S3 and Elastic Load Balancing reject.
+ */
+export async function readCheckedDefaultTags(
+  component: pulumi.ComponentResource,
+  { args, options }: ValidatedArgs,
+): Promise<Readonly<Record<string, string>>> {
+  const defaults = await new AwsInventory(component).defaultTags();
+  await checkOutputSettings(args);
+  abortOnProblems(checkDefaultTagTexts(defaults, Object.keys(options.tags)));
+  return defaults;
 }
 
 /** Looks up a part's internals. Throws if this copy of the package did not construct the part. */

@@ -18,6 +18,7 @@ import {
   validatePartArgs,
   isStandalone,
   createStandaloneContext,
+  readCheckedDefaultTags,
   type PartInternals,
   type StandalonePartContext,
 } from "./context.ts";
@@ -171,7 +172,11 @@ function createStandaloneBalancerContext(
   const context = createStandaloneContext(component, name, checked, {
     clusterName: checked.options.clusterName,
   });
-  return { ...context, given: values as LoadBalancerArgs };
+  const allowed = context.allowed.apply(async (resources) => {
+    await readCheckedDefaultTags(component, checked);
+    return resources;
+  });
+  return { ...context, allowed, given: values as LoadBalancerArgs };
 }
 
 function validateBalancerArgs({

@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import * as pulumi from "@pulumi/pulumi";
 
 import type { EtcdClusterArgs } from "../../../components/index.ts";
-import { BackupBucket, EtcdCluster } from "../../../components/index.ts";
+import { BackupBucket, EtcdCluster, LoadBalancer } from "../../../components/index.ts";
 import { answers, outputs } from "../../support/awsMocks.ts";
 import { minimalArgs } from "../../support/cluster.ts";
 import { record, type Recording, type RecordedResource } from "../../support/recordingMocks.ts";
@@ -141,14 +141,20 @@ test.each([
     `The etcd cluster cannot be built as configured (1 problem); nothing was changed.
   - ${path}["Service"]: ${valueRule}`,
   );
-  const buildBucket = () =>
-    record(() => new BackupBucket("etcd", { region: minimalArgs.region, ...args }), outputs, {
-      ...answers,
-      "aws:index/getDefaultTags:getDefaultTags": () => ({ tags: theirs }),
-    });
-  expect(await captureUnhandledRejections(buildBucket)).toContain(
-    `- ${path}["Service"]: ${valueRule}`,
-  );
+  for (const createPart of [
+    () => new BackupBucket("etcd", { region: minimalArgs.region, ...args }),
+    () =>
+      new LoadBalancer("etcd", { vpcId: "vpc-01234567", subnetIds: ["subnet-01234567"], ...args }),
+  ]) {
+    const buildPart = () =>
+      record<unknown>(createPart, outputs, {
+        ...answers,
+        "aws:index/getDefaultTags:getDefaultTags": () => ({ tags: theirs }),
+      });
+    expect(await captureUnhandledRejections(buildPart)).toContain(
+      `- ${path}["Service"]: ${valueRule}`,
+    );
+  }
 });
 
 test("a default tag's key gets the check of a key in tags", async () => {
