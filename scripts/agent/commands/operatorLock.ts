@@ -1,4 +1,4 @@
-/** Locks that operators' commands hold for long. Whoever waits is told what to stop. */
+/** Locks that operators' commands hold for long. A waiting command names the one that holds it. */
 
 import { readFile, writeFile } from "node:fs/promises";
 

@@ -26,7 +26,10 @@ export function addInspectCommands(program: Command): void {
     ],
   })
     .addOption(new Option("-w, --watch", "keep running, and show every change").conflicts("json"))
-    .option("-v, --verbose", "also show etcd's own errors, ids and the backups' keys")
+    .option(
+      "-v, --verbose",
+      "also show machines, versions, revisions, etcd's own errors and the backups' keys",
+    )
     .addOption(createJsonOption())
     .action(
       withExitCode(async (options: CommonCliOptions & { watch?: true; verbose?: true }) => {
