@@ -17,7 +17,7 @@ import {
   validatePartArgs,
   isStandalone,
   createStandaloneContext,
-  readCheckedDefaultTags,
+  checkResolvedTags,
   type PartInternals,
   type StandalonePartContext,
 } from "./context.ts";
@@ -139,6 +139,10 @@ function createStandaloneBucketContext(
     ...context,
     accountId,
     partition: aws.getPartitionOutput({}, { parent: component, dependsOn }).partition,
-    defaultTags: accountId.apply(() => readCheckedDefaultTags(component, checked)),
+    defaultTags: accountId.apply(async () => {
+      const defaults = await inventory.defaultTags();
+      await checkResolvedTags(checked, defaults);
+      return defaults;
+    }),
   };
 }

@@ -165,17 +165,15 @@ export function createStandaloneContext(
 }
 
 /**
- * Returns the provider's default tags. Refuses those, and values of `tags` that are outputs, with
- * characters that S3 and Elastic Load Balancing reject.
+ * Refuses default tags, and values of `tags` that are outputs, with characters that S3 and Elastic
+ * Load Balancing reject.
  */
-export async function readCheckedDefaultTags(
-  component: pulumi.ComponentResource,
+export async function checkResolvedTags(
   { args, options }: ValidatedArgs,
-): Promise<Readonly<Record<string, string>>> {
-  const defaults = await new AwsInventory(component).defaultTags();
+  defaults: Readonly<Record<string, string>>,
+): Promise<void> {
   await checkOutputSettings(args);
   abortOnProblems(checkDefaultTagTexts(defaults, Object.keys(options.tags)));
-  return defaults;
 }
 
 /** Looks up a part's internals. Throws if this copy of the package did not construct the part. */

@@ -5,6 +5,8 @@ import * as pulumi from "@pulumi/pulumi";
 import { tcpPorts } from "../contract/names/ports.ts";
 import type { SettingProblem } from "../contract/util/problems.ts";
 import * as aws from "../engine/aws.ts";
+import { isMocked } from "../engine/runtime.ts";
+import { AwsInventory } from "../guards/inventory.ts";
 import { ReplacementGuard } from "../guards/replacements.ts";
 import { parseIpv4Address } from "../plan/network/ipv4.ts";
 import { pickSettings, type UserSettingValues } from "../plan/settings/entry.ts";
@@ -18,7 +20,7 @@ import {
   validatePartArgs,
   isStandalone,
   createStandaloneContext,
-  readCheckedDefaultTags,
+  checkResolvedTags,
   type PartInternals,
   type StandalonePartContext,
 } from "./context.ts";
@@ -173,7 +175,9 @@ function createStandaloneBalancerContext(
     clusterName: checked.options.clusterName,
   });
   const allowed = context.allowed.apply(async (resources) => {
-    await readCheckedDefaultTags(component, checked);
+    // Users' mocks may refuse calls that they do not know, and a load balancer makes no other.
+    const defaults = isMocked() ? {} : await new AwsInventory(component).defaultTags();
+    await checkResolvedTags(checked, defaults);
     return resources;
   });
   return { ...context, allowed, given: values as LoadBalancerArgs };

@@ -85,6 +85,15 @@ test("a balancer and an authority preview alone", beforeRelease, async () => {
   );
 });
 
+test("a balancer alone refuses a default tag that AWS would reject", beforeRelease, async () => {
+  const run = await stackOf("tagged", `new etcd.LoadBalancer("alone", args);`, {
+    config: '  aws:defaultTags: { tags: { Service: "Orders (EU)" } }\n',
+  });
+  const said = await run("preview", { vpcId: "vpc-01234567", subnetIds: ["subnet-01234567"] });
+  assert.match(said, /^failed[^]*aws:defaultTags.tags\["Service"\]: a tag's value has/);
+  assert.doesNotMatch(said, /aws:lb:/);
+});
+
 test("a network alone keeps its VPC and its subnets, even in a run without a preview", async () => {
   const run = await stackOf("network", `new etcd.Network("alone", args);`);
   const subnets = async () => {

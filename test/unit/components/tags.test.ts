@@ -141,20 +141,26 @@ test.each([
     `The etcd cluster cannot be built as configured (1 problem); nothing was changed.
   - ${path}["Service"]: ${valueRule}`,
   );
-  for (const createPart of [
-    () => new BackupBucket("etcd", { region: minimalArgs.region, ...args }),
-    () =>
-      new LoadBalancer("etcd", { vpcId: "vpc-01234567", subnetIds: ["subnet-01234567"], ...args }),
-  ]) {
-    const buildPart = () =>
-      record<unknown>(createPart, outputs, {
-        ...answers,
-        "aws:index/getDefaultTags:getDefaultTags": () => ({ tags: theirs }),
-      });
-    expect(await captureUnhandledRejections(buildPart)).toContain(
-      `- ${path}["Service"]: ${valueRule}`,
-    );
-  }
+  const buildBucket = () =>
+    record(() => new BackupBucket("etcd", { region: minimalArgs.region, ...args }), outputs, {
+      ...answers,
+      "aws:index/getDefaultTags:getDefaultTags": () => ({ tags: theirs }),
+    });
+  expect(await captureUnhandledRejections(buildBucket)).toContain(
+    `- ${path}["Service"]: ${valueRule}`,
+  );
+});
+
+test("a load balancer alone checks a tag that is an output, and makes no call under mocks", async () => {
+  const buildBalancer = (Service: string) => {
+    const place = { vpcId: "vpc-01234567", subnetIds: ["subnet-01234567"] };
+    const tags = { Service: pulumi.secret(Service) };
+    return record(() => new LoadBalancer("etcd", { ...place, tags }), outputs, answers);
+  };
+  expect((await buildBalancer("Orders")).calls).toEqual([]);
+  expect(await captureUnhandledRejections(() => buildBalancer("Orders (EU)"))).toContain(
+    `- tags["Service"]: ${valueRule}`,
+  );
 });
 
 test("a default tag's key gets the check of a key in tags", async () => {
