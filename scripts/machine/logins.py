@@ -145,7 +145,7 @@ def remove_sha1_macs():
     settings = subprocess.run(["sshd", "-G"], capture_output=True, text=True).stdout
     if re.search(r"^macs (?!.*sha1)", settings, re.MULTILINE):
         return False
-    return write_if_changed(Path("/etc/ssh/sshd_config.d/90-etcd-cluster-macs.conf"), "MACs -hmac-sha1*\n")
+    return write_if_changed(Path("/etc/ssh/sshd_config.d/zz-etcd-cluster-macs.conf"), "MACs -hmac-sha1*\n")
 
 
 def configure_sshd():
