@@ -118,7 +118,14 @@ example(
       writeFileSync(join(stack.folder, "index.ts"), program);
     },
     finish: async () => {
-      await connectS3().deleteBucket({ Bucket: logBucket });
+      const s3 = connectS3();
+      for (;;) {
+        const { Contents = [] } = await s3.listObjectsV2({ Bucket: logBucket });
+        if (Contents.length === 0) break;
+        const Objects = Contents.map(({ Key }) => ({ Key }));
+        await s3.deleteObjects({ Bucket: logBucket, Delete: { Objects } });
+      }
+      await s3.deleteBucket({ Bucket: logBucket });
     },
   },
 );

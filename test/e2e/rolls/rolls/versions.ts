@@ -10,6 +10,7 @@ import { on } from "../../faults/harness/machine.ts";
 import { bringTo, roll, rolls, type Roll } from "../harness/roll.ts";
 import type { Settings } from "../harness/stack.ts";
 import { membersChange } from "./flags.ts";
+import { addSystemCallRoll } from "./systemCalls.ts";
 
 /** The settings of a stack that runs another version. */
 export const versionSettings = (version: BuildableEtcdVersion): Settings => ({
@@ -59,6 +60,7 @@ function versionRoll(
  * Down from the default to the oldest minor and up again, with a patch upgrade on the way.
  */
 export function versionRolls(): void {
+  addSystemCallRoll("filter-newest", towards(defaultLabEtcdVersion));
   versionRoll(
     "down-3.6",
     "back from 3.7 to 3.6: etcd is told first",
@@ -72,6 +74,7 @@ export function versionRolls(): void {
     given: towards("3.6.14"),
   });
   versionRoll("down-3.5", "back to the minor before: etcd is told first", "3.6.17", "3.5.36");
+  addSystemCallRoll("filter-oldest", towards("3.5.36"));
   rolls.step("skip", async () => {
     const stack = await rolls.lab();
     await bringTo(stack, towards("3.5.36"));
