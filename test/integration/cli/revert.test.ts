@@ -71,7 +71,7 @@ const key = fc.constantFrom(
   "/other",
 );
 const value = fc.constantFrom("", "1", "2", "\xfe\n");
-const slot = fc.nat(2);
+const slot = fc.nat(1);
 const operation = fc.oneof(
   {
     weight: 5,
@@ -82,7 +82,7 @@ const operation = fc.oneof(
     }),
   },
   { weight: 2, arbitrary: fc.record({ remove: key }) },
-  { weight: 1, arbitrary: fc.record({ revoke: slot }) },
+  { weight: 3, arbitrary: fc.record({ revoke: slot }) },
   { weight: 1, arbitrary: fc.record({ compact: fc.constant(true) }) },
 );
 const operations = fc.array(operation, { maxLength: 8 });
@@ -134,7 +134,7 @@ class Clients {
   }
 }
 
-test("the prefix is as it was, except for ended leases and what clients change meanwhile", async () => {
+test("the prefix is as it was, except for ended leases and what clients change meanwhile", async (t) => {
   const seen = { writes: 0, changedMeanwhile: 0, leaseEnded: 0 };
   const property = fc.asyncProperty(
     operations,
@@ -190,6 +190,7 @@ test("the prefix is as it was, except for ended leases and what clients change m
     },
   );
   await fc.assert(property, { seed: Number(process.env["SEED"] || 37), numRuns: 120 });
+  t.diagnostic(JSON.stringify(seen));
   assert.ok(Math.min(...Object.values(seen)) > 3, JSON.stringify(seen));
 });
 
