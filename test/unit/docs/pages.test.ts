@@ -89,7 +89,7 @@ describe.each(forContributors)("%s", (path) => {
   });
 
   test("every variable that it hands to make is known to the Makefile", () => {
-    const known = [...makefile.matchAll(/^export (.*)$/gm)]
+    const known = [...makefile.matchAll(/^option_names := (.*)$/gm)]
       .flatMap(([, names = ""]) => names.split(/[\s?=]+/))
       .concat("UPDATE_GOLDEN", "RUNBOOK");
     const given = commands(page)
